@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# build-release.sh COMMIT FILE: builds the `medulla` of an earlier commit, for the scenario
-# `upgrade`. Not optimised: it has to serve a little, and be built soon.
+# build-release.sh COMMIT FILE: builds `medulla` from an earlier commit, for the `upgrade` scenario.
+# The build is unoptimised, because the load is light and build time matters more.
 set -euo pipefail
 if (($# != 2)); then
   echo "usage: build-release.sh COMMIT FILE" >&2

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Makes a Debian package of built programs, with the units of ../systemd:
+# Builds a Debian package from compiled binaries and the units in ../systemd:
 #   build.sh OUT_FOLDER PROGRAM...
-# One of the programs is `medulla`. Needs dpkg-dev; the package wants the libraries of this system.
+# One binary must be `medulla`. Needs dpkg-dev. The package depends on this system's libraries.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 if (($# < 2)); then
@@ -20,7 +20,7 @@ if [[ ! -x "$root/usr/bin/medulla" ]]; then
   echo "error: none of the programs is called medulla" >&2
   exit 2
 fi
-# Symbols stay, for the places in a panic's message.
+# Symbols are kept so that panic backtraces show function names.
 strip --strip-debug "$root"/usr/bin/*
 mkdir -p "$root/lib/systemd/system"
 for unit in "$here"/../systemd/*.{service,timer}; do
@@ -28,7 +28,7 @@ for unit in "$here"/../systemd/*.{service,timer}; do
 done
 install -D -m 644 -t "$root/etc/medulla" "$here/medulla.toml"
 install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/medulla/copyright"
-cp -r "$here/../runbooks" "$root/usr/share/doc/medulla/"
+cp -r "$here/../docs" "$here/../runbooks" "$root/usr/share/doc/medulla/"
 install -D -t "$root/DEBIAN" "$here"/{postinst,prerm,postrm}
 echo /etc/medulla/medulla.toml > "$root/DEBIAN/conffiles"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs a package, serves with it, installs it over itself and purges it: check.sh PACKAGE.deb
-# All of it happens in an overlay of this system, with a network of its own. Needs root.
+# check.sh PACKAGE.deb: installs the package, runs a node, reinstalls the package and purges it.
+# Everything runs in an overlay file system and a private network namespace. Needs root.
 set -euo pipefail
 if (($# == 1)); then
   work="$(mktemp -d)"

@@ -5,7 +5,7 @@ resources:
   - namespace.yaml
   - nodes.yaml
   - network.yaml
-  # For a trial. With FoundationDB leave it out, and change MEDULLA_SERVE_STORE.
+  # For evaluation. To use FoundationDB, remove this entry and change MEDULLA_SERVE_STORE.
   - store.yaml
 images:
   - name: medulla

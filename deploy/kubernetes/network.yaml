@@ -1,5 +1,5 @@
-# Nothing in, nothing out, but for what follows. Whatever else a node is configured to reach needs a
-# rule of its own: FoundationDB, a Vault, an object store, receivers, a pager.
+# All traffic is denied except as listed below. Add a rule for every other service that a node is
+# configured to use: FoundationDB, Vault, an object store, HL7 receivers, a paging system.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -19,7 +19,7 @@ spec:
   ingress:
     - from: [{ podSelector: *nodes }]
       ports: [{ port: 7101 }, { port: 7201 }, { port: 8443 }]
-    # Callers, and Prometheus: `kubectl label namespace NAME medulla-caller=true`.
+    # Clients and Prometheus. Allow with `kubectl label namespace NAME medulla-caller=true`.
     - from: [{ namespaceSelector: { matchLabels: { medulla-caller: "true" } } }]
       ports: [{ port: 8443 }, { port: 2575 }]
   egress:

@@ -1,5 +1,5 @@
-# Three nodes with one configuration. They start together: the one whose certificate is for id 1
-# forms the cluster, and each of the others joins when its id is the next.
+# Three nodes with the same configuration, started together. The node with the certificate for id 1
+# forms the cluster, and the others join in the order of their ids.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,9 +8,9 @@ spec:
   replicas: 3
   ordinals: { start: 1 }
   serviceName: medulla-nodes
-  # After an outage no node is ready before a majority runs.
+  # After an outage, no node becomes ready until a majority is running.
   podManagementPolicy: Parallel
-  # An update goes on with the next node when the last one has had time to get shards.
+  # A rolling update waits until the restarted node has had time to take over shards.
   minReadySeconds: 15
   selector:
     matchLabels: { app.kubernetes.io/name: medulla, app.kubernetes.io/component: node }
@@ -27,7 +27,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
-      # The pause below, then drain_ms and grace_ms.
+      # Covers the preStop delay below, plus drain_ms and grace_ms.
       terminationGracePeriodSeconds: 50
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
@@ -70,24 +70,24 @@ spec:
             - { name: mllp, containerPort: 2575 }
             - { name: peer, containerPort: 7101 }
             - { name: raft, containerPort: 7201 }
-          # A node answers once it has its id and its store.
+          # A node responds once it has obtained its id and opened its store.
           startupProbe:
             httpGet: { path: /health, port: https, scheme: HTTPS }
             periodSeconds: 2
             failureThreshold: 150
-          # Fails only when a restart helps: not for want of the store or of a majority.
+          # Fails only if a restart would help, not if the store or the quorum is unavailable.
           livenessProbe:
             httpGet: { path: /health, port: https, scheme: HTTPS }
             periodSeconds: 10
             timeoutSeconds: 5
-          # Fails while the node is drained, cut off from the store, or the store is full.
+          # Fails while the node is drained or disconnected from the store, or the store is full.
           readinessProbe:
             httpGet: { path: /ready, port: https, scheme: HTTPS }
             periodSeconds: 1
             timeoutSeconds: 2
             failureThreshold: 2
           lifecycle:
-            # Until the service sends no new connections here.
+            # Waits until the Service stops routing new connections to this pod.
             preStop: { sleep: { seconds: 5 } }
           resources:
             requests: { cpu: "2", memory: 4Gi }
@@ -99,7 +99,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/medulla }
             - { name: common, mountPath: /etc/medulla/common, readOnly: true }
-            # No node sees the key of another.
+            # Each node mounts only its own key.
             - { name: nodes, mountPath: /etc/medulla/own.pem, subPathExpr: $(POD).pem, readOnly: true }
             - { name: nodes, mountPath: /etc/medulla/own.key, subPathExpr: $(POD).key, readOnly: true }
       volumes:
@@ -111,7 +111,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources: { requests: { storage: 10Gi } }
 ---
-# For callers: the nodes that are ready.
+# The Service for clients. It routes to nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -122,7 +122,7 @@ spec:
     - { name: https, port: 8443, targetPort: https }
     - { name: mllp, port: 2575, targetPort: mllp }
 ---
-# For the nodes themselves: each by its name, also before it is ready.
+# The Service for node-to-node traffic. Each node has a DNS name, even before it is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Prints the secrets that the manifests name, for `kubectl apply -f -`.
+# Prints the Secrets that the manifests refer to, as input for `kubectl apply -f -`.
 #
-# FOLDER is one of `medulla cert dev --nodes 3 --host medulla --client joining`, or your own with
-# the same names, and has `identities.toml` and `session.key` too. The authority's key is not taken.
-# Pod N gets the certificate of node N, or that of the N-th ID: a pod that lost its volume is a new
-# node.
+# FOLDER contains the output of `medulla cert dev --nodes 3 --host medulla --client joining`, or
+# your own files with the same names, plus `identities.toml` and `session.key`. The CA's private key
+# is not included. Pod N gets the certificate of node N, or of the N-th ID if IDs are given. A pod
+# that has lost its volume must join with a new node id.
 set -euo pipefail
 if (($# == 0)); then
   echo "usage: secrets.sh FOLDER [ID...]" >&2
@@ -30,7 +30,7 @@ own=()
 for place in "${!ids[@]}"; do
   own+=("medulla-$((place + 1))."{"pem=node-${ids[place]}.pem","key=node-${ids[place]}.key"})
 done
-# All or nothing.
+# Prints nothing unless all Secrets could be built.
 all="$(
   secret medulla-common authority.pem server.{pem,key} client-joining.{pem,key} \
     identities.toml session.key &&

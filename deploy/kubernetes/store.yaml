@@ -1,4 +1,4 @@
-# `medulla store`: one process on one volume. While it is away the cluster stands still.
+# `medulla store`: one process with one volume. The cluster is unavailable while it is down.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -33,7 +33,7 @@ spec:
             - --private-key=/etc/medulla/store/store.key
           ports:
             - { name: store, containerPort: 7400 }
-          # It listens once its files are recovered, and ends when they fail.
+          # The store listens once recovery is complete, and exits on a disk error.
           readinessProbe:
             tcpSocket: { port: store }
             periodSeconds: 2

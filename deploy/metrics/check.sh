@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Has Prometheus read all that is here, with its own tool: rules and their tests, the configuration,
-# every question of the dashboards, and the page of the node at URL. Needs promtool and python3.
+# Validates the alert rules and their tests, the Prometheus configuration, every dashboard query,
+# and the metrics that a node serves at URL. Needs promtool and python3.
 set -euo pipefail
 if (($# != 1)); then
   echo "usage: check.sh URL, for example http://127.0.0.1:8080/metrics" >&2
@@ -14,7 +14,7 @@ promtool check rules rules.yml
 promtool test rules rules_test.yml
 promtool check config --syntax-only prometheus.yml
 
-# A question is well formed when it could be a rule.
+# Each dashboard query is validated by wrapping it in a recording rule.
 python3 - ./*.json > "$questions" <<'PYTHON'
 import json, sys
 rules = []

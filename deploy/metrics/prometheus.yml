@@ -1,4 +1,4 @@
-# What Prometheus needs to know to watch Medulla: add it to your own configuration.
+# Prometheus settings for monitoring Medulla. Add them to your own configuration.
 rule_files:
   - rules.yml
 

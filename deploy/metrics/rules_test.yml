@@ -1,4 +1,4 @@
-# `promtool test rules`: a healthy cluster alarms nobody, and each trouble the one who can end it.
+# For `promtool test rules`: a healthy cluster fires no alerts, and each fault fires the right one.
 rule_files: [rules.yml]
 evaluation_interval: 15s
 
@@ -25,7 +25,7 @@ tests:
       - { eval_time: 10m, alertname: MedullaCommitsSlow, exp_alerts: [] }
       - { eval_time: 10m, alertname: MedullaQuarantineWaits, exp_alerts: [] }
 
-  - name: a node is lost, and nobody leads
+  - name: a node is down and there is no leader
     interval: 15s
     input_series:
       - { series: 'up{job="medulla",instance="a"}', values: '1x60' }
@@ -39,31 +39,31 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: medulla, instance: b }
             exp_annotations:
-              summary: b does not answer
-              runbook: deploy/runbooks/lose-a-node.md
+              summary: b is not responding
+              runbook: deploy/docs/operations/lose-a-node.md
       - eval_time: 5m
         alertname: MedullaNodesMissing
         exp_alerts:
           - exp_labels: { severity: page, job: medulla }
             exp_annotations:
-              summary: The cluster has 1 living nodes, fewer than are watched
-              runbook: deploy/runbooks/lose-a-node.md
+              summary: "Live cluster nodes: 1, fewer than Prometheus monitors"
+              runbook: deploy/docs/operations/lose-a-node.md
       - eval_time: 5m
         alertname: MedullaNoLeader
         exp_alerts:
           - exp_labels: { severity: page, job: medulla }
             exp_annotations:
-              summary: "0 nodes lead the control plane, not one: nothing is planned"
-              runbook: deploy/runbooks/lose-the-quorum.md
+              summary: "The control plane has 0 leaders, not one; shards cannot move"
+              runbook: deploy/docs/operations/lose-the-quorum.md
       - eval_time: 5m
         alertname: MedullaShardsNotOpen
         exp_alerts:
           - exp_labels: { severity: page, job: medulla }
             exp_annotations:
-              summary: "Nobody serves 8 shards; `medulla shard list` says what they wait for"
-              runbook: deploy/runbooks/lose-a-node.md
+              summary: "8 shards are unavailable; see `medulla shard list`"
+              runbook: deploy/docs/operations/lose-a-node.md
 
-  - name: senders wait, and what they sent is refused
+  - name: slow acknowledgements, HTTP errors and quarantined messages
     interval: 15s
     input_series:
       - { series: 'medulla_mllp_answer_duration_seconds_bucket{job="medulla",instance="a",le="5"}', values: '0x200' }
@@ -78,22 +78,22 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, instance: a }
             exp_annotations:
-              summary: Senders of HL7 v2 wait 9.95s for a
-              runbook: deploy/runbooks/look-at-traces.md
+              summary: p99 ACK latency on a is 9.95s
+              runbook: deploy/docs/operations/tracing.md
       - eval_time: 15m
         alertname: MedullaHttpFails
         exp_alerts:
           - exp_labels: { severity: page, instance: a }
             exp_annotations:
-              summary: a fails more than one HTTP request of a hundred
-              runbook: deploy/runbooks/README.md
+              summary: a fails more than 1 % of HTTP requests
+              runbook: deploy/docs/operations/README.md
       - eval_time: 40m
         alertname: MedullaQuarantineWaits
         exp_alerts:
           - exp_labels: { severity: ticket, job: medulla }
             exp_annotations:
-              summary: "3 messages could not be taken and wait: `medulla quarantine list`"
-              runbook: deploy/runbooks/README.md
+              summary: "3 messages are in quarantine; see `medulla quarantine list`"
+              runbook: deploy/docs/operations/README.md
   - name: a stalled feed pages
     interval: 15s
     input_series:
@@ -104,5 +104,5 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: medulla, instance: a }
             exp_annotations:
-              summary: 1 feeds of a are stalled; the console says why
+              summary: 1 feeds on a are stalled; see the console
               runbook: deploy/runbooks/errors/MED-NODE-018.md

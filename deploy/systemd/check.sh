@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Does here what systemd would do, where it does not run: has the units read, starts the node, its
-# backup and the trial of that by their ExecStart lines as a user without rights, with the
-# credentials that the units name, and looks whether the node asks the kernel for more than its unit
-# allows. Needs root, systemd-analyze and strace; `medulla` is the one on the PATH.
+# Tests the units on a machine where systemd is not running. It verifies the unit files, then runs
+# the ExecStart lines of the node, the backup and the restore test as an unprivileged user with the
+# units' credentials. It also checks that the node makes only the system calls that its unit allows.
+# Needs root, systemd-analyze and strace. Uses the `medulla` on the PATH.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 medulla="$(command -v medulla)"
@@ -18,14 +18,14 @@ ended() {
 trap ended EXIT
 user=65534 # nobody
 
-# below LINE: the same with the places of a real machine below our folder.
+# below LINE: prints LINE with its system paths redirected into the test directory.
 below() {
   local places="/etc/medulla|/var/lib/medulla|/backup|/mnt/keys"
   sed -E "s#/usr/local/bin/medulla#$medulla#g; s#(^|[^[:alnum:]_./}-])($places)#\1$root\2#g" \
     <<< "$1"
 }
 setting() { sed -n "s/^$2=//p" "$here/$1"; }
-# started UNIT CAPABILITIES COMMAND...: as systemd starts it.
+# started UNIT CAPABILITIES COMMAND...: runs the command as systemd would.
 started() {
   local unit="$1" capabilities="$2"
   shift 2
@@ -48,7 +48,7 @@ mkdir -p "$root"/{etc/medulla,var/lib/medulla,var/cache,mnt/keys,backup}
 mkdir -p "$root"/run/credentials/medulla{,-restore-trial}.service
 medulla cert dev --out "$root/etc/medulla" --client icu-gateway > "$root/cert.log"
 touch "$root/etc/medulla/identities.toml"
-# The server's key is one that only root may read, handed over as a credential.
+# Only root can read the server key, so it is passed as a systemd credential.
 mv "$root/etc/medulla/server.key" "$root/run/credentials/medulla.service/"
 cat > "$root/etc/medulla/medulla.toml" <<END
 data = "$root/var/lib/medulla"
@@ -79,7 +79,7 @@ timeout 60 bash -c "until grep -qs ^following '$root/backup.log'; do sleep 0.2; 
 kill "$(child $!)"
 wait $!
 ln -s followed "$root/backup/newest"
-kill "$(child "$(child $node)")" # the node, which strace runs
+kill "$(child "$(child $node)")" # the node process, which runs under strace
 wait %1
 
 echo "== what it asks the kernel for"

@@ -1,14 +1,15 @@
-// What is allowed unless the site has policies of its own (`policies` in `[identity]`). Everything
-// else is denied. Principals are users in roles, with `facilities`; resources are patients, devices,
-// facilities (with `facilities`) and desks: what belongs to no single one of them.
+// The default access policies, used unless the site configures its own (`policies` in
+// `[identity]`). Anything that is not permitted here is denied. Principals are users, with roles
+// and `facilities`. Resources are patients, devices and facilities, each with `facilities`, and
+// desks. A desk is a function that belongs to no single entity, such as a list or the audit log.
 
-// Who treats patients sees and writes what treatment needs: where they work, or wherever the patient
-// is when they broke the glass.
+// Clinicians can read and write data for treatment in the facilities where they work, or in any
+// facility with break-glass access.
 @id("clinicians-treat")
 permit (principal in Role::"clinician", action, resource)
 when {
   (["TREAT", "ETREAT"].contains(context.purpose) ||
-   // They give patients what these may take along, and look after beds and devices.
+   // They can also read data on a patient's request, and beds and devices for operations.
    action == Action::"read" &&
    (context.purpose == "PATRQT" || context.purpose == "HOPERAT" && !(resource is Patient))) &&
   action != Action::"erase" &&
@@ -20,9 +21,9 @@ when {
    context.emergency)
 };
 
-// What carries a security label, such as records of a programme for substance use (42 CFR Part 2), is
-// seen by those who have the role for it, with the patient's consent, in an emergency, and by the
-// patient. The labels R and V on the Patient apply to the whole record.
+// Data with a security label, such as substance use disorder records (42 CFR Part 2), is visible
+// only with the role for it, with the patient's consent, in an emergency, or on the patient's own
+// request. The labels R and V on the Patient resource apply to the whole record.
 @id("labelled-parts-are-withheld")
 forbid (principal, action == Action::"read", resource)
 when { !resource.labels.isEmpty() }
@@ -31,9 +32,10 @@ unless {
   (principal in Role::"privacy-officer" || context.own_record) && context.purpose == "PATRQT"
 };
 
-// Who may see a record is the patient's word. Whoever treats records it too, but not where it keeps
-// the record, or labelled parts of it, from them: then a privacy officer does, or the system by which
-// patients are registered. Whom a consent refuses by name never changes it, whatever stands here.
+// The patient's consent controls access to a record. Clinicians can record a consent, unless the
+// record or its labelled parts are withheld from them. In that case a privacy officer or the
+// registration system must record it. A user whom a consent denies by name can never change that
+// consent, regardless of these policies.
 @id("nobody-opens-a-record-to-themselves")
 forbid (principal, action, resource is Patient)
 when { context.records_consent && (context.consent == "deny" || !resource.labels.isEmpty()) }
@@ -46,7 +48,7 @@ unless {
 permit (principal in Role::"privacy-officer", action, resource is Patient)
 when { context.records_consent };
 
-// Lists of patients and alerts; each entry is judged again.
+// Lists of patients and alerts. Each entry is also authorised individually.
 @id("clinicians-list")
 permit (principal in Role::"clinician", action == Action::"read", resource in Group::"clinical-desks")
 when {
@@ -54,13 +56,14 @@ when {
   context.purpose == "HOPERAT" && resource == Desk::"facilities"
 };
 
-// A question over all patients shows those of every facility. Who works somewhere asks over those who
-// lie there: as a list, of which each entry is judged.
+// A query over all patients covers every facility, so only clinicians without a facility
+// restriction may run it. Other clinicians query the patients of their facilities as a list, in
+// which each entry is authorised individually.
 @id("unbound-clinicians-ask-over-all")
 permit (principal in Role::"clinician", action == Action::"read", resource == Desk::"query")
 when { ["TREAT", "ETREAT", "HOPERAT"].contains(context.purpose) && principal.facilities.isEmpty() };
 
-// Sending systems write; they read nothing back.
+// Sending systems can write but cannot read.
 @id("systems-report")
 permit (
   principal in Role::"system",
@@ -68,7 +71,7 @@ permit (
   resource
 ) when { !(resource is Desk) };
 
-// Systems to which this node sends HL7 v2, and those that ask it by queries: of patients alone.
+// Systems that receive HL7 v2 from this node or send it HL7 v2 queries. They cannot read desks.
 @id("receivers-are-told")
 permit (principal in Role::"receiver", action == Action::"read", resource)
 when {
@@ -78,7 +81,7 @@ when {
    principal.facilities.containsAny(resource.facilities))
 };
 
-// Researchers get aggregates of de-identified data from SQL, and no single record.
+// Researchers get SQL aggregates of de-identified data, but no individual records.
 @id("researchers-ask-for-aggregates")
 permit (principal in Role::"researcher", action == Action::"read", resource)
 when {
@@ -88,7 +91,8 @@ when {
    (principal.facilities.isEmpty() || principal.facilities.containsAny(resource.facilities)))
 };
 
-// The purpose HPAYMT shows claims, coverage, encounters, diagnoses and procedures, but no findings.
+// The purpose HPAYMT covers claims, coverage, encounters, diagnoses and procedures, but no other
+// clinical data.
 @id("billing-reads-for-payment")
 permit (principal in Role::"billing", action == Action::"read", resource)
 when {
@@ -113,19 +117,19 @@ when {
 permit (principal in Role::"operator", action, resource in Group::"operating-desks")
 when { ["HSYSADMIN", "HOPERAT"].contains(context.purpose) };
 
-// They note what they found, too: that is a record of its own.
+// Auditors can also record the outcome of a review, which creates its own audit record.
 @id("auditors-review")
 permit (principal in Role::"auditor", action == Action::"execute", resource == Desk::"audit");
 
 @id("auditors-read-the-trail")
 permit (principal in Role::"auditor", action == Action::"read", resource == Desk::"audit");
 
-// They answer those who ask for their own data: all of it, and who saw it.
+// Privacy officers handle patients' access requests: the complete record and its access history.
 @id("privacy-officers-give-copies")
 permit (principal in Role::"privacy-officer", action == Action::"read", resource is Patient)
 when { context.purpose == "PATRQT" };
 
-// They search consents. Each match is judged again in its patient's record.
+// Privacy officers can search consents. Each match is also authorised against its patient's record.
 @id("privacy-officers-find-consents")
 permit (
   principal in Role::"privacy-officer",
@@ -133,7 +137,7 @@ permit (
   resource == Facility::"directory.Consent"
 ) when { context.purpose == "PATRQT" };
 
-// A record is erased because the patient asks, or because nobody has to keep it any longer.
+// A record is erased on the patient's request, or because its retention period has ended.
 @id("privacy-officers-erase")
 permit (principal in Role::"privacy-officer", action == Action::"erase", resource is Patient)
 when { ["PATRQT", "HOPERAT"].contains(context.purpose) };
@@ -153,7 +157,7 @@ when {
 @id("administrators-end-sessions")
 permit (principal in Role::"administrator", action, resource == Desk::"sessions");
 
-// Policies and organisations, for a whole cluster. Whoever changes policies must be able to change
-// them again: the node refuses others.
+// Administrators manage policies and tenants for the whole cluster. The node rejects a policy
+// change that would prevent its author from changing the policies again.
 @id("administrators-govern")
 permit (principal in Role::"administrator", action, resource in Group::"governing-desks");

@@ -1,23 +1,23 @@
-//! With the feature `fdb`: makes `libfdb_c.a`, a stand-in that the linker finds where it looks for
-//! the FoundationDB client, and that loads the real `libfdb_c.so` when it is first called. So what
-//! is built needs no FoundationDB on the machine that builds it, and starts without one.
+//! With the `fdb` feature, builds `libfdb_c.a`: a stub that the linker finds in place of the
+//! FoundationDB client, and that loads the real `libfdb_c.so` on first use. As a result,
+//! FoundationDB is not needed to build or to start the program.
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     println!("cargo:rerun-if-changed=shim/fdb_c.c");
     #[cfg(feature = "fdb")]
-    stand_in();
+    build_client_stub();
 }
 
 #[cfg(feature = "fdb")]
-fn stand_in() {
+fn build_client_stub() {
     cc::Build::new()
         .file("shim/fdb_c.c")
         .warnings(true)
         .extra_warnings(true)
         .warnings_into_errors(true)
-        // foundationdb-sys asks for `-lfdb_c` itself; only the folder is named here, and before
-        // those that it names, because this package depends on it.
+        // foundationdb-sys passes `-lfdb_c` itself, so only the search path is emitted here. It
+        // precedes that crate's search paths because this package depends on it.
         .cargo_metadata(false)
         .compile("fdb_c");
     if let Some(folder) = std::env::var_os("OUT_DIR") {

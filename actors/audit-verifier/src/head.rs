@@ -1,13 +1,13 @@
-//! A signed head: what the log was at one size. One signature may cover the heads of many shards;
-//! then it is over the root of a tree whose leaves they are.
+//! Signed tree heads: the root of the log at a given size. One signature may cover the heads of
+//! many shards, in which case it signs the root of a Merkle tree whose leaves are those heads.
 
 use ed25519_dalek::{Signature, VerifyingKey};
 
 use crate::tree::{Hash, digest, leaf, node};
 
-const ALONE: u8 = 1;
-const TOGETHER: u8 = 2;
-/// Format, shard, size, root, time, key.
+const FORMAT_SINGLE: u8 = 1;
+const FORMAT_BATCH: u8 = 2;
+/// Length of the signed fields: format version, shard, size, root, time and key id.
 const SIGNED_BYTES: usize = 1 + 2 + 8 + 32 + 8 + 8;
 const SIGNATURE_BYTES: usize = 64;
 
@@ -18,7 +18,7 @@ pub(crate) struct Head {
 }
 
 impl Head {
-    /// The head, if one of the keys signed it.
+    /// Parses a head, returning `None` unless it was signed by one of `keys`.
     pub(crate) fn read(bytes: &[u8], keys: &[VerifyingKey]) -> Option<Self> {
         let (signed, rest) = bytes.split_at_checked(SIGNED_BYTES)?;
         let (signature, together) = rest.split_at_checked(SIGNATURE_BYTES)?;
@@ -27,13 +27,14 @@ impl Head {
             signed.get(51..) == id.get(..8)
         };
         let key = keys.iter().find(is_named)?;
-        // The form that is signed has the first format, whichever way it is signed.
-        let alone = [&b"medulla/audit/tree-head/1\0"[..], &[ALONE], signed.get(1..)?].concat();
+        // The signed encoding always uses format version 1, even for a head signed in a batch.
+        let alone =
+            [&b"medulla/audit/tree-head/1\0"[..], &[FORMAT_SINGLE], signed.get(1..)?].concat();
         let message = match (signed.first()?, together) {
-            (&ALONE, []) => alone,
-            (&TOGETHER, [a, b, c, d, siblings @ ..]) => {
+            (&FORMAT_SINGLE, []) => alone,
+            (&FORMAT_BATCH, [a, b, c, d, siblings @ ..]) => {
                 let (index, count) = (u16::from_be_bytes([*a, *b]), u16::from_be_bytes([*c, *d]));
-                let root = root_over(leaf(&alone), (index, count), siblings)?;
+                let root = root_from_proof(leaf(&alone), index, count, siblings)?;
                 [&b"medulla/audit/tree-heads-together/1\0"[..], &count.to_be_bytes()[..], &root]
                     .concat()
             }
@@ -49,8 +50,8 @@ impl Head {
     }
 }
 
-/// Follows an inclusion proof upwards, RFC 9162 section 2.1.3.2.
-fn root_over(leaf: Hash, (index, count): (u16, u16), siblings: &[u8]) -> Option<Hash> {
+/// Computes the root implied by an inclusion proof (RFC 9162 section 2.1.3.2).
+fn root_from_proof(leaf: Hash, index: u16, count: u16, siblings: &[u8]) -> Option<Hash> {
     let (mut place, mut last, mut root) = (index, count.checked_sub(1)?, leaf);
     let (mut siblings, rest) = {
         let (whole, rest) = siblings.as_chunks::<32>();

@@ -1,10 +1,10 @@
-//! Checks an audit log that somebody exported (`medulla audit export --format log`), without any
-//! of the code that wrote it (AUD-2). Run it on another machine, with the public key and the heads
-//! that it remembers from before: whoever holds root where the log is can change neither.
+//! Verifies an exported audit log (`medulla audit export --format log`) without using any of the
+//! code that wrote it (AUD-2). Run it on another machine, with the public key and the heads saved
+//! by earlier runs, so that an attacker with root access to the log's host can change neither.
 //!
-//! The log is text, one JSON object a line, numbers of bytes in hexadecimal:
-//! `{"shard": 3, "size": 17, "head": ".."}` is a signed head of the first 17 records of shard 3,
-//! `{"shard": 3, "index": 0, "row": ".."}` a record. The heads of a shard stand before its records.
+//! The export is text with one JSON object per line and byte strings in hexadecimal. `{"shard": 3,
+//! "size": 17, "head": ".."}` is a signed head for the first 17 records of shard 3, and `{"shard":
+//! 3, "index": 0, "row": ".."}` is a record. A shard's heads precede its records.
 
 mod head;
 mod shard;
@@ -19,24 +19,27 @@ use tree::Hash;
 
 pub use shard::{Finding, Verdict};
 
-/// Size and root of a log as it was when it was last found to be sound.
-pub type Remembered = BTreeMap<u16, (u64, Hash)>;
+/// The size and root of each shard's log at its last successful verification.
+pub type SavedHeads = BTreeMap<u16, (u64, Hash)>;
 
-/// An export that is being read.
+/// A streaming verifier for an exported log.
 pub struct Verifier {
     keys: Vec<VerifyingKey>,
-    remembered: Remembered,
+    remembered: SavedHeads,
     shards: BTreeMap<u16, ShardLog>,
 }
 
 impl Verifier {
-    /// A verifier that trusts some public keys, one for each node, and what it knows from before.
+    /// Creates a verifier that trusts the given public keys (one per node) and the heads saved by
+    /// an earlier run.
     ///
     /// # Errors
-    /// In words, when a key is none.
-    pub fn new(public_keys: &[[u8; 32]], remembered: Remembered) -> Result<Self, String> {
+    /// Returns an error message if a key is not a valid Ed25519 public key.
+    pub fn new(public_keys: &[[u8; 32]], remembered: SavedHeads) -> Result<Self, String> {
         let keys = public_keys.iter().map(VerifyingKey::from_bytes);
-        let keys = keys.collect::<Result<_, _>>().map_err(|_| "a key is no Ed25519 key")?;
+        let keys = keys
+            .collect::<Result<_, _>>()
+            .map_err(|_| "a key is not a valid Ed25519 public key")?;
         Ok(Self { keys, remembered, shards: BTreeMap::new() })
     }
 
@@ -45,27 +48,29 @@ impl Verifier {
         self.shards.entry(shard).or_insert_with(|| ShardLog::new(shard, known))
     }
 
-    /// Takes a signed head of the first `size` records of a shard, before the first of them.
+    /// Adds a signed head for the first `size` records of a shard. Heads must be added before the
+    /// shard's first record.
     pub fn head(&mut self, shard: u16, size: u64, head: &[u8]) {
         let head = head::Head::read(head, &self.keys);
         self.log(shard).head(size, head);
     }
 
-    /// Takes a record of a shard, in order.
+    /// Adds the next record of a shard. Records must be added in order.
     pub fn row(&mut self, shard: u16, index: u64, row: &[u8]) {
         self.log(shard).row(index, row);
     }
 
-    /// Takes a line.
+    /// Processes one line of the export.
     ///
     /// # Errors
-    /// In words, when it is no line of an export; nothing after it can be trusted.
+    /// Returns an error message if the line is not in the export format. Nothing after that line
+    /// can be trusted.
     pub fn line(&mut self, line: &str) -> Result<(), String> {
         let value: Value = serde_json::from_str(line).map_err(|_| "a line is not JSON")?;
         let number = |name: &str| value.get(name).and_then(Value::as_u64);
         let bytes = |name: &str| hex::decode(value.get(name)?.as_str()?).ok();
         let shard = number("shard").and_then(|shard| u16::try_from(shard).ok());
-        let shard = shard.ok_or("a line names no shard")?;
+        let shard = shard.ok_or("a line has no valid shard number")?;
         match (number("size"), bytes("head"), number("index"), bytes("row")) {
             (Some(size), Some(head), None, None) => self.head(shard, size, &head),
             (None, None, Some(index), Some(row)) => self.row(shard, index, &row),
@@ -74,7 +79,8 @@ impl Verifier {
         Ok(())
     }
 
-    /// The verdict on each shard, also on those that are missing altogether.
+    /// Returns the result for each shard, including previously verified shards that are missing
+    /// from the export.
     #[must_use]
     pub fn finish(mut self) -> Vec<Verdict> {
         for (shard, known) in self.remembered {
@@ -84,9 +90,9 @@ impl Verifier {
     }
 }
 
-/// What to remember of sound logs, a line a shard.
+/// Serialises the size and root of verified logs for the next run, one line per shard.
 #[must_use]
-pub fn memory_of(verdicts: &[Verdict]) -> String {
+pub fn encode_saved_heads(verdicts: &[Verdict]) -> String {
     let line = |verdict: &Verdict| {
         let root = hex::encode(verdict.root);
         json!({ "shard": verdict.shard, "size": verdict.records, "root": root }).to_string() + "\n"
@@ -94,24 +100,24 @@ pub fn memory_of(verdicts: &[Verdict]) -> String {
     verdicts.iter().map(line).collect()
 }
 
-/// Reads what [`memory_of`] wrote.
+/// Parses the output of [`encode_saved_heads`].
 ///
 /// # Errors
-/// In words, when it is something else: then nothing is known from before, which must not pass
-/// unseen.
-pub fn remember(text: &str) -> Result<Remembered, String> {
+/// Returns an error message if the text is malformed. Ignoring malformed text would silently
+/// discard the heads of earlier runs.
+pub fn parse_saved_heads(text: &str) -> Result<SavedHeads, String> {
     let line = |line: &str| {
         let value: Value = serde_json::from_str(line).ok()?;
         let number = |name: &str| value.get(name)?.as_u64();
-        let root = key_of(value.get("root")?.as_str()?)?;
+        let root = parse_hex_key(value.get("root")?.as_str()?)?;
         Some((u16::try_from(number("shard")?).ok()?, (number("size")?, root)))
     };
     let lines = text.lines().map(line).collect::<Option<_>>();
-    lines.ok_or_else(|| "what is remembered cannot be read".to_owned())
+    lines.ok_or_else(|| "the heads saved by an earlier run cannot be read".to_owned())
 }
 
-/// A public key from its hexadecimal digits.
+/// Parses a public key from hexadecimal digits.
 #[must_use]
-pub fn key_of(text: &str) -> Option<[u8; 32]> {
+pub fn parse_hex_key(text: &str) -> Option<[u8; 32]> {
     hex::decode(text).ok()?.try_into().ok()
 }

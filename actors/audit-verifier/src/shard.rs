@@ -1,5 +1,6 @@
-//! The log of one shard. Only signed heads, and what is remembered, prove anything; the digests
-//! beside each record can be made anew by whoever changes it, but tell the place when they are not.
+//! Verification of one shard's log. Only signed heads and heads saved by earlier runs are proof. An
+//! attacker can recompute the digests stored with each record, but if they were not recomputed,
+//! they locate the change.
 
 use std::collections::BTreeMap;
 
@@ -7,47 +8,47 @@ use crate::head::Head;
 use crate::tree::{Hash, Tree, digest, leaf};
 
 const ROW_FORMAT: u8 = 1;
-const ANOTHER: &str = "there was another history: the log was written anew";
+const HISTORY_REWRITTEN: &str = "the log was rewritten: a head records a different history";
 
-/// What is wrong with a log.
+/// A problem found in a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// The first record that shows it.
+    /// The index of the first record that may be affected.
     pub first: u64,
-    /// Where none shows it alone, it is one of `first..=at_most`.
+    /// If the record cannot be identified exactly, its index is in `first..=at_most`.
     pub at_most: u64,
-    /// In words.
+    /// A description of the problem.
     pub what: &'static str,
 }
 
-/// What became of one shard's log.
+/// The result of verifying one shard's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
     /// The shard.
     pub shard: u16,
-    /// Records that were read.
+    /// The number of records read.
     pub records: u64,
-    /// Those before this one are proven.
+    /// Records before this index are proven intact.
     pub proven: u64,
-    /// Root of the tree over them.
+    /// The root of the Merkle tree over the records.
     pub root: Hash,
-    /// Nothing: the log is sound.
+    /// The problem found, or `None` if the log is intact.
     pub finding: Option<Finding>,
 }
 
 pub(crate) struct ShardLog {
     shard: u16,
     records: u64,
-    /// Roots that the log must have, by size.
+    /// The expected roots, by log size.
     heads: BTreeMap<u64, Hash>,
-    /// The same from an earlier run: what cannot have been signed anew.
+    /// The size and root saved by an earlier run, which an attacker cannot replace by re-signing.
     known: Option<(u64, Hash)>,
     tree: Tree,
-    /// The running digest beside the record before.
+    /// The chain digest after the previous record.
     chain: Hash,
-    /// Records before this one are proven.
+    /// Records before this index are proven intact.
     proven: u64,
-    /// The first record that does not fit what stands beside it.
+    /// The first record that does not match its stored digests.
     suspect: Option<(u64, &'static str)>,
     finding: Option<Finding>,
 }
@@ -67,23 +68,31 @@ impl ShardLog {
         }
     }
 
-    fn find(&mut self, first: u64, at_most: u64, what: &'static str) {
+    fn record_finding(&mut self, first: u64, at_most: u64, what: &'static str) {
         if self.finding.as_ref().is_none_or(|known| first < known.first) {
             self.finding = Some(Finding { first, at_most, what });
         }
     }
 
-    /// A head, before the first record.
+    /// Adds a head. Heads must precede the first record.
     pub(crate) fn head(&mut self, size: u64, head: Option<Head>) {
         let Some(head) = head.filter(|head| head.shard == self.shard && head.size == size) else {
             let before = size.saturating_sub(1);
-            return self.find(before, before, "the head behind it is not signed by a known key");
+            return self.record_finding(
+                before,
+                before,
+                "the head that follows it is not signed by a trusted key",
+            );
         };
         if self.records > 0 {
-            return self.find(self.tree.size, self.tree.size, "a head comes after the records");
+            return self.record_finding(
+                self.tree.size,
+                self.tree.size,
+                "a head comes after the records",
+            );
         }
         if self.heads.insert(size, head.root).is_some_and(|other| other != head.root) {
-            self.find(0, size.saturating_sub(1), ANOTHER);
+            self.record_finding(0, size.saturating_sub(1), HISTORY_REWRITTEN);
         }
     }
 
@@ -94,11 +103,12 @@ impl ShardLog {
         }
         let due = self.tree.size;
         if index != due {
-            let what = if index > due { "it is missing" } else { "it is there twice" };
-            return self.find(due.min(index), due.min(index), what);
+            let what =
+                if index > due { "the record is missing" } else { "the record is duplicated" };
+            return self.record_finding(due.min(index), due.min(index), what);
         }
         let (Some((&ROW_FORMAT, rest)), true) = (row.split_first(), row.len() >= 65) else {
-            return self.find(due, due, "it cannot be read");
+            return self.record_finding(due, due, "the record cannot be read");
         };
         let (beside, record) = rest.split_at(64);
         let (leaf_beside, chain_beside) = beside.split_at(32);
@@ -106,9 +116,9 @@ impl ShardLog {
         self.chain = digest(&[&[2], &self.chain, &leaf]);
         if self.suspect.is_none() {
             if leaf != leaf_beside {
-                self.suspect = Some((due, "it was altered, or the digest beside it"));
+                self.suspect = Some((due, "the record or its stored hash was altered"));
             } else if self.chain != chain_beside {
-                self.suspect = Some((due, "it is not what followed the record before"));
+                self.suspect = Some((due, "the record does not continue the hash chain"));
             }
         }
         self.tree.push(leaf);
@@ -117,16 +127,19 @@ impl ShardLog {
 
     fn compare(&mut self) {
         let (size, root) = (self.tree.size, self.tree.root());
-        // Heads that fitted so far were signed by somebody who has the key: they prove nothing now.
+        // If the root differs from the one saved by an earlier run, the heads that matched so far
+        // may have been forged with the signing key, so they no longer prove anything.
         if self.known.is_some_and(|known| known.0 == size && known.1 != root) {
             self.proven = 0;
-            return self.find(0, size - 1, ANOTHER);
+            return self.record_finding(0, size - 1, HISTORY_REWRITTEN);
         }
         let Some(head) = self.heads.get(&size) else { return };
         match self.suspect {
-            Some((index, what)) => self.find(index, index, what),
+            Some((index, what)) => self.record_finding(index, index, what),
             None if *head == root => self.proven = size,
-            None => self.find(self.proven, size - 1, "one of them was altered"),
+            None => {
+                self.record_finding(self.proven, size - 1, "a record in this range was altered")
+            }
         }
     }
 
@@ -136,11 +149,11 @@ impl ShardLog {
         let is_cut = longest.is_some_and(|longest| *longest > size);
         if self.finding.is_none() {
             if let Some((index, what)) = self.suspect {
-                self.find(index, index, what);
+                self.record_finding(index, index, what);
             } else if is_cut {
-                self.find(size, size, "the log is cut off before it");
+                self.record_finding(size, size, "the log is truncated before this record");
             } else if self.proven < size {
-                self.find(self.proven, size - 1, "no head covers it");
+                self.record_finding(self.proven, size - 1, "not covered by a signed head");
             }
         }
         let Self { shard, records, proven, tree, finding, .. } = self;

@@ -1,4 +1,4 @@
-//! The Merkle tree of RFC 9162 section 2.1.1, grown at its right edge.
+//! The append-only Merkle tree of RFC 9162 section 2.1.1.
 
 use sha2::{Digest, Sha256};
 
@@ -17,7 +17,7 @@ pub(crate) fn digest(parts: &[&[u8]]) -> Hash {
     parts.iter().fold(Sha256::new(), |hasher, part| hasher.chain_update(part)).finalize().into()
 }
 
-/// Roots of the perfect trees that make up the whole, the largest first.
+/// The roots of the perfect subtrees that make up the tree, largest first.
 #[derive(Default)]
 pub(crate) struct Tree {
     pub(crate) size: u64,

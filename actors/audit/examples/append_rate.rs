@@ -1,6 +1,7 @@
-//! Prints how many records per second one core appends and verifies, with the running digest, and
-//! what a head costs. Run with `cargo run --release -p actors-audit --example append_rate`.
-#![expect(clippy::print_stdout, reason = "the figures are the output")]
+//! Measures how many records per second one core appends and verifies, including the hash chain and
+//! the cost of signing tree heads. Run with `cargo run --release -p actors-audit --example
+//! append_rate`.
+#![expect(clippy::print_stdout, reason = "the example prints its measurements")]
 #![expect(clippy::disallowed_methods, reason = "a measurement needs the real clock")]
 
 use std::time::Instant;
@@ -19,7 +20,8 @@ fn main() {
     }
 }
 
-/// Appends in batches on a clone of the log's end, with a signed head per batch; then verifies.
+/// Appends records in batches to a clone of the appender, signs one tree head per batch, then
+/// verifies the log.
 fn measure(batch_records: u32, records: u32) {
     let signer = HeadSigner::new(&[1; 32]);
     let (mut end, mut rows, mut heads) = (Appender::new(SHARD), Vec::new(), Vec::new());

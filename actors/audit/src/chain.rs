@@ -1,6 +1,6 @@
-//! The running digest over the leaf hashes of one shard. It needs no key, so it proves nothing
-//! against somebody who recomputes it; it says where a careless change begins, and makes a careful
-//! one rewrite every later row.
+//! The hash chain over the leaf hashes of one shard. The chain is unkeyed, so an attacker can
+//! recompute it. It locates the start of a naive modification, and forces a careful attacker to
+//! rewrite every later row.
 
 use schema_types::ids::ShardId;
 use sha2::{Digest, Sha256};
@@ -10,13 +10,14 @@ use crate::hash::{Hash, tagged_pair};
 const GENESIS_DOMAIN: &[u8] = b"medulla/audit/chain/1\0";
 const LINK_PREFIX: u8 = 2;
 
-/// The running digest before or after a row: SHA-256 of a two byte, the digest before, and the
-/// leaf hash. It starts with the shard's number, so that rows of another shard do not fit.
+/// The chain digest before or after a row: the SHA-256 of the byte `0x02`, the previous digest and
+/// the leaf hash. The chain is seeded with the shard number, so rows from another shard do not
+/// verify.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Chain(Hash);
 
 impl Chain {
-    /// The digest before the first row of a shard.
+    /// Returns the digest that precedes the first row of a shard.
     #[must_use]
     pub fn genesis(shard: ShardId) -> Self {
         let mut hasher = Sha256::new();
@@ -25,19 +26,19 @@ impl Chain {
         Self(hasher.finalize().into())
     }
 
-    /// Continues from a stored digest, for example that of the last row.
+    /// Resumes the chain from a stored digest, for example the digest of the last row.
     #[must_use]
     pub const fn from_digest(digest: Hash) -> Self {
         Self(digest)
     }
 
-    /// The digest after a row with this leaf hash.
+    /// Returns the chain digest after a row with the given leaf hash.
     #[must_use]
     pub fn next(&self, leaf_hash: &Hash) -> Self {
         Self(tagged_pair(LINK_PREFIX, &self.0, leaf_hash))
     }
 
-    /// The digest.
+    /// Returns the digest.
     #[must_use]
     pub const fn digest(&self) -> &Hash {
         &self.0

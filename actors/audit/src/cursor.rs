@@ -1,4 +1,4 @@
-//! Reads fixed-width big-endian fields from bytes; every read says whether there was enough.
+//! A bounds-checked reader for fixed-width big-endian fields.
 
 use crate::error::AuditError;
 

@@ -1,14 +1,14 @@
-//! What can go wrong outside the verifier; the verifier reports findings instead of failing.
+//! Errors of the audit log. The verifier does not use them: it reports findings instead of failing.
 
 use schema_types::error_code::ErrorCode;
 
-/// Why an audit value was refused.
+/// The reason an audit value was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AuditError {
-    /// The stored or received bytes do not have the shape they must have.
+    /// The stored or received bytes are not in the expected format.
     #[error("malformed {what}")]
     Malformed {
-        /// Which value: `frontier`, `leaf row`, `tree head`, `public key`.
+        /// The kind of value: `frontier`, `leaf row`, `tree head` or `public key`.
         what: &'static str,
     },
     /// The record is longer than [`crate::limits::RECORD_BYTES_MAX`].
@@ -20,15 +20,15 @@ pub enum AuditError {
     /// The head was not signed by this key, or was altered after signing.
     #[error("signature of the tree head does not verify")]
     Signature,
-    /// The head names another key than the one it is checked against.
+    /// The head's key id does not match the key used to verify it.
     #[error("tree head was signed with another key")]
     KeyUnknown,
-    /// The index or size asked for is not in the tree.
+    /// The requested index or size is outside the tree.
     #[error("index or size {value} is outside the tree of {size} leaves")]
     OutOfRange {
-        /// What was asked for.
+        /// The requested index or size.
         value: u64,
-        /// Leaves in the tree.
+        /// The number of leaves in the tree.
         size: u64,
     },
     /// The source of leaf hashes has no hash at an index below its size.
@@ -37,13 +37,13 @@ pub enum AuditError {
         /// The missing index.
         index: u64,
     },
-    /// A proof does not lead to the root it should prove.
+    /// A proof does not produce the expected root.
     #[error("proof does not verify")]
     Proof,
 }
 
 impl AuditError {
-    /// The stable code for users.
+    /// Returns the stable error code reported to users.
     #[must_use]
     pub const fn code(&self) -> ErrorCode {
         match self {

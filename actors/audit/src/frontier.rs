@@ -1,5 +1,5 @@
-//! The right edge of a growing Merkle tree: the roots of the perfect subtrees that a tree of this
-//! size consists of. It is all that appending and the current root need.
+//! The frontier (right edge) of a growing Merkle tree: the roots of the perfect subtrees that make
+//! up the tree. It is sufficient for appending leaves and computing the current root.
 
 use crate::cursor::Cursor;
 use crate::error::AuditError;
@@ -8,8 +8,8 @@ use crate::limits::LEVELS_MAX;
 
 const FORMAT: u8 = 1;
 
-/// A Merkle tree (RFC 9162 section 2.1.1) reduced to what appending needs: at most
-/// [`LEVELS_MAX`] hashes. Cloning is cheap, so that a batch can be built and dropped.
+/// The state needed to append to a Merkle tree (RFC 9162 section 2.1.1): at most [`LEVELS_MAX`]
+/// hashes. Cloning is cheap, so a batch can be built on a clone and discarded.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Frontier {
     size: u64,
@@ -18,13 +18,13 @@ pub struct Frontier {
 }
 
 impl Frontier {
-    /// The empty tree.
+    /// Creates an empty tree.
     #[must_use]
     pub const fn new() -> Self {
         Self { size: 0, peaks: Vec::new() }
     }
 
-    /// Leaves in the tree.
+    /// Returns the number of leaves in the tree.
     #[must_use]
     pub const fn size(&self) -> u64 {
         self.size
@@ -46,11 +46,11 @@ impl Frontier {
         }
         self.peaks.push(node);
         self.size += 1;
-        debug_assert_eq!(self.peaks.len(), peaks_of(self.size));
+        debug_assert_eq!(self.peaks.len(), peak_count(self.size));
         index
     }
 
-    /// The root of the tree. Costs one node hash per subtree, at most [`LEVELS_MAX`].
+    /// Returns the root of the tree. Costs one node hash per subtree, at most [`LEVELS_MAX`].
     #[must_use]
     pub fn root(&self) -> Hash {
         let mut from_the_right = self.peaks.iter().rev();
@@ -59,7 +59,7 @@ impl Frontier {
         })
     }
 
-    /// Fixed binary form: format byte, size (8 bytes, big-endian), the subtree roots.
+    /// Encodes the frontier as: format version byte, size (8 bytes, big-endian), subtree roots.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(9 + self.peaks.len() * 32);
@@ -69,11 +69,12 @@ impl Frontier {
         bytes
     }
 
-    /// Reads [`Self::encode`]'s form.
+    /// Decodes the output of [`Self::encode`].
     ///
     /// # Errors
-    /// [`AuditError::Malformed`] when the length does not fit the size or the format is unknown.
-    /// Altered hashes are not detected here: compare [`Self::root`] with a signed head.
+    /// Returns [`AuditError::Malformed`] if the length does not match the size or the format
+    /// version is unknown. Altered hashes are not detected here; compare [`Self::root`] with a
+    /// signed head.
     pub fn decode(bytes: &[u8]) -> Result<Self, AuditError> {
         let mut cursor = Cursor::new(bytes, "frontier");
         cursor.expect_byte(FORMAT)?;
@@ -82,7 +83,7 @@ impl Frontier {
             return Err(AuditError::Malformed { what: "frontier" });
         }
         let mut peaks = Vec::with_capacity(LEVELS_MAX);
-        for _ in 0..peaks_of(size) {
+        for _ in 0..peak_count(size) {
             peaks.push(cursor.take()?);
         }
         cursor.end()?;
@@ -90,7 +91,7 @@ impl Frontier {
     }
 }
 
-/// Perfect subtrees in a tree of `size` leaves.
-fn peaks_of(size: u64) -> usize {
+/// Returns the number of perfect subtrees in a tree of `size` leaves.
+fn peak_count(size: u64) -> usize {
     usize::try_from(size.count_ones()).unwrap_or(LEVELS_MAX)
 }

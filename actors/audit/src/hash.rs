@@ -1,5 +1,5 @@
-//! The three hashes of the log: leaf and node as RFC 9162 section 2.1.1 defines them, and the root
-//! of the empty tree.
+//! The hash functions of the log: the leaf hash, the node hash and the root of the empty tree, as
+//! defined in RFC 9162 section 2.1.1.
 
 use sha2::{Digest, Sha256};
 
@@ -9,7 +9,7 @@ pub type Hash = [u8; 32];
 const LEAF_PREFIX: u8 = 0;
 const NODE_PREFIX: u8 = 1;
 
-/// Hash of a leaf: SHA-256 of a zero byte and the leaf.
+/// Returns the hash of a leaf: the SHA-256 of the byte `0x00` followed by the leaf.
 #[must_use]
 pub fn leaf_hash(leaf: &[u8]) -> Hash {
     let mut hasher = Sha256::new();
@@ -18,13 +18,14 @@ pub fn leaf_hash(leaf: &[u8]) -> Hash {
     hasher.finalize().into()
 }
 
-/// Hash of an inner node: SHA-256 of a one byte and the hashes of its two children.
+/// Returns the hash of an inner node: the SHA-256 of the byte `0x01` followed by the hashes of its
+/// two children.
 #[must_use]
 pub fn node_hash(left: &Hash, right: &Hash) -> Hash {
     tagged_pair(NODE_PREFIX, left, right)
 }
 
-/// Root of the tree without leaves: SHA-256 of nothing.
+/// Returns the root of the empty tree: the SHA-256 of the empty string.
 #[must_use]
 pub fn empty_root() -> Hash {
     Sha256::digest([]).into()

@@ -1,5 +1,6 @@
-//! Tree heads and their signatures: what a shard's log was at one size, stated by a key that is not
-//! in the store (AUD-2). Ed25519 over a domain-separated fixed form.
+//! Signed tree heads. A head records the root of a shard's log at a given size and is signed with a
+//! key kept outside the store (AUD-2). Signatures are Ed25519 over a fixed, domain-separated
+//! encoding.
 
 use std::fmt;
 
@@ -11,21 +12,21 @@ use sha2::{Digest, Sha256};
 use crate::cursor::Cursor;
 use crate::error::AuditError;
 use crate::hash::{Hash, empty_root, leaf_hash, node_hash};
-use crate::proof::root_above;
+use crate::proof::root_from_proof;
 
 const FORMAT: u8 = 1;
-const FORMAT_TOGETHER: u8 = 2;
+const FORMAT_BATCH_SIGNED: u8 = 2;
 const SIGNING_DOMAIN: &[u8] = b"medulla/audit/tree-head/1\0";
-const TOGETHER_DOMAIN: &[u8] = b"medulla/audit/tree-heads-together/1\0";
+const BATCH_SIGNING_DOMAIN: &[u8] = b"medulla/audit/tree-heads-together/1\0";
 const KEY_ID_DOMAIN: &[u8] = b"medulla/audit/key-id/1\0";
 const HEAD_BYTES: usize = 1 + 2 + 8 + 32 + 8 + 8;
 
-/// Which key signed: the first eight bytes of a digest of the public key.
+/// The identifier of a signing key: the first eight bytes of a digest of the public key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyId(pub [u8; 8]);
 
 impl KeyId {
-    /// The id of a public key.
+    /// Computes the id of a public key.
     #[must_use]
     pub fn of(public: &[u8; 32]) -> Self {
         let mut hasher = Sha256::new();
@@ -38,18 +39,18 @@ impl KeyId {
     }
 }
 
-/// What a shard's log was at one size.
+/// The state of a shard's log at a given size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TreeHead {
-    /// Whose log.
+    /// The shard that owns the log.
     pub shard: ShardId,
-    /// Records in the log.
+    /// The number of records in the log.
     pub size: u64,
-    /// Root of the Merkle tree over them.
+    /// The root of the Merkle tree over the records.
     pub root: Hash,
-    /// When the head was made, by the node's clock.
+    /// The time the head was created, according to the node's clock.
     pub at: Timestamp,
-    /// The key that signs or signed it.
+    /// The id of the signing key.
     pub key_id: KeyId,
 }
 
@@ -69,42 +70,42 @@ impl TreeHead {
     }
 }
 
-/// Where a head stands among heads that one signature covers: the signature is over the root of a
-/// Merkle tree (RFC 9162 section 2.1.1) whose leaves are the heads.
+/// The position of a head in a batch of heads that share one signature. The signature covers the
+/// root of a Merkle tree (RFC 9162 section 2.1.1) whose leaves are the heads.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Together {
+struct BatchInclusion {
     index: u16,
     count: u16,
     /// Inclusion proof, nearest sibling first.
     siblings: Vec<Hash>,
 }
 
-/// A tree head with its signature, as the store holds it under `ah/{shard}/{size}`.
+/// A tree head with its signature, as stored under `ah/{shard}/{size}`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignedTreeHead {
-    /// What was signed.
+    /// The head that was signed.
     pub head: TreeHead,
-    /// Ed25519 signature over the domain-separated form of the head, or over the root of the heads
-    /// that were signed together.
+    /// The Ed25519 signature over the domain-separated encoding of the head or, for a batch, over
+    /// the Merkle root of the heads in the batch.
     pub signature: [u8; 64],
-    /// `None` when the head was signed alone.
-    together: Option<Together>,
+    /// `None` if the head was signed individually.
+    together: Option<BatchInclusion>,
 }
 
 impl SignedTreeHead {
-    /// Length of [`Self::encode`]'s form for a head that was signed alone, in bytes.
+    /// The length in bytes of [`Self::encode`]'s output for an individually signed head.
     pub const ENCODED_ALONE_BYTES: usize = HEAD_BYTES + 64;
 
-    /// Binary form: format, shard, size, root, time in microseconds, key id, signature; of a head
-    /// that was signed with others also its index, their count and the inclusion proof. Numbers
-    /// are big-endian.
+    /// Encodes the head as: format version, shard, size, root, time in microseconds, key id,
+    /// signature. A head signed in a batch is followed by its index, the batch size and the
+    /// inclusion proof. Numbers are big-endian.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(Self::ENCODED_ALONE_BYTES);
         bytes.extend_from_slice(&self.head.encode());
         bytes.extend_from_slice(&self.signature);
         if let Some(together) = &self.together {
-            bytes[0] = FORMAT_TOGETHER;
+            bytes[0] = FORMAT_BATCH_SIGNED;
             bytes.extend_from_slice(&together.index.to_be_bytes());
             bytes.extend_from_slice(&together.count.to_be_bytes());
             bytes.extend(together.siblings.iter().flatten());
@@ -112,10 +113,10 @@ impl SignedTreeHead {
         bytes
     }
 
-    /// Reads [`Self::encode`]'s form; the signature is not checked.
+    /// Decodes the output of [`Self::encode`] without checking the signature.
     ///
     /// # Errors
-    /// [`AuditError::Malformed`] when the length or format is wrong.
+    /// Returns [`AuditError::Malformed`] if the length or format version is wrong.
     pub fn decode(bytes: &[u8]) -> Result<Self, AuditError> {
         match Self::decode_first(bytes)? {
             (signed, []) => Ok(signed),
@@ -123,14 +124,14 @@ impl SignedTreeHead {
         }
     }
 
-    /// Reads a head from the begin of `bytes` and gives what follows it.
+    /// Decodes a head from the start of `bytes` and returns it with the remaining bytes.
     ///
     /// # Errors
-    /// [`AuditError::Malformed`] when there is none.
+    /// Returns [`AuditError::Malformed`] if `bytes` does not start with a valid head.
     pub fn decode_first(bytes: &[u8]) -> Result<(Self, &[u8]), AuditError> {
         let mut cursor = Cursor::new(bytes, "tree head");
         let [format] = cursor.take()?;
-        if format != FORMAT && format != FORMAT_TOGETHER {
+        if format != FORMAT && format != FORMAT_BATCH_SIGNED {
             return Err(AuditError::Malformed { what: "tree head" });
         }
         let head = TreeHead {
@@ -143,7 +144,7 @@ impl SignedTreeHead {
         let signature = cursor.take()?;
         let together = match format {
             FORMAT => None,
-            _ => Some(Together::decode(&mut cursor)?),
+            _ => Some(BatchInclusion::decode(&mut cursor)?),
         };
         Ok((Self { head, signature, together }, cursor.rest()))
     }
@@ -151,8 +152,9 @@ impl SignedTreeHead {
     /// Checks the signature against a public key.
     ///
     /// # Errors
-    /// [`AuditError::Malformed`] when `public` is no key, [`AuditError::KeyUnknown`] when the head
-    /// names another key, [`AuditError::Signature`] when the signature is not by this key.
+    /// Returns [`AuditError::Malformed`] if `public` is not a valid key, [`AuditError::KeyUnknown`]
+    /// if the head has a different key id, or [`AuditError::Signature`] if the signature is
+    /// invalid.
     pub fn verify(&self, public: &[u8; 32]) -> Result<(), AuditError> {
         let key = VerifyingKey::from_bytes(public)
             .map_err(|_invalid| AuditError::Malformed { what: "public key" })?;
@@ -172,7 +174,7 @@ impl SignedTreeHead {
     }
 }
 
-impl Together {
+impl BatchInclusion {
     fn decode(cursor: &mut Cursor<'_>) -> Result<Self, AuditError> {
         let index = u16::from_be_bytes(cursor.take()?);
         let count = u16::from_be_bytes(cursor.take()?);
@@ -189,17 +191,18 @@ impl Together {
     fn signed_message(&self, head: &TreeHead) -> Result<Vec<u8>, AuditError> {
         let leaf = leaf_hash(&head.signed_message());
         let (index, count) = (u64::from(self.index), u64::from(self.count));
-        let root = root_above(&leaf, index, count, &self.siblings)
+        let root = root_from_proof(&leaf, index, count, &self.siblings)
             .map_err(|_unfit| AuditError::Signature)?;
-        Ok(together_message(self.count, &root))
+        Ok(batch_signed_message(self.count, &root))
     }
 }
 
-fn together_message(count: u16, root: &Hash) -> Vec<u8> {
-    [TOGETHER_DOMAIN, count.to_be_bytes().as_slice(), root.as_slice()].concat()
+fn batch_signed_message(count: u16, root: &Hash) -> Vec<u8> {
+    [BATCH_SIGNING_DOMAIN, count.to_be_bytes().as_slice(), root.as_slice()].concat()
 }
 
-/// Hashes in the inclusion proof of a leaf: one per level at which it has a sibling.
+/// Returns the number of hashes in a leaf's inclusion proof: one for each level at which there is a
+/// sibling.
 fn proof_hashes(index: u16, count: u16) -> usize {
     let (mut node, mut last, mut hashes) = (index, count.saturating_sub(1), 0);
     while last > 0 {
@@ -210,8 +213,8 @@ fn proof_hashes(index: u16, count: u16) -> usize {
     hashes
 }
 
-/// The levels of the Merkle tree over some leaves, leaves first. A node without a sibling rises
-/// unchanged, which is the tree of RFC 9162.
+/// Builds the levels of the Merkle tree over `leaves`, leaf level first. A node without a sibling
+/// is promoted unchanged, which yields the tree defined by RFC 9162.
 fn levels(leaves: Vec<Hash>) -> Vec<Vec<Hash>> {
     let mut levels = vec![leaves];
     while let Some(below) = levels.last().filter(|level| level.len() > 1) {
@@ -226,14 +229,14 @@ fn levels(leaves: Vec<Hash>) -> Vec<Vec<Hash>> {
     levels
 }
 
-/// Signs heads. The secret is wiped from memory on drop and never shown.
+/// A signer for tree heads. The secret key is zeroed on drop and never printed.
 pub struct HeadSigner {
     key: SigningKey,
     key_id: KeyId,
 }
 
 impl HeadSigner {
-    /// A signer of a 32-byte Ed25519 secret; the caller wipes its own copy.
+    /// Creates a signer from a 32-byte Ed25519 secret key. The caller must zero its own copy.
     #[must_use]
     pub fn new(secret: &[u8; 32]) -> Self {
         let key = SigningKey::from_bytes(secret);
@@ -241,19 +244,19 @@ impl HeadSigner {
         Self { key, key_id }
     }
 
-    /// The public key.
+    /// Returns the public key.
     #[must_use]
     pub fn public(&self) -> [u8; 32] {
         self.key.verifying_key().to_bytes()
     }
 
-    /// The id of the key.
+    /// Returns the key id.
     #[must_use]
     pub const fn key_id(&self) -> KeyId {
         self.key_id
     }
 
-    /// Signs a head; its `key_id` becomes this signer's.
+    /// Sets the head's `key_id` to this signer's key id and signs the head.
     #[must_use]
     pub fn sign(&self, head: TreeHead) -> SignedTreeHead {
         let head = TreeHead { key_id: self.key_id, ..head };
@@ -261,10 +264,11 @@ impl HeadSigner {
         SignedTreeHead { head, signature, together: None }
     }
 
-    /// Signs heads with one signature: a signature costs as much as a hundred hashes, and a batch
-    /// of commands touches many shards. Their `key_id` becomes this signer's. At most 65,535.
+    /// Signs a batch of up to 65,535 heads with one signature, setting each `key_id` to this
+    /// signer's key id. Signing each head separately would be slow: a signature costs as much as a
+    /// hundred hashes, and a batch of commands touches many shards, each with its own head.
     #[must_use]
-    pub fn sign_together(&self, heads: Vec<TreeHead>) -> Vec<SignedTreeHead> {
+    pub fn sign_batch(&self, heads: Vec<TreeHead>) -> Vec<SignedTreeHead> {
         let (Ok(count), true) = (u16::try_from(heads.len()), heads.len() > 1) else {
             return heads.into_iter().map(|head| self.sign(head)).collect();
         };
@@ -272,13 +276,13 @@ impl HeadSigner {
         let heads: Vec<TreeHead> = heads.collect();
         let levels = levels(heads.iter().map(|head| leaf_hash(&head.signed_message())).collect());
         let root = levels.last().and_then(|top| top.first()).copied().unwrap_or_else(empty_root);
-        let signature = self.key.sign(&together_message(count, &root)).to_bytes();
+        let signature = self.key.sign(&batch_signed_message(count, &root)).to_bytes();
         let sign = |(index, head): (u16, TreeHead)| {
             let place = usize::from(index);
             let sibling =
                 |(level, nodes): (usize, &Vec<Hash>)| nodes.get((place >> level) ^ 1).copied();
             let siblings = levels.iter().enumerate().filter_map(sibling).collect();
-            let together = Some(Together { index, count, siblings });
+            let together = Some(BatchInclusion { index, count, siblings });
             SignedTreeHead { head, signature, together }
         };
         (0..count).zip(heads).map(sign).collect()

@@ -1,5 +1,6 @@
-//! The heads that a log is checked against: stored ones whose signature verifies, and anchors that
-//! the caller knows from elsewhere (consensus state, another cluster, paper).
+//! The tree heads that a log is verified against: stored heads with a valid signature, and anchors,
+//! which are heads that the caller obtained outside the store (consensus state, another cluster,
+//! paper).
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,8 @@ pub(crate) struct TrustedHead {
     pub(crate) is_anchor: bool,
 }
 
-/// The trusted heads of one shard (48 bytes of memory each) and what was wrong with the others.
+/// The trusted heads of one shard (48 bytes of memory each), and the findings about the rejected
+/// heads.
 #[derive(Debug, Clone)]
 pub struct HeadSet {
     pub(crate) shard: ShardId,
@@ -30,11 +32,11 @@ pub struct HeadSet {
 }
 
 impl HeadSet {
-    /// No heads yet; stored ones count when signed with one of `public_keys`, which must come from
-    /// outside the store.
+    /// Creates an empty set. A stored head is trusted if it is signed with one of `public_keys`,
+    /// which must come from outside the store.
     ///
     /// # Errors
-    /// [`AuditError::Malformed`] when a public key is none.
+    /// Returns [`AuditError::Malformed`] if a public key is invalid.
     pub fn new(shard: ShardId, public_keys: &[[u8; 32]]) -> Result<Self, AuditError> {
         let mut keys = BTreeMap::new();
         for public in public_keys {
@@ -45,8 +47,8 @@ impl HeadSet {
         Ok(Self { shard, keys, heads: Vec::new(), findings: Findings::new(FINDINGS_MAX / 2) })
     }
 
-    /// Adds a head row: the size in the row's key and the row's bytes, see
-    /// [`SignedTreeHead::encode`]. A head that cannot be trusted becomes a finding.
+    /// Adds a stored head, given the size in its row key and its encoded bytes (see
+    /// [`SignedTreeHead::encode`]). A head that cannot be trusted is reported as a finding.
     pub fn add_stored(&mut self, size_in_key: u64, bytes: &[u8]) {
         let Ok(signed) = SignedTreeHead::decode(bytes) else {
             let detail = "stored head cannot be decoded";
@@ -54,7 +56,7 @@ impl HeadSet {
         };
         let head = &signed.head;
         let Some(key) = self.keys.get(&head.key_id) else {
-            let detail = "stored head names a key that is not trusted";
+            let detail = "stored head was signed with a key that is not trusted";
             return self.findings.add(FindingKind::HeadKeyUnknown, size_in_key, detail);
         };
         if signed.verify_with(key).is_err() {
@@ -62,18 +64,18 @@ impl HeadSet {
             return self.findings.add(FindingKind::HeadSignature, size_in_key, detail);
         }
         if head.shard != self.shard {
-            let detail = format!("stored head is of shard {}", head.shard.0);
+            let detail = format!("stored head belongs to shard {}", head.shard.0);
             return self.findings.add(FindingKind::HeadShard, size_in_key, detail);
         }
         if head.size != size_in_key {
-            let detail = format!("head of size {} is stored in this place", head.size);
+            let detail = format!("head of size {} is stored under a different size", head.size);
             self.findings.add(FindingKind::HeadPlace, size_in_key, detail);
         }
         self.heads.push(TrustedHead { size: head.size, root: head.root, is_anchor: false });
     }
 
-    /// Adds a head that the caller trusts because it does not come from the store under test.
-    /// Only an anchor can show that the whole shard was replaced by an older copy.
+    /// Adds an anchor: a head that the caller trusts because it comes from outside the store being
+    /// verified. Only an anchor can reveal that the entire shard was replaced by an older copy.
     pub fn add_anchor(&mut self, size: u64, root: Hash) {
         self.heads.push(TrustedHead { size, root, is_anchor: true });
     }

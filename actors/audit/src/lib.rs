@@ -1,6 +1,6 @@
-//! The audit log of a shard as a Merkle log (AUD-2): append, signed heads, proofs and the offline
-//! verifier. Records are opaque bytes here; what they say is the business of `schema/wire`.
-//! Nothing here does I/O, reads a clock or draws randomness.
+//! The per-shard audit log, a Merkle log (AUD-2) as in <https://www.rfc-editor.org/rfc/rfc9162>:
+//! appending, signed tree heads, proofs and the offline verifier. Records are opaque bytes here;
+//! `schema/wire` defines their content. This crate performs no I/O and uses no clock or randomness.
 
 mod append;
 mod chain;

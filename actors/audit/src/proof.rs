@@ -5,38 +5,41 @@ use crate::error::AuditError;
 use crate::hash::{Hash, empty_root, node_hash};
 use crate::limits::PROOF_HASHES_MAX;
 
-/// Where a generator gets leaf hashes from.
+/// A source of leaf hashes for generating proofs.
 pub trait LeafHashes {
-    /// Leaves there are.
+    /// Returns the number of leaves.
     fn size(&self) -> u64;
 
-    /// The hash of a leaf, if there is one at `index`.
+    /// Returns the hash of the leaf at `index`, if it exists.
     fn leaf_hash(&self, index: u64) -> Option<Hash>;
 
-    /// The known root of the perfect subtree of 2^`level` leaves that begins at leaf `first`
-    /// (a multiple of 2^`level`); `None` makes the generator compute it.
+    /// Returns the cached root of the perfect subtree of 2^`level` leaves that starts at leaf
+    /// `first` (a multiple of 2^`level`). If this returns `None`, the generator computes the root.
     fn subtree_hash(&self, _first: u64, _level: u32) -> Option<Hash> {
         None
     }
 
-    /// Told of a perfect subtree that had to be computed, so that a cache can keep it.
+    /// Called with the root of each perfect subtree that had to be computed, so that it can be
+    /// cached.
     fn note_subtree(&self, _first: u64, _level: u32, _hash: Hash) {}
 }
 
-/// The root of the first `size` leaves. Reads every leaf unless subtree hashes are known.
+/// Returns the root of the first `size` leaves. Reads every leaf unless subtree hashes are cached.
 ///
 /// # Errors
-/// [`AuditError::OutOfRange`] or [`AuditError::LeafMissing`].
+/// Returns [`AuditError::OutOfRange`] if `size` exceeds the tree, or [`AuditError::LeafMissing`] if
+/// a leaf hash is unavailable.
 pub fn root_at(leaves: &impl LeafHashes, size: u64) -> Result<Hash, AuditError> {
     check_range(size, leaves.size())?;
     if size == 0 { Ok(empty_root()) } else { subtree(leaves, 0, size) }
 }
 
-/// Proof that the leaf at `index` is in the tree of the first `size` leaves
-/// (RFC 9162 section 2.1.3.1), nearest sibling first.
+/// Generates the proof that the leaf at `index` is in the tree of the first `size` leaves (RFC 9162
+/// section 2.1.3.1), nearest sibling first.
 ///
 /// # Errors
-/// [`AuditError::OutOfRange`] or [`AuditError::LeafMissing`].
+/// Returns [`AuditError::OutOfRange`] if `index` or `size` is outside the tree, or
+/// [`AuditError::LeafMissing`] if a leaf hash is unavailable.
 pub fn inclusion_proof(
     leaves: &impl LeafHashes,
     index: u64,
@@ -63,11 +66,12 @@ pub fn inclusion_proof(
     Ok(path)
 }
 
-/// Proof that the tree of the first `old` leaves is a prefix of that of the first `new` leaves
-/// (RFC 9162 section 2.1.4.1). Empty when `old` is 0 or equals `new`.
+/// Generates the proof that the tree of the first `old` leaves is a prefix of the tree of the first
+/// `new` leaves (RFC 9162 section 2.1.4.1). The proof is empty if `old` is 0 or equals `new`.
 ///
 /// # Errors
-/// [`AuditError::OutOfRange`] or [`AuditError::LeafMissing`].
+/// Returns [`AuditError::OutOfRange`] if `new` exceeds the tree or `old` exceeds `new`, or
+/// [`AuditError::LeafMissing`] if a leaf hash is unavailable.
 pub fn consistency_proof(
     leaves: &impl LeafHashes,
     old: u64,
@@ -90,7 +94,8 @@ pub fn consistency_proof(
             low = middle;
         }
     }
-    // The old root itself is known to the verifier when it is a subtree from the first leaf on.
+    // If the subtree starts at the first leaf, its hash is the old root, which the verifier already
+    // has.
     if low > 0 {
         path.push(subtree(leaves, low, high)?);
     }
@@ -101,7 +106,8 @@ pub fn consistency_proof(
 /// Checks an inclusion proof (RFC 9162 section 2.1.3.2).
 ///
 /// # Errors
-/// [`AuditError::OutOfRange`] when `index` is not below `size`, else [`AuditError::Proof`].
+/// Returns [`AuditError::OutOfRange`] if `index` is not below `size`, or `AuditError::Proof` if the
+/// proof is invalid.
 pub fn verify_inclusion(
     leaf_hash: &Hash,
     index: u64,
@@ -109,11 +115,11 @@ pub fn verify_inclusion(
     proof: &[Hash],
     root: &Hash,
 ) -> Result<(), AuditError> {
-    expect_proof(root_above(leaf_hash, index, size, proof)? == *root)
+    expect_proof(root_from_proof(leaf_hash, index, size, proof)? == *root)
 }
 
-/// The root to which an inclusion proof leads.
-pub(crate) fn root_above(
+/// Computes the root implied by an inclusion proof.
+pub(crate) fn root_from_proof(
     leaf_hash: &Hash,
     index: u64,
     size: u64,
@@ -122,7 +128,7 @@ pub(crate) fn root_above(
     if index >= size {
         return Err(AuditError::OutOfRange { value: index, size });
     }
-    let mut place = Place { node: index, last: size - 1 };
+    let mut place = NodePosition { node: index, last: size - 1 };
     let mut hash = *leaf_hash;
     for sibling in proof {
         if place.last == 0 {
@@ -133,7 +139,7 @@ pub(crate) fn root_above(
         } else {
             node_hash(&hash, sibling)
         };
-        place.rise();
+        place.move_to_parent();
     }
     expect_proof(place.last == 0)?;
     Ok(hash)
@@ -143,7 +149,8 @@ pub(crate) fn root_above(
 /// `(new size, new root)`. An old size of 0 is consistent with everything and needs no hashes.
 ///
 /// # Errors
-/// [`AuditError::OutOfRange`] when the old tree is larger, else [`AuditError::Proof`].
+/// Returns [`AuditError::OutOfRange`] if the old tree is larger than the new tree, or
+/// `AuditError::Proof` if the proof is invalid.
 pub fn verify_consistency(
     old: (u64, &Hash),
     new: (u64, &Hash),
@@ -163,7 +170,7 @@ pub fn verify_consistency(
     }
     let (start, path) =
         if old_size.is_power_of_two() { (old_root, proof) } else { (&proof[0], &proof[1..]) };
-    let mut place = Place { node: old_size - 1, last: new_size - 1 };
+    let mut place = NodePosition { node: old_size - 1, last: new_size - 1 };
     place.shift(place.node.trailing_ones());
     let (mut old_hash, mut new_hash) = (*start, *start);
     for sibling in path {
@@ -176,24 +183,25 @@ pub fn verify_consistency(
         } else {
             new_hash = node_hash(&new_hash, sibling);
         }
-        place.rise();
+        place.move_to_parent();
     }
     expect_proof(place.last == 0 && old_hash == *old_root && new_hash == *new_root)
 }
 
-/// A node's number and the last node's number on one level (`fn` and `sn` in the RFC).
-struct Place {
+/// The index of a node and the index of the last node on its level (`fn` and `sn` in the RFC).
+struct NodePosition {
     node: u64,
     last: u64,
 }
 
-impl Place {
-    /// Whether the sibling is on the left; the last node without a partner rises until it has one.
+impl NodePosition {
+    /// Returns whether the sibling is on the left. A last node without a sibling is promoted until
+    /// it has a left sibling.
     const fn is_right_child(&self) -> bool {
         self.node & 1 == 1 || self.node == self.last
     }
 
-    fn rise(&mut self) {
+    fn move_to_parent(&mut self) {
         if self.node & 1 == 0 && self.node == self.last {
             self.shift(self.node.trailing_zeros());
         }
@@ -214,12 +222,12 @@ const fn check_range(value: u64, size: u64) -> Result<(), AuditError> {
     if value <= size { Ok(()) } else { Err(AuditError::OutOfRange { value, size }) }
 }
 
-/// The largest power of two below `count` (at least two).
+/// Returns the largest power of two below `count`, which must be at least two.
 const fn split(count: u64) -> u64 {
     1 << (63 - (count - 1).leading_zeros())
 }
 
-/// Root over the leaves `low..high`, not empty; `low` is aligned by construction.
+/// Returns the root over the non-empty leaf range `low..high`. `low` is aligned by construction.
 fn subtree(leaves: &impl LeafHashes, low: u64, high: u64) -> Result<Hash, AuditError> {
     let count = high - low;
     if count == 1 {

@@ -1,94 +1,98 @@
-//! What the verifier found, in words and numbers. Texts name places, never contents (PHI-1).
+//! The verifier's report. Its texts identify positions in the log and never include record contents
+//! (PHI-1).
 
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::ShardId;
 
 use crate::limits::FINDING_DETAIL_BYTES_MAX;
 
-/// What is wrong.
+/// The kind of problem found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FindingKind {
-    /// A row is cut off or of an unknown format.
+    /// A row is truncated or has an unknown format version.
     RowMalformed,
-    /// A record does not hash to the leaf hash beside it: one of the two was altered.
+    /// A record does not match its stored leaf hash, so either the record or the hash was altered.
     LeafHashMismatch,
-    /// A row's running digest continues neither the log nor the row before: one of the two rows
-    /// was altered, moved, inserted or put in the place of a deleted one.
+    /// A row's chain digest follows neither from the chain that the verifier computed nor from the
+    /// digest stored in the previous row. This row or the previous row was altered, moved, inserted
+    /// or substituted for a deleted row.
     ChainMismatch,
-    /// The caller's check refused the record.
+    /// The caller's check rejected the record.
     RecordInvalid,
     /// Indexes are missing in the middle of the log.
     Missing,
-    /// An index came twice in a row.
+    /// The same index occurred twice in succession.
     Duplicated,
-    /// An index came after a higher one.
+    /// An index occurred after a higher index.
     OutOfOrder,
-    /// The records up to a trusted head do not have its root.
+    /// The root of the records covered by a trusted head differs from the root in the head.
     RootMismatch,
-    /// A trusted head is larger than the log: its end was cut off, or an old copy put in place.
+    /// A trusted head is larger than the log: the log was truncated or replaced by an old copy.
     Truncated,
-    /// More records follow the last trusted head than the rules allow: records were appended by
-    /// somebody without the key, or heads were removed.
+    /// More records follow the last trusted head than the rules allow: records were appended
+    /// without the signing key, or heads were removed.
     Uncovered,
-    /// A stored head is not a head.
+    /// A stored head cannot be decoded.
     HeadMalformed,
     /// A stored head's signature does not verify.
     HeadSignature,
-    /// A stored head names a key that the caller does not trust.
+    /// A stored head was signed with a key that the caller does not trust.
     HeadKeyUnknown,
     /// A stored head belongs to another shard.
     HeadShard,
-    /// A stored head is stored under another size than its own.
+    /// The size in a head's row key differs from the size in the head.
     HeadPlace,
     /// Trusted heads contradict each other: the key signed two histories.
     HeadFork,
 }
 
-/// One thing that is wrong.
+/// A problem found by the verifier.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// What.
+    /// The kind of problem.
     pub kind: FindingKind,
-    /// Where: a record's index; for `RootMismatch` and the heads' kinds the head's size.
+    /// The index of the record or, for `RootMismatch` and findings about heads, the size of the
+    /// head.
     pub index: u64,
-    /// A sentence for the operator.
+    /// A description for the operator.
     pub detail: String,
 }
 
-/// The verdict over one shard's log.
+/// The result of verifying one shard's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// Whose log.
+    /// The shard that owns the log.
     pub shard: ShardId,
-    /// Rows that were read.
+    /// The number of rows read.
     pub records: u64,
-    /// Nothing was found.
+    /// Whether the verification produced no findings.
     pub ok: bool,
-    /// The first bad index: the first place of evidence, or, when only a head's root differs, the
-    /// lowest index that can be bad. `None` when every record is sound and only heads are wrong.
+    /// The first bad index: the first row with evidence of tampering or, if only a head's root
+    /// differs, the lowest index that could be bad. `None` if all records are intact, even if some
+    /// heads are invalid.
     pub first_bad: Option<u64>,
-    /// `first_bad` is proven: it is bad and a trusted head vouches for every record before it.
-    /// Otherwise the first bad index lies in `proven_below..=first_bad_at_most`.
+    /// Whether `first_bad` is exact: that record is bad and a trusted head proves every earlier
+    /// record. Otherwise the first bad index is in `proven_below..=first_bad_at_most`.
     pub first_bad_is_exact: bool,
-    /// The highest index that can be the first bad one.
+    /// The upper bound for the first bad index.
     pub first_bad_at_most: Option<u64>,
-    /// Every record below this index is what a trusted head vouches for.
+    /// Every record below this index is proven intact by a trusted head.
     pub proven_below: u64,
-    /// Every record below this index is what a head from outside the store vouches for: it holds
-    /// even against somebody who has the signing key.
+    /// Every record below this index is proven intact by a head from outside the store. This
+    /// guarantee applies even if an attacker has the signing key.
     pub anchored_below: u64,
-    /// Trusted heads that were compared with the records.
+    /// The number of trusted heads that were compared with the records.
     pub heads_checked: u64,
-    /// How many of them came from outside the store.
+    /// The number of checked heads that came from outside the store.
     pub anchors_checked: u64,
-    /// What is wrong, rows first, in order; at most [`crate::limits::FINDINGS_MAX`].
+    /// The findings in order, with row findings first; at most [`crate::limits::FINDINGS_MAX`].
     pub findings: Vec<Finding>,
-    /// Findings beyond that number.
+    /// The number of findings omitted because of that limit.
     pub findings_dropped: u64,
 }
 
 impl Report {
-    /// The stable code for users when something is wrong.
+    /// Returns the stable error code reported to users, or `None` if there are no findings.
     #[must_use]
     pub const fn code(&self) -> Option<ErrorCode> {
         if self.ok { None } else { Some(ErrorCode::AuditBroken) }
@@ -113,11 +117,11 @@ impl Findings {
             self.dropped += 1;
             return;
         }
-        self.kept.push(Finding { kind, index, detail: shortened(detail.into()) });
+        self.kept.push(Finding { kind, index, detail: truncate_detail(detail.into()) });
     }
 }
 
-fn shortened(mut detail: String) -> String {
+fn truncate_detail(mut detail: String) -> String {
     let mut end = FINDING_DETAIL_BYTES_MAX.min(detail.len());
     while !detail.is_char_boundary(end) {
         end -= 1;

@@ -1,33 +1,32 @@
-//! One row of the log as the store holds it: the record, its leaf hash and the running digest.
-//! The two digests are redundant on purpose: together with a signed head they tell which of the
-//! three was altered.
+//! A stored row of the log: the record, its leaf hash and the chain digest. The two digests are
+//! deliberately redundant: together with a signed head they reveal whether the record, the leaf
+//! hash or the chain digest was altered.
 
 use crate::chain::Chain;
 use crate::cursor::Cursor;
 use crate::error::AuditError;
 use crate::hash::{Hash, leaf_hash};
-use crate::limits::RECORD_BYTES_MAX;
+use crate::limits::{RECORD_BYTES_MAX, ROW_OVERHEAD_BYTES};
 
 const FORMAT: u8 = 1;
-/// Bytes that a row adds to its record: format, leaf hash, running digest.
-pub(crate) const ROW_OVERHEAD_BYTES: usize = 1 + 32 + 32;
 
 /// A row of the log. Its index and shard are in the store's key, not in the row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeafRow {
     /// The audit record, exactly the bytes that were hashed.
     pub record: Vec<u8>,
-    /// RFC 9162 leaf hash of the record, stored so that a changed record contradicts its own row.
+    /// The RFC 9162 leaf hash of the record, stored so that an altered record is detectable from
+    /// its row alone.
     pub leaf_hash: Hash,
-    /// Running digest after this row, see [`Chain`].
+    /// The chain digest after this row; see [`Chain`].
     pub chain: Hash,
 }
 
 impl LeafRow {
-    /// The row of `record` after `before`.
+    /// Creates the row for `record`, continuing the chain from `before`.
     ///
     /// # Errors
-    /// [`AuditError::RecordTooLarge`] beyond [`RECORD_BYTES_MAX`].
+    /// Returns [`AuditError::RecordTooLarge`] if the record exceeds [`RECORD_BYTES_MAX`].
     pub fn new(record: Vec<u8>, before: &Chain) -> Result<Self, AuditError> {
         if record.len() > RECORD_BYTES_MAX {
             return Err(AuditError::RecordTooLarge { bytes: record.len() });
@@ -37,7 +36,7 @@ impl LeafRow {
         Ok(Self { record, leaf_hash, chain })
     }
 
-    /// Fixed binary form: format byte, leaf hash, running digest, record.
+    /// Encodes the row as: format version byte, leaf hash, chain digest, record.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(ROW_OVERHEAD_BYTES + self.record.len());
@@ -48,10 +47,11 @@ impl LeafRow {
         bytes
     }
 
-    /// Reads [`Self::encode`]'s form. The digests are not compared: that is the verifier's work.
+    /// Decodes the output of [`Self::encode`]. The digests are not checked; the verifier does that.
     ///
     /// # Errors
-    /// [`AuditError::Malformed`] when the row is too short or too long or its format is unknown.
+    /// Returns [`AuditError::Malformed`] if the row is too short, too long or has an unknown format
+    /// version.
     pub fn decode(bytes: &[u8]) -> Result<Self, AuditError> {
         let view = RowView::of(bytes)?;
         if !view.is_well_formed() {
@@ -61,8 +61,8 @@ impl LeafRow {
     }
 }
 
-/// A record with its leaf hash and the bytes of its row, made before its place in the log is known:
-/// whoever made the record hashes it, and the log's end only fills in the running digest.
+/// A record with its leaf hash and encoded row, prepared before its index in the log is assigned.
+/// The producer of the record does the hashing, so the appender only fills in the chain digest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PreparedLeaf {
     row: Vec<u8>,
@@ -73,7 +73,7 @@ impl PreparedLeaf {
     /// Hashes `record` and lays out its row.
     ///
     /// # Errors
-    /// [`AuditError::RecordTooLarge`] beyond [`RECORD_BYTES_MAX`].
+    /// Returns [`AuditError::RecordTooLarge`] if the record exceeds [`RECORD_BYTES_MAX`].
     pub fn new(record: &[u8]) -> Result<Self, AuditError> {
         if record.len() > RECORD_BYTES_MAX {
             return Err(AuditError::RecordTooLarge { bytes: record.len() });
@@ -87,27 +87,28 @@ impl PreparedLeaf {
         Ok(Self { row, leaf_hash })
     }
 
-    /// The record.
+    /// Returns the record.
     #[must_use]
     pub fn record(&self) -> &[u8] {
         &self.row[ROW_OVERHEAD_BYTES..]
     }
 
-    /// Length of the row in bytes.
+    /// Returns the length of the row in bytes.
     #[must_use]
     pub const fn row_bytes(&self) -> usize {
         self.row.len()
     }
 
-    /// The row after `before`, in [`LeafRow::encode`]'s form, and the digest behind it.
-    pub(crate) fn place(mut self, before: &Chain) -> (Vec<u8>, Chain) {
+    /// Completes the row by continuing the chain from `before`. Returns the row in
+    /// [`LeafRow::encode`]'s format and the new chain digest.
+    pub(crate) fn into_chained_row(mut self, before: &Chain) -> (Vec<u8>, Chain) {
         let chain = before.next(&self.leaf_hash);
         self.row[ROW_OVERHEAD_BYTES - 32..ROW_OVERHEAD_BYTES].copy_from_slice(chain.digest());
         (self.row, chain)
     }
 }
 
-/// A row read leniently, so that the verifier can use what is left of a damaged one.
+/// A leniently parsed row, so that the verifier can use the readable parts of a corrupt row.
 pub(crate) struct RowView<'a> {
     format: u8,
     pub(crate) leaf_hash: Hash,

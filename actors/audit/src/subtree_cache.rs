@@ -1,5 +1,5 @@
-//! Keeps the roots of perfect subtrees that proofs had to compute. A perfect subtree of an
-//! append-only log never changes, so nothing ever has to be dropped.
+//! A cache for the roots of perfect subtrees computed while generating proofs. A perfect subtree of
+//! an append-only log never changes, so entries are never invalidated.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,11 +8,12 @@ use crate::hash::Hash;
 use crate::limits::SUBTREES_CACHED_MAX;
 use crate::proof::LeafHashes;
 
-/// Smallest cached subtree: 2^6 leaves; smaller ones are cheaper to compute than to keep.
+/// The level of the smallest cached subtree (2^6 leaves). Smaller subtrees are cheaper to compute
+/// than to cache.
 const LEVEL_MIN: u32 = 6;
 
-/// A source of leaf hashes that remembers subtree roots. It must only be used while the leaves
-/// beneath it are trusted: an altered leaf below a remembered root goes unseen.
+/// A source of leaf hashes that caches subtree roots. Use it only while the underlying leaves are
+/// trusted: an altered leaf below a cached root is not detected.
 #[derive(Debug)]
 pub struct SubtreeCache<L> {
     leaves: L,
@@ -20,7 +21,7 @@ pub struct SubtreeCache<L> {
 }
 
 impl<L: LeafHashes> SubtreeCache<L> {
-    /// An empty cache over `leaves`.
+    /// Creates an empty cache over `leaves`.
     #[must_use]
     pub const fn new(leaves: L) -> Self {
         Self { leaves, known: RefCell::new(BTreeMap::new()) }

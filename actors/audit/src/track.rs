@@ -1,5 +1,5 @@
-//! One hypothesis about what the leaf hashes of the log were: the tree and the running digest that
-//! follow from it.
+//! A hypothesis about the log's original leaf hashes, represented by the Merkle tree and hash chain
+//! that they produce.
 
 use schema_types::ids::ShardId;
 

@@ -1,9 +1,9 @@
 //! The streaming verifier of one shard's log (AUD-2). Rows are read once, in index order; memory
 //! does not grow with the log, only with the number of heads.
 //!
-//! Signed heads are the only proof; leaf hashes and running digests in the rows are hints, because
-//! whoever can write the store can recompute them. A hint says where; the next head says whether
-//! the hint is to be believed, and only then is a first bad index called exact.
+//! Only signed heads are proof. The leaf hashes and chain digests in the rows are hints, because
+//! anyone with write access to the store can recompute them. A hint locates a change, and the first
+//! bad index is reported as exact only if the next head confirms the hint.
 
 use schema_types::ids::ShardId;
 
@@ -15,28 +15,29 @@ use crate::report::{FindingKind, Findings, Report};
 use crate::row::RowView;
 use crate::track::Track;
 
-/// What a sound log looks like, as far as the writer's habits decide it.
+/// The verification rules that depend on how the writer operates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct VerifyRules {
-    /// Most records that may follow the last trusted head. 0, the default, when every commit
-    /// stores a signed head; then records that somebody without the key appended are found.
+    /// The maximum number of records allowed after the last trusted head. Use 0, the default, if
+    /// every commit stores a signed head; records appended without the signing key are then
+    /// detected.
     pub records_after_last_head_max: u64,
 }
 
-/// Checks a log row by row. `C` is the caller's check of one record (index, bytes); its error text
-/// goes into the report and must not contain patient data.
+/// Verifies a log row by row. `C` is the caller's check for a single record (index, bytes). Its
+/// error text is included in the report and must not contain patient data.
 pub struct Verifier<C> {
     shard: ShardId,
     rules: VerifyRules,
     check: C,
-    /// Sorted by size; those before `head_next` are done.
+    /// The trusted heads, sorted by size. Those before `head_next` have been processed.
     heads: Vec<TrustedHead>,
     head_next: usize,
     head_findings: Findings,
     state: State,
 }
 
-/// Where the first bad index is.
+/// The location of the first bad index.
 #[derive(Debug, Clone, Copy)]
 struct Verdict {
     first: u64,
@@ -47,19 +48,22 @@ struct Verdict {
 struct State {
     records: u64,
     index_next: u64,
-    /// The best hypothesis: the stored leaf hash where it and the running digest agree.
+    /// The most likely hypothesis: it uses the stored leaf hash wherever that agrees with the chain
+    /// digest.
     main: Track,
-    /// The records' own hashes, kept apart from where they differ from `main`.
+    /// The alternative hypothesis, using hashes recomputed from the records. Tracked from the first
+    /// difference from `main`.
     by_record: Option<Track>,
-    /// Running digest as the row before stores it; `None` at the start and after a gap.
+    /// The chain digest stored in the previous row; `None` if that row is missing or unreadable.
     chain_stored: Option<Chain>,
-    /// Records before this index are what a trusted head vouches for.
+    /// Records before this index are proven intact by a trusted head.
     proven: u64,
-    /// The same for heads from outside the store.
+    /// Records before this index are proven intact by a head from outside the store.
     anchored: u64,
-    /// First evidence at or after `proven`.
+    /// The first index at or after `proven` with evidence of tampering.
     suspect: Option<u64>,
-    /// The records cannot be compared with heads any more: one root differed, or rows are missing.
+    /// Whether the records can no longer be compared with heads, because a root differed or rows
+    /// are missing.
     is_lost: bool,
     is_fork_known: bool,
     verdict: Option<Verdict>,
@@ -68,7 +72,8 @@ struct State {
     findings: Findings,
 }
 
-/// Verifies a whole log: `rows` are (index, row bytes) in index order, see [`crate::LeafRow`].
+/// Verifies a complete log. `rows` yields (index, row bytes) in index order; see
+/// [`crate::LeafRow`].
 pub fn verify_log<B: AsRef<[u8]>>(
     heads: HeadSet,
     rules: VerifyRules,
@@ -83,43 +88,43 @@ pub fn verify_log<B: AsRef<[u8]>>(
 }
 
 impl<C: FnMut(u64, &[u8]) -> Result<(), String>> Verifier<C> {
-    /// A verifier at the start of the log of the heads' shard.
+    /// Creates a verifier positioned at the start of the log of the shard that `heads` belongs to.
     pub fn new(heads: HeadSet, rules: VerifyRules, check: C) -> Self {
         let HeadSet { shard, mut heads, findings: head_findings, .. } = heads;
         heads.sort_unstable();
         let state = State::new(shard);
         let mut verifier = Self { shard, rules, check, heads, head_next: 0, head_findings, state };
-        verifier.settle_heads();
+        verifier.check_due_heads();
         verifier
     }
 
-    /// Takes the next row.
+    /// Processes the next row.
     pub fn push(&mut self, index: u64, row: &[u8]) {
         let state = &mut self.state;
         state.records += 1;
         if index < state.index_next {
-            return state.note_repeated(index);
+            return state.record_unexpected_index(index);
         }
         if index > state.index_next {
-            state.note_gap(index);
+            state.record_gap(index);
         }
         match RowView::of(row) {
             Ok(view) => {
-                state.take_row(index, &view);
+                state.process_row(index, &view);
                 if let Err(detail) = (self.check)(index, view.record) {
-                    state.note(FindingKind::RecordInvalid, index, detail);
+                    state.record_evidence(FindingKind::RecordInvalid, index, detail);
                 }
             }
             Err(error) => {
-                state.note(FindingKind::RowMalformed, index, error.to_string());
+                state.record_evidence(FindingKind::RowMalformed, index, error.to_string());
                 state.skip_row(&leaf_hash(row));
             }
         }
         self.state.index_next = index.saturating_add(1);
-        self.settle_heads();
+        self.check_due_heads();
     }
 
-    /// Ends the log and gives the verdict.
+    /// Finishes the verification and returns the report.
     pub fn finish(mut self) -> Report {
         let largest = self.heads.get(self.head_next..).and_then(<[_]>::last).copied();
         self.state.end(largest, self.rules.records_after_last_head_max);
@@ -148,17 +153,18 @@ impl<C: FnMut(u64, &[u8]) -> Result<(), String>> Verifier<C> {
         }
     }
 
-    /// Compares the records so far with every head of their number.
-    fn settle_heads(&mut self) {
+    /// Compares the records read so far with every head of that size.
+    fn check_due_heads(&mut self) {
         let size = self.state.index_next;
         let rest = self.heads.get(self.head_next..).unwrap_or_default();
         let count = rest.iter().take_while(|head| head.size <= size).count();
-        // Heads that a gap jumped over cannot be compared; they are passed with the rest.
+        // If a head's size falls within a range of missing rows, the head cannot be compared and is
+        // skipped.
         let group: Vec<TrustedHead> =
             rest.iter().take(count).filter(|head| head.size == size).copied().collect();
         self.head_next += count;
         if !group.is_empty() {
-            self.state.settle(&group);
+            self.state.compare_with_heads(&group);
         }
     }
 }
@@ -185,48 +191,53 @@ impl State {
     }
 
     /// Records evidence against the row at `index`.
-    fn note(&mut self, kind: FindingKind, index: u64, detail: impl Into<String>) {
+    fn record_evidence(&mut self, kind: FindingKind, index: u64, detail: impl Into<String>) {
         self.findings.add(kind, index, detail);
         self.suspect = Some(self.suspect.map_or(index, |earlier| earlier.min(index)));
     }
 
-    fn note_repeated(&mut self, index: u64) {
+    fn record_unexpected_index(&mut self, index: u64) {
         let is_repeat = index.checked_add(1) == Some(self.index_next);
         let kind = if is_repeat { FindingKind::Duplicated } else { FindingKind::OutOfOrder };
-        let detail = format!("index {index} came when {} was due", self.index_next);
+        let detail = format!("found index {index}, expected {}", self.index_next);
         if index >= self.proven {
-            return self.note(kind, index, detail);
+            return self.record_evidence(kind, index, detail);
         }
         self.findings.add(kind, index, detail);
         self.conclude(Verdict { first: index, is_exact: true, at_most: index });
     }
 
-    fn note_gap(&mut self, index: u64) {
+    fn record_gap(&mut self, index: u64) {
         let (first, last) = (self.index_next, index - 1);
-        self.note(FindingKind::Missing, first, format!("records {first} to {last} are missing"));
+        self.record_evidence(
+            FindingKind::Missing,
+            first,
+            format!("records {first} to {last} are missing"),
+        );
         self.chain_stored = None;
-        self.lose(first);
+        self.mark_unverifiable(first);
     }
 
-    fn take_row(&mut self, index: u64, row: &RowView<'_>) {
+    fn process_row(&mut self, index: u64, row: &RowView<'_>) {
         if !row.is_well_formed() {
-            self.note(FindingKind::RowMalformed, index, "format of the row is unknown");
+            self.record_evidence(FindingKind::RowMalformed, index, "format of the row is unknown");
         }
         let by_record = leaf_hash(row.record);
-        let chosen = self.choose(row, &by_record);
+        let chosen = self.likely_leaf_hash(row, &by_record);
         if by_record != row.leaf_hash {
             let detail = if chosen == by_record {
-                "the running digest fits the record, not the leaf hash beside it"
+                "the chain digest matches the record but not the stored leaf hash"
             } else {
-                "the record does not hash to the leaf hash beside it"
+                "the record does not match the stored leaf hash"
             };
-            self.note(FindingKind::LeafHashMismatch, index, detail);
+            self.record_evidence(FindingKind::LeafHashMismatch, index, detail);
         }
         let chain = self.main.chain.next(&chosen);
         let continues = |before: Chain| before.next(&chosen).digest() == &row.chain;
         if chain.digest() != &row.chain && !self.chain_stored.is_none_or(continues) {
-            let detail = "the running digest continues neither the log nor the row before";
-            self.note(FindingKind::ChainMismatch, index, detail);
+            let detail =
+                "the chain digest follows from neither the computed chain nor the previous row";
+            self.record_evidence(FindingKind::ChainMismatch, index, detail);
         }
         if self.by_record.is_none() && chosen != by_record {
             self.by_record = Some(self.main.clone());
@@ -239,7 +250,7 @@ impl State {
         self.chain_stored = Some(Chain::from_digest(row.chain));
     }
 
-    /// Passes over a row that cannot be read at all.
+    /// Skips a row that cannot be parsed at all.
     fn skip_row(&mut self, stand_in: &Hash) {
         self.chain_stored = None;
         for track in [Some(&mut self.main), self.by_record.as_mut()].into_iter().flatten() {
@@ -248,9 +259,9 @@ impl State {
         }
     }
 
-    /// The leaf hash that the row most likely had: where record and stored leaf hash differ, the
-    /// running digest tells which of the two was altered.
-    fn choose(&self, row: &RowView<'_>, by_record: &Hash) -> Hash {
+    /// Returns the most likely original leaf hash of the row. If the record and the stored leaf
+    /// hash disagree, the chain digest shows which was altered.
+    fn likely_leaf_hash(&self, row: &RowView<'_>, by_record: &Hash) -> Hash {
         if *by_record == row.leaf_hash {
             return *by_record;
         }
@@ -263,15 +274,19 @@ impl State {
         if !fits(&row.leaf_hash) && fits(by_record) { *by_record } else { row.leaf_hash }
     }
 
-    /// Compares with the trusted heads of the present size, at least one.
-    fn settle(&mut self, group: &[TrustedHead]) {
+    /// Compares the log with the trusted heads of the current size. `group` must not be empty.
+    fn compare_with_heads(&mut self, group: &[TrustedHead]) {
         let size = self.index_next;
         let is_forked = group.iter().any(|head| head.root != group[0].root);
         if is_forked {
-            self.findings.add(FindingKind::HeadFork, size, "heads of one size differ");
+            self.findings.add(
+                FindingKind::HeadFork,
+                size,
+                "heads of the same size have different roots",
+            );
         }
         if self.is_lost {
-            return self.settle_lost(group);
+            return self.detect_fork(group);
         }
         let anchors = group.iter().filter(|head| head.is_anchor).count();
         self.heads_checked += u64::try_from(group.len()).unwrap_or(u64::MAX);
@@ -287,7 +302,7 @@ impl State {
         } else {
             let detail = format!("root differs; records below {} are proven", self.proven);
             self.findings.add(FindingKind::RootMismatch, size, detail);
-            self.lose(size.saturating_sub(1));
+            self.mark_unverifiable(size.saturating_sub(1));
             return if is_forked {
                 self.conclude_fork(size)
             };
@@ -303,25 +318,26 @@ impl State {
         }
     }
 
-    /// A head that fits records which an earlier head contradicts: the key signed two histories.
-    fn settle_lost(&mut self, group: &[TrustedHead]) {
+    /// Detects a fork: if a head matches records that an earlier head contradicts, the key signed
+    /// two histories.
+    fn detect_fork(&mut self, group: &[TrustedHead]) {
         let root = self.main.frontier.root();
         if !self.is_fork_known && group.iter().any(|head| head.root == root) {
-            let detail = "a trusted head vouches for records that an earlier one contradicts";
+            let detail = "a trusted head matches records that an earlier head contradicts";
             self.findings.add(FindingKind::HeadFork, self.index_next, detail);
             self.conclude_fork(self.index_next);
         }
     }
 
-    /// The key signed two histories, so that only anchors still prove anything.
+    /// Records that the key signed two histories, in which case only anchors count as proof.
     fn conclude_fork(&mut self, size: u64) {
         self.is_fork_known = true;
         let at_most = self.verdict.map_or(size.saturating_sub(1), |earlier| earlier.at_most);
         self.conclude(Verdict { first: self.anchored, is_exact: false, at_most });
     }
 
-    /// Some record in `proven..=at_most` is bad and no later head can say which.
-    fn lose(&mut self, at_most: u64) {
+    /// Records that a record in `proven..=at_most` is bad and that no later head can identify it.
+    fn mark_unverifiable(&mut self, at_most: u64) {
         self.is_lost = true;
         let first = self.suspect.unwrap_or(self.proven);
         let at_most = self.suspect.unwrap_or(at_most);
@@ -339,8 +355,8 @@ impl State {
         let uncovered = size - self.proven;
         if let Some(head) = largest {
             let origin = if head.is_anchor { "an anchor" } else { "a signed head" };
-            let detail = format!("{origin} has {} records, the log {size}", head.size);
-            self.note(FindingKind::Truncated, size, detail);
+            let detail = format!("{origin} covers {} records, but the log has {size}", head.size);
+            self.record_evidence(FindingKind::Truncated, size, detail);
         } else if uncovered > uncovered_max && !self.is_lost {
             let detail = format!("no trusted head covers the last {uncovered} records");
             self.findings.add(FindingKind::Uncovered, self.proven, detail);
@@ -351,7 +367,7 @@ impl State {
             return;
         }
         if !self.is_lost && self.suspect.is_some() {
-            self.lose(size);
+            self.mark_unverifiable(size);
         }
     }
 }

@@ -1,5 +1,6 @@
-//! Who may do what: the question that is asked before a decision takes effect, in the same commit
-//! as its answer (AUD-1). Policies and identities are not here; whoever knows them is a [`Judge`].
+//! Authorisation types. Access is checked before a decision takes effect, and the result is
+//! recorded in the same commit (AUD-1). Policies and identities are defined elsewhere, by an
+//! implementation of [`PolicyEvaluator`].
 
 use std::sync::Arc;
 
@@ -10,136 +11,143 @@ use serde::{Deserialize, Serialize};
 
 /// The role of users who access their own record.
 pub const PATIENT_ROLE: &str = "patient";
-/// The role of users who answer the requests of patients.
+/// The role of users who handle patients' requests.
 pub const PRIVACY_OFFICER_ROLE: &str = "privacy-officer";
 /// The role of sending systems.
 pub const SYSTEM_ROLE: &str = "system";
 /// The operation that reads the open alerts of a patient.
 pub const READ_ALERTS: &str = "alerts";
 
-/// What is known of a principal beside the name, for policies. Travels with its commands.
+/// The attributes of a principal that policies evaluate. Sent with each of the principal's
+/// commands.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 pub struct Grant {
-    /// The only tenant whose data the principal ever touches; no policy widens that.
+    /// The only tenant whose data the principal can access. No policy can widen this.
     pub tenant: TenantId,
     /// Roles, for example `physician`.
     pub roles: Vec<String>,
-    /// Facilities where the principal works; empty: not bound to one.
+    /// The facilities where the principal works. Empty if the principal is not restricted to any
+    /// facility.
     pub facilities: Vec<String>,
-    /// The id of the FHIR Practitioner by which consents may name the principal; may be empty.
+    /// The id of the FHIR Practitioner that consents may use to refer to the principal. May be
+    /// empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub practitioner: String,
-    /// SMART on FHIR scopes, which bind an application beside its user's rights; `None`: none do.
+    /// SMART on FHIR scopes, which restrict an application in addition to its user's permissions.
+    /// `None` if no scopes apply.
     #[serde(default)]
     pub scopes: Option<Vec<String>>,
-    /// The key of the only patient whom scopes that begin with `patient/` reach; may be empty.
+    /// The record key of the only patient that `patient/` scopes give access to. May be empty.
     #[serde(default)]
     pub patient: String,
-    /// Set by the FHIR interface, which checks each resource against the scopes: the keys of
-    /// `patient` and of the records merged with it. No token carries it.
+    /// The record keys of `patient` and of the records merged with it. Set by the FHIR interface,
+    /// which checks each resource against the scopes; never part of a token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fhir_records: Option<Vec<String>>,
-    /// Whether the principal broke the glass: claims an emergency, gave a reason, and is reviewed.
+    /// Whether the principal has break-glass access: an emergency was declared with a reason, and
+    /// the access is reviewed.
     pub is_emergency: bool,
 }
 
 impl Grant {
-    /// Whether the principal has a role.
+    /// Returns whether the principal has the given role.
     #[must_use]
     pub fn has_role(&self, role: &str) -> bool {
         self.roles.iter().any(|one| one == role)
     }
 
-    /// Whether an entity is the record in [`Grant::patient`], or one that is merged with it.
+    /// Returns whether `entity` is the record in [`Grant::patient`] or is merged with it.
     #[must_use]
-    pub fn names_record(&self, entity: &EntityId, facts: &Facts) -> bool {
+    pub fn is_for_record(&self, entity: &EntityId, facts: &Facts) -> bool {
         !self.patient.is_empty()
             && entity.kind() == EntityKind::Patient
             && (entity.key() == self.patient || facts.merged.contains(&self.patient))
     }
 
-    /// Whether the principal is the patient of a record. An app of a user who also has other roles
-    /// may have been launched for somebody else, so its patient is not taken for the user.
+    /// Returns whether the principal is the patient that the record describes. A user who is also a
+    /// clinician may have launched an app for another person, so in that case the app's patient is
+    /// not assumed to be the user.
     #[must_use]
     pub fn is_patient_of(&self, entity: &EntityId, facts: &Facts) -> bool {
-        self.names_record(entity, facts)
+        self.is_for_record(entity, facts)
             && self.has_role(PATIENT_ROLE)
             && (self.scopes.is_none() || !self.has_role("clinician"))
     }
 }
 
-/// On whose authority a command is given.
+/// The credentials under which a command is issued.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Authority {
-    /// Nobody asked who it is: only nodes for development take such commands.
+    /// The caller was not authenticated. Only development nodes accept such commands.
     #[default]
     Unproven,
-    /// The product itself: timers, messages between entities.
+    /// The system itself: timers and messages between entities.
     Internal,
-    /// Somebody who proved who he is.
+    /// An authenticated caller.
     Granted(#[serde(with = "shared")] Arc<Grant>),
 }
 
 impl Authority {
-    /// Whether nobody asked.
+    /// Returns whether the caller is unauthenticated.
     #[must_use]
     pub const fn is_unproven(&self) -> bool {
         matches!(self, Self::Unproven)
     }
 }
 
-/// What an entity says of itself to policies.
+/// The attributes of an entity that policies evaluate.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Facts {
-    /// Facilities that have to do with it; empty: none is known.
+    /// The facilities associated with the entity. Empty if there are none on record.
     pub facilities: Vec<String>,
-    /// Security labels of the part that is asked for, or those that restrict the whole record.
+    /// The security labels of the requested part of the record, or the labels that restrict the
+    /// entire record.
     pub labels: Vec<String>,
-    /// What its consents decide, and those of the records that it is merged with.
+    /// The consent provisions of the entity and of the records merged with it.
     pub consents: Vec<Provision>,
-    /// For a merged record, the consents of each record that holds what is asked for. A permit
-    /// counts only if each of these records gives it.
+    /// For a merged record, the consents of each record that contains requested data. A permit
+    /// applies only if each of these records grants it.
     pub holders: Vec<Vec<Provision>>,
-    /// The keys of the records that it is merged with.
+    /// The keys of the records merged with the entity.
     pub merged: Vec<String>,
-    /// Whether a critical alert is open, which no label hides.
+    /// Whether a critical alert is open. Security labels never hide critical alerts.
     pub has_critical_alert: bool,
 }
 
-/// An access that is to be judged.
+/// An access request to be authorised.
 #[derive(Debug, Clone, Copy)]
-pub struct Ask<'a> {
-    /// Who.
+pub struct AuthorizationRequest<'a> {
+    /// The caller.
     pub principal: &'a PrincipalId,
-    /// What is known of who.
+    /// The caller's attributes.
     pub grant: &'a Grant,
-    /// What for (HL7 v3 PurposeOfUse code).
+    /// The purpose of use (HL7 v3 PurposeOfUse code).
     pub purpose: &'a str,
-    /// What is done.
+    /// The kind of action.
     pub action: AuditAction,
-    /// The operation, as the audit log names it.
+    /// The name of the operation in the audit log.
     pub operation: &'a str,
-    /// To whom.
+    /// The entity being accessed.
     pub entity: &'a EntityId,
-    /// What that entity says of itself.
+    /// The entity's attributes.
     pub facts: &'a Facts,
-    /// What its consents say of this very access.
+    /// The decision of the entity's consents for this access.
     pub consent: ConsentDecision,
 }
 
-/// Knows the policies.
-pub trait Judge: Send + Sync + 'static {
-    /// Whether it may be done. Must not block.
-    fn allows(&self, ask: &Ask<'_>) -> bool;
+/// Evaluates access policies.
+pub trait PolicyEvaluator: Send + Sync + 'static {
+    /// Returns whether the access is allowed. Must not block.
+    fn allows(&self, ask: &AuthorizationRequest<'_>) -> bool;
 }
 
-/// A shared grant as the value that it is.
+/// Serialises an `Arc<Grant>` as a plain grant.
 mod shared {
     use std::sync::Arc;
 
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    use super::Grant;
+    use crate::access::Grant;
 
     pub(super) fn serialize<S: Serializer>(
         grant: &Arc<Grant>,

@@ -1,5 +1,5 @@
-//! What patients decided about who may see their record. Holds whatever policies say: a policy can
-//! ask for more than consent, never for less.
+//! Evaluation of patient consent: who may see a patient's record. Consent applies regardless of
+//! policies: a policy can add requirements but cannot override consent.
 
 use schema_types::ids::PrincipalId;
 use schema_types::privacy::{ConsentDecision, Provision};
@@ -7,27 +7,28 @@ use schema_types::time::Timestamp;
 
 use crate::access::{Facts, Grant};
 
-/// A look at a record, or at a part of it, as far as consent has to do with it.
+/// The attributes of an access to a record, or to part of a record, that consent rules evaluate.
 #[derive(Debug, Clone, Copy)]
-pub struct Look<'a> {
-    /// Who.
+pub struct ConsentQuery<'a> {
+    /// The caller.
     pub principal: &'a PrincipalId,
-    /// What is known of who.
+    /// The caller's attributes.
     pub grant: &'a Grant,
-    /// What for (HL7 v3 PurposeOfUse code).
+    /// The purpose of use (HL7 v3 PurposeOfUse code).
     pub purpose: &'a str,
-    /// Labels of what is looked at.
+    /// The security labels of the data being accessed.
     pub labels: &'a [String],
-    /// The FHIR type of what is looked at; `None`: the whole record.
+    /// The FHIR resource type being accessed, or `None` for the entire record.
     pub resource_type: Option<&'a str>,
-    /// When.
+    /// The time of the access.
     pub now: Timestamp,
 }
 
-impl Look<'_> {
-    /// Whether an actor matches the user's name, Practitioner, role or facility. A user of an
-    /// identity provider also matches by the subject alone.
-    fn is_by(&self, actor: &String) -> bool {
+impl ConsentQuery<'_> {
+    /// Returns whether an actor listed in a consent provision matches the user's name,
+    /// Practitioner, role or facility. A user from an identity provider also matches by subject
+    /// alone (the part of the name after `#`).
+    fn matches_actor(&self, actor: &String) -> bool {
         let name = self.principal.as_str();
         let own = name.rsplit_once('#').map_or(name, |(_, own)| own);
         actor == name
@@ -37,29 +38,32 @@ impl Look<'_> {
             || self.grant.facilities.contains(actor)
     }
 
-    fn is_under(&self, rule: &Provision) -> bool {
+    fn matches_provision(&self, rule: &Provision) -> bool {
         let holds = |list: &[String], is_met: &dyn Fn(&String) -> bool| {
             list.is_empty() || list.iter().any(is_met)
         };
-        // A whole record has what is refused in it, and more than what is agreed to.
+        // When the entire record is accessed, a denial for one resource type applies, because the
+        // record includes that type. A permit for one resource type does not apply, because the
+        // record also contains other types.
         let is_wide = rule.stance != ConsentDecision::Permit;
         let is_of_type =
             |one: &String| self.resource_type.map_or(is_wide, |resource_type| one == resource_type);
         rule.from <= self.now
             && self.now < rule.until
-            && holds(&rule.actors, &|actor| self.is_by(actor))
+            && holds(&rule.actors, &|actor| self.matches_actor(actor))
             && holds(&rule.purposes, &|purpose| purpose == self.purpose)
             && holds(&rule.labels, &|label| self.labels.contains(label))
             && holds(&rule.resource_types, &is_of_type)
     }
 }
 
-/// What one rule says: its exceptions before itself, a refusal before an agreement.
-fn stance(rule: &Provision, look: &Look<'_>) -> ConsentDecision {
-    if !look.is_under(rule) {
+/// Evaluates one provision. Its exceptions override it, and a denial overrides a permit.
+fn evaluate_provision(rule: &Provision, look: &ConsentQuery<'_>) -> ConsentDecision {
+    if !look.matches_provision(rule) {
         return ConsentDecision::Unstated;
     }
-    let exception = strictest(rule.exceptions.iter().map(|exception| stance(exception, look)));
+    let exception =
+        strictest(rule.exceptions.iter().map(|exception| evaluate_provision(exception, look)));
     if exception == ConsentDecision::Unstated { rule.stance } else { exception }
 }
 
@@ -71,10 +75,10 @@ fn strictest(stances: impl Iterator<Item = ConsentDecision>) -> ConsentDecision 
     })
 }
 
-/// Whether one rule refuses somebody by name, role or place of work, now or later and for whatever
-/// purpose.
-fn is_refused_by(rule: &Provision, look: &Look<'_>, is_named: bool) -> bool {
-    let is_meant = rule.actors.iter().any(|actor| look.is_by(actor));
+/// Returns whether a provision denies the caller by name, role or facility, now or in the future,
+/// for any purpose.
+fn is_denied_by(rule: &Provision, look: &ConsentQuery<'_>, is_named: bool) -> bool {
+    let is_meant = rule.actors.iter().any(|actor| look.matches_actor(actor));
     if rule.until <= look.now || !(rule.actors.is_empty() || is_meant) {
         return false;
     }
@@ -83,41 +87,46 @@ fn is_refused_by(rule: &Provision, look: &Look<'_>, is_named: bool) -> bool {
         let is_whole =
             one.purposes.is_empty() && one.labels.is_empty() && one.resource_types.is_empty();
         let is_timely = one.from <= look.now && look.now < one.until;
-        let is_for_them = one.actors.iter().any(|actor| look.is_by(actor));
+        let is_for_them = one.actors.iter().any(|actor| look.matches_actor(actor));
         one.stance == ConsentDecision::Permit && is_whole && is_timely && is_for_them
     };
     (rule.stance == ConsentDecision::Deny && is_named && !rule.exceptions.iter().any(is_excepted))
-        || rule.exceptions.iter().any(|exception| is_refused_by(exception, look, is_named))
+        || rule.exceptions.iter().any(|exception| is_denied_by(exception, look, is_named))
 }
 
-/// Whether a consent refuses somebody by name, role or place of work, as opposed to everybody.
+/// Returns whether a consent denies the caller specifically, by name, role or facility, as opposed
+/// to denying everyone.
 #[must_use]
-pub fn refuses_by_name(consents: &[Provision], look: &Look<'_>) -> bool {
-    consents.iter().any(|consent| is_refused_by(consent, look, false))
+pub fn denies_by_name(consents: &[Provision], look: &ConsentQuery<'_>) -> bool {
+    consents.iter().any(|consent| is_denied_by(consent, look, false))
 }
 
-/// What consents say of somebody who wants to change them; `None`: a rule refuses that very person,
-/// who therefore has no say in how long it holds. What they refuse everybody for treatment, or for
-/// the purpose stated, is a refusal too.
+/// Evaluates consents for a caller who wants to change them. Returns `None` if a provision denies
+/// this caller specifically, because the caller must not control how long that denial lasts.
+/// Otherwise the result is a denial if the consents deny access for treatment or for the caller's
+/// purpose of use.
 #[must_use]
-pub fn recorded_by(consents: &[Provision], look: &Look<'_>) -> Option<ConsentDecision> {
-    if refuses_by_name(consents, look) {
+pub fn decide_consent_change(
+    consents: &[Provision],
+    look: &ConsentQuery<'_>,
+) -> Option<ConsentDecision> {
+    if denies_by_name(consents, look) {
         return None;
     }
     let purposes = [look.purpose, "TREAT", "ETREAT"].into_iter();
-    Some(strictest(purposes.map(|purpose| decide(consents, &Look { purpose, ..*look }))))
+    Some(strictest(purposes.map(|purpose| decide(consents, &ConsentQuery { purpose, ..*look }))))
 }
 
-/// What all consents of a patient say together of a look.
+/// Returns the combined decision of all of a patient's consents for an access.
 #[must_use]
-pub fn decide(consents: &[Provision], look: &Look<'_>) -> ConsentDecision {
-    strictest(consents.iter().map(|consent| stance(consent, look)))
+pub fn decide(consents: &[Provision], look: &ConsentQuery<'_>) -> ConsentDecision {
+    strictest(consents.iter().map(|consent| evaluate_provision(consent, look)))
 }
 
-/// Like [`decide`], for a record that may be merged: a refusal in any record holds for all of them,
-/// but a permit opens only what its own record holds.
+/// Like [`decide`], for a record that may be merged. A denial in any record applies to all of them,
+/// but a permit covers only the data in its own record.
 #[must_use]
-pub fn decide_for_record(facts: &Facts, look: &Look<'_>) -> ConsentDecision {
+pub fn decide_for_record(facts: &Facts, look: &ConsentQuery<'_>) -> ConsentDecision {
     let permits = |consents: &Vec<Provision>| decide(consents, look) == ConsentDecision::Permit;
     let decision = decide(&facts.consents, look);
     if decision == ConsentDecision::Permit && !facts.holders.iter().all(permits) {
@@ -149,11 +158,14 @@ mod tests {
             Grant { roles: texts("clinician"), facilities: texts("NORTH"), ..Grant::default() };
         let now = Timestamp::from_unix_micros(1_000);
         let (principal, labels) = (&PrincipalId::new(who), &[]);
-        decide(consents, &Look { principal, grant: &grant, purpose, labels, resource_type, now })
+        decide(
+            consents,
+            &ConsentQuery { principal, grant: &grant, purpose, labels, resource_type, now },
+        )
     }
 
     #[test]
-    fn exceptions_come_before_their_rule_and_refusals_before_agreements() {
+    fn exceptions_override_their_rule_and_denials_override_permits() {
         use ConsentDecision::{Deny, Permit, Unstated};
         let research = rule(Deny, "", "HRESCH");
         assert_eq!(says(std::slice::from_ref(&research), "ada", "HRESCH", None), Deny);
@@ -169,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_record_has_what_is_refused_in_it_and_more_than_what_is_agreed_to() {
+    fn type_specific_denial_covers_the_record_but_permit_does_not() {
         use ConsentDecision::{Deny, Permit, Unstated};
         let of_type =
             |stance| Provision { resource_types: texts("Condition"), ..rule(stance, "", "") };
@@ -190,13 +202,13 @@ mod tests {
     }
 
     #[test]
-    fn who_is_refused_has_no_say_in_it_whatever_purpose_they_state() {
+    fn denied_caller_cannot_change_consent_for_any_purpose() {
         use ConsentDecision::{Deny, Permit, Unstated};
         let grant = Grant { roles: texts("clinician"), ..Grant::default() };
         let recorded = |rule: Provision, who: &str| {
             let principal = PrincipalId::new(who);
             let (now, purpose) = (Timestamp::from_unix_micros(1_000), "HOPERAT");
-            let look = Look {
+            let look = ConsentQuery {
                 principal: &principal,
                 grant: &grant,
                 purpose,
@@ -204,7 +216,7 @@ mod tests {
                 resource_type: None,
                 now,
             };
-            recorded_by(&[rule], &look)
+            decide_consent_change(&[rule], &look)
         };
         let later = Provision { from: Timestamp::from_unix_micros(9_000), ..rule(Deny, "ada", "") };
         let over = Provision { until: Timestamp::from_unix_micros(9), ..rule(Deny, "ada", "") };
@@ -232,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_holds_in_its_time() {
+    fn provision_applies_only_within_its_period() {
         let at = Timestamp::from_unix_micros;
         let timed = |from, until| Provision {
             from: at(from),

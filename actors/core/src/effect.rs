@@ -1,4 +1,4 @@
-//! Effects: what a decision wants done in the same commit as its events, as data.
+//! Effects: actions that a decision requests in the same commit as its events, represented as data.
 
 use schema_types::clinical::{Observation, ResourceMeta};
 use schema_types::device::DeviceNotice;
@@ -7,16 +7,17 @@ use schema_types::ids::{AlertId, EntityId, ObservationId};
 use schema_types::patient::PatientNotice;
 use schema_types::time::Timestamp;
 
-use crate::found::Found;
+use crate::search_index::SearchIndexEntry;
 
-/// A message to another entity: stored with its cause, delivered at least once, one effect.
+/// A message to another entity. It is stored with its cause, delivered at least once and applied
+/// once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
-    /// To a patient.
+    /// A notice for a patient.
     Patient(PatientNotice),
-    /// To a device.
+    /// A notice for a device.
     Device(DeviceNotice),
-    /// To a facility.
+    /// A notice for a facility.
     Facility(FacilityNotice),
 }
 
@@ -27,11 +28,11 @@ pub enum ResourceBody {
     Json(schema_types::phi::Phi<Vec<u8>>),
     /// An observation that did not arrive as FHIR; rendered when read.
     Observation(Box<Observation>),
-    /// Nothing: this version is a deletion.
+    /// No body: this version is a deletion.
     Deleted,
 }
 
-/// Which of a person's names.
+/// The part of a person's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NameKind {
     /// A family name.
@@ -40,114 +41,116 @@ pub enum NameKind {
     Given,
 }
 
-/// What counts for the load of alerts of a ward.
+/// The kind of event counted in a ward's alert load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LoadCount {
     /// An alert was raised.
     Raised,
-    /// Somebody answered one in time.
+    /// An alert received a response in time.
     Answered,
 }
 
-/// A row that finds entities without waking them. Scoped to the tenant by the shell.
+/// An index row that lets queries find entities without activating them. The runtime scopes it to
+/// the tenant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IndexEntry {
     /// An identifier belongs to this entity.
     Identifier {
-        /// Assigner or system; may be empty.
+        /// The assigning authority or system. May be empty.
         system: String,
         /// The identifier.
         value: schema_types::phi::Phi<String>,
     },
-    /// A FHIR resource is kept by this entity.
+    /// This entity owns a FHIR resource.
     Resource {
         /// The FHIR type.
         resource_type: String,
         /// The logical id.
         id: String,
     },
-    /// An observation of this entity is a FHIR resource whose versions are in the entity's journal:
-    /// the row names the one that the first event of this command begins.
+    /// An observation of this entity is a FHIR resource whose versions are in the entity's journal.
+    /// The row refers to the observation created by the first event of this command.
     Observation {
         /// The logical id.
         id: ObservationId,
     },
     /// This entity has at least one open alert.
     OpenAlerts,
-    /// Somebody may have to be called about an alert of this entity.
+    /// An alert of this entity may require a call to be placed.
     Calls,
-    /// An alert counts for the load of a ward. Taken into the ward's counters soon after.
+    /// An alert counts towards a ward's alert load. The row is added to the ward's counters shortly
+    /// afterwards.
     Load {
         /// The hospital.
         facility: String,
         /// The ward.
         ward: String,
-        /// The day on which it was raised, since 1970 in UTC.
+        /// The day the alert was raised, in days since 1970 (UTC).
         day: u64,
-        /// Which alert.
+        /// The alert.
         alert: AlertId,
-        /// As what.
+        /// The counter to increment.
         count: LoadCount,
     },
     /// This entity exists.
     Known,
-    /// This person may be the one of others with the same key.
+    /// This patient is a match candidate for other patients with the same blocking key.
     Alike {
-        /// A blocking key: a digest, of which nobody can read a name.
+        /// The blocking key: a digest that does not reveal a name.
         key: String,
     },
-    /// Somebody looked, and this person is not the other one.
+    /// A reviewer confirmed that this patient and another are different people.
     Apart {
-        /// The other one.
+        /// The other patient.
         other: EntityId,
     },
-    /// A resource of this entity is found by something that is in it.
-    Found(Found),
+    /// A search index entry for a resource of this entity.
+    Found(SearchIndexEntry),
 }
 
-/// What a decision wants done in the same commit as its events.
+/// An action that a decision requests in the same commit as its events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Tell another entity (transactional outbox).
+    /// Sends a notice to another entity (transactional outbox).
     Send {
-        /// Who.
+        /// The recipient.
         to: EntityId,
-        /// What.
+        /// The notice.
         notice: Notice,
     },
-    /// Set or move a durable timer of this entity.
+    /// Sets or reschedules a durable timer of this entity.
     SetTimer {
         /// The timer's name within the entity.
         name: String,
-        /// When it fires.
+        /// The time at which the timer fires.
         due: Timestamp,
     },
-    /// Remove a timer; nothing happens when there is none.
+    /// Cancels a timer. Does nothing if the timer does not exist.
     CancelTimer {
         /// The timer's name within the entity.
         name: String,
     },
-    /// Store a version of a resource beside the journal.
+    /// Stores a version of a resource separately from the journal.
     PutResource {
-        /// Its description.
+        /// The resource's metadata.
         meta: ResourceMeta,
-        /// Its body.
+        /// The resource's body.
         body: ResourceBody,
     },
-    /// Add an index row.
+    /// Adds an index row.
     PutIndex(IndexEntry),
-    /// Remove an index row.
+    /// Removes an index row.
     ClearIndex(IndexEntry),
-    /// Destroy the key of this entity, so that nothing of it can be read again (KEY-1). The entity
-    /// is unknown from then on.
+    /// Destroys this entity's encryption key, so that none of its data can be read again (KEY-1).
+    /// The entity is then treated as nonexistent.
     Erase,
 }
 
-/// The operation that erases an entity, as the audit log and policies name it.
+/// The name, in the audit log and in policies, of the operation that erases an entity.
 pub const ERASE: &str = "erase";
 
 /// The policy action of corrections, and the prefix of their operations in the audit log.
 pub const CORRECT: &str = "correct";
 
-/// The operation by which policies are asked whether somebody may record what a patient decided.
+/// The operation that policies evaluate to decide whether a caller may record a patient's consent.
 pub const RECORD_CONSENT: &str = "fhir-record Consent";

@@ -1,4 +1,5 @@
-//! The entity contract: pure decision and pure fold, with their stored forms.
+//! The entity contract: a pure decision function, a pure event fold, and the encodings of events
+//! and state.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -11,30 +12,30 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::Facts;
 use crate::effect::{Effect, Notice};
-use crate::form::RecordForm;
+use crate::record_format::RecordFormat;
 
-/// What `decide` may know besides state and command.
+/// The inputs to `decide` other than the state and the command.
 #[derive(Debug, Clone)]
 pub struct Context<'a> {
     /// The entity itself.
     pub entity: &'a EntityId,
     /// The time of the decision, from the envelope (TIME-1).
     pub now: Timestamp,
-    /// Where the command comes from.
+    /// The source of the command.
     pub source: &'a SourceId,
-    /// The command's name within the source.
+    /// The command's id, unique within its source.
     pub command_id: &'a CommandId,
-    /// Who acts.
+    /// The caller.
     pub principal: &'a PrincipalId,
     /// Purpose of use.
     pub purpose: &'a str,
-    /// The archived raw message behind the command.
+    /// The archived raw message that produced the command.
     pub message: Option<MessageDigest>,
     /// The journal sequence number of the last event folded into the state; 0 when none.
     pub sequence: u64,
 }
 
-/// How the audit log should describe what was done.
+/// The description of an action for the audit log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditNote {
     /// The kind of action.
@@ -44,19 +45,21 @@ pub struct AuditNote {
 }
 
 impl AuditNote {
-    /// A note.
+    /// Creates an audit description.
     pub fn new(action: AuditAction, operation: impl Into<String>) -> Self {
         Self { action, operation: operation.into() }
     }
 
-    /// The FHIR type that is read, written or searched, where it is one type alone.
+    /// Returns the FHIR resource type that is read, written or searched, if the operation concerns
+    /// a single type.
     #[must_use]
     pub fn resource_type(&self) -> Option<&str> {
         resource_type(&self.operation)
     }
 }
 
-/// The FHIR type that an operation is about, where it is one type alone: `fhir-read Observation`.
+/// Returns the FHIR resource type of an operation that concerns a single type, such as `fhir-read
+/// Observation`.
 #[must_use]
 pub fn resource_type(operation: &str) -> Option<&str> {
     let (verb, resource_type) = operation.split_once(' ')?;
@@ -67,90 +70,90 @@ pub fn resource_type(operation: &str) -> Option<&str> {
 /// The outcome of a decision.
 #[derive(Debug)]
 pub struct Decision<E: Entity> {
-    /// What happened, in order.
+    /// The resulting events, in order.
     pub events: Vec<E::Event>,
-    /// What is to be done in the same commit.
+    /// The effects to apply in the same commit.
     pub effects: Vec<Effect>,
-    /// What the caller gets once the commit is durable (ACK-1).
+    /// The reply sent to the caller once the commit is durable (ACK-1).
     pub reply: E::Reply,
-    /// How the audit log describes it (AUD-1).
+    /// The description for the audit log (AUD-1).
     pub audit: AuditNote,
 }
 
-/// A command was refused. The refusal is audited too (AUD-1).
+/// The rejection of a command. Rejections are also audited (AUD-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{code}: {reason}")]
 pub struct Rejection {
     /// The stable code.
     pub code: ErrorCode,
-    /// What is wrong, without patient data (PHI-1).
+    /// The reason for the rejection, without patient data (PHI-1).
     pub reason: String,
-    /// `true`: the caller is not allowed; `false`: the command is wrong.
+    /// `true` if access was denied, `false` if the command is invalid.
     pub denied: bool,
-    /// How the audit log describes what was tried.
+    /// The description of the attempt for the audit log.
     pub audit: AuditNote,
 }
 
 impl Rejection {
-    /// A command that is wrong.
-    pub fn wrong(code: ErrorCode, reason: impl Into<String>, audit: AuditNote) -> Self {
+    /// Creates the rejection for an invalid command.
+    pub fn invalid(code: ErrorCode, reason: impl Into<String>, audit: AuditNote) -> Self {
         Self { code, reason: reason.into(), denied: false, audit }
     }
 
-    /// A caller that is not allowed.
+    /// Creates the rejection for a caller who is denied access.
     pub fn denied(code: ErrorCode, reason: impl Into<String>, audit: AuditNote) -> Self {
         Self { code, reason: reason.into(), denied: true, audit }
     }
 }
 
-/// Stored bytes do not decode: they are damaged or from a newer version.
+/// Stored bytes cannot be decoded: they are corrupt or were written by a newer release.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("stored {what} does not decode: {reason}")]
+#[error("cannot decode stored {what}: {reason}")]
 pub struct DecodeError {
-    /// What was being decoded, for example `patient event`.
+    /// The kind of value being decoded, for example `patient event`.
     pub what: &'static str,
-    /// Why, without patient data.
+    /// The reason, without patient data.
     pub reason: String,
 }
 
 impl DecodeError {
-    /// What does not decode, and what the codec says of it.
+    /// Creates an error from the kind of value and the codec's error.
     #[must_use]
     pub fn new(what: &'static str, error: &dyn std::error::Error) -> Self {
         Self { what, reason: error.to_string() }
     }
 }
 
-/// Whether a command records what somebody decided about who may see an entity. Whom that refuses
-/// has no say in it.
+/// Whether a command changes the consents of an entity. A caller whom those consents deny may not
+/// change them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConsentChange {
-    /// It does not.
+    /// The command does not change consents.
     None,
-    /// It does that and more.
+    /// The command changes consents and other data.
     Also,
-    /// It does nothing else.
+    /// The command changes only consents.
     Only,
 }
 
-/// A pure entity core with its stored forms.
+/// The pure logic of an entity, and the encodings of its events and state.
 pub trait Entity: Sized + Send + Sync + 'static {
-    /// What it can be asked.
+    /// The commands that the entity accepts.
     type Command: Send + Debug + 'static;
-    /// What can happen to it.
+    /// The events that the entity records.
     type Event: Clone + Send + Sync + Debug + PartialEq + 'static;
-    /// What it is.
+    /// The entity's state.
     type State: Clone + Default + Send + Sync + Debug + PartialEq + 'static;
-    /// What it answers.
+    /// The entity's replies to commands.
     type Reply: Send + Debug + 'static;
 
-    /// Which kind of entity it is.
+    /// The kind of entity.
     const KIND: EntityKind;
 
     /// Decides a command. Pure: the same arguments give the same decision.
     ///
     /// # Errors
-    /// [`Rejection`] when the command is wrong or not allowed; nothing happens then, but the
+    /// Returns a [`Rejection`] if the command is invalid or not allowed. Nothing changes, but the
     /// attempt is audited.
     fn decide(
         state: &Self::State,
@@ -158,68 +161,70 @@ pub trait Entity: Sized + Send + Sync + 'static {
         command: Self::Command,
     ) -> Result<Decision<Self>, Rejection>;
 
-    /// The same without what a form of records does not have: that is left undone, as the release
-    /// of that form leaves it (UPG-1).
+    /// Decides a command using only the features of the given record format version. Newer features
+    /// are skipped, matching the behaviour of the release that introduced that version (UPG-1).
     ///
     /// # Errors
-    /// Like [`Entity::decide`].
+    /// Fails under the same conditions as [`Entity::decide`].
     fn decide_in_form(
         state: &Self::State,
         context: &Context<'_>,
         command: Self::Command,
-        _form: RecordForm,
+        _form: RecordFormat,
     ) -> Result<Decision<Self>, Rejection> {
         Self::decide(state, context, command)
     }
 
-    /// Words a command so that the release of a form understands it rightly (UPG-1).
+    /// Rewrites a command so that a release with the given format version interprets it correctly
+    /// (UPG-1).
     ///
     /// # Errors
-    /// [`Rejection`] when it has no words for it: the command waits for the end of the upgrade.
-    fn put_in_form(_command: &mut Self::Command, _form: RecordForm) -> Result<(), Rejection> {
+    /// Returns a [`Rejection`] if that version cannot express the command, which must then wait
+    /// until the upgrade completes.
+    fn put_in_form(_command: &mut Self::Command, _form: RecordFormat) -> Result<(), Rejection> {
         Ok(())
     }
 
     /// Folds one event into the state. Pure and total (DET-1).
     fn evolve(state: &mut Self::State, event: &Self::Event);
 
-    /// The command that a fired timer means; `None` when the name is unknown.
+    /// Returns the command for a fired timer, or `None` if the timer name is unknown.
     fn timer_command(name: &str, due: Timestamp) -> Option<Self::Command>;
 
-    /// The command that a notice means; `None` when it is addressed to another kind.
+    /// Returns the command for a notice, or `None` if the notice is for another kind of entity.
     fn notice_command(notice: Notice) -> Option<Self::Command>;
 
-    /// The stored form of an event.
+    /// Encodes an event for storage.
     fn encode_event(event: &Self::Event) -> Vec<u8>;
 
-    /// An event from its stored form.
+    /// Decodes a stored event.
     ///
     /// # Errors
-    /// [`DecodeError`] when the bytes do not decode.
+    /// Returns [`DecodeError`] if the bytes cannot be decoded.
     fn decode_event(bytes: &[u8]) -> Result<Self::Event, DecodeError>;
 
-    /// The canonical stored form of a state; equal states have equal bytes (DET-1).
+    /// Encodes a state canonically for storage: equal states have equal bytes (DET-1).
     fn encode_state(state: &Self::State) -> Vec<u8>;
 
-    /// A state from its stored form.
+    /// Decodes a stored state.
     ///
     /// # Errors
-    /// [`DecodeError`] when the bytes do not decode.
+    /// Returns [`DecodeError`] if the bytes cannot be decoded.
     fn decode_state(bytes: &[u8]) -> Result<Self::State, DecodeError>;
 
-    /// What policies are told of the entity when somebody wants something of it.
+    /// Returns the entity's attributes for policy evaluation.
     fn facts(_entity: &EntityId, _state: &Self::State) -> Facts {
         Facts::default()
     }
 
-    /// The entities that this one is directly merged with.
+    /// Returns the entities that this entity is directly merged with.
     fn merged_with(_state: &Self::State) -> Vec<EntityId> {
         Vec::new()
     }
 
-    /// Attaches to a state what the other entities of its merge say about access, replacing what
-    /// was attached before. `others` are all that [`Entity::merged_with`] leads to, or `None` if
-    /// they are too many to read. Changes nothing that is stored.
+    /// Attaches the access attributes of the other merged entities to a state, replacing any
+    /// attached earlier. `others` contains every entity reachable through [`Entity::merged_with`],
+    /// or is `None` if there are too many to read. Stored data is not changed.
     fn attach_merged(
         _entity: &EntityId,
         _state: &mut Self::State,
@@ -227,23 +232,24 @@ pub trait Entity: Sized + Send + Sync + 'static {
     ) {
     }
 
-    /// The labels of the parts that a command replaces or deletes.
+    /// Returns the security labels of the data that a command replaces or deletes.
     fn labels_written(_state: &Self::State, _command: &Self::Command) -> Vec<String> {
         Vec::new()
     }
 
-    /// Whether a command only asks. What such a command is shown may be less than the whole.
+    /// Returns whether a command is a read-only query. A query may be evaluated against a filtered
+    /// view of the state.
     fn is_question(_command: &Self::Command) -> bool {
         false
     }
 
-    /// Whether a command records what somebody decided about who may see the entity.
+    /// Returns whether a command changes the entity's consents.
     fn consent_change(_command: &Self::Command) -> ConsentChange {
         ConsentChange::None
     }
 
-    /// The command of somebody who may not see what carries one of these labels: what carries them
-    /// keeps them.
+    /// Adjusts the command of a caller who may not see data with any of `labels`, so that such data
+    /// keeps its labels.
     fn with_labels_kept(
         _state: &Self::State,
         command: Self::Command,
@@ -252,23 +258,23 @@ pub trait Entity: Sized + Send + Sync + 'static {
         command
     }
 
-    /// Security labels within a state; each is judged by itself.
+    /// Returns the security labels present in a state. Each label is authorised separately.
     fn labels(_state: &Self::State) -> Vec<String> {
         Vec::new()
     }
 
-    /// The labelled parts of a state, each with a name for [`Entity::without`] and the facts by
-    /// which access to it is judged.
+    /// Returns the labelled parts of a state, each with a name for [`Entity::without`] and the
+    /// attributes used to authorise access to it.
     fn labelled_parts(_state: &Self::State) -> Vec<(String, Facts)> {
         Vec::new()
     }
 
-    /// Whether a command would change or delete something in these labelled parts.
+    /// Returns whether a command would change or delete anything in the given labelled parts.
     fn changes_parts(_state: &Self::State, _command: &Self::Command, _parts: &[String]) -> bool {
         false
     }
 
-    /// The state as somebody sees it who may not see what carries one of these labels.
+    /// Returns a copy of the state without the data that carries any of `labels`.
     fn without(state: &Self::State, _labels: &[String]) -> Self::State {
         state.clone()
     }
@@ -276,21 +282,23 @@ pub trait Entity: Sized + Send + Sync + 'static {
     /// Removes all alerts that are not critical from a reply.
     fn retain_critical_alerts(_reply: &mut Self::Reply) {}
 
-    /// What somebody is told who may not know of the entity: the same as when there were none.
+    /// The error returned to a caller who must not learn that the entity exists. It is the same as
+    /// for a nonexistent entity.
     const UNKNOWN: (ErrorCode, &'static str) = (ErrorCode::AccessDenied, "no policy allows this");
 
-    /// The row that live queries read instead of waking the entity, in the stored form that
-    /// `schema/wire` gives it; `None` when there is to be none. Pure, and made with every event.
+    /// Returns the row that live queries read instead of activating the entity, encoded as defined
+    /// in `schema/wire`, or `None` if there should be no row. Pure, and recomputed after every
+    /// event.
     fn live_row(_entity: &EntityId, _state: &Self::State) -> Option<Vec<u8>> {
         None
     }
 
-    /// Whether what happened is also found by the time when it was true.
+    /// Whether events are also indexed by their effective time.
     const HAS_MOMENTS: bool = false;
 
-    /// Names each time at which something of an event was true, and whether it is of the kind that
-    /// comes all the time, mostly as it happens. Pure, and never changed for an event that is
-    /// recorded: by these times the event is found.
+    /// Calls `found` with each effective time in an event. The second argument is true if the data
+    /// is of a high-frequency kind that mostly arrives in real time. Pure. The result must never
+    /// change for a recorded event, because the event is indexed by these times.
     fn moments(
         _event: &Self::Event,
         _recorded_at: Timestamp,

@@ -1,7 +1,7 @@
-//! The envelope in which a command travels: who sends it, under which name, on whose behalf, when.
-//! One envelope goes all the way, from the gateway to the entity that decides.
+//! The envelope of a command: its sender, id, principal and time. The same envelope travels from
+//! the gateway to the entity that decides the command.
 
-mod form;
+mod wire_format;
 
 use std::net::IpAddr;
 
@@ -11,36 +11,36 @@ use serde::Deserialize;
 
 use crate::access::Authority;
 
-/// What is the same for all commands.
+/// The metadata common to all commands.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Header {
-    /// Who is addressed.
+    /// The target entity.
     pub entity: EntityId,
-    /// Where it comes from; with `command_id` it names the command (ONCE-1).
+    /// The source of the command. Together with `command_id` it identifies the command (ONCE-1).
     pub source: SourceId,
-    /// Its name within the source.
+    /// The command's id, unique within its source.
     pub command_id: CommandId,
-    /// Digest of the content: the same name with another digest is refused.
+    /// The digest of the content. A command that reuses an id with a different digest is rejected.
     pub content: MessageDigest,
-    /// Who acts.
+    /// The caller.
     pub principal: PrincipalId,
     /// Purpose of use (HL7 v3 PurposeOfUse code).
     pub purpose: String,
-    /// On whose authority.
+    /// The caller's credentials.
     pub authority: Authority,
-    /// The network address that it came from, as the gateway saw it.
+    /// The client's network address, as seen by the gateway.
     pub client: Option<IpAddr>,
-    /// The time of the decision, taken once at the edge (TIME-1).
+    /// The time of the decision, read once at the gateway (TIME-1).
     pub now: Timestamp,
-    /// The archived raw message behind the command, if any.
+    /// The archived raw message that produced the command, if any.
     pub message: Option<MessageDigest>,
 }
 
-/// A command with its header. Between nodes both are written side by side, see `form`.
+/// A command with its header. Between nodes, both are serialised into one flat map.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(from = "form::Flat<'static, C>")]
+#[serde(from = "wire_format::Flat<'static, C>")]
 pub struct Envelope<C> {
-    /// Who sends the command to whom.
+    /// The command's sender, target and other metadata.
     pub header: Header,
     /// The command itself.
     pub command: C,

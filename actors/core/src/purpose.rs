@@ -1,51 +1,55 @@
-//! The purposes of use for which data may be read. Who may use which purpose is not judged here.
+//! The purposes of use for which data may be read. This module does not check who may use which
+//! purpose.
 
 use schema_types::error_code::ErrorCode;
 
-/// HL7 v3 PurposeOfUse codes (2.16.840.1.113883.5.8) for which data may be read, sorted.
-/// Marketing (`HMARKT`) is a known code and is refused like an unknown one.
+/// The HL7 v3 PurposeOfUse codes (2.16.840.1.113883.5.8) for which data may be read, sorted.
+/// Marketing (`HMARKT`) is a valid HL7 code but is rejected like an unknown code.
 pub const PURPOSES_OF_USE: &[&str] =
     &["ETREAT", "HOPERAT", "HPAYMT", "HRESCH", "HSYSADMIN", "PATRQT", "PUBHLTH", "TREAT"];
 
-/// The purpose of use is missing or not accepted. Carries no text of the caller.
+/// The purpose of use is missing or not accepted. The error contains no caller-supplied text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the purpose of use is missing or not accepted")]
 pub struct PurposeRefused;
 
 impl PurposeRefused {
-    /// The code that users see.
+    /// The error code reported to users.
     pub const CODE: ErrorCode = ErrorCode::PurposeRefused;
 }
 
 /// Accepts exactly the codes of [`PURPOSES_OF_USE`].
 ///
 /// # Errors
-/// [`PurposeRefused`] for anything else, the empty text and other cases included.
+/// Returns [`PurposeRefused`] for any other text, including an empty string or a code in different
+/// letter case.
 pub fn check(purpose: &str) -> Result<(), PurposeRefused> {
     PURPOSES_OF_USE.binary_search(&purpose).map(|_| ()).map_err(|_| PurposeRefused)
 }
 
-/// What of a record a purpose can do without, and is not shown (45 CFR 164.502(b)).
+/// The part of a record that is withheld because a purpose of use does not need it (the minimum
+/// necessary standard, 45 CFR 164.502(b)).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Needless {
-    /// Findings: measured values, results, scores, alerts, documents. Who pays needs to know who
-    /// the patient is, what was wrong and what was done.
+pub enum WithheldData {
+    /// Clinical data: measurements, results, scores, alerts and documents. A payer needs the
+    /// patient's identity, diagnoses and procedures.
     Findings,
-    /// Who the patient is. What remains is not de-identified: it has dates, places and the key.
+    /// The patient's identity. The remaining data is not de-identified: it still contains dates,
+    /// locations and the patient key.
     Identity,
 }
 
-impl Needless {
+impl WithheldData {
     const ALL: [(&'static str, Self); 2] = [("HPAYMT", Self::Findings), ("HRESCH", Self::Identity)];
 
-    /// What a purpose can do without, if it is anything.
+    /// Returns the data withheld for a purpose of use, if any.
     #[must_use]
     pub fn of(purpose: &str) -> Option<Self> {
         Self::ALL.iter().find(|(known, _)| *known == purpose).map(|(_, needless)| *needless)
     }
 
-    /// The label that all such parts of a record have without carrying it. No security label of
-    /// FHIR begins with a space.
+    /// Returns the implicit label of all such parts of a record. It starts with a space, so it
+    /// cannot collide with a FHIR security label.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -54,9 +58,9 @@ impl Needless {
         }
     }
 
-    /// The one of a label.
+    /// Returns the variant that has the given implicit label.
     #[must_use]
-    pub fn labelled(label: &str) -> Option<Self> {
+    pub fn from_label(label: &str) -> Option<Self> {
         Self::ALL.map(|(_, needless)| needless).into_iter().find(|one| one.label() == label)
     }
 }

@@ -1,5 +1,6 @@
-//! FHIR resources that an entity keeps beside its journal: writes, the version check, and what a
-//! batch of writes amounts to. The same rules for every entity; what a resource means is not here.
+//! FHIR resources that an entity stores separately from its journal: writes, version checks and
+//! planning a batch of writes. The rules are the same for every entity and do not depend on
+//! resource content.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +18,11 @@ use crate::entity::{AuditNote, Rejection};
 /// How a resource is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WriteMode {
-    /// Must not exist (a deleted one is recreated).
+    /// Creates the resource, which must not exist. A deleted resource is recreated.
     Create,
-    /// Creates, replaces or recreates.
+    /// Creates, replaces or recreates the resource.
     Update,
-    /// Deletes; deleting what is not there changes nothing.
+    /// Deletes the resource. Does nothing if it does not exist.
     Delete,
     /// Like `Update`, for a resource that another entity owned until this commit: version numbers
     /// continue from the former owner's.
@@ -33,20 +34,22 @@ pub enum WriteMode {
     },
 }
 
-/// The status of the deletion that a transfer leaves at the former owner. It has the number of the
-/// first version at the new owner and is not part of the resource's history.
+/// The status of the deletion marker that a transfer leaves at the former owner. The marker has the
+/// same version number as the first version at the new owner and is not part of the resource's
+/// history.
 pub const TRANSFERRED: &str = "transferred";
 
-/// Whether a version only records that the resource moved to another owner.
+/// Returns whether a version only records that the resource moved to another owner.
 #[must_use]
 pub fn is_transfer_marker(meta: &ResourceMeta) -> bool {
     meta.deleted && meta.status == TRANSFERRED
 }
 
-/// What search and summaries need to know of a resource.
+/// The attributes of a resource that search and summaries use.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ResourceFacts {
-    /// SHA-256 of the body as sent; the same digest as the current version is a repeat.
+    /// The SHA-256 of the body as sent. A write with the same digest as the current version is a
+    /// duplicate.
     pub digest: MessageDigest,
     /// The clinical date, if the resource has one.
     pub date: Option<Timestamp>,
@@ -58,64 +61,65 @@ pub struct ResourceFacts {
     pub status: String,
 }
 
-/// One write of a FHIR resource, with what the gateway read from its body.
+/// A write of a FHIR resource, with the attributes that the gateway extracted from its body.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourceWrite {
     /// Type and id.
     pub key: ResourceKey,
-    /// How it is written.
+    /// The kind of write.
     pub mode: WriteMode,
     /// FHIR JSON as sent; empty for a deletion.
     #[serde(with = "schema_types::phi::raw")]
     pub body: Phi<Vec<u8>>,
     /// The version that must be current (`If-Match`).
     pub if_match: Option<u64>,
-    /// What search needs to know.
+    /// The attributes used by search.
     pub facts: ResourceFacts,
 }
 
-/// What became of one write.
+/// The result of one write.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredVersion {
     /// Type and id.
     pub key: ResourceKey,
-    /// The current version afterwards; 0 when a resource that never existed was deleted.
+    /// The current version after the write; 0 after deleting a resource that never existed.
     pub version: u64,
     /// When that version was stored.
     pub updated_at: Timestamp,
-    /// What became of the write.
+    /// The outcome of the write.
     pub outcome: WriteOutcome,
 }
 
-/// What became of one write.
+/// The outcome of one write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WriteOutcome {
     /// The resource is new, or was deleted before.
     Created,
-    /// A new version replaces the one before.
+    /// A new version replaced the previous version.
     Updated,
-    /// The resource is deleted now.
+    /// The resource was deleted.
     Deleted,
     /// Nothing changed.
     Unchanged,
 }
 
-/// Why a batch of writes is refused; nothing of it is done. Carries no text of the caller.
+/// The reason a batch of writes was rejected. None of the writes is applied. The error contains no
+/// caller-supplied text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
-    /// `If-Match` names another version, or a resource to be created exists.
+    /// `If-Match` specifies a different version, or a resource to be created already exists.
     #[error("the current version is not the expected one")]
     VersionConflict,
-    /// The entity or the command would hold more than it may.
+    /// The entity or the command would exceed its resource limit.
     #[error("too many resources")]
     TooMany,
-    /// A stored version has no body.
+    /// A write other than a deletion has an empty body.
     #[error("the body is empty")]
     EmptyBody,
 }
 
 impl WriteError {
-    /// The code that users see.
+    /// Returns the error code reported to users.
     #[must_use]
     pub const fn code(self) -> ErrorCode {
         match self {
@@ -126,16 +130,16 @@ impl WriteError {
     }
 }
 
-/// How many resources one entity may keep, and one command may write.
+/// The limits on resources per entity and writes per command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WriteLimits {
-    /// Resources of one entity, deleted ones included.
+    /// Maximum number of resources per entity, including deleted resources.
     pub resources_max: usize,
-    /// Writes of one command.
+    /// Maximum number of writes per command.
     pub writes_max: usize,
 }
 
-/// How the audit log names a batch of writes.
+/// Returns the audit action for a batch of writes.
 pub fn audit_action(modes: impl Iterator<Item = WriteMode> + Clone) -> AuditAction {
     let all = |mode| modes.clone().all(|one| one == mode);
     if all(WriteMode::Create) {
@@ -147,7 +151,7 @@ pub fn audit_action(modes: impl Iterator<Item = WriteMode> + Clone) -> AuditActi
     }
 }
 
-/// What a batch of writes amounts to.
+/// The changes that result from a batch of writes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WritePlan {
     /// New versions in order: one event each.
@@ -158,12 +162,12 @@ pub struct WritePlan {
     pub versions: Vec<StoredVersion>,
 }
 
-/// Plans writes, all or nothing; a later write sees the earlier ones. The same content as the
-/// current version is a repeat and changes nothing. A deleted resource keeps its index row, so
-/// that readers learn that it is gone.
+/// Plans a batch of writes atomically; each write sees the earlier ones. A write with the same
+/// content as the current version is a duplicate and changes nothing. A deleted resource keeps its
+/// index row, so that readers can tell that it was deleted.
 ///
 /// # Errors
-/// [`WriteError`] for the first write that cannot be done.
+/// Returns the [`WriteError`] of the first write that fails.
 pub fn plan_writes(
     current: &BTreeMap<ResourceKey, ResourceMeta>,
     writes: Vec<ResourceWrite>,
@@ -192,13 +196,15 @@ pub fn plan_writes(
     Ok(plan)
 }
 
-/// The same for an entity that only keeps its resources, with what the audit log says of it.
+/// Like `plan_writes`, but also returns the audit description. For entities that only store
+/// resources.
 ///
 /// # Errors
-/// [`Rejection`] for the first write that cannot be done.
+/// Returns a [`Rejection`] for the first write that fails.
 pub fn decide_writes(
     current: &BTreeMap<ResourceKey, ResourceMeta>,
-    (operation, writes): (String, Vec<ResourceWrite>),
+    operation: String,
+    writes: Vec<ResourceWrite>,
     now: Timestamp,
     limits: WriteLimits,
 ) -> Result<(WritePlan, AuditNote), Rejection> {
@@ -206,7 +212,7 @@ pub fn decide_writes(
     let audit = AuditNote::new(action, operation);
     match plan_writes(current, writes, now, limits) {
         Ok(plan) => Ok((plan, audit)),
-        Err(error) => Err(Rejection::wrong(error.code(), error.to_string(), audit)),
+        Err(error) => Err(Rejection::invalid(error.code(), error.to_string(), audit)),
     }
 }
 
@@ -226,7 +232,7 @@ fn check_write(write: &ResourceWrite, before: Option<&ResourceMeta>) -> Result<(
     Ok(())
 }
 
-/// Adds one checked write to the plan; answers the new version, if there is one.
+/// Adds a validated write to the plan and returns the new version, if any.
 fn plan_write(
     plan: &mut WritePlan,
     before: Option<&ResourceMeta>,
@@ -275,11 +281,11 @@ fn plan_write(
     Some(meta)
 }
 
-/// The current description of a resource, where the version asked for (absent: the current one)
-/// can be read.
+/// Returns a resource's current metadata, provided that the requested version (by default the
+/// current version) can be read.
 ///
 /// # Errors
-/// `FhirNotFound` when there never was such a version, `FhirGone` when it is a deletion.
+/// Returns `FhirNotFound` if the version never existed, or `FhirGone` if it is a deletion.
 pub fn find<'a>(
     resources: &'a BTreeMap<ResourceKey, ResourceMeta>,
     key: &ResourceKey,
@@ -296,8 +302,8 @@ pub fn find<'a>(
     Ok(meta)
 }
 
-/// What is known of an observation that is a resource because of an event that recorded it: the
-/// event's place in the journal is its version.
+/// Builds the resource metadata for an observation recorded by an event. The event's position in
+/// the journal is the resource version.
 #[must_use]
 pub fn observation_meta(
     observation: &Observation,
@@ -330,7 +336,8 @@ pub fn observation_meta(
     }
 }
 
-/// Current resources of some types (none named: all), by key; deleted ones are left out.
+/// Returns the current resources of the given types (all types if `types` is empty), ordered by
+/// key. Deleted resources are skipped.
 #[must_use]
 pub fn of_types(
     resources: &BTreeMap<ResourceKey, ResourceMeta>,

@@ -1,4 +1,4 @@
-//! The rules of resource writes, step by step and as one batch.
+//! Tests the rules for resource writes, applied one at a time and as a batch.
 
 use super::*;
 
@@ -28,7 +28,7 @@ fn plan(steps: &[ResourceWrite]) -> Result<Vec<(WriteOutcome, u64)>, WriteError>
 }
 
 #[test]
-fn versions_count_up_and_repeats_change_nothing() {
+fn versions_increase_and_duplicates_change_nothing() {
     use WriteMode::{Create, Delete, Update};
     use WriteOutcome::{Created, Deleted, Unchanged, Updated};
     let cases = [
@@ -57,7 +57,7 @@ fn versions_count_up_and_repeats_change_nothing() {
 }
 
 #[test]
-fn refuses_stale_versions_empty_bodies_and_too_many() {
+fn rejects_stale_versions_empty_bodies_and_too_many_resources() {
     use WriteMode::{Create, Delete, Update};
     let cases = [
         (vec![write("a", Update, "1", Some(1))], WriteError::VersionConflict),

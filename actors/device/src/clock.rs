@@ -1,9 +1,10 @@
-//! The estimate of a device's clock error (DEV-3). A live batch shows the clock offset minus its
-//! delay on the way, and a delay is never negative; so the estimate rises at once to a batch with
-//! less delay and falls slowly otherwise. Batches that were stored on the device show nothing.
+//! Estimates a device's clock offset (DEV-3). The offset observed in a live batch is the true
+//! offset minus the transmission delay, which is never negative. The estimate therefore rises
+//! immediately for a batch with less delay and otherwise falls slowly. Store-and-forward batches do
+//! not affect it.
 //!
-//! A batch far behind the estimate is a backlog, and keeps its timestamps, until later batches
-//! stay behind by the same amount. That confirms a clock that was set back.
+//! A batch that lags far behind the estimate is treated as a backlog and keeps its timestamps. If
+//! later batches lag by the same amount, this confirms that the clock was set back.
 
 use schema_types::clinical::Observation;
 use schema_types::device::{ClockStep, SampleSummary};
@@ -14,20 +15,21 @@ use crate::limits::{
     INITIAL_CONFIRMATION_MICROS, LIVE_DELAY_MICROS_MAX, STEP_CONFIRMATION_MICROS,
     STEP_DRIFT_DIVISOR,
 };
-use crate::state::{State, measured_at};
+use crate::state::{State, associated_patient_at};
 
 /// The clock estimate after a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Assessment {
-    /// Device clock minus hospital clock after the batch, microseconds.
+pub struct ClockAssessment {
+    /// The device clock minus the hospital clock after the batch, in microseconds.
     pub offset_micros: i64,
-    /// The unconfirmed step after the batch.
+    /// The clock step that is still unconfirmed after the batch.
     pub pending: Option<ClockStep>,
-    /// The step that the batch confirms: the values since then were dated too early.
+    /// The clock step that the batch confirms. Values received since the step were dated too early.
     pub confirmed: Option<ClockStep>,
 }
 
-/// Whether a batch had no timestamp and got the time of its arrival, which needs no correction.
+/// Returns whether a batch had no timestamp and was given its arrival time, which needs no
+/// correction.
 #[must_use]
 pub fn is_dated_by_arrival(summary: &SampleSummary) -> bool {
     summary.device_time == summary.received_at
@@ -35,12 +37,19 @@ pub fn is_dated_by_arrival(summary: &SampleSummary) -> bool {
 
 /// Distinguishes a live batch from a backlog and from a clock that was set back.
 #[must_use]
-pub fn assess(state: &State, summary: &SampleSummary, observations: &[Observation]) -> Assessment {
+pub fn assess(
+    state: &State,
+    summary: &SampleSummary,
+    observations: &[Observation],
+) -> ClockAssessment {
     let estimate = state.clock_offset_micros;
-    let settled = |offset_micros| Assessment { offset_micros, pending: None, confirmed: None };
+    let settled = |offset_micros| ClockAssessment { offset_micros, pending: None, confirmed: None };
     let seen = summary.device_time.micros_since(summary.received_at);
     if summary.stored_and_forwarded {
-        return Assessment { pending: state.clock_step, ..settled(offset_after(state, summary)) };
+        return ClockAssessment {
+            pending: state.clock_step,
+            ..settled(offset_after(state, summary))
+        };
     }
     if is_dated_by_arrival(summary) {
         return settled(estimate);
@@ -48,10 +57,10 @@ pub fn assess(state: &State, summary: &SampleSummary, observations: &[Observatio
     if seen >= estimate.saturating_sub(LIVE_DELAY_MICROS_MAX) {
         return settled(offset_after(state, summary));
     }
-    if is_clock_evident(state, summary, seen) {
+    if is_certain_clock_error(state, summary, seen) {
         return settled(seen);
     }
-    let dated = corrected(summary.device_time, estimate);
+    let dated = to_hospital_time(summary.device_time, estimate);
     let mut step = ClockStep {
         offset_micros: seen,
         since: summary.received_at,
@@ -62,35 +71,43 @@ pub fn assess(state: &State, summary: &SampleSummary, observations: &[Observatio
     let drift = |step: &ClockStep| seen.saturating_sub(step.offset_micros).saturating_abs();
     if let Some(open) = state.clock_step.filter(|open| drift(open) <= LIVE_DELAY_MICROS_MAX) {
         let elapsed = summary.received_at.micros_since(open.since);
-        // A backlog of the former patient that is sent at its own pace has a constant lag too.
+        // A constant lag can also be a backlog from the previous patient that is replayed in real
+        // time. The shorter confirmation time is therefore used only if the correction would not
+        // remove values from a patient's record.
         let is_harmless = open.is_initial && !changes_patient(state, dated, summary.received_at);
         let needed =
             if is_harmless { INITIAL_CONFIRMATION_MICROS } else { STEP_CONFIRMATION_MICROS };
         if elapsed >= needed && drift(&open) <= elapsed / STEP_DRIFT_DIVISOR {
-            return Assessment { confirmed: Some(open), ..settled(seen.max(open.offset_micros)) };
+            return ClockAssessment {
+                confirmed: Some(open),
+                ..settled(seen.max(open.offset_micros))
+            };
         }
         step = open;
     }
     for observation in observations {
-        let at = corrected(observation.effective_at, estimate);
+        let at = to_hospital_time(observation.effective_at, estimate);
         (step.earliest, step.latest) = (step.earliest.min(at), step.latest.max(at));
     }
-    Assessment { pending: Some(step), ..settled(estimate) }
+    ClockAssessment { pending: Some(step), ..settled(estimate) }
 }
 
-/// Whether a batch that is behind the estimate cannot be a backlog.
-fn is_clock_evident(state: &State, summary: &SampleSummary, seen: i64) -> bool {
-    let dated = corrected(summary.device_time, state.clock_offset_micros);
+/// Returns whether a batch's lag must be a clock error and cannot be a backlog.
+fn is_certain_clock_error(state: &State, summary: &SampleSummary, seen: i64) -> bool {
+    let dated = to_hospital_time(summary.device_time, state.clock_offset_micros);
     let was_never_set = summary.received_at.micros_since(dated) > BACKLOG_MICROS_MAX
-        && measured_at(state, dated).is_none();
-    // The backlog of a fast clock passes through the right time too, but then a step is pending.
+        && associated_patient_at(state, dated).is_none();
+    // A timestamp that matches the current time normally means that the clock was corrected. A
+    // backlog from a fast clock can match too, but a clock step is then pending, so that case is
+    // excluded.
     let was_set_right =
         seen.saturating_abs() <= LIVE_DELAY_MICROS_MAX && state.clock_step.is_none();
     let is_first_heartbeat = state.last_received_at.is_none() && summary.samples == 0;
     was_never_set || was_set_right || is_first_heartbeat
 }
 
-/// Device clock minus hospital clock after a batch that is known not to be a backlog, microseconds.
+/// Returns the device clock minus the hospital clock, in microseconds, after a batch that is not a
+/// backlog.
 #[must_use]
 pub fn offset_after(state: &State, summary: &SampleSummary) -> i64 {
     let estimate = state.clock_offset_micros;
@@ -106,24 +123,27 @@ pub fn offset_after(state: &State, summary: &SampleSummary) -> i64 {
     estimate - (estimate - seen) / CLOCK_DECAY_DIVISOR
 }
 
-/// Whether dating a value at `to` instead of `from` takes it away from a patient.
+/// Returns whether moving a value's time from `from` to `to` would remove the value from a
+/// patient's record.
 fn changes_patient(state: &State, from: Timestamp, to: Timestamp) -> bool {
-    measured_at(state, from).is_some_and(|patient| measured_at(state, to) != Some(patient))
+    associated_patient_at(state, from)
+        .is_some_and(|patient| associated_patient_at(state, to) != Some(patient))
 }
 
-/// The time of a measurement on the hospital's clock. A short constant lag may be the delay of a
-/// gateway instead of a slow clock, so it never takes a value away from a patient (ID-1).
+/// Returns the time of a measurement on the hospital's clock. A short constant lag may be gateway
+/// delay rather than a slow clock, so such a lag is not corrected if the correction would remove
+/// the value from a patient's record (ID-1).
 #[must_use]
 pub fn measured_time(state: &State, stated: Timestamp, offset_micros: i64) -> Timestamp {
-    let at = corrected(stated, offset_micros);
+    let at = to_hospital_time(stated, offset_micros);
     let lag_micros = offset_micros.saturating_neg();
     let may_be_delay = LIVE_DELAY_MICROS_MAX < lag_micros && lag_micros <= GATEWAY_DELAY_MICROS_MAX;
     if may_be_delay && changes_patient(state, stated, at) { stated } else { at }
 }
 
-/// A time of the device's clock on the hospital's clock.
+/// Converts a time on the device's clock to the hospital's clock.
 #[must_use]
-pub const fn corrected(device_time: Timestamp, offset_micros: i64) -> Timestamp {
+pub const fn to_hospital_time(device_time: Timestamp, offset_micros: i64) -> Timestamp {
     device_time.plus_micros(offset_micros.saturating_neg())
 }
 
@@ -149,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn dev_3_offset_follows_the_least_delay() {
+    fn dev_3_offset_follows_the_batch_with_the_least_delay() {
         let known = |seconds: i64| State {
             clock_offset_micros: seconds * 1_000_000,
             last_received_at: Some(Timestamp::from_unix_seconds(0)),
@@ -179,6 +199,6 @@ mod tests {
             ..State::default()
         };
         assert_eq!(offset_after(&state, &summary), i64::MIN);
-        assert_eq!(corrected(Timestamp::MAX, i64::MIN), Timestamp::MAX);
+        assert_eq!(to_hospital_time(Timestamp::MAX, i64::MIN), Timestamp::MAX);
     }
 }

@@ -1,5 +1,5 @@
-//! What a device can be asked, and what it answers. Commands are imperative and addressed; the
-//! gateways build them, `decide` judges them. No wire format here.
+//! The commands and replies of the device entity. Gateways build the commands and `decide`
+//! evaluates them. The wire format is defined elsewhere.
 
 use schema_types::clinical::{Observation, ResourceKey, ResourceMeta};
 use schema_types::device::{DeviceNotice, DeviceState, Reattribution, SampleSummary};
@@ -11,155 +11,158 @@ pub use actors_core::resource::{
     ResourceFacts, ResourceWrite, StoredVersion, WriteMode, WriteOutcome,
 };
 
-/// What a device can be asked.
+/// A command to a device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// A batch from the device's own feed. The observations carry the device's clock; they are
-    /// corrected by the estimated offset and forwarded to whoever was measured then, or kept with
-    /// the device when nobody was. Answered by [`Reply::Recorded`].
+    /// Records a batch from the device's own feed. Observation times are on the device's clock and
+    /// are corrected by the estimated offset. Each observation is forwarded to the patient
+    /// associated at that time, or stored with the device if there was none. Returns
+    /// [`Reply::Recorded`].
     RecordSamples {
-        /// What the batch tells about the device.
+        /// The device status reported with the batch.
         summary: SampleSummary,
-        /// What it measured, `effective_at` on the device's clock. Ids must be unique per device.
+        /// The measurements, with `effective_at` on the device's clock. Ids must be unique per
+        /// device.
         observations: Vec<Observation>,
     },
-    /// Measure this patient from `at` on; an earlier patient is let go at the same instant.
-    /// Answered by [`Reply::Associated`].
+    /// Associates the device with a patient from `at`, ending any previous association at the same
+    /// instant. Returns [`Reply::Associated`].
     Associate {
-        /// The patient; same tenant as the device.
+        /// The patient, who must be in the same tenant as the device.
         patient: EntityId,
-        /// Since when; not before another patient's association began. Values measured since then
-        /// are moved to this patient.
+        /// The start time, which must not precede the start of another patient's association.
+        /// Values measured since then are moved to this patient.
         at: Timestamp,
     },
-    /// Measure nobody from `at` on. Answered by [`Reply::Associated`].
+    /// Ends the current association at `at`. Returns [`Reply::Associated`].
     Dissociate {
-        /// Since when.
+        /// The end time.
         at: Timestamp,
     },
-    /// Expect a batch at least this often; 0 turns the silence alarm off. Answered by
+    /// Sets the maximum expected interval between batches; 0 disables the inactivity alarm. Returns
     /// [`Reply::Done`].
     SetInterval {
         /// Microseconds, 0 to [`crate::limits::INTERVAL_MICROS_MAX`].
         interval_micros: i64,
     },
-    /// FHIR resources about the device, all or nothing. Answered by [`Reply::Stored`].
+    /// Stores FHIR resources about the device atomically. Returns [`Reply::Stored`].
     StoreResources {
         /// The operation for the audit log, for example `fhir-update Device`.
         operation: String,
         /// The writes, in order.
         writes: Vec<ResourceWrite>,
     },
-    /// Another entity tells something. Answered by [`Reply::Recorded`].
+    /// A notice from another entity. Returns [`Reply::Recorded`].
     Notice(DeviceNotice),
-    /// A durable timer fired. Answered by [`Reply::Done`].
+    /// A durable timer fired. Returns [`Reply::Done`].
     Timer(Timer),
-    /// A question. Changes nothing, is audited, needs a purpose of use from
+    /// A read-only query. It is audited and requires a purpose of use from
     /// [`actors_core::purpose::PURPOSES_OF_USE`].
     Read(Read),
-    /// [`DeviceNotice::Reattribute`] with one page of the values that it refers to, which the
-    /// runtime reads from the holder's journal. Answered by [`Reply::Done`].
+    /// A [`DeviceNotice::Reattribute`] notice with one page of the values that it refers to. The
+    /// runtime reads the page from the journal of the entity that stores the values. Returns
+    /// [`Reply::Done`].
     Reattribute(Box<StoredValues>),
 }
 
-/// One page of the values that an entity stores for a device.
+/// One page of the measurements from a device that an entity has stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredValues {
     /// The values that were requested.
     pub scope: Reattribution,
     /// The current version of each value on this page.
     pub observations: Vec<Observation>,
-    /// The cursor of the next page; `None` after the last one.
+    /// The cursor of the next page, or `None` on the last page.
     pub next: Option<u64>,
 }
 
 /// A timer of this entity that fired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Timer {
-    /// The device may have been silent for too long.
+    /// The device may have been inactive for too long.
     Silence {
         /// When the timer was due.
         due: Timestamp,
     },
 }
 
-/// A question.
+/// A read-only query.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Read {
-    /// The whole live state. Answered by [`Reply::State`].
+    /// Reads the complete live state. Returns [`Reply::State`].
     State,
-    /// The current version of a resource. Answered by [`Reply::Resource`]; rejected with
+    /// Reads the current version of a resource. Returns [`Reply::Resource`], or is rejected with
     /// `FhirNotFound` or `FhirGone`.
     Resource(ResourceKey),
-    /// A version of a resource. Answered by [`Reply::Resource`].
+    /// Reads a specific version of a resource. Returns [`Reply::Resource`].
     ResourceVersion(ResourceKey, u64),
-    /// Current resources of some types (none named: all), deleted ones left out. Answered by
-    /// [`Reply::Resources`]. Observations of an unassociated device are not among them: the
-    /// store's resource rows have them.
+    /// Lists the current resources of the given types (all types if empty), excluding deleted
+    /// resources. Returns [`Reply::Resources`]. Observations recorded without an associated patient
+    /// are not included; they exist only in the store's resource rows.
     Resources {
         /// FHIR types.
         types: Vec<String>,
     },
 }
 
-/// What a device answers.
+/// A device's reply to a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
     /// A change was made, or there was nothing to change.
     Done,
-    /// What became of a batch.
-    Recorded(Recorded),
-    /// Who is measured, and who was before.
+    /// The result of recording a batch.
+    Recorded(BatchResult),
+    /// The current and previous associations.
     Associated {
-        /// The patient that is no longer measured.
+        /// The patient whose association ended.
         previous: Option<EntityId>,
-        /// The patient that is measured now, and since when.
+        /// The currently associated patient and the start of the association.
         current: Option<(EntityId, Timestamp)>,
     },
     /// Resources were stored: one entry per write, in order.
     Stored(Vec<StoredVersion>),
     /// The live state.
     State(Box<DeviceState>),
-    /// Where to find a resource version.
+    /// The resource version to fetch from the store.
     Resource {
         /// Type and id.
         key: ResourceKey,
-        /// The version asked for; `None`: the newest that the store holds.
+        /// The requested version, or `None` for the latest stored version.
         version: Option<u64>,
-        /// The current version's description; `None` for an observation of an unassociated
-        /// device, of which only the store knows (it may not exist).
+        /// The metadata of the current version. `None` for an observation recorded without an
+        /// associated patient, which is tracked only in the store and may not exist.
         current: Option<Box<ResourceMeta>>,
     },
-    /// Descriptions of resources, by key.
+    /// Resource metadata, ordered by key.
     Resources(Vec<ResourceMeta>),
 }
 
-/// What became of a batch.
+/// The result of recording a batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Recorded {
-    /// Whether the batch was new to the device, filled a gap, or repeated what was counted.
+pub struct BatchResult {
+    /// Whether the batch was new, filled a gap or was a duplicate.
     pub order: BatchOrder,
-    /// How many sequence numbers were skipped just before it.
+    /// The number of sequence numbers skipped immediately before the batch.
     pub missed: u64,
-    /// Estimated device clock minus hospital clock after it, microseconds.
+    /// The estimated device clock minus the hospital clock after the batch, in microseconds.
     pub clock_offset_micros: i64,
-    /// The patient that is measured now; `None`: the device is unassociated.
+    /// The currently associated patient, if any.
     pub association: Option<EntityId>,
     /// How many observations were sent to patients.
     pub forwarded: u32,
-    /// How many observations nobody was measured for: kept with the device.
+    /// How many observations had no associated patient and were stored with the device.
     pub kept: u32,
 }
 
-/// Where a batch stands among those seen before.
+/// The position of a batch in the sequence of batches received so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BatchOrder {
-    /// Newer than all before it, or not numbered.
+    /// The batch is newer than all earlier batches, or has no sequence number.
     Next,
-    /// The device began to count anew.
+    /// The device restarted its sequence numbers.
     Restarted,
-    /// Late: it fills a known gap.
+    /// A late batch that fills a recorded gap.
     FilledGap,
-    /// A repeat; its samples are not counted again.
+    /// A duplicate; its samples are not counted again.
     Repeated,
 }

@@ -1,4 +1,4 @@
-//! Decisions: which function answers which command, and what all of them share. Pure (DET-1).
+//! Dispatches each command to its decision function and provides shared helpers. Pure (DET-1).
 
 mod association;
 mod reads;
@@ -9,7 +9,7 @@ mod silence;
 
 use actors_core::resource::{self, WriteLimits};
 use actors_core::{
-    AuditNote, Context, Decision, Effect, IndexEntry, Notice, RecordForm, Rejection,
+    AuditNote, Context, Decision, Effect, IndexEntry, Notice, RecordFormat, Rejection,
 };
 use schema_types::device::DeviceNotice;
 use schema_types::ids::EntityId;
@@ -24,27 +24,27 @@ use crate::state::State;
 /// Decides a command.
 ///
 /// # Errors
-/// [`Rejection`] when the command is wrong or the caller is not allowed.
+/// Returns a [`Rejection`] if the command is invalid or access is denied.
 pub fn decide(
     state: &State,
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Device>, Rejection> {
-    decide_in_form(state, context, command, RecordForm::NEWEST)
+    decide_in_form(state, context, command, RecordFormat::NEWEST)
 }
 
 pub(crate) fn decide_in_form(
     state: &State,
     context: &Context<'_>,
     command: Command,
-    form: RecordForm,
+    form: RecordFormat,
 ) -> Result<Decision<Device>, Rejection> {
     let mut decision = match command {
         Command::RecordSamples { summary, observations } => {
-            samples::decide_record_samples(state, context, (summary, observations), form)
+            samples::decide_record_samples(state, context, summary, observations, form)
         }
         Command::Associate { patient, at } => {
-            association::decide_associate(state, context, (patient, at), form)
+            association::decide_associate(state, context, patient, at, form)
         }
         Command::Dissociate { at } => association::decide_dissociate(state, context, at, form),
         Command::SetInterval { interval_micros } => {
@@ -57,9 +57,9 @@ pub(crate) fn decide_in_form(
             samples::decide_samples_seen(state, context, summary, form)
         }
         Command::Notice(DeviceNotice::AssociationEnded { patient, since, at }) => {
-            Ok(association::decide_ended(state, context, (&patient, since), at))
+            Ok(association::decide_ended(state, context, &patient, since, at))
         }
-        // Without a journal to read from there is nothing to move.
+        // This notice carries no page of values from a journal, so there is nothing to move.
         Command::Notice(DeviceNotice::Reattribute(scope)) => {
             let values = StoredValues { scope, observations: Vec::new(), next: None };
             Ok(reattribution::decide_reattribute(state, context, values))
@@ -85,9 +85,9 @@ fn decide_store_resources(
     writes: Vec<ResourceWrite>,
 ) -> Result<Decision<Device>, Rejection> {
     let limits = WriteLimits { resources_max: RESOURCES_MAX, writes_max: WRITES_PER_COMMAND_MAX };
-    // DEV-6: the version check, and LIM-1.
+    // Checks versions (DEV-6) and limits (LIM-1).
     let (plan, audit) =
-        resource::decide_writes(&state.resources, (operation, writes), context.now, limits)?;
+        resource::decide_writes(&state.resources, operation, writes, context.now, limits)?;
     Ok(Decision {
         events: plan.stored.into_iter().map(|meta| Event::ResourceStored { meta }).collect(),
         effects: plan.effects,
@@ -100,6 +100,6 @@ fn send(to: &EntityId, notice: PatientNotice) -> Effect {
     Effect::Send { to: to.clone(), notice: Notice::Patient(notice) }
 }
 
-const fn nothing(reply: Reply, audit: AuditNote) -> Decision<Device> {
+const fn unchanged_decision(reply: Reply, audit: AuditNote) -> Decision<Device> {
     Decision { events: Vec::new(), effects: Vec::new(), reply, audit }
 }

@@ -1,4 +1,4 @@
-//! What can happen to a device. The words live with the schema, beside their stored form; here
-//! they only get the name that every entity crate uses.
+//! Device events. The types are defined in the schema with their storage encoding, and re-exported
+//! here under the name that every entity crate uses.
 
 pub use schema_types::device::DeviceEvent as Event;

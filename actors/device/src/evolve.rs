@@ -1,13 +1,13 @@
-//! The fold: pure and total, one function per event that changes more than one field (DET-1).
+//! Folds events into the state. Pure and total (DET-1). Each event that changes more than one field
+//! has its own function.
 
 use schema_types::device::SampleSummary;
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 
 use crate::event::Event;
-use crate::gaps;
 use crate::limits::PAST_ASSOCIATIONS_MAX;
-use crate::state::{State, heard_at, validate};
+use crate::state::{State, gaps, last_activity_at, validate};
 
 /// Folds one event into the state.
 pub fn evolve(state: &mut State, event: &Event) {
@@ -44,21 +44,21 @@ fn evolve_samples_received(state: &mut State, summary: &SampleSummary, missed: u
     state.missed_total = state.missed_total.saturating_add(missed);
     state.samples_total = state.samples_total.saturating_add(u64::from(summary.samples));
     state.battery_percent = summary.battery_percent.or(state.battery_percent);
-    note_arrival(state, summary);
+    record_arrival(state, summary);
 }
 
-/// A repeat is counted as a batch, its samples are not counted again (DEV-2).
+/// Counts a duplicate as a batch, without counting its samples again (DEV-2).
 fn evolve_samples_out_of_order(state: &mut State, summary: &SampleSummary, filled_gap: bool) {
     state.out_of_order_total = state.out_of_order_total.saturating_add(1);
     if let Some(sequence) = summary.sequence.filter(|_| filled_gap) {
         gaps::fill(&mut state.gaps, sequence);
         state.samples_total = state.samples_total.saturating_add(u64::from(summary.samples));
     }
-    note_arrival(state, summary);
+    record_arrival(state, summary);
 }
 
-fn note_arrival(state: &mut State, summary: &SampleSummary) {
-    state.last_received_at = Some(heard_at(state, summary.received_at));
+fn record_arrival(state: &mut State, summary: &SampleSummary) {
+    state.last_received_at = Some(last_activity_at(state, summary.received_at));
 }
 
 fn evolve_dissociated(state: &mut State, patient: &EntityId, at: Timestamp) {

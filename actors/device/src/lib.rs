@@ -1,19 +1,20 @@
-//! The device: what measures whom, how fresh and complete its feed is, and how wrong its clock is.
+//! The device entity: which patient a device is associated with, how recent and complete its feed
+//! is, and its clock offset.
 //!
-//! It owns association, sequence gaps, clock offset, silence and battery. It never keeps a
-//! patient's values: samples go on to the patient who was measured when they were taken.
+//! The entity tracks associations, sequence gaps, clock offset, inactivity and battery level. It
+//! never stores a patient's values: samples are forwarded to the patient who was associated when
+//! they were taken.
 
 pub mod clock;
 pub mod command;
 pub mod decide;
 pub mod event;
 pub mod evolve;
-pub mod gaps;
 pub mod limits;
 pub mod live;
 pub mod state;
 
-use actors_core::{Context, Decision, DecodeError, Entity, Notice, RecordForm, Rejection};
+use actors_core::{Context, Decision, DecodeError, Entity, Notice, RecordFormat, Rejection};
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::Timestamp;
 use schema_wire::device as wire;
@@ -22,10 +23,10 @@ pub use command::{Command, Reply};
 pub use event::Event;
 pub use state::State;
 
-/// The name of the durable timer that looks for silence.
+/// The name of the durable timer that detects inactivity.
 pub const SILENCE_TIMER: &str = "silence";
 
-/// The device as an entity: the pure core behind the contract of `actors-core`.
+/// The device entity: pure logic that implements the contract of `actors-core`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Device;
 
@@ -49,7 +50,7 @@ impl Entity for Device {
         state: &State,
         context: &Context<'_>,
         command: Command,
-        form: RecordForm,
+        form: RecordFormat,
     ) -> Result<Decision<Self>, Rejection> {
         decide::decide_in_form(state, context, command, form)
     }

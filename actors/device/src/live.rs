@@ -1,4 +1,4 @@
-//! The device's row for live queries, as `schema_types::live` names its columns.
+//! The device's row for live queries, with the columns defined in `schema_types::live`.
 
 use schema_types::Decimal;
 use schema_types::ids::EntityId;
@@ -7,10 +7,10 @@ use schema_wire::live::RowWriter;
 
 use crate::state::State;
 
-/// Decimals of a second in a microsecond count.
+/// The number of decimal places when microseconds are expressed as seconds.
 const MICROS_SCALE: u32 = 6;
 
-/// The row of a device.
+/// Builds the live query row of a device.
 #[must_use]
 pub fn row(_entity: &EntityId, state: &State) -> Option<Vec<u8>> {
     let mut row = RowWriter::new(state.last_received_at.unwrap_or_default());

@@ -1,17 +1,18 @@
-//! What a device is, and the questions that decisions ask of it. Folding is in `evolve`.
+//! The device state and the queries that decisions run on it. Events are folded in `evolve`.
+
+pub mod gaps;
 
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 
-use crate::gaps;
 use crate::limits::{CLOCK_STEP_MICROS, GAPS_MAX, PAST_ASSOCIATIONS_MAX, SILENCE_INTERVALS};
 
 pub use schema_types::device::DeviceState as State;
 
-/// Who was measured at `at`, on the hospital's clock. An association holds from its begin
-/// (inclusive) to its end (exclusive), so nobody's samples reach another patient (DEV-1).
+/// Returns the patient associated with the device at `at`, on the hospital's clock. An association
+/// includes its start and excludes its end, so samples never reach the wrong patient (DEV-1).
 #[must_use]
-pub fn measured_at(state: &State, at: Timestamp) -> Option<&EntityId> {
+pub fn associated_patient_at(state: &State, at: Timestamp) -> Option<&EntityId> {
     if let Some((patient, since)) = &state.association
         && at >= *since
     {
@@ -21,7 +22,8 @@ pub fn measured_at(state: &State, at: Timestamp) -> Option<&EntityId> {
     past.rev().find(|(_, from, to)| at >= *from && at < *to).map(|(patient, _, _)| patient)
 }
 
-/// Before which instant no association may begin or end: where the newest one did.
+/// Returns the time of the latest association change. A new association cannot start or end before
+/// it without backdating.
 #[must_use]
 pub fn association_floor(state: &State) -> Timestamp {
     match &state.association {
@@ -30,9 +32,10 @@ pub fn association_floor(state: &State) -> Timestamp {
     }
 }
 
-/// Whether a delayed value without a timestamp has a certain owner: the association did not change
-/// since `not_before`, the earliest time at which it can have been measured. Without such a bound,
-/// the device must never have had another patient (DEV-10).
+/// Returns whether a delayed value without a timestamp can be attributed with certainty. That is
+/// the case if the association has not changed since `not_before`, the earliest possible
+/// measurement time. If `not_before` is `None`, the device must never have been associated with
+/// another patient (DEV-10).
 #[must_use]
 pub fn is_owner_certain(state: &State, not_before: Option<Timestamp>) -> bool {
     let current = state.association.as_ref().map(|(patient, _)| patient);
@@ -42,28 +45,29 @@ pub fn is_owner_certain(state: &State, not_before: Option<Timestamp>) -> bool {
     }
 }
 
-/// When the device counts as silent, if nothing arrives after `received_at`; `None` when no
-/// interval is known.
+/// Returns when the device becomes inactive if nothing arrives after `received_at`, or `None` if no
+/// interval is set.
 #[must_use]
 pub fn silence_due(interval_micros: i64, received_at: Timestamp) -> Option<Timestamp> {
     let tolerated = interval_micros.saturating_mul(SILENCE_INTERVALS);
     (interval_micros > 0).then(|| received_at.plus_micros(tolerated))
 }
 
-/// When a device was last heard, once something of it was received. Not before its silence was
-/// noticed, whatever the clock says of whoever took it; but a time that is far ahead of it was that
-/// of a wrong clock, and would hide the next silence.
+/// Returns the device's last activity time after a batch is received at `received_at`. The result
+/// is never earlier than the recorded last activity or start of inactivity, even if the receiving
+/// node's clock is behind. A recorded time far ahead of `received_at` is ignored, because it came
+/// from a wrong clock and would mask the next inactivity.
 #[must_use]
-pub fn heard_at(state: &State, received_at: Timestamp) -> Timestamp {
+pub fn last_activity_at(state: &State, received_at: Timestamp) -> Timestamp {
     let known = [state.last_received_at, state.silent_since].into_iter().flatten();
     let known = known.filter(|time| time.micros_since(received_at) <= CLOCK_STEP_MICROS);
     known.fold(received_at, Timestamp::max)
 }
 
-/// What must hold of every state; each condition is one of the README's invariants.
+/// Checks the state invariants listed in the README.
 ///
 /// # Errors
-/// The text of the first condition that does not hold; it contains no data.
+/// Returns a description of the first violated invariant. It contains no patient data.
 pub fn validate(state: &State) -> Result<(), &'static str> {
     let past = &state.past_associations;
     if past.iter().any(|(_, from, to)| from > to) {

@@ -1,5 +1,5 @@
-//! The bed board: every bed with who is in it or what it is ready for. Two open stays in one bed
-//! are shown as a conflict, never as one of them (FAC-4).
+//! The bed board: every bed with its occupant or its status. Two open encounters in one bed are
+//! always shown as a conflict (FAC-4).
 
 use std::collections::BTreeMap;
 
@@ -9,30 +9,30 @@ use schema_types::ids::EncounterId;
 use schema_types::time::Timestamp;
 
 use crate::command::{BedBoard, BedEntry, Occupancy, Occupant};
-use crate::places::{Site, bed_of, reserved_place, visits};
+use crate::locations::{Site, bed_of, reserved_location, visits};
 use crate::state::State;
 
-/// What the stays say of one bed.
+/// The use of one bed, derived from the encounters.
 #[derive(Debug, Default)]
-struct Use {
+struct BedUsage {
     occupants: Vec<Occupant>,
     reserved_for: Vec<Occupant>,
-    /// When a patient last left it.
+    /// The time a patient last left the bed.
     left_at: Option<Timestamp>,
 }
 
-/// The board after everything known. Cost: one fold per movement.
+/// Builds the bed board from all recorded events. Costs one fold per ADT event.
 #[must_use]
 pub fn board(site: Site<'_>, state: &State) -> BedBoard {
-    let mut uses: BTreeMap<BedKey, Use> = BTreeMap::new();
-    uses.extend(state.beds.keys().map(|bed| (bed.clone(), Use::default())));
+    let mut uses: BTreeMap<BedKey, BedUsage> = BTreeMap::new();
+    uses.extend(state.beds.keys().map(|bed| (bed.clone(), BedUsage::default())));
     let mut board = BedBoard::default();
     for ((_, encounter), stay) in &state.stays {
         for bed in stay.movements.iter().filter_map(|one| named_bed(site, one.location.as_ref())) {
             uses.entry(bed).or_default();
         }
-        note_visits(site, (encounter, stay), &mut uses, &mut board);
-        let reserved = reserved_place(site, stay);
+        record_visits(site, encounter, stay, &mut uses, &mut board);
+        let reserved = reserved_location(site, stay);
         if let Some(bed) = named_bed(site, reserved.as_ref()) {
             let kept = Occupant {
                 patient: stay.patient.clone(),
@@ -50,10 +50,11 @@ fn named_bed(site: Site<'_>, location: Option<&Location>) -> Option<BedKey> {
     location.filter(|place| !place.ward.is_empty() && site.has(place)).and_then(bed_of)
 }
 
-fn note_visits(
+fn record_visits(
     site: Site<'_>,
-    (encounter, stay): (&EncounterId, &Stay),
-    uses: &mut BTreeMap<BedKey, Use>,
+    encounter: &EncounterId,
+    stay: &Stay,
+    uses: &mut BTreeMap<BedKey, BedUsage>,
     board: &mut BedBoard,
 ) {
     for visit in visits(site, stay) {
@@ -77,7 +78,7 @@ fn note_visits(
     }
 }
 
-fn entry(state: &State, bed: BedKey, mut used: Use) -> (BedKey, BedEntry) {
+fn entry(state: &State, bed: BedKey, mut used: BedUsage) -> (BedKey, BedEntry) {
     used.occupants.sort();
     used.reserved_for.sort();
     let occupancy = match (used.occupants.pop(), used.occupants.is_empty()) {
@@ -91,9 +92,9 @@ fn entry(state: &State, bed: BedKey, mut used: Use) -> (BedKey, BedEntry) {
     (bed, BedEntry { occupancy, reserved_for: used.reserved_for })
 }
 
-/// What an empty bed is ready for: dirty from when its last patient left until somebody says
-/// otherwise (FAC-5); a ready bed that a planned stay names is reserved.
-fn free_status(state: &State, bed: &BedKey, used: &Use) -> BedStatus {
+/// Returns the status of an empty bed. It is dirty from the time its last patient left until a
+/// later status update (FAC-5). A ready bed that is assigned to a planned encounter is reserved.
+fn free_status(state: &State, bed: &BedKey, used: &BedUsage) -> BedStatus {
     let set = state.beds.get(bed).copied();
     let last_set_at = set.map(|(_, at)| at);
     if used.left_at.is_some() && used.left_at > last_set_at {

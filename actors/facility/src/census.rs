@@ -1,23 +1,23 @@
-//! How many inpatients are in beds, per ward (FAC-2). Two stays in one bed are two patients; that
-//! they cannot both be there is for the bed board to show.
+//! The inpatient census per ward (FAC-2). Two encounters in one bed count as two patients; the bed
+//! board shows the conflict.
 
 use std::collections::BTreeMap;
 
-use actors_core::stay::fold_stay;
+use actors_core::encounter::fold_encounter;
 use schema_types::time::Timestamp;
 
 use crate::command::Census;
-use crate::places::{Site, named_places, occupied_place, visits};
+use crate::locations::{Site, occupied_location, referenced_locations, visits};
 use crate::state::State;
 
-/// The instants of a series.
+/// The evenly spaced instants of a census series.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Series {
     /// The first instant.
     pub from: Timestamp,
-    /// Microseconds between instants, at least 1.
+    /// The interval between instants in microseconds, at least 1.
     pub step_micros: i64,
-    /// How many instants.
+    /// The number of instants.
     pub points: usize,
 }
 
@@ -27,7 +27,7 @@ impl Series {
         self.from.plus_micros(steps.saturating_mul(self.step_micros))
     }
 
-    /// The first index that is not before `at`; `points` when there is none.
+    /// Returns the index of the first instant at or after `at`, or `points` if there is none.
     fn first_index(&self, at: Timestamp) -> usize {
         let distance = i128::from(at.unix_micros()) - i128::from(self.from.unix_micros());
         if distance <= 0 {
@@ -39,21 +39,22 @@ impl Series {
     }
 }
 
-/// The census at an instant, or after everything known. Cost: one fold per stay.
+/// Returns the census at `at`, or after all recorded events if `at` is `None`. Costs one fold per
+/// encounter.
 #[must_use]
 pub fn census(site: Site<'_>, state: &State, at: Option<Timestamp>) -> Census {
     let mut occupied = wards(site, state);
     for stay in state.stays.values() {
-        let folded = fold_stay(&stay.movements, at);
-        if let Some(location) = occupied_place(site, &folded) {
+        let folded = fold_encounter(&stay.movements, at);
+        if let Some(location) = occupied_location(site, &folded) {
             *occupied.entry(location.ward.clone()).or_default() += 1;
         }
     }
     Census { at, occupied }
 }
 
-/// The census at every instant of a series. Cost: one fold per movement, and one step per ward and
-/// instant.
+/// Returns the census at every instant of a series. Costs one fold per ADT event, plus one step per
+/// ward and instant.
 #[must_use]
 pub fn census_series(site: Site<'_>, state: &State, series: &Series) -> Vec<Census> {
     let wards = wards(site, state);
@@ -83,9 +84,9 @@ pub fn census_series(site: Site<'_>, state: &State, series: &Series) -> Vec<Cens
     points
 }
 
-/// Every ward of this facility that a stay or a bed names, empty.
+/// Returns a zero count for every ward of this facility that an encounter or a bed refers to.
 fn wards(site: Site<'_>, state: &State) -> BTreeMap<String, u32> {
-    let named = state.stays.values().flat_map(|stay| named_places(site, stay));
+    let named = state.stays.values().flat_map(|stay| referenced_locations(site, stay));
     let named = named.map(|location| location.ward.clone());
     named.chain(state.beds.keys().map(|bed| bed.ward.clone())).map(|ward| (ward, 0)).collect()
 }

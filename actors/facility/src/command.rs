@@ -1,5 +1,5 @@
-//! What a facility can be asked, and what it answers. Commands are imperative and addressed; the
-//! gateways build them, `decide` judges them. No wire format here.
+//! The commands and replies of the facility entity. Gateways build the commands and `decide`
+//! evaluates them. The wire format is defined elsewhere.
 
 use std::collections::BTreeMap;
 
@@ -13,72 +13,73 @@ pub use actors_core::resource::{
     ResourceFacts, ResourceWrite, StoredVersion, WriteMode, WriteOutcome,
 };
 
-/// What a facility can be asked.
+/// A command to a facility.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Say what a bed is ready for. An older statement never replaces a newer one. Answered by
+    /// Sets the status of a bed. An older update never replaces a newer one. Returns
     /// [`Reply::Done`].
     SetBedStatus {
         /// The bed.
         bed: BedKey,
-        /// What it is ready for when nobody is in it.
+        /// The status of the bed while it is unoccupied.
         status: BedStatus,
-        /// Since when.
+        /// The time from which the status applies.
         at: Timestamp,
     },
-    /// FHIR resources of the directory, all or nothing. Answered by [`Reply::Stored`].
+    /// Stores FHIR directory resources atomically. Returns [`Reply::Stored`].
     StoreResources {
         /// The operation for the audit log, for example `fhir-update Organization`.
         operation: String,
         /// The writes, in order.
         writes: Vec<ResourceWrite>,
     },
-    /// A patient tells of a stay. Answered by [`Reply::Done`].
+    /// A notice from a patient entity about an encounter. Returns [`Reply::Done`].
     Notice(FacilityNotice),
-    /// A question. Changes nothing, is audited, needs a purpose of use from
+    /// A read-only query. It is audited and requires a purpose of use from
     /// [`actors_core::purpose::PURPOSES_OF_USE`].
     Read(Read),
 }
 
-/// A question.
+/// A read-only query.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Read {
-    /// The whole live state. Answered by [`Reply::State`].
+    /// Reads the complete live state. Returns [`Reply::State`].
     State,
-    /// How many patients are in beds, per ward. Answered by [`Reply::Census`].
+    /// Counts the patients in beds, per ward. Returns [`Reply::Census`].
     Census {
-        /// At which instant, by all that is known now; absent: after everything known.
+        /// The instant to report on, using all events recorded so far. `None` reports the state
+        /// after all recorded events.
         at: Option<Timestamp>,
     },
-    /// The census at `from`, `from + step`, ... up to and including `to`. Answered by
+    /// Computes the census at `from`, `from + step`, ... up to and including `to`. Returns
     /// [`Reply::CensusSeries`].
     CensusSeries {
         /// The first instant.
         from: Timestamp,
         /// The last instant, if a step falls on it.
         to: Timestamp,
-        /// Microseconds between instants, at least 1.
+        /// The interval between instants in microseconds, at least 1.
         step_micros: i64,
     },
-    /// Every bed and who is in it, after everything known. Answered by [`Reply::BedBoard`].
+    /// Lists every bed and its occupant after all recorded events. Returns [`Reply::BedBoard`].
     BedBoard,
-    /// The current version of a resource. Answered by [`Reply::Resource`]; rejected with
+    /// Reads the current version of a resource. Returns [`Reply::Resource`], or is rejected with
     /// `FhirNotFound` or `FhirGone`.
     Resource(ResourceKey),
-    /// A version of a resource. Answered by [`Reply::Resource`].
+    /// Reads a specific version of a resource. Returns [`Reply::Resource`].
     ResourceVersion(ResourceKey, u64),
-    /// Current resources of some types (none named: all), deleted ones left out. Answered by
-    /// [`Reply::Resources`].
+    /// Lists the current resources of the given types (all types if empty), excluding deleted
+    /// resources. Returns [`Reply::Resources`].
     Resources {
         /// FHIR types.
         types: Vec<String>,
     },
 }
 
-/// What a facility answers.
+/// A facility's reply to a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// What was said is known now.
+    /// The command was applied.
     Done {
         /// Whether it changed anything.
         changed: bool,
@@ -91,69 +92,70 @@ pub enum Reply {
     Census(Census),
     /// How many patients were in beds at each instant, oldest first.
     CensusSeries(Vec<Census>),
-    /// The census asked for is of a time of which the live state has no longer all stays: whoever
-    /// asked may read it from the journal (`crate::past`).
+    /// The live state no longer contains all encounters for the requested time. The caller can
+    /// compute the census from the journal (`crate::historical_census`).
     InJournal,
-    /// Every bed.
+    /// The bed board.
     BedBoard(BedBoard),
-    /// Where to find a resource version.
+    /// The resource version to fetch from the store.
     Resource {
         /// Type and id.
         key: ResourceKey,
-        /// The version asked for.
+        /// The requested version.
         version: u64,
-        /// The current version's description.
+        /// The metadata of the current version.
         current: Box<ResourceMeta>,
     },
-    /// Descriptions of resources, by key.
+    /// Resource metadata, ordered by key.
     Resources(Vec<ResourceMeta>),
 }
 
 /// How many inpatients were in beds at an instant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Census {
-    /// The instant; absent: after everything known.
+    /// The instant, or `None` for the state after all recorded events.
     pub at: Option<Timestamp>,
-    /// Occupied beds per ward; every ward ever heard of is named, with 0 when it is empty.
+    /// The number of occupied beds per ward. Every ward on record is listed, with 0 if it is empty.
     pub occupied: BTreeMap<String, u32>,
 }
 
-/// Every bed ever heard of, and who is in it.
+/// Every bed on record, with its occupant.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct BedBoard {
-    /// By bed.
+    /// The entry for each bed.
     pub beds: BTreeMap<BedKey, BedEntry>,
-    /// Inpatients of a ward of whom no bed is known, by ward.
+    /// Inpatients with no assigned bed, by ward.
     pub without_bed: BTreeMap<String, Vec<Occupant>>,
 }
 
 /// One bed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BedEntry {
-    /// Who is in it, or what it is ready for.
+    /// The bed's occupant or status.
     pub occupancy: Occupancy,
-    /// Planned stays that name the bed, by patient.
+    /// The planned encounters assigned to the bed, sorted by patient.
     pub reserved_for: Vec<Occupant>,
 }
 
-/// Who is in a bed, or what it is ready for.
+/// The occupant of a bed or, if it is free, its status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Occupancy {
-    /// Nobody is in it.
+    /// The bed is unoccupied.
     Free(BedStatus),
-    /// One patient is in it.
+    /// One patient occupies the bed.
     Occupied(Occupant),
-    /// More than one open stay names it: somebody must look where these patients are.
+    /// More than one open encounter is assigned to the bed. Staff must check where these patients
+    /// are.
     Conflict(Vec<Occupant>),
 }
 
-/// A stay that a bed is used or kept for.
+/// An encounter for which a bed is occupied or reserved.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Occupant {
     /// The patient.
     pub patient: EntityId,
-    /// The stay.
+    /// The encounter.
     pub encounter: EncounterId,
-    /// When the patient came into this place; absent for a reservation.
+    /// The time the patient arrived at this location; `None` for a reservation.
     pub since: Option<Timestamp>,
 }

@@ -1,11 +1,11 @@
-//! Decisions: which function answers which command, and what all of them share. Pure (DET-1).
+//! Dispatches each command to its decision function and provides shared helpers. Pure (DET-1).
 
 mod beds;
+mod encounters;
 mod reads;
-mod stays;
 
 use actors_core::resource::{self, WriteLimits};
-use actors_core::{AuditNote, Context, Decision, Effect, IndexEntry, RecordForm, Rejection};
+use actors_core::{AuditNote, Context, Decision, Effect, IndexEntry, RecordFormat, Rejection};
 use schema_types::facility::FacilityNotice;
 
 use crate::Facility;
@@ -19,20 +19,20 @@ pub(crate) use reads::series as series_of;
 /// Decides a command.
 ///
 /// # Errors
-/// [`Rejection`] when the command is wrong or the caller is not allowed.
+/// Returns a [`Rejection`] if the command is invalid or access is denied.
 pub fn decide(
     state: &State,
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Facility>, Rejection> {
-    decide_in_form(state, context, command, RecordForm::NEWEST)
+    decide_in_form(state, context, command, RecordFormat::NEWEST)
 }
 
 pub(crate) fn decide_in_form(
     state: &State,
     context: &Context<'_>,
     command: Command,
-    form: RecordForm,
+    form: RecordFormat,
 ) -> Result<Decision<Facility>, Rejection> {
     let mut decision = match command {
         Command::SetBedStatus { bed, status, at } => {
@@ -42,7 +42,7 @@ pub(crate) fn decide_in_form(
             decide_store_resources(state, context, operation, writes)
         }
         Command::Notice(FacilityNotice::StayChanged { encounter, stay }) => {
-            stays::decide_stay_changed(state, context, (encounter, stay), form)
+            encounters::decide_encounter_changed(state, context, encounter, stay, form)
         }
         Command::Read(read) => reads::decide_read(state, context, read),
     }?;
@@ -59,9 +59,9 @@ fn decide_store_resources(
     writes: Vec<ResourceWrite>,
 ) -> Result<Decision<Facility>, Rejection> {
     let limits = WriteLimits { resources_max: RESOURCES_MAX, writes_max: WRITES_PER_COMMAND_MAX };
-    // FAC-6: the version check, and LIM-1.
+    // Checks versions (FAC-6) and limits (LIM-1).
     let (plan, audit) =
-        resource::decide_writes(&state.resources, (operation, writes), context.now, limits)?;
+        resource::decide_writes(&state.resources, operation, writes, context.now, limits)?;
     Ok(Decision {
         events: plan.stored.into_iter().map(|meta| Event::ResourceStored { meta }).collect(),
         effects: plan.effects,
@@ -70,11 +70,11 @@ fn decide_store_resources(
     })
 }
 
-const fn nothing(reply: Reply, audit: AuditNote) -> Decision<Facility> {
+const fn unchanged_decision(reply: Reply, audit: AuditNote) -> Decision<Facility> {
     Decision { events: Vec::new(), effects: Vec::new(), reply, audit }
 }
 
-fn happened(event: Event, audit: AuditNote) -> Decision<Facility> {
+fn single_event_decision(event: Event, audit: AuditNote) -> Decision<Facility> {
     let reply = Reply::Done { changed: true };
     Decision { events: vec![event], effects: Vec::new(), reply, audit }
 }

@@ -1,4 +1,4 @@
-//! What can happen to a facility. The words live with the schema, beside their stored form; here
-//! they only get the name that every entity crate uses.
+//! Facility events. The types are defined in the schema with their storage encoding, and
+//! re-exported here under the name that every entity crate uses.
 
 pub use schema_types::facility::FacilityEvent as Event;

@@ -1,5 +1,5 @@
-//! The fold: pure and total (DET-1). Which statement wins is decided before an event is made;
-//! a fold only takes it over.
+//! Folds events into the state. Pure and total (DET-1). Conflicting updates are resolved before an
+//! event is created, so the fold only applies the result.
 
 use crate::event::Event;
 use crate::state::State;

@@ -1,23 +1,24 @@
-//! The facility: beds, wards, who is in them, and a directory of shared resources.
+//! The facility entity: beds, wards, their occupants, and a directory of shared resources.
 //!
-//! It owns what beds are ready for and a copy of each stay, from which it answers census and bed
-//! board. It never changes a stay: stays belong to patients, who tell the whole of each.
+//! The entity owns the bed statuses and a copy of each encounter, from which it computes the census
+//! and the bed board. It never modifies an encounter: encounters belong to patient entities, which
+//! send the complete encounter with each notice.
 
 pub mod board;
 pub mod census;
 pub mod command;
 pub mod decide;
 pub mod event;
+pub mod eviction;
 pub mod evolve;
 pub mod forecast;
-pub mod leaving;
+pub mod historical_census;
 pub mod limits;
 pub mod live;
-pub mod past;
-pub mod places;
+pub mod locations;
 pub mod state;
 
-use actors_core::{Context, Decision, DecodeError, Entity, Facts, Notice, RecordForm, Rejection};
+use actors_core::{Context, Decision, DecodeError, Entity, Facts, Notice, RecordFormat, Rejection};
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::Timestamp;
 use schema_wire::facility as wire;
@@ -26,7 +27,7 @@ pub use command::{Command, Reply};
 pub use event::Event;
 pub use state::State;
 
-/// The facility as an entity: the pure core behind the contract of `actors-core`.
+/// The facility entity: pure logic that implements the contract of `actors-core`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Facility;
 
@@ -54,7 +55,7 @@ impl Entity for Facility {
         state: &State,
         context: &Context<'_>,
         command: Command,
-        form: RecordForm,
+        form: RecordFormat,
     ) -> Result<Decision<Self>, Rejection> {
         decide::decide_in_form(state, context, command, form)
     }

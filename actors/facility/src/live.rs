@@ -1,5 +1,6 @@
-//! The facility's row for live queries, as `schema_types::live` names its columns. A bed board
-//! folds every stay, too much for the path of each movement: the row is made when it is asked for.
+//! The facility's row for live queries, with the columns defined in `schema_types::live`. The row
+//! is built on demand, because a bed board folds every encounter and is too expensive to compute
+//! for each ADT event.
 
 use schema_types::facility::BedStatus;
 use schema_types::ids::EntityId;
@@ -10,10 +11,10 @@ use schema_wire::live::RowWriter;
 use crate::board::board;
 use crate::census::census;
 use crate::command::Occupancy;
-use crate::places::Site;
+use crate::locations::Site;
 use crate::state::State;
 
-/// The row of a facility, after everything known. Cost: one fold per movement.
+/// Builds the live query row of a facility from all recorded events. Costs one fold per ADT event.
 #[must_use]
 pub fn row(entity: &EntityId, state: &State) -> Vec<u8> {
     let site = Site(entity);

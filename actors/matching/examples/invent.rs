@@ -1,5 +1,5 @@
-//! Prints invented people and poor copies of them in the columns of the public sets, to try a node
-//! with:
+//! Prints synthetic patients and error-laden duplicates of them, in the columns of the public FEBRL
+//! data sets, as test input for a node:
 //!
 //! ```sh
 //! cargo run -p actors-matching --example invent -- 10000 > people.csv
@@ -7,11 +7,11 @@
 #![expect(
     clippy::print_stdout,
     clippy::unwrap_used,
-    reason = "a program for a terminal, as a test is"
+    reason = "a command-line example may print and panic, like a test"
 )]
 
 #[path = "../tests/it/people.rs"]
-#[expect(dead_code, reason = "tests compare people too")]
+#[expect(dead_code, reason = "parts of this module are used only by the tests")]
 mod people;
 
 use std::collections::BTreeMap;

@@ -1,17 +1,17 @@
-//! Finds the weights again and prints the table of `src/weights.rs`:
+//! Re-estimates the match weights and prints the table for `src/weights.rs`:
 //!
 //! ```sh
 //! MEDULLA_CORPUS=DIR cargo run -p actors-matching --example train
 //! ```
 //!
-//! How far two records agree in a field is counted over pairs of one person and over pairs of two
-//! strangers, in the public set and in three invented ones, each set with the same say. A weight is
-//! the logarithm of the share. Nothing is fitted to the score, so that no set is learned by heart.
-//! What none of the sets has stands in `STATED`, with its reason.
+//! The agreement levels of each field are counted over matching and non-matching record pairs, in
+//! one public data set and three synthetic ones, weighted equally. A weight is the logarithm of the
+//! relative frequency. Nothing is fitted to the final score, which avoids overfitting to any data
+//! set. Weights that no data set provides are listed in `ASSUMED_WEIGHTS`, with their reasons.
 #![expect(
     clippy::print_stdout,
     clippy::unwrap_used,
-    reason = "a program for a terminal, as a test is"
+    reason = "a command-line example may print and panic, like a test"
 )]
 
 #[path = "../tests/it/febrl.rs"]
@@ -24,30 +24,33 @@ use std::collections::BTreeMap;
 use actors_matching::{Agreement, Features, Field, compare};
 use people::{Dice, Labelled, Plan, invent};
 
-/// Pairs of strangers looked at in each set.
-const STRANGERS: usize = 300_000;
+/// The number of non-matching pairs sampled from each data set.
+const NON_MATCH_SAMPLES: usize = 300_000;
 
-/// Agreements that the sets do not have, of one person and of strangers, in hundredths of a bit.
-const STATED: [((Field, Agreement), [i64; 2]); 11] = [
-    // One in twenty records has a short form, one in thirty a half of a double name.
+/// Assumed weights for agreement levels that the data sets lack, for matching and non-matching
+/// pairs, in hundredths of a bit.
+const ASSUMED_WEIGHTS: [((Field, Agreement), [i64; 2]); 11] = [
+    // One record in twenty has a nickname, and one in thirty has half of a double name.
     ((Field::Given, Agreement::Variant), [430, 960]),
     ((Field::Family, Agreement::Variant), [490, 1200]),
-    // An initial, and a year or month of birth, agree when the rest does; strangers as by chance.
+    // An initial, or a year or month of birth, agrees whenever the full value does. Non-matching
+    // pairs agree by chance.
     ((Field::Given, Agreement::Part), [300, 650]),
     ((Field::Family, Agreement::Part), [0, 0]),
     ((Field::BirthDate, Agreement::Part), [300, 930]),
-    // Suffixes are left out often and seldom wrong; half of the strangers who have one differ.
+    // Suffixes are often omitted and rarely wrong. Half of the non-matching pairs that have a
+    // suffix differ.
     ((Field::Suffix, Agreement::Same), [10, 100]),
     ((Field::Suffix, Agreement::Different), [700, 100]),
     // One in a hundred records has the wrong sex.
     ((Field::Sex, Agreement::Same), [0, 100]),
     ((Field::Sex, Agreement::Different), [660, 100]),
-    // The same place in other order is chosen for strangers to make the best of their names.
+    // For non-matching pairs, the name order is simply whichever makes the names agree best.
     ((Field::NameOrder, Agreement::Same), [0, 0]),
     ((Field::NameOrder, Agreement::Different), [450, 0]),
 ];
 
-/// Agreements that a field can have.
+/// Returns whether a field can have the given agreement level.
 const fn occurs(field: Field, agreement: Agreement) -> bool {
     match agreement {
         Agreement::Same | Agreement::Different => true,
@@ -64,7 +67,7 @@ const fn occurs(field: Field, agreement: Agreement) -> bool {
     }
 }
 
-/// Shares of agreements by field.
+/// The relative frequency of each agreement level, by field.
 type Shares = BTreeMap<(Field, Agreement), f64>;
 
 fn main() {
@@ -88,14 +91,14 @@ fn main() {
         let features: Vec<Features> =
             set.iter().map(|record| Features::from(&record.row.person())).collect();
         person.push(shares(&features, true_pairs(set)));
-        strangers.push(shares(&features, strange_pairs(set)));
+        strangers.push(shares(&features, non_matching_pairs(set)));
     }
     for field in Field::ALL {
         let cells: Vec<String> = Agreement::ALL[..6]
             .iter()
             .map(|agreement| {
                 let of = (field, *agreement);
-                let stated = STATED.iter().find(|(stated, _)| *stated == of);
+                let stated = ASSUMED_WEIGHTS.iter().find(|(stated, _)| *stated == of);
                 let [person, strangers] = match stated {
                     Some((_, stated)) => *stated,
                     None if occurs(field, *agreement) => {
@@ -121,10 +124,10 @@ fn true_pairs(set: &[Labelled]) -> Vec<(usize, usize)> {
     pairs.collect()
 }
 
-fn strange_pairs(set: &[Labelled]) -> Vec<(usize, usize)> {
+fn non_matching_pairs(set: &[Labelled]) -> Vec<(usize, usize)> {
     let dice = &mut Dice(7);
-    let mut pairs = Vec::with_capacity(STRANGERS);
-    while pairs.len() < STRANGERS {
+    let mut pairs = Vec::with_capacity(NON_MATCH_SAMPLES);
+    while pairs.len() < NON_MATCH_SAMPLES {
         let (a, b) = (dice.below(set.len()), dice.below(set.len()));
         if set[a].of != set[b].of {
             pairs.push((a, b));
@@ -133,7 +136,8 @@ fn strange_pairs(set: &[Labelled]) -> Vec<(usize, usize)> {
     pairs
 }
 
-/// The share of each agreement among the pairs in which the field is known.
+/// Returns the relative frequency of each agreement level among the pairs in which the field is
+/// present.
 fn shares(features: &[Features], pairs: Vec<(usize, usize)>) -> Shares {
     let mut counts: Shares = BTreeMap::new();
     let mut known: BTreeMap<Field, f64> = BTreeMap::new();
@@ -143,7 +147,7 @@ fn shares(features: &[Features], pairs: Vec<(usize, usize)>) -> Shares {
             *known.entry(evidence.field).or_default() += 1.0;
         }
     }
-    // What was never seen is as rare as half a pair.
+    // An agreement level that never occurred is counted as half a pair.
     for field in known.keys() {
         for agreement in &Agreement::ALL[..6] {
             counts.entry((*field, *agreement)).or_insert(0.5);
@@ -152,7 +156,8 @@ fn shares(features: &[Features], pairs: Vec<(usize, usize)>) -> Shares {
     counts.into_iter().map(|((field, one), count)| ((field, one), count / known[&field])).collect()
 }
 
-/// The mean over the sets that know the field, as a logarithm in hundredths of a bit, in tens.
+/// Returns the negative logarithm of the mean frequency over the data sets that have the field, in
+/// hundredths of a bit, rounded to the nearest ten.
 fn surprise(sets: &[Shares], of: (Field, Agreement)) -> i64 {
     let shares: Vec<f64> = sets.iter().filter_map(|set| set.get(&of).copied()).collect();
     let count = f64::from(u32::try_from(shares.len()).unwrap_or(1));
@@ -160,7 +165,7 @@ fn surprise(sets: &[Shares], of: (Field, Agreement)) -> i64 {
         return 0;
     }
     let tens = (-(shares.iter().sum::<f64>() / count).log2() * 10.0).round();
-    #[expect(clippy::cast_possible_truncation, reason = "a few hundred at most")]
+    #[expect(clippy::cast_possible_truncation, reason = "the value is at most a few hundred")]
     let tens = tens as i64;
     tens * 10
 }

@@ -1,22 +1,22 @@
-//! Addresses on one line, their parts in any order: a house number, a postcode, and words. Knows no
-//! country's form of an address.
+//! Parses single-line addresses into a house number, a postcode and words, in any order. No
+//! country-specific address format is assumed.
 
 use crate::agreement::Agreement;
 use crate::limits::ADDRESS_CHARS_MAX;
-use crate::text::{distance, folded, overlap, pieces};
+use crate::text::{distance, folded, overlap, sorted_bigrams};
 
-/// An address as it is compared.
+/// An address normalised for comparison.
 #[derive(Clone, Default)]
 pub(crate) struct Address {
     pub(crate) house: Option<String>,
     pub(crate) postcode: Option<String>,
-    /// The words in pieces, so that their order and the spaces between them do not matter.
+    /// The character bigrams of the words, so that word order and spacing do not matter.
     pub(crate) words: Vec<[char; 2]>,
-    /// The longest word: mostly of the street.
+    /// The longest word, which is usually part of the street name.
     pub(crate) longest: String,
 }
 
-/// Digits of a postcode; a house number has fewer.
+/// Minimum number of digits in a postcode. A house number has fewer.
 const POSTCODE_DIGITS_MIN: usize = 4;
 
 impl Address {
@@ -31,11 +31,11 @@ impl Address {
         let is_word = |word: &&&str| word.chars().all(char::is_alphabetic);
         let longest = words.iter().filter(is_word).max_by_key(|word| word.chars().count());
         address.longest = longest.map(|word| (*word).to_owned()).unwrap_or_default();
-        address.words = pieces(&words.concat());
+        address.words = sorted_bigrams(&words.concat());
         address
     }
 
-    /// House number, words and postcode of two addresses.
+    /// Compares the house number, words and postcode of two addresses.
     pub(crate) fn compare(&self, other: &Self) -> [Agreement; 3] {
         let house = compare_digits(self.house.as_deref(), other.house.as_deref());
         let postcode = compare_digits(self.postcode.as_deref(), other.postcode.as_deref());
@@ -54,8 +54,8 @@ impl Address {
     }
 }
 
-/// The last number that is long enough, else the last two words when both mix letters and digits,
-/// as in `SW1A 1AA`.
+/// Removes and returns the postcode: the last number that is long enough or, failing that, the last
+/// two adjacent words that both mix letters and digits, as in `SW1A 1AA`.
 fn take_postcode(words: &mut Vec<&str>) -> Option<String> {
     let digits = |word: &str| word.chars().filter(char::is_ascii_digit).count();
     let is_number =

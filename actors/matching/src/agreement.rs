@@ -1,27 +1,27 @@
-//! The words of a comparison: which fields there are and how far two people agree in one.
+//! The types used in record comparison: the compared fields and their levels of agreement.
 
-/// How far two records agree in one field, best first.
+/// The level of agreement between two records in one field, best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Agreement {
-    /// The same, but for accents, case and punctuation.
+    /// Equal, ignoring accents, case and punctuation.
     Same,
-    /// Another form of the same: a short form of a name, one name of a double name, day and month
-    /// exchanged, an address in other words.
+    /// A variant of the same value: a nickname, half of a double name, day and month swapped, or a
+    /// reworded address.
     Variant,
-    /// The same as far as both are known: an initial, a year of birth.
+    /// Equal in the part that both records have, such as an initial or a year of birth.
     Part,
-    /// A typing error apart.
+    /// Differs by one typing error.
     Close,
-    /// Several errors apart: more alike than by chance.
+    /// Differs by several errors, but is more similar than chance would explain.
     Similar,
-    /// Something else.
+    /// A different value.
     Different,
-    /// Unknown in one record or both: no evidence.
+    /// Missing from one or both records, so it provides no evidence.
     Missing,
 }
 
 impl Agreement {
-    /// All, best first.
+    /// All levels, best first.
     pub const ALL: [Self; 7] = [
         Self::Same,
         Self::Variant,
@@ -32,7 +32,7 @@ impl Agreement {
         Self::Missing,
     ];
 
-    /// The name for answers and tables.
+    /// Returns the name used in API responses and tables.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -47,14 +47,14 @@ impl Agreement {
     }
 }
 
-/// What is compared.
+/// A field that is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Field {
     /// Family name.
     Family,
     /// Given names.
     Given,
-    /// Whether family and given name stand in the same places.
+    /// Whether the family and given names are in the same order in both records.
     NameOrder,
     /// `JR`, `SR`, `III`.
     Suffix,
@@ -64,18 +64,18 @@ pub enum Field {
     Sex,
     /// House number.
     House,
-    /// Street, building and place, in words.
+    /// The words of the street, building and locality.
     Street,
     /// Postcode.
     Postcode,
     /// Telephone.
     Phone,
-    /// Numbers that belong to one person: social security, health card, record numbers.
+    /// Personal identifiers: social security, health card and medical record numbers.
     Number,
 }
 
 impl Field {
-    /// All, in the order of the tables.
+    /// All fields, in the order of the weight tables.
     pub const ALL: [Self; 11] = [
         Self::Family,
         Self::Given,
@@ -90,7 +90,7 @@ impl Field {
         Self::Number,
     ];
 
-    /// The name for answers and tables.
+    /// Returns the name used in API responses and tables.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

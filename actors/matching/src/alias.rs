@@ -1,5 +1,5 @@
-//! Temporary names: those of unidentified patients ("Trauma^Lima", "Doe^John") and of newborns
-//! ("Ferreby^WendysGirlA"). Several people carry the same one, and it is replaced later.
+//! Recognises the temporary names of unidentified patients ("Trauma^Lima", "Doe^John") and newborns
+//! ("Ferreby^WendysGirlA"). Several people can share such a name, and it is replaced later.
 
 use crate::birth::Birth;
 
@@ -33,8 +33,8 @@ const ALIAS_FAMILY_NAMES: [&str; 11] = [
     "emergency",
 ];
 
-/// Words of aliases that are also real names: the spelling alphabet and "John Doe". A name that
-/// consists of them is an alias only together with an estimated birth date.
+/// Words used in aliases that are also real names: the spelling alphabet and "John Doe". A name
+/// made of these words is an alias only if the birth date is estimated or missing.
 const CODE_WORDS: &str = "alpha alfa bravo charlie delta echo foxtrot golf hotel india juliet \
     juliett kilo lima mike november oscar papa quebec romeo sierra tango uniform victor whiskey \
     whisky xray yankee zulu doe john jane male female man woman";
@@ -43,10 +43,10 @@ const CODE_WORDS: &str = "alpha alfa bravo charlie delta echo foxtrot golf hotel
 const NEWBORN_WORDS: &str = "baby babyboy babygirl boy girl newborn infant neonate twin triplet \
     bb bg nb neugeborenes säugling zwilling";
 
-/// Endings that make a newborn's temporary name of the mother's given name.
+/// Suffixes that turn the mother's given name into a newborn's temporary name.
 const POSSESSIVES: [&str; 3] = ["sgirl", "sboy", "sbaby"];
 
-/// Classifies a name. `birth` is the birth date that was stated with it.
+/// Classifies a name. `birth` is the birth date in the same record.
 pub(crate) fn classify(family: &str, given: &str, birth: Option<&Birth>) -> NameKind {
     let (family, given) = (words(family), words(given));
     let all = || family.iter().chain(&given).map(|word| stem(word)).filter(|word| !word.is_empty());
@@ -64,7 +64,7 @@ pub(crate) fn classify(family: &str, given: &str, birth: Option<&Birth>) -> Name
     if is_baby_of(&family) || is_baby_of(&given) && given.first().is_some_and(|word| word == "b") {
         return NameKind::Newborn(None);
     }
-    // "Hale Twin A^Girl"
+    // The marker can also be in the family name, as in "Hale Twin A^Girl".
     let marked =
         family.iter().skip(1).skip_while(|word| !matches!(&***word, "twin" | "triplet" | "baby"));
     let words: Vec<&String> = given.iter().chain(marked).collect();
@@ -75,7 +75,7 @@ pub(crate) fn classify(family: &str, given: &str, birth: Option<&Birth>) -> Name
     NameKind::Newborn(words.into_iter().find_map(order))
 }
 
-/// The mother's given name in a newborn's temporary name: `wendy` in `WendysGirlA`.
+/// Extracts the mother's given name from a newborn's temporary name: `wendy` from `WendysGirlA`.
 pub(crate) fn mother(given: &str) -> Option<String> {
     words(given).iter().find_map(|word| {
         let (name, _) = POSSESSIVES.iter().find_map(|end| stem(word).rsplit_once(end))?;
@@ -88,13 +88,13 @@ fn words(text: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
 }
 
-/// A word without a serial number before or after it.
+/// Strips a leading or trailing serial number from a word.
 fn stem(word: &str) -> &str {
     word.trim_matches(|letter: char| letter.is_ascii_digit())
 }
 
-/// If the word is a newborn's temporary name, its marker of birth order, which may be empty: `a` in
-/// `wendysgirla`, `2` in `2wendysboy`.
+/// If the word is a newborn's temporary name, returns its birth order marker, which may be empty:
+/// `a` for `wendysgirla`, `2` for `2wendysboy`.
 fn newborn_word(word: &str) -> Option<&str> {
     let is_newborn = |word: &str| {
         NEWBORN_WORDS.split(' ').any(|known| known == word)
@@ -104,7 +104,8 @@ fn newborn_word(word: &str) -> Option<&str> {
         return Some(word.trim_matches(char::is_alphabetic));
     }
     let (rest, marker) = word.split_at_checked(word.len().checked_sub(1)?)?;
-    // "Boyd" and "Twina" are names.
+    // If a word ends in a birth order marker, require a longer stem before the marker. Otherwise
+    // real names such as "Boyd" and "Twina" would be read as "boy" or "twin" plus a marker.
     let is_marked = rest.len() > 4 && is_newborn(rest) || matches!(rest, "bb" | "bg");
     (is_marked && birth_order(marker).is_some()).then_some(marker)
 }

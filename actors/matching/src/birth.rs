@@ -1,21 +1,21 @@
-//! Dates of birth of any precision, and how they are mistaken for each other.
+//! Parses dates of birth of any precision and compares them, allowing for common entry errors.
 
 use crate::agreement::Agreement;
 use crate::text::distance;
 
-/// Years between two birth dates beyond which they may be a parent's and a child's.
+/// Birth dates more than this many years apart may belong to a parent and a child.
 const GENERATION_YEARS: u16 = 12;
 
-/// A date of birth as far as it is known.
+/// A full or partial date of birth.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Birth {
-    /// Four digits, six or eight.
+    /// `YYYY`, `YYYYMM` or `YYYYMMDD`.
     digits: String,
 }
 
 impl Birth {
-    /// Reads `YYYY`, `YYYY-MM`, `YYYY-MM-DD` and `YYYYMMDD`, a time behind them or not. A date that
-    /// systems write for an unknown one is none.
+    /// Parses `YYYY`, `YYYY-MM`, `YYYY-MM-DD` or `YYYYMMDD`, optionally followed by a time. Returns
+    /// `None` for placeholder dates that systems use to mean "unknown".
     pub(crate) fn read(text: &str) -> Option<Self> {
         let day = text.trim().split(['T', ' ']).next().unwrap_or_default();
         let mut digits: String = day.chars().filter(char::is_ascii_digit).take(8).collect();
@@ -30,7 +30,7 @@ impl Birth {
                 digits.len() - 2
             });
         }
-        // With the zero dates of .NET, SQL Server, VMS and OLE.
+        // The placeholder dates include the zero dates of .NET, SQL Server, VMS and OLE.
         let fillers = "0000 9999 19000101 18000101 18500101 0001 1753 18581117 18991230 18991231";
         let is_filler = fillers.split(' ').any(|filler| digits.starts_with(filler));
         (!is_filler).then_some(Self { digits })
@@ -40,23 +40,24 @@ impl Birth {
         &self.digits[..4]
     }
 
-    /// Month and day if both are known.
+    /// Returns the month and day, if both are present.
     pub(crate) fn month_and_day(&self) -> Option<(&str, &str)> {
         (self.digits.len() == 8).then(|| (&self.digits[4..6], &self.digits[6..]))
     }
 
-    /// The whole date if it is known.
-    pub(crate) fn whole(&self) -> Option<&str> {
+    /// Returns the full date, if present.
+    pub(crate) fn full_date(&self) -> Option<&str> {
         (self.digits.len() == 8).then_some(&self.digits)
     }
 
-    /// Whether it looks like an estimate from the apparent age: a year alone, or 1 January.
+    /// Returns whether the date looks like an estimate from apparent age: a date without a day, or
+    /// 1 January.
     pub(crate) fn is_estimated(&self) -> bool {
         self.month_and_day().is_none_or(|date| date == ("01", "01"))
     }
 
-    /// Like [`Birth::compare`], but a generation between the years is no typing error, unless only
-    /// the century is wrong.
+    /// Like [`Birth::compare`], but years a generation apart are not treated as a typing error,
+    /// unless only the century is wrong.
     pub(crate) fn verify(&self, other: &Self) -> Agreement {
         let year = |one: &Self| one.year().parse::<u16>().unwrap_or_default();
         let years = year(self).abs_diff(year(other));
@@ -69,7 +70,7 @@ impl Birth {
         }
     }
 
-    /// Compares two dates as far as both are known.
+    /// Compares two dates at the precision that both have.
     pub(crate) fn compare(a: Option<&Self>, b: Option<&Self>) -> Agreement {
         let (Some(a), Some(b)) = (a, b) else { return Agreement::Missing };
         let (Some((month, day)), Some((other_month, other_day))) =

@@ -1,29 +1,30 @@
-//! Blocking keys: two records are worth comparing when they have one in common. Most keys join two
-//! things that a person keeps, so that few strangers share them, and each mistake leaves other keys
-//! whole. In a hundred thousand people the most frequent names and birth dates share a key with
-//! some dozens; whoever reads the rows of a key reads a bounded number of them.
+//! Blocking keys for patient matching: two records are compared only if they share a key. Most keys
+//! combine two stable attributes, so that few unrelated people share a key and any single error
+//! leaves other keys intact. Among 100,000 people, the most common names and birth dates share a
+//! key with a few dozen others. Lookups read a bounded number of rows per key.
 
 use std::collections::BTreeSet;
 
 use sha2::{Digest, Sha256};
 
+use crate::features::Features;
 use crate::limits::{BLOCKING_KEYS_MAX, NUMBERS_KEYED_MAX, PHONES_KEYED_MAX};
 use crate::names::Name;
-use crate::person::{Features, Person};
-use crate::text::sound;
+use crate::person::Person;
+use crate::text::phonetic_code;
 
-/// The version of how keys are made. Another way to make them needs another version, since keys are
-/// stored.
+/// The version of the key derivation. Keys are stored, so any change to the derivation needs a new
+/// version.
 pub const KEYS_VERSION: u32 = 1;
 
-/// The blocking keys of a person, sorted, at most [`BLOCKING_KEYS_MAX`]. They are digests, of which
-/// nobody can read a name, and the same on every machine.
+/// Returns a person's blocking keys, sorted, at most [`BLOCKING_KEYS_MAX`]. The keys are digests
+/// that do not reveal names and are the same on every machine.
 #[must_use]
 pub fn blocking_keys(person: &Person) -> Vec<String> {
     keys_of(&Features::from(person))
 }
 
-/// The same for a person made ready for comparing.
+/// Returns the blocking keys of a person whose features are already extracted.
 #[must_use]
 pub fn keys_of(person: &Features) -> Vec<String> {
     let texts = key_texts(person).into_iter().take(BLOCKING_KEYS_MAX);
@@ -36,24 +37,24 @@ fn digest(text: &str) -> String {
     hex::encode(&digest[..8])
 }
 
-/// The keys before they are digested: what they are about, then what it is.
+/// Returns the keys before hashing, each as its kind followed by its values.
 fn key_texts(person: &Features) -> Vec<String> {
     let mut keys = Vec::new();
-    let (family, given) = (sound(&person.family.joined), given_sound(&person.given));
+    let (family, given) = (phonetic_code(&person.family.joined), given_sound(&person.given));
     let mut pair = [family.as_str(), given.as_str()];
     pair.sort_unstable();
     let pair = if pair[0].is_empty() { String::new() } else { pair.concat() };
-    // Of a double name the last one is often used alone.
+    // The last part of a double name is often used alone.
     let last = person.family.words.last().filter(|last| last.len() > 2);
-    let last = last.map_or_else(String::new, |last| sound(last));
+    let last = last.map_or_else(String::new, |last| phonetic_code(last));
     let mut names = vec![family, given, last];
     names.dedup();
-    let birth = person.birth.as_ref().and_then(|birth| birth.whole()).unwrap_or_default();
+    let birth = person.birth.as_ref().and_then(|birth| birth.full_date()).unwrap_or_default();
     let day = birth.get(4..).unwrap_or_default();
     let address = &person.address;
     let house = address.house.as_deref().unwrap_or_default();
     let postcode = address.postcode.as_deref().unwrap_or_default();
-    let street = sound(&address.longest);
+    let street = phonetic_code(&address.longest);
     let mut add = |about: &str, parts: &[&str]| {
         if parts.iter().all(|part| !part.is_empty()) {
             keys.push(format!("{about}|{}", parts.join("|")));
@@ -74,7 +75,8 @@ fn key_texts(person: &Features) -> Vec<String> {
     add("house-postcode", &[house, postcode]);
     add("house-street", &[house, &street]);
     add("day-street", &[day, &street]);
-    // A number with one wrong digit has one half that is right.
+    // If an identifier has one wrong digit, one of its halves is still correct, so each half gets
+    // its own blocking keys.
     let personal = person.numbers.iter().find(|number| number.is_personal);
     if let Some(number) = personal.filter(|number| number.value.is_ascii()) {
         let (begin, end) = number.value.split_at(number.value.len() / 2);
@@ -86,8 +88,9 @@ fn key_texts(person: &Features) -> Vec<String> {
     keys
 }
 
-/// What somebody is called; a first name of two letters is rather a piece of one.
+/// Returns the phonetic code of the first given name. A first name of up to two letters is probably
+/// a fragment, so all given names are used instead.
 fn given_sound(given: &Name) -> String {
     let first = given.first();
-    sound(if first.len() > 2 { first } else { &given.joined })
+    phonetic_code(if first.len() > 2 { first } else { &given.joined })
 }

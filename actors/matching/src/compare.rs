@@ -1,69 +1,76 @@
-//! Compares two people field by field and adds up what speaks for one person. What is weighed
-//! against it is not strangers alone: two people who live together, twins, and father and son of
-//! one name look alike for their own reasons.
+//! Compares two records field by field and sums the evidence that they are the same person. The
+//! alternative hypotheses include not only unrelated people but also household members, twins, and
+//! a father and son with the same name, whose records are similar for other reasons.
 
 use crate::agreement::{Agreement, Field};
+use crate::features::Features;
 use crate::names::{compare_family, compare_given};
 use crate::numbers;
-use crate::person::Features;
 use crate::verdict::{Rule, Thresholds, Verdict, probability_permille};
-use crate::weights::{FORM_OF_SIBLING, NAME_OF_SIBLING, NUMBER_OF_RELATIVE, Others, Surprise};
+use crate::weights::{
+    FORM_OF_SIBLING, NAME_OF_SIBLING, NUMBER_OF_RELATIVE, NonMatchHypothesis, Surprisal,
+};
 
-/// How surprising it is that a person has moved between two records, in hundredths of a bit: no
-/// two addresses say more than that against one person.
-const MOVED: i32 = 250;
+/// The surprisal of a change of address between two records, in hundredths of a bit. It caps the
+/// evidence that different addresses provide against a match.
+const ADDRESS_CHANGE_SURPRISAL: i32 = 250;
 
-/// The score from which on two records are two people whatever others resemble both.
-const APART: i32 = -1000;
+/// At or below this score, two records are different people even if a third record resembles both.
+const DEFINITE_NON_MATCH_SCORE: i32 = -1000;
 
-/// What one field says.
+/// The evidence from one field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Evidence {
     /// The field.
     pub field: Field,
-    /// How far it agrees.
+    /// The level of agreement.
     pub agreement: Agreement,
-    /// What it says for one person (or against, when negative), in hundredths of a bit.
+    /// The weight for a match (against, if negative), in hundredths of a bit.
     pub weight: i32,
 }
 
-/// What is thought of two records, and why. Holds no data of either person.
+/// The result of comparing two records, with its explanation. Contains no patient data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Comparison {
-    /// The odds of one person, as a logarithm: in hundredths of a bit.
+    /// The log odds that the records are the same person, in hundredths of a bit.
     pub score: i32,
-    /// Who it would be if it were two people: the likeliest explanation, with its weight.
-    pub others: Others,
-    /// How rare such others are, which counts for one person: in hundredths of a bit.
+    /// The most likely relationship if the records are two different people.
+    pub others: NonMatchHypothesis,
+    /// The weight for a match that results from the rarity of the relationship in `others`, in
+    /// hundredths of a bit.
     pub prior: i32,
-    /// What stands above the score.
+    /// The deterministic rule that takes precedence over the score, if any.
     pub rule: Option<Rule>,
-    /// Field by field; with `prior` the weights add up to the score. Missing fields are left out.
+    /// The evidence per field, omitting missing fields. The weights and `prior` add up to the
+    /// score.
     pub evidence: Vec<Evidence>,
 }
 
 impl Comparison {
-    /// What follows from rules and score.
+    /// Returns the verdict from the score and the rule.
     #[must_use]
     pub fn verdict(&self, thresholds: Thresholds) -> Verdict {
         let scored = thresholds.verdict(self.score);
         self.rule.map_or(scored, |rule| rule.bound(self.score, scored))
     }
 
-    /// How probable one person is by the score, in thousandths.
+    /// Returns the match probability implied by the score, in thousandths.
     #[must_use]
     pub fn probability_permille(&self) -> u32 {
         probability_permille(self.score)
     }
 
-    /// Whether these are two people whatever others resemble both: no group joins them.
+    /// Returns whether the records are definitely different people. They are never put in one
+    /// group, even if a third record resembles both.
     #[must_use]
     pub fn keeps_apart(&self) -> bool {
         let by_rule = matches!(self.rule, Some(Rule::Suffixes | Rule::Generations | Rule::Twins));
-        (by_rule && self.score < 0) || self.score <= APART || self.rule == Some(Rule::BirthOrder)
+        (by_rule && self.score < 0)
+            || self.score <= DEFINITE_NON_MATCH_SCORE
+            || self.rule == Some(Rule::BirthOrder)
     }
 
-    /// How far a field agrees.
+    /// Returns the level of agreement of a field.
     #[must_use]
     pub fn agreement(&self, field: Field) -> Agreement {
         let found = self.evidence.iter().find(|evidence| evidence.field == field);
@@ -71,17 +78,18 @@ impl Comparison {
     }
 }
 
-/// Compares two people; which comes first does not matter.
+/// Compares two people. The result does not depend on argument order.
 #[must_use]
 pub fn compare(a: &Features, b: &Features) -> Comparison {
-    // In a fixed order, so that two records have one score.
+    // Use a canonical order, so that the score is symmetric.
     let names = |one: &Features| (one.family.joined.clone(), one.given.joined.clone());
     let (a, b) = if names(a) <= names(b) { (a, b) } else { (b, a) };
     let seen = observe(a, b);
-    let best = Others::ALL.map(|others| (weigh(&seen, others), others));
+    let best = NonMatchHypothesis::ALL.map(|others| (weigh(&seen, others), others));
     let least = best.into_iter().min_by_key(|((_, score), others)| (*score, *others));
-    let ((evidence, score), others) = least.unwrap_or(((Vec::new(), 0), Others::Strangers));
-    let rule = match (rule(&seen), caution(a, b, &seen)) {
+    let ((evidence, score), others) =
+        least.unwrap_or(((Vec::new(), 0), NonMatchHypothesis::Strangers));
+    let rule = match (rule(&seen), safety_rule(a, b, &seen)) {
         (None | Some(Rule::NumberBirthAndName), Some(caution))
         | (_, Some(caution @ Rule::BirthOrder)) => Some(caution),
         (rule, _) => rule,
@@ -89,10 +97,10 @@ pub fn compare(a: &Features, b: &Features) -> Comparison {
     Comparison { score, others, prior: -others.prior(), rule, evidence }
 }
 
-type Seen = Vec<(Field, Agreement, Surprise)>;
+type FieldAgreements = Vec<(Field, Agreement, Surprisal)>;
 
-/// How far each field agrees, and how surprising that is.
-fn observe(a: &Features, b: &Features) -> Seen {
+/// Returns the agreement level and surprisal of each field that both records have.
+fn observe(a: &Features, b: &Features) -> FieldAgreements {
     let mut seen = names(a, b);
     let suffix = match (a.suffix, b.suffix) {
         (Some(one), Some(other)) if one == other => Agreement::Same,
@@ -117,15 +125,15 @@ fn observe(a: &Features, b: &Features) -> Seen {
         (Field::Number, numbers::compare(&a.numbers, &b.numbers)),
     ];
     seen.extend(
-        fields.map(|(field, agreement)| (field, agreement, Surprise::of(field, agreement))),
+        fields.map(|(field, agreement)| (field, agreement, Surprisal::of(field, agreement))),
     );
     seen.retain(|(_, agreement, _)| *agreement != Agreement::Missing);
-    have_moved(&mut seen);
+    allow_for_address_change(&mut seen);
     seen
 }
 
-/// The names as they stand, or exchanged when that explains more.
-fn names(a: &Features, b: &Features) -> Seen {
+/// Compares the names as recorded, or with family and given names swapped if that fits better.
+fn names(a: &Features, b: &Features) -> FieldAgreements {
     let straight = in_order(
         a,
         [compare_family(&a.family, &b.family), compare_given(&a.given, &b.given)],
@@ -139,16 +147,17 @@ fn names(a: &Features, b: &Features) -> Seen {
         [compare_family(&a.family, &b.given), compare_given(&a.given, &b.family)],
         Agreement::Different,
     );
-    let says =
-        |seen: &Seen| -> i32 { seen.iter().map(|(.., one)| one.strangers - one.person).sum() };
-    // What is missing explains nothing.
+    let says = |seen: &FieldAgreements| -> i32 {
+        seen.iter().map(|(.., one)| one.strangers - one.person).sum()
+    };
+    // Missing names are no evidence of a swap.
     let agrees = crossed[..2].iter().any(|(_, agreement, _)| *agreement <= Agreement::Close);
     if agrees && says(&crossed) > says(&straight) { crossed } else { straight }
 }
 
-fn in_order(a: &Features, [family, given]: [Agreement; 2], order: Agreement) -> Seen {
-    let mut of_family = Surprise::of(Field::Family, family);
-    let mut of_given = Surprise::of(Field::Given, given);
+fn in_order(a: &Features, [family, given]: [Agreement; 2], order: Agreement) -> FieldAgreements {
+    let mut of_family = Surprisal::of(Field::Family, family);
+    let mut of_given = Surprisal::of(Field::Given, given);
     if let (Agreement::Same, Some(rarity)) = (family, a.rarity.family) {
         of_family.strangers = rarity;
     }
@@ -158,30 +167,33 @@ fn in_order(a: &Features, [family, given]: [Agreement; 2], order: Agreement) -> 
     vec![
         (Field::Family, family, of_family),
         (Field::Given, given, of_given),
-        (Field::NameOrder, order, Surprise::of(Field::NameOrder, order)),
+        (Field::NameOrder, order, Surprisal::of(Field::NameOrder, order)),
     ]
 }
 
-/// A person who has moved has an address like a stranger's.
-fn have_moved(seen: &mut Seen) {
+/// Allows for a change of address, after which two addresses agree no better than those of
+/// unrelated people.
+fn allow_for_address_change(seen: &mut FieldAgreements) {
     let is_address = |field: Field| matches!(field, Field::House | Field::Street | Field::Postcode);
     let address = || seen.iter().filter(|(field, ..)| is_address(*field));
     let stayed: i32 = address().map(|(.., one)| one.person).sum();
-    let moved: i32 = address().map(|(.., one)| one.strangers).sum::<i32>() + MOVED;
+    let moved: i32 =
+        address().map(|(.., one)| one.strangers).sum::<i32>() + ADDRESS_CHANGE_SURPRISAL;
     if moved >= stayed {
         return;
     }
     let mut said = false;
     for (_, _, one) in seen.iter_mut().filter(|(field, ..)| is_address(*field)) {
-        one.person = one.strangers + if std::mem::replace(&mut said, true) { 0 } else { MOVED };
+        one.person = one.strangers
+            + if std::mem::replace(&mut said, true) { 0 } else { ADDRESS_CHANGE_SURPRISAL };
     }
 }
 
-/// What every field says for one person and against these others, and the sum.
-fn weigh(seen: &Seen, others: Others) -> (Vec<Evidence>, i32) {
-    let related = others != Others::Strangers;
-    // Relatives have the family name in common. Where names stand exchanged, that is the one that
-    // agrees more.
+/// Returns each field's weight for a match against the hypothesis `others`, and the total score.
+fn weigh(seen: &FieldAgreements, others: NonMatchHypothesis) -> (Vec<Evidence>, i32) {
+    let related = others != NonMatchHypothesis::Strangers;
+    // Relatives share a family name. If the names are swapped, treat the one that agrees better as
+    // the family name.
     let is_exchanged = agreement_in(seen, Field::NameOrder) == Agreement::Different
         && agreement_in(seen, Field::Given) < agreement_in(seen, Field::Family);
     let evidence: Vec<Evidence> = seen
@@ -206,13 +218,14 @@ fn weigh(seen: &Seen, others: Others) -> (Vec<Evidence>, i32) {
     (evidence, sum - others.prior())
 }
 
-fn agreement_in(seen: &Seen, field: Field) -> Agreement {
+fn agreement_in(seen: &FieldAgreements, field: Field) -> Agreement {
     let found = seen.iter().find(|(one, ..)| *one == field);
     found.map_or(Agreement::Missing, |(_, agreement, _)| *agreement)
 }
 
-/// The rule that prevents the verdict "same" however alike the records are (ID-1).
-fn caution(a: &Features, b: &Features, seen: &Seen) -> Option<Rule> {
+/// Returns the rule, if any, that prevents the verdict "same" however similar the records are
+/// (ID-1).
+fn safety_rule(a: &Features, b: &Features, seen: &FieldAgreements) -> Option<Rule> {
     let is_same_child = match (a.birth_order, b.birth_order) {
         (None, None) => true,
         (Some(one @ 1..), Some(other @ 1..)) if one != other => return Some(Rule::BirthOrder),
@@ -230,8 +243,8 @@ fn caution(a: &Features, b: &Features, seen: &Seen) -> Option<Rule> {
     }
 }
 
-/// The rule that holds for what was seen.
-fn rule(seen: &Seen) -> Option<Rule> {
+/// Returns the deterministic rule that applies to the field agreements, if any.
+fn rule(seen: &FieldAgreements) -> Option<Rule> {
     let of = |field: Field| agreement_in(seen, field);
     let is_alike = |field: Field| of(field) <= Agreement::Close;
     let is_other = |field: Field| of(field) == Agreement::Different;

@@ -1,16 +1,16 @@
-//! Names that many people have: agreeing in one of them says less. The shares are rough figures for
-//! countries where the name is at home, and rather too high than too low; a name that is not here
-//! is taken as rare.
+//! Common names, for which agreement is weaker evidence. The frequencies are rough figures for the
+//! countries where each name is common, and err on the high side. A name that is not listed is
+//! treated as rare.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use crate::names::Name;
 
-/// Names by how surprising it is that a stranger has one, in hundredths of a bit.
+/// Names grouped by the surprisal of an unrelated person having the name, in hundredths of a bit.
 type Tiers = [(i32, &'static str); 3];
 
-/// One in 120, 350 and 1000 people.
+/// Family names with frequencies of one in 120, 350 and 1000 people.
 const FAMILY: Tiers = [
     (
         690,
@@ -37,7 +37,7 @@ barnes knight",
     ),
 ];
 
-/// One in 60, 150 and 400 people.
+/// Given names with frequencies of one in 60, 150 and 400 people.
 const GIVEN: Tiers = [
     (
         590,
@@ -63,7 +63,8 @@ julia marie jean",
     ),
 ];
 
-/// How surprising it is that a stranger has a name, in hundredths of a bit; nothing for a rare one.
+/// The surprisal of an unrelated person having the same name, in hundredths of a bit. `None` for a
+/// rare name.
 #[derive(Clone, Copy)]
 pub(crate) struct Rarity {
     pub(crate) family: Option<i32>,
@@ -71,7 +72,7 @@ pub(crate) struct Rarity {
 }
 
 impl Rarity {
-    /// Of the names of a person.
+    /// Looks up the rarity of a person's names.
     pub(crate) fn of(family: &Name, given: &Name) -> Self {
         static KNOWN: LazyLock<[BTreeMap<&str, i32>; 2]> =
             LazyLock::new(|| [FAMILY, GIVEN].map(by_name));
@@ -81,7 +82,7 @@ impl Rarity {
     }
 }
 
-/// A name in two tiers is of the first.
+/// Indexes the tiers by name. A name listed in two tiers gets the first.
 fn by_name(tiers: Tiers) -> BTreeMap<&'static str, i32> {
     let named = |(surprise, names): (i32, &'static str)| {
         names.split_whitespace().map(move |name| (name, surprise))

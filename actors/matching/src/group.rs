@@ -1,23 +1,23 @@
-//! Groups of records that are one person: links are closed transitively, since two poor copies of a
-//! record often resemble the whole one and not each other. No group joins two records that are
-//! known to be two people.
+//! Groups records that belong to one person by the transitive closure of their links, because two
+//! error-laden copies of a record often resemble the original but not each other. A group never
+//! contains two records that are definitely different people.
 
 use crate::limits::GROUP_RECORDS_MAX;
 
-/// Two records by their places in a list, and what is thought of them.
+/// A link between two records, identified by their indexes in a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Link {
     /// The first record.
     pub a: usize,
     /// The second record.
     pub b: usize,
-    /// The score of the two.
+    /// The match score of the pair.
     pub score: i32,
 }
 
-/// Joins linked records to groups, the strongest links first, and gives the groups of two and more,
-/// each sorted. `forbids` says of two records that they are two people whatever others say: groups
-/// with such a pair stay apart.
+/// Groups linked records, strongest links first, and returns the groups of two or more, each
+/// sorted. `forbids` returns whether two records are definitely different people; groups containing
+/// such a pair are not combined.
 #[must_use]
 pub fn groups(
     records: usize,

@@ -5,29 +5,30 @@
 //! [`contradiction`] again in the commit, because the record may have changed since the lookup.
 //! `actors/matching/README.md` describes the rules.
 
-mod demographics;
+pub mod demographics;
 mod identifier;
 
 use std::cmp::Reverse;
 
-use demographics::{Differences, Support};
 use identifier::{Link, record_numbers_differ};
 
-pub use demographics::{Traits, contradiction, overrides_record_number};
+use crate::identity::demographics::{Differences, Support};
+
+pub use crate::identity::demographics::{Traits, contradiction, overrides_record_number};
 pub use identifier::{IdentifierKind, PatientIdentifier};
 
 /// The changes that an input may make to the demographics of its patient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Intent {
-    /// It only names its patient: a result, document, claim, image or table row.
+    /// The input only refers to its patient: a result, document, claim, image or table row.
     Reference,
-    /// It registers, admits or moves the patient. It may update details, but is compared as
-    /// strictly as a reference.
+    /// The input registers, admits or transfers the patient. It may update details, but is compared
+    /// as strictly as a reference.
     Registration,
-    /// It updates the demographics: ADT^A08 or a FHIR Patient. It may correct the name or the
-    /// birth date, but not replace the person.
+    /// The input updates the demographics: ADT^A08 or a FHIR Patient. It may correct the name or
+    /// the birth date, but not replace the person.
     Update,
-    /// It registers or updates, and was stated before the record's current name.
+    /// A registration or update whose source timestamp is older than the record's current name.
     Superseded,
 }
 
@@ -48,7 +49,7 @@ pub enum Contradiction {
     Demographics,
     /// The birth order is that of a twin.
     BirthOrder,
-    /// The same authority assigned another record number.
+    /// The same assigning authority issued a different record number.
     RecordNumber,
     /// The identifier is not specific to one person, and the demographics do not confirm the match.
     Unconfirmed,
@@ -57,7 +58,7 @@ pub enum Contradiction {
 }
 
 impl Contradiction {
-    /// The reason for an error message. It contains no patient data (PHI-1).
+    /// Returns the reason for use in an error message. It contains no patient data (PHI-1).
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {
@@ -77,7 +78,7 @@ impl Contradiction {
     }
 }
 
-/// The patient as an input describes them.
+/// The patient as described by an input.
 #[derive(Debug, Clone)]
 pub struct Subject {
     /// The identifiers, the preferred one first.
@@ -87,8 +88,9 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// The position of the primary identifier: the first record number, else the first other
-    /// identifier, else the first placeholder. A new record is named after it.
+    /// Returns the index of the primary identifier: the first record number, otherwise the first
+    /// other identifier, otherwise the first placeholder. A new record is named after this
+    /// identifier.
     #[must_use]
     pub fn primary(&self) -> Option<usize> {
         let rank = |one: &PatientIdentifier| (one.is_placeholder(), !one.kind().is_record_number());
@@ -96,7 +98,7 @@ impl Subject {
     }
 }
 
-/// An existing patient who carries the value of one of the input's identifiers.
+/// An existing patient who has the same value as one of the input's identifiers.
 #[derive(Debug, Clone)]
 pub struct Candidate {
     /// The identifiers of all records of the patient.
@@ -107,7 +109,7 @@ pub struct Candidate {
     pub intent: Intent,
 }
 
-/// The outcome of the identity decision. Numbers are positions among the candidates.
+/// The outcome of the identity decision. The numbers are indexes into the list of candidates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
     /// The input is about this candidate.
@@ -122,7 +124,7 @@ pub enum Decision {
         /// Candidates that should be reviewed as possible duplicates.
         review: Vec<usize>,
     },
-    /// The input must not be stored until a person has resolved the conflict.
+    /// The input must not be stored until a reviewer has resolved the conflict.
     Conflict(Contradiction),
 }
 
@@ -132,20 +134,19 @@ struct Assessment {
     link: Link,
     support: Support,
     has_other_record_number: bool,
-    /// `None`: the input may be attached.
+    /// The reason the input cannot be attached to the candidate, or `None` if it can.
     objection: Option<Contradiction>,
 }
 
-/// Decides whom an input is about.
+/// Decides which patient an input is about.
 #[must_use]
 pub fn decide(subject: &Subject, candidates: &[Candidate]) -> Decision {
     let Some(primary) = subject.primary() else { return Decision::NewPatient { review: vec![] } };
     let reused: Vec<bool> =
         subject.identifiers.iter().map(|one| is_reused(one, candidates)).collect();
     let assess = |(at, candidate): (usize, &Candidate)| {
-        let link =
-            Link::strongest((&subject.identifiers, primary), &reused, &candidate.identifiers);
-        Some(assess(subject, (at, candidate), link?))
+        let link = Link::strongest(&subject.identifiers, primary, &reused, &candidate.identifiers);
+        Some(assess(subject, at, candidate, link?))
     };
     let mut all: Vec<Assessment> = candidates.iter().enumerate().filter_map(assess).collect();
     all.sort_by_key(|one| (Reverse(one.link.rank()), Reverse(one.support)));
@@ -170,23 +171,24 @@ pub fn decide(subject: &Subject, candidates: &[Candidate]) -> Decision {
     }
 }
 
-/// Why an input cannot be about a patient whom its sender has selected by other means than the
-/// input's identifiers, such as a search condition; `None` if it can.
+/// Checks an input against a patient that the sender selected by other means than the input's
+/// identifiers, such as a search condition. Returns the contradiction, or `None` if there is none.
 #[must_use]
 pub fn verify(subject: &Subject, candidate: &Candidate) -> Option<Contradiction> {
     let (own, theirs) = (&subject.identifiers, &candidate.identifiers);
     let reused = vec![false; own.len()];
-    let link =
-        subject.primary().and_then(|primary| Link::strongest((own, primary), &reused, theirs));
+    let link = subject.primary().and_then(|primary| Link::strongest(own, primary, &reused, theirs));
     if let Some(link) = link {
-        return assess(subject, (0, candidate), link).objection;
+        return assess(subject, 0, candidate, link).objection;
     }
-    // Without a common identifier, a correction cannot be told from a sibling.
+    // If both sides have identifiers but share none, a correction is indistinguishable from a
+    // sibling's data, so the input is compared as strictly as a reference.
     let intent =
         if own.is_empty() || theirs.is_empty() { candidate.intent } else { Intent::Reference };
     let (support, contradicted) = compare(subject, candidate, intent);
     let has_placeholder = own.iter().any(|one| theirs.iter().any(|other| one.is_same(other)));
-    // An id of another system may equal one of ours by chance.
+    // An id from another system may equal one of ours by chance, so a reference with doubtful
+    // demographics is not accepted.
     let is_doubtful = candidate.intent == Intent::Reference && support < Support::Neutral;
     let is_unconfirmed = is_doubtful || has_placeholder && support < Support::Confirms;
     contradicted
@@ -194,14 +196,14 @@ pub fn verify(subject: &Subject, candidate: &Candidate) -> Option<Contradiction>
         .or_else(|| is_unconfirmed.then_some(Contradiction::Unconfirmed))
 }
 
-/// Compares demographics with the record of a candidate that fits best.
+/// Compares the input's demographics with the candidate's best-fitting record.
 fn compare(
     subject: &Subject,
     candidate: &Candidate,
     intent: Intent,
 ) -> (Support, Option<Contradiction>) {
-    // A merged record without a name, or with an alias, must not excuse a contradiction with the
-    // identified one.
+    // If the patient has an identified record, skip merged records that have no name or only an
+    // alias, because they could hide a contradiction with the identified record.
     let is_identified = |record: &Traits| record.describes_person() && !record.is_unidentified();
     let has_identified = candidate.records.iter().any(is_identified);
     let is_alias = |record: &Traits| record.is_unidentified() && subject.traits.is_unidentified();
@@ -217,7 +219,8 @@ fn compare(
         .unwrap_or((Support::Neutral, None))
 }
 
-/// Whether different people carry an identifier: a placeholder by reuse.
+/// Returns whether different people have this identifier, in which case it is treated as a
+/// placeholder.
 fn is_reused(identifier: &PatientIdentifier, candidates: &[Candidate]) -> bool {
     let carries = |one: &&Candidate| one.identifiers.iter().any(|own| own.is_same(identifier));
     let carriers: Vec<&Candidate> = candidates.iter().filter(carries).collect();
@@ -230,9 +233,10 @@ fn are_different_people(one: &Candidate, other: &Candidate) -> bool {
     one.records.iter().all(differs)
 }
 
-fn assess(subject: &Subject, (at, candidate): (usize, &Candidate), link: Link) -> Assessment {
+fn assess(subject: &Subject, at: usize, candidate: &Candidate, link: Link) -> Assessment {
     let has_record_number = candidate.identifiers.iter().any(|one| one.kind().is_record_number());
-    // Some sites use the national number as their only patient number.
+    // Some sites use the national number as their only patient number, so it counts as the
+    // patient's own number if the candidate has no record number.
     let is_own_number = link.is_primary
         && link.is_exact
         && !link.is_placeholder
@@ -254,7 +258,8 @@ fn assess(subject: &Subject, (at, candidate): (usize, &Candidate), link: Link) -
         } else if has_other_record_number && !is_confirmed_number {
             Some(Contradiction::RecordNumber)
         } else {
-            // Equal digits are too little to identify an unidentified patient.
+            // An equal identifier value without a common authority is not enough to identify an
+            // unidentified patient.
             let identifies = candidate.records.iter().all(Traits::is_unidentified)
                 && subject.traits.describes_person()
                 && !subject.traits.is_unidentified();
@@ -266,21 +271,25 @@ fn assess(subject: &Subject, (at, candidate): (usize, &Candidate), link: Link) -
     Assessment { candidate: at, link, support, has_other_record_number, objection }
 }
 
-/// Whether a rejected candidate makes the input a conflict. Otherwise the input has an identifier
-/// of its own, and is about a new patient.
+/// Returns whether a rejected candidate makes the input a conflict. If not, the input has an
+/// identifier of its own and is about a new patient.
 fn blocks_new_patient(one: &Assessment, candidates: &[Candidate]) -> bool {
     let link = &one.link;
     if !link.is_primary {
-        // Either the record number of another authority or the demographics are wrong.
+        // If another authority's medical record number leads to a rejected candidate, either that
+        // number or the demographics are wrong, so the input is a conflict unless the candidate
+        // appears to be a relative.
         let is_relative = one.has_other_record_number && one.support == Support::Contradicts;
         return link.kind == IdentifierKind::MedicalRecord && link.is_exact && !is_relative;
     }
     let registers = candidates[one.candidate].intent != Intent::Reference;
-    // Equal digits without a common authority can be a coincidence.
+    // Equal values without a common assigning authority can be a coincidence, so they block a new
+    // patient only if the input is a reference that specifies no authority.
     link.is_exact || !(link.has_own_authority || registers)
 }
 
-/// Whether another candidate prevents the match with the best one.
+/// Returns the contradiction, if any, by which another candidate prevents a match with the best
+/// candidate.
 fn objection_of_rival(
     best: &Assessment,
     other: &Assessment,

@@ -1,9 +1,10 @@
-//! Patient matching. [`identity`] decides whom an input is about. The rest of the crate finds
-//! duplicates: deterministic rules, then the probabilistic comparison of Fellegi and Sunter,
-//! explained field by field, and the blocking keys that select records to compare.
+//! Patient matching (record linkage). `identity` decides which patient an input is about. The rest
+//! of the crate finds duplicates: deterministic rules, then a Fellegi-Sunter probabilistic
+//! comparison that is explained field by field, and the blocking keys that select which records to
+//! compare.
 //!
-//! Pure: no store, no clock, no randomness, and integers only, so that every machine computes the
-//! same result. It merges nothing.
+//! The crate is pure: it uses no store, clock or randomness, and only integer arithmetic, so every
+//! machine computes the same result. It does not merge records.
 
 mod address;
 mod agreement;
@@ -11,6 +12,7 @@ mod alias;
 mod birth;
 mod blocking;
 mod compare;
+mod features;
 mod frequent;
 mod group;
 pub mod identity;
@@ -27,7 +29,8 @@ mod weights;
 pub use agreement::{Agreement, Field};
 pub use blocking::{KEYS_VERSION, blocking_keys, keys_of};
 pub use compare::{Comparison, Evidence, compare};
+pub use features::Features;
 pub use group::{Link, groups};
-pub use person::{Features, Person};
+pub use person::Person;
 pub use verdict::{Rule, Thresholds, Verdict, probability_permille};
-pub use weights::Others;
+pub use weights::NonMatchHypothesis;

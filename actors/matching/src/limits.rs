@@ -1,20 +1,21 @@
 //! The limits of this crate, each with its unit (LIM-1).
 
-/// Letters of one word that are compared, in characters. What is longer is compared by its start.
+/// Maximum number of characters compared per word. Longer words are truncated.
 pub const WORD_CHARS_MAX: usize = 40;
-/// Letters of one address that are compared, in characters.
+/// Maximum number of characters compared per address.
 pub const ADDRESS_CHARS_MAX: usize = 200;
-/// Given names of one person that are compared.
+/// Maximum number of given names compared per person.
 pub const GIVEN_NAMES_MAX: usize = 6;
-/// Numbers of one person, and telephones, that are compared.
+/// Maximum number of identifiers, and of telephone numbers, compared per person.
 pub const NUMBERS_MAX: usize = 32;
-/// Blocking keys of one person.
+/// Maximum number of blocking keys per person.
 pub const BLOCKING_KEYS_MAX: usize = 32;
-/// Numbers of one person that make keys.
+/// Maximum number of identifiers per person used for blocking keys.
 pub const NUMBERS_KEYED_MAX: usize = 8;
-/// Telephones of one person that make keys.
+/// Maximum number of telephone numbers per person used for blocking keys.
 pub const PHONES_KEYED_MAX: usize = 4;
-/// Records of one group: a larger one is cut, since no person has so many.
+/// Maximum number of records in a group of duplicates. No person has more records than this, so
+/// larger groups are not formed.
 pub const GROUP_RECORDS_MAX: usize = 64;
-/// Former names and aliases of one person that are compared.
+/// Maximum number of former names and aliases compared per person.
 pub const OTHER_NAMES_MAX: usize = 32;

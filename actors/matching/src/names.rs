@@ -1,21 +1,21 @@
-//! Names of people: read into words and suffixes, and compared. Which names belong together stands
-//! in `variants`, how frequent they are in `frequent`.
+//! Parses personal names into words and suffixes, and compares them. Name variants are listed in
+//! `variants` and name frequencies in `frequent`.
 
 use crate::agreement::Agreement;
-use crate::text::{distance, folded, sound};
-use crate::variants::forms_of;
+use crate::text::{distance, folded, phonetic_code};
+use crate::variants::variant_groups;
 
-/// Words of a name, folded, in their order.
+/// The normalised words of a name, in order.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct Name {
     pub(crate) words: Vec<String>,
     /// The words without the spaces between them.
     pub(crate) joined: String,
-    /// The groups of `variants` with the first word or with all of them.
+    /// A bit set of the `variants` groups that contain the first word or the joined name.
     forms: u128,
 }
 
-/// What tells people of one name apart.
+/// A generational suffix, which distinguishes people with the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Suffix {
     Senior,
@@ -24,8 +24,8 @@ pub(crate) enum Suffix {
     Fourth,
 }
 
-/// Words that are no name: what a record says when the name is unknown, and titles.
-const NO_NAMES: [&str; 28] = [
+/// Words that are not names: placeholders for an unknown name, and titles.
+const NON_NAME_WORDS: [&str; 28] = [
     "unknown",
     "unbekannt",
     "unk",
@@ -56,7 +56,7 @@ const NO_NAMES: [&str; 28] = [
     "neugeborenes",
 ];
 
-/// Small words of family names, which come and go.
+/// Particles of family names, which are often omitted.
 const PARTICLES: [&str; 22] = [
     "van", "von", "der", "den", "de", "del", "della", "di", "da", "la", "le", "el", "al", "bin",
     "ibn", "bint", "zu", "zur", "ter", "ten", "dos", "st",
@@ -65,7 +65,8 @@ const PARTICLES: [&str; 22] = [
 impl Name {
     pub(crate) fn of(words: Vec<String>) -> Self {
         let joined = words.concat();
-        let forms = forms_of(&joined) | words.first().map_or(0, |first| forms_of(first));
+        let forms =
+            variant_groups(&joined) | words.first().map_or(0, |first| variant_groups(first));
         Self { words, joined, forms }
     }
 
@@ -77,36 +78,39 @@ impl Name {
         self.words.first().map_or("", String::as_str)
     }
 
-    /// The words that another name lacks, without particles.
+    /// Returns the words that `other` does not have, excluding particles.
     pub(crate) fn without(&self, other: &Self) -> Self {
         let is_own =
             |word: &&String| !other.words.contains(word) && !PARTICLES.contains(&word.as_str());
         Self::of(self.words.iter().filter(is_own).cloned().collect())
     }
 
-    /// The words that make a name: without its small ones, unless there are no others.
+    /// Returns the significant words of the name, excluding particles and words of up to two
+    /// letters.
     fn main_words(&self) -> impl Iterator<Item = &str> {
         let words = self.words.iter().map(String::as_str);
         words.filter(|word| word.len() > 2 && !PARTICLES.contains(word))
     }
 }
 
-/// Reads family and given names, and takes the suffix out of both.
+/// Parses the family and given names and extracts the suffix from either.
 pub(crate) fn read<'a>(
     family: &str,
     given: impl Iterator<Item = &'a str>,
 ) -> (Name, Name, Option<Suffix>) {
     let mut family = words(family);
     let mut given: Vec<String> = given.flat_map(words).collect();
-    // A name of one word is a name, whatever it is.
+    // The first word is always part of the name, even if it looks like a suffix.
     let take = |words: &mut Vec<String>| {
         let at = words.iter().skip(1).position(|word| suffix_of(word).is_some())?;
         suffix_of(&words.remove(at + 1))
     };
     let suffix = take(&mut family).or_else(|| take(&mut given));
     let name = |words: Vec<String>| {
-        let is_name = |word: &String| !NO_NAMES.contains(&word.as_str());
-        Name::of(words.iter().filter(|word| is_name(word)).map(|word| as_letters(word)).collect())
+        let is_name = |word: &String| !NON_NAME_WORDS.contains(&word.as_str());
+        Name::of(
+            words.iter().filter(|word| is_name(word)).map(|word| fix_ocr_digits(word)).collect(),
+        )
     };
     (name(family), name(given), suffix)
 }
@@ -115,7 +119,7 @@ fn words(text: &str) -> Vec<String> {
     folded(text).split_whitespace().map(str::to_owned).collect()
 }
 
-/// The generation in a name's suffix field, which may also hold degrees.
+/// Parses the generational suffix from a name's suffix field, which may also contain degrees.
 pub(crate) fn read_suffix(text: &str) -> Option<Suffix> {
     words(text).iter().find_map(|word| suffix_of(word))
 }
@@ -130,8 +134,8 @@ fn suffix_of(word: &str) -> Option<Suffix> {
     })
 }
 
-/// Digits that a scanner saw instead of letters.
-fn as_letters(word: &str) -> String {
+/// Replaces digits with the letters that OCR commonly misreads as those digits.
+fn fix_ocr_digits(word: &str) -> String {
     let letter = |letter: char| match letter {
         '0' => 'o',
         '1' => 'l',
@@ -152,12 +156,12 @@ pub(crate) fn compare_family(a: &Name, b: &Name) -> Agreement {
     if a.joined == b.joined {
         return Agreement::Same;
     }
-    // One name of a double name, or the same ones in another order.
+    // Accept one half of a double name, or the same names in a different order.
     let is_part = a.main_words().any(|word| b.main_words().any(|other| word == other));
-    if is_part { Agreement::Variant } else { written(&a.joined, &b.joined) }
+    if is_part { Agreement::Variant } else { compare_spelling(&a.joined, &b.joined) }
 }
 
-/// Compares the given names of two people: what they are called first counts.
+/// Compares the given names of two people. The first given name matters most.
 pub(crate) fn compare_given(a: &Name, b: &Name) -> Agreement {
     if a.is_empty() || b.is_empty() {
         return Agreement::Missing;
@@ -169,7 +173,7 @@ pub(crate) fn compare_given(a: &Name, b: &Name) -> Agreement {
     if a.forms & b.forms != 0 {
         return Agreement::Variant;
     }
-    // Called by a later name.
+    // The person may go by a middle name.
     let is_later = |name: &Name, called: &str| {
         called.len() > 2 && name.words.iter().skip(1).any(|word| word == called)
     };
@@ -180,19 +184,19 @@ pub(crate) fn compare_given(a: &Name, b: &Name) -> Agreement {
         let is_initial = first.chars().next() == other.chars().next();
         return if is_initial { Agreement::Part } else { Agreement::Different };
     }
-    let all = written(&a.joined, &b.joined);
-    if a.words.len() + b.words.len() == 2 { all } else { all.min(written(first, other)) }
+    let all = compare_spelling(&a.joined, &b.joined);
+    if a.words.len() + b.words.len() == 2 { all } else { all.min(compare_spelling(first, other)) }
 }
 
 /// Compares by typing errors and by sound.
-fn written(a: &str, b: &str) -> Agreement {
+fn compare_spelling(a: &str, b: &str) -> Agreement {
     let errors = distance(a, b);
     let lengths = [a, b].map(|word| word.chars().count());
     let (shorter, longer) = (lengths[0].min(lengths[1]), lengths[0].max(lengths[1]));
     let alike = 100 - 100 * errors.min(longer) / longer.max(1);
     if errors == 1 && shorter > 2 || alike >= 75 {
         Agreement::Close
-    } else if alike >= 55 || (alike >= 40 && sound(a) == sound(b)) {
+    } else if alike >= 55 || (alike >= 40 && phonetic_code(a) == phonetic_code(b)) {
         Agreement::Similar
     } else {
         Agreement::Different

@@ -1,6 +1,6 @@
-//! Numbers that lead to a person, and telephones. Of some numbers everybody has one at most, so
-//! that two of them speak against one person; of others, such as record numbers, anybody can have
-//! several.
+//! Compares personal identifiers and telephone numbers. A person has at most one number per
+//! national register, so different values are evidence against a match. Other kinds of identifier,
+//! such as record numbers, can have several values for one person.
 
 use schema_types::patient::Identifier;
 
@@ -8,18 +8,19 @@ use crate::agreement::Agreement;
 use crate::placeholder::{is_secondary_placeholder, normalize};
 use crate::text::distance;
 
-/// A number of a person.
+/// A normalised personal identifier.
 #[derive(Clone)]
 pub(crate) struct Number {
-    /// Whether everybody has one at most.
+    /// Whether a person has at most one such number.
     pub(crate) is_personal: bool,
-    /// Who gave it: the name of a national register, or the authority in small letters and digits.
+    /// The issuer: the name of a national register, or the assigning authority reduced to
+    /// lower-case letters and digits.
     pub(crate) authority: String,
     pub(crate) value: String,
 }
 
-/// Registers that give everybody one number: types of HL7 table 0203 and parts of what the
-/// authorities are called.
+/// Registers that issue one number per person, with their HL7 table 0203 types and substrings of
+/// their authorities' names.
 const REGISTERS: [(&str, &[&str], &[&str]); 5] = [
     (
         "social-security",
@@ -36,18 +37,20 @@ const REGISTERS: [(&str, &[&str], &[&str]); 5] = [
     ("tax", &["TAX"], &["taxid"]),
 ];
 
-/// Types that name something else than a person.
-const OTHERS: [&str; 8] = ["AN", "VN", "ANON", "ANC", "VS", "BA", "AM", "DI"];
+/// Identifier types that do not identify a person.
+const NON_PERSON_TYPES: [&str; 8] = ["AN", "VN", "ANON", "ANC", "VS", "BA", "AM", "DI"];
 
-/// Digits of a telephone that are compared, from the end: without country and trunk prefix.
+/// The number of trailing digits of a telephone number that are compared. This excludes the country
+/// and trunk prefixes.
 const PHONE_DIGITS: usize = 8;
 
 impl Number {
-    /// Nothing for what is no number of a person, and for fillers such as `999999999`.
+    /// Normalises an identifier. Returns `None` if it does not identify a person or is a
+    /// placeholder such as `999999999`.
     pub(crate) fn read(identifier: &Identifier) -> Option<Self> {
         let type_code = identifier.type_code.trim().to_uppercase();
         let value = normalize(identifier.value.expose());
-        if OTHERS.contains(&type_code.as_str()) || is_filler(&value) {
+        if NON_PERSON_TYPES.contains(&type_code.as_str()) || is_filler(&value) {
             return None;
         }
         let system = normalize(&identifier.system);
@@ -60,9 +63,10 @@ impl Number {
     }
 }
 
-/// The national register of an identifier, by its upper-case type or its normalised authority.
+/// Returns the national register of an identifier, given its upper-case type and its normalised
+/// authority.
 pub(crate) fn register_of(type_code: &str, system: &str) -> Option<&'static str> {
-    // Table 0203 has NNxxx, with the code of the country.
+    // Table 0203 defines NNxxx, where xxx is the country code.
     let type_code =
         if type_code.len() == 5 && type_code.starts_with("NN") { "NNX" } else { type_code };
     let type_code = if type_code.is_empty() && system == "nhs" { "NH" } else { type_code };
@@ -78,8 +82,9 @@ fn is_filler(value: &str) -> bool {
     value.len() < 4 || letters.all(|letter| Some(letter) == first) || value == "123456789"
 }
 
-/// Compares the numbers of national registers: `Different` if a register has numbers for both and
-/// none is common. Twins have consecutive numbers, so similar ones are different too.
+/// Compares national register numbers. The result is `Different` if both people have numbers from
+/// one register and share none. Twins have consecutive numbers, so similar numbers also count as
+/// different.
 pub(crate) fn compare_personal(a: &[Number], b: &[Number]) -> Agreement {
     let of_register = |one: &Number, other: &Number| one.authority == other.authority;
     let mut found = Agreement::Missing;
@@ -99,14 +104,15 @@ pub(crate) fn compare_personal(a: &[Number], b: &[Number]) -> Agreement {
     found
 }
 
-/// The digits of a telephone that are the same from everywhere.
+/// Returns the trailing digits of a telephone number, which do not depend on the dialling prefix.
 pub(crate) fn read_phone(text: &str) -> Option<String> {
     let digits: Vec<char> = text.chars().filter(char::is_ascii_digit).collect();
     let phone: String = digits[digits.len().saturating_sub(PHONE_DIGITS)..].iter().collect();
     (!is_filler(&phone) && phone.len() >= 5).then_some(phone)
 }
 
-/// Compares all numbers of two people: one that is the same is worth more than others that differ.
+/// Compares all identifiers of two people and returns the best agreement: one equal pair outweighs
+/// any that differ.
 pub(crate) fn compare(a: &[Number], b: &[Number]) -> Agreement {
     let mut best = Agreement::Missing;
     for one in a {
@@ -124,7 +130,7 @@ pub(crate) fn compare(a: &[Number], b: &[Number]) -> Agreement {
     best
 }
 
-/// Compares telephones in the same way.
+/// Compares all telephone numbers of two people and returns the best agreement.
 pub(crate) fn compare_phones(a: &[String], b: &[String]) -> Agreement {
     let pairs = a.iter().flat_map(|one| b.iter().map(move |other| (one, other)));
     let found = pairs.map(|(one, other)| match distance(one, other) {

@@ -1,7 +1,8 @@
-//! Values that senders write when they do not have an identifier. Detection by pattern only;
-//! [`crate::identity`] also detects placeholders by reuse.
+//! Detects the placeholder values that senders use for a missing identifier. It does so by
+//! pattern; `crate::identity` also treats an identifier as a placeholder if different people have
+//! it.
 
-/// Words that stand for a missing identifier, without punctuation.
+/// Words used for a missing identifier, without punctuation.
 const WORDS: &str = "unknown unk none null nil na nv nk notknown notavailable notapplicable \
     notprovided noid nomrn missing pending refused declined temp tbd dummy default anon \
     anonymous anonymized anonymised selfpay uninsured newborn baby trauma unbekannt keine ohne";
@@ -9,13 +10,13 @@ const WORDS: &str = "unknown unk none null nil na nv nk notknown notavailable no
 /// Social security numbers that were printed on specimen cards or are common examples.
 const SPECIMENS: [&str; 4] = ["078051120", "219099999", "111223333", "123121234"];
 
-/// Letters and digits in lower case.
+/// Returns only the letters and digits, in lower case.
 pub(crate) fn normalize(text: &str) -> String {
     text.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
-/// Whether a normalised record number is a placeholder. Record numbers are serial, so `111` and
-/// `12345` are real ones.
+/// Returns whether a normalised record number is a placeholder. Record numbers are sequential, so
+/// `111` and `12345` are valid.
 pub(crate) fn is_record_placeholder(value: &str) -> bool {
     let consists_of = |letter: char| value.chars().all(|one| one == letter);
     value.is_empty()
@@ -24,7 +25,7 @@ pub(crate) fn is_record_placeholder(value: &str) -> bool {
         || (value.len() >= 7 && consists_of('9'))
 }
 
-/// Whether a normalised national or insurance number is a placeholder.
+/// Returns whether a normalised national or insurance number is a placeholder.
 pub(crate) fn is_secondary_placeholder(value: &str) -> bool {
     // Insurance numbers often start with a letter: X000000000.
     let digits = value.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
@@ -40,7 +41,8 @@ pub(crate) fn is_secondary_placeholder(value: &str) -> bool {
         || SPECIMENS.contains(&value)
 }
 
-/// Whether a spreadsheet has rounded a long number, as in `1.23E+11`, or written an error value.
+/// Returns whether the text is a long number rounded by a spreadsheet, such as `1.23E+11`, or a
+/// spreadsheet error value.
 pub(crate) fn is_spreadsheet_damage(text: &str) -> bool {
     if text.starts_with('#') && text.ends_with(['!', '?']) {
         return true;
@@ -52,7 +54,8 @@ pub(crate) fn is_spreadsheet_damage(text: &str) -> bool {
     parts.is_some_and(|(digits, exponent)| is_number(digits) && is_number(exponent))
 }
 
-/// Whether nine digits are no US social security number because a group is all zeros.
+/// Returns whether a nine-digit value is an invalid US social security number because one group is
+/// all zeros.
 pub(crate) fn is_unissued_social_security(value: &str) -> bool {
     value.len() == 9
         && value.bytes().all(|byte| byte.is_ascii_digit())

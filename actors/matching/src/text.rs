@@ -1,12 +1,13 @@
-//! Words as they are compared: folded to plain letters, measured by typing errors, coded by sound.
-//! Knows nothing of names or addresses.
+//! Text primitives for comparison: normalisation, edit distance and phonetic codes. Nothing here is
+//! specific to names or addresses.
 
 use schema_types::letters::push_plain;
 
 use crate::limits::WORD_CHARS_MAX;
 
-/// Lower case without accents, with other characters as spaces. Umlauts and the two letters that
-/// stand for them become one: `Müller`, `Mueller` and `Muller` are all `muller`.
+/// Normalises text to lower case without accents, replacing other characters with spaces. Umlauts
+/// and their two-letter spellings are unified: `Müller`, `Mueller` and `Muller` all become
+/// `muller`.
 pub(crate) fn folded(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for letter in text.chars().flat_map(char::to_lowercase) {
@@ -23,7 +24,8 @@ pub(crate) fn folded(text: &str) -> String {
     folded
 }
 
-/// How many typing errors lie between two words: a letter more, fewer, other, or two exchanged.
+/// Returns the edit distance between two words, counting insertions, deletions, substitutions and
+/// adjacent transpositions.
 pub(crate) fn distance(a: &str, b: &str) -> usize {
     if a == b {
         return 0;
@@ -58,8 +60,8 @@ fn letters<'a>(word: &str, into: &'a mut [char; WORD_CHARS_MAX]) -> &'a [char] {
     &into[..length]
 }
 
-/// How much of two texts is the same in pieces of two letters, in percent, whatever the order of
-/// their words.
+/// Returns the bigram similarity (Dice coefficient) of two texts in percent, regardless of word
+/// order.
 pub(crate) fn overlap(a: &[[char; 2]], b: &[[char; 2]]) -> usize {
     let (mut i, mut j, mut shared) = (0, 0, 0);
     while i < a.len() && j < b.len() {
@@ -76,18 +78,18 @@ pub(crate) fn overlap(a: &[[char; 2]], b: &[[char; 2]]) -> usize {
     if a.is_empty() && b.is_empty() { 0 } else { 200 * shared / (a.len() + b.len()) }
 }
 
-/// The sorted pieces of two letters of a text, its spaces left out.
-pub(crate) fn pieces(text: &str) -> Vec<[char; 2]> {
+/// Returns the sorted character bigrams of a text, ignoring spaces.
+pub(crate) fn sorted_bigrams(text: &str) -> Vec<[char; 2]> {
     let letters: Vec<char> = text.chars().filter(|letter| *letter != ' ').collect();
     let mut pieces: Vec<[char; 2]> = letters.windows(2).map(|pair| [pair[0], pair[1]]).collect();
     pieces.sort_unstable();
     pieces
 }
 
-/// A code of how a folded word sounds in most languages of Latin script: the first sound and the
-/// three consonants behind it. Names that are misheard have the same one, and those that a scanner
-/// misread.
-pub(crate) fn sound(word: &str) -> String {
+/// Returns a phonetic code for a normalised word, suited to most Latin-script languages: the first
+/// sound and the next three consonants. Names that were misheard or misread by OCR get the same
+/// code.
+pub(crate) fn phonetic_code(word: &str) -> String {
     const ALIKE: [(&str, &str); 7] = [
         ("ph", "f"),
         ("ck", "k"),
@@ -158,14 +160,14 @@ mod tests {
         ] {
             assert_eq!(distance(a, b), errors, "{a} {b}");
         }
-        assert_eq!(overlap(&pieces("lea place"), &pieces("place lea")), 85);
+        assert_eq!(overlap(&sorted_bigrams("lea place"), &sorted_bigrams("place lea")), 85);
     }
 
     #[test]
     fn misheard_names_sound_alike() {
         for (a, b) in [("meyer", "maier"), ("philip", "filip"), ("katherine", "catharina")] {
-            assert_eq!(sound(a), sound(b), "{a} {b}");
+            assert_eq!(phonetic_code(a), phonetic_code(b), "{a} {b}");
         }
-        assert_ne!(sound("smith"), sound("jones"));
+        assert_ne!(phonetic_code("smith"), phonetic_code("jones"));
     }
 }

@@ -1,12 +1,12 @@
-//! Given names that one person uses for the same name: short forms, and forms of other languages.
-//! Not all forms of a name: `Anna` and `Hannah` are two people as often as one.
+//! Interchangeable variants of given names: nicknames and equivalents in other languages. Not every
+//! related name is included: `Anna` and `Hannah` are as likely to be two people as one.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// The groups that a folded name is in, one bit for each: two names are used for each other when
-/// they share one.
-pub(crate) fn forms_of(name: &str) -> u128 {
+/// Returns a bit set of the groups that contain a normalised name. Two names are variants of each
+/// other if they share a group.
+pub(crate) fn variant_groups(name: &str) -> u128 {
     static FORMS: LazyLock<BTreeMap<&str, u128>> = LazyLock::new(|| {
         let mut forms = BTreeMap::new();
         for (at, group) in GROUPS.iter().enumerate() {
@@ -17,10 +17,11 @@ pub(crate) fn forms_of(name: &str) -> u128 {
     FORMS.get(name).copied().unwrap_or(0)
 }
 
-/// One bit for each.
+/// Each group needs one bit of a `u128`.
 const _: () = assert!(GROUPS.len() <= 128);
 
-/// Each line is one name. Folded: an `e` behind `a`, `o` and `u` is left out.
+/// Each entry lists the variants of one name. Names are normalised, so an `e` after `a`, `o` or `u`
+/// is omitted.
 const GROUPS: [&str; 99] = [
     "william will bill billy willy willie wilhelm liam guillaume",
     "robert rob bob bobby robbie bert roberto rupert",
@@ -132,17 +133,17 @@ mod tests {
     use crate::text::folded;
 
     #[test]
-    fn short_forms_belong_together() {
+    fn nicknames_share_a_group() {
         for (a, b) in [("william", "bill"), ("michael", "mike"), ("samuel", "sam")] {
-            assert_ne!(forms_of(&folded(a)) & forms_of(&folded(b)), 0, "{a} {b}");
+            assert_ne!(variant_groups(&folded(a)) & variant_groups(&folded(b)), 0, "{a} {b}");
         }
         for (a, b) in [("bill", "robert"), ("anna", "ella")] {
-            assert_eq!(forms_of(a) & forms_of(b), 0, "{a} {b}");
+            assert_eq!(variant_groups(a) & variant_groups(b), 0, "{a} {b}");
         }
     }
 
     #[test]
-    fn names_stand_folded() {
+    fn listed_names_are_normalised() {
         let names = GROUPS.iter().flat_map(|group| group.split(' '));
         assert_eq!(names.filter(|name| folded(name) != **name).count(), 0);
     }

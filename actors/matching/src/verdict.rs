@@ -1,19 +1,19 @@
-//! What follows from a score: the named thresholds, the rules that stand above it, and how probable
-//! it makes one person.
+//! Interprets a match score: the thresholds, the deterministic rules that override the score, and
+//! the match probability.
 
-/// What is thought of two records.
+/// The match decision for two records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// Two people.
+    /// Different people.
     Different,
-    /// Somebody should look.
+    /// A possible match that needs manual review.
     Review,
-    /// One person.
+    /// The same person.
     Same,
 }
 
 impl Verdict {
-    /// The name for answers and tables.
+    /// Returns the name used in API responses and tables.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -24,37 +24,37 @@ impl Verdict {
     }
 }
 
-/// What decides without a score, or bounds what a score can say.
+/// A deterministic rule that decides the verdict regardless of the score, or limits the verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
-    /// The same number and birth date, and what is known of the names agrees: one person.
+    /// The identifier and birth date are equal, and the available names agree: the same person.
     NumberBirthAndName,
-    /// The same number, but another given name, or another family name and birth date: somebody
-    /// should look, whatever the score.
+    /// The identifier is equal, but the given name differs, or both the family name and birth date
+    /// differ: needs review regardless of the score.
     SharedNumber,
-    /// `JR` and `SR` without a number in common: two people.
+    /// Different suffixes, such as `JR` and `SR`, and no shared identifier: different people.
     Suffixes,
-    /// One name and address, but another birth date and no number in common, as with father and
-    /// son: somebody should look only when more speaks for one person than against it.
+    /// Matching names but different birth dates and no shared identifier, as with a father and son:
+    /// at most a review, and different people if the score is negative.
     Generations,
-    /// Another birth date, another family or given name, and no number in common: two people,
-    /// however many live at one address or share the beginning of a telephone number.
+    /// Different birth dates, a different family or given name, and no shared identifier: different
+    /// people, even if the address or telephone number agrees.
     NeitherBirthNorName,
-    /// One birth date and one name, but the other name differs and no number is in common: the
-    /// same.
+    /// The birth date and one name agree, but the other name differs and no identifier is shared:
+    /// at most a review, and different people if the score is negative.
     Twins,
-    /// Different positions in a multiple birth: two people.
+    /// Different birth orders in a multiple birth: different people.
     BirthOrder,
-    /// A multiple birth, and nothing shows that it is the same child: at most a review.
+    /// A multiple birth with no evidence that the records are for the same child: at most a review.
     MultipleBirth,
-    /// Different numbers of one national register: at most a review.
+    /// Different numbers from the same national register: at most a review.
     NationalNumbers,
     /// The temporary name of an unidentified patient or a newborn: at most a review.
     TemporaryName,
 }
 
 impl Rule {
-    /// The name for answers and tables.
+    /// Returns the name used in API responses and tables.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -71,7 +71,7 @@ impl Rule {
         }
     }
 
-    /// The verdict under this rule for a score that alone says `scored`.
+    /// Applies this rule to `scored`, the verdict from the score alone.
     pub(crate) fn bound(self, score: i32, scored: Verdict) -> Verdict {
         match self {
             Self::NumberBirthAndName => Verdict::Same,
@@ -86,14 +86,13 @@ impl Rule {
     }
 }
 
-/// From which score on two records are one person, and from which on somebody should look: in
-/// hundredths of a bit of the odds.
+/// The minimum scores for a match and for manual review, as log odds in hundredths of a bit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Thresholds {
-    /// One person: odds of 250 to one unless said otherwise.
+    /// The minimum score for a match. The default is odds of 250 to one.
     pub same: i32,
-    /// Somebody should look: odds of one to eight unless said otherwise, since a record that is
-    /// missed costs more than a look.
+    /// The minimum score for manual review. The default is odds of one to eight, because a missed
+    /// duplicate costs more than a review.
     pub review: i32,
 }
 
@@ -104,7 +103,7 @@ impl Default for Thresholds {
 }
 
 impl Thresholds {
-    /// What a score means.
+    /// Returns the verdict for a score.
     #[must_use]
     pub const fn verdict(self, score: i32) -> Verdict {
         if score >= self.same {
@@ -117,7 +116,8 @@ impl Thresholds {
     }
 }
 
-/// How probable one person is at a score, in thousandths; never 0 or 1000, since no score is proof.
+/// Returns the match probability for a score, in thousandths. It is never 0 or 1000, because no
+/// score gives certainty.
 #[must_use]
 pub fn probability_permille(score: i32) -> u32 {
     /// `1 / (1 + 2^-x)` in thousandths for x = 0, 1, 2 ...

@@ -1,7 +1,8 @@
-//! What one vital sign costs a patient with ten of them: decision and fold, stored forms, bytes,
-//! and the memory of the state. Prints CPU time, which other work on the machine disturbs less than
-//! it does elapsed time; run with `--release` on Linux. No thresholds here.
-#![expect(clippy::print_stdout, reason = "a measurement prints times")]
+//! Measures the cost of recording one vital sign for a patient who already has ten vital signs:
+//! decision and fold, encoding time, encoded size, and the state's memory use. It prints CPU time,
+//! which is less affected by other load than elapsed time. Run with `--release` on Linux. No
+//! thresholds are enforced.
+#![expect(clippy::print_stdout, reason = "the example prints its measurements")]
 
 use std::hint::black_box;
 
@@ -38,7 +39,7 @@ const VITALS: [(Measure, &str); 10] = [
     (Measure::GlasgowComaScale, "15"),
 ];
 
-/// A second in 2026.
+/// Returns the time `number` seconds after a fixed instant in 2026.
 fn second(number: i64) -> Timestamp {
     Timestamp::from_unix_seconds(1_772_409_600).plus_micros(number * MICROS_PER_SECOND)
 }
@@ -104,7 +105,7 @@ struct Bench {
 }
 
 impl Bench {
-    fn take(&mut self, command: Command, number: i64) -> Vec<Event> {
+    fn apply_command(&mut self, command: Command, number: i64) -> Vec<Event> {
         let context = Context {
             entity: &self.entity,
             now: second(number),
@@ -143,13 +144,13 @@ fn audit(entity: &EntityId, number: i64) -> AuditDraft {
     }
 }
 
-/// CPU time that this thread has used, in nanoseconds, as the Linux scheduler counts it.
+/// Returns the CPU time used by this thread, in nanoseconds, as reported by the Linux scheduler.
 fn cpu_nanos() -> u64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     counted.split(' ').next().and_then(|nanos| nanos.parse().ok()).unwrap_or(0)
 }
 
-/// Times `ROUNDS` rounds in chunks, each with fresh input that is not timed.
+/// Times `ROUNDS` rounds in chunks. Generating each chunk's input is not timed.
 fn per_round<T>(what: &str, mut input: impl FnMut() -> Vec<T>, mut work: impl FnMut(T)) {
     let mut nanos = 0;
     for _ in 0..ROUNDS / CHUNK {
@@ -161,18 +162,18 @@ fn per_round<T>(what: &str, mut input: impl FnMut() -> Vec<T>, mut work: impl Fn
     println!("{what:<32} {:>6} ns", nanos / ROUNDS);
 }
 
-/// Memory of this process in bytes, as Linux counts pages.
+/// Returns the resident memory of this process in bytes, from the Linux page count.
 fn resident_bytes() -> u64 {
     let counted = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages = counted.split(' ').nth(1).and_then(|pages| pages.parse().ok());
     pages.unwrap_or(0_u64) * 4096
 }
 
-/// A patient with ten vital signs, each told by a message of its own.
+/// Builds a patient with ten vital signs, each reported in a separate message.
 fn with_vitals(entity: EntityId) -> Bench {
     let mut bench = Bench { entity, state: State::default(), sequence: 0 };
     for (number, (measure, value)) in (0..).zip(VITALS) {
-        bench.take(report(observation(measure, value, number)), number);
+        bench.apply_command(report(observation(measure, value, number)), number);
     }
     bench
 }
@@ -198,11 +199,11 @@ fn main() {
     };
     for _ in 0..3 {
         per_round("decide and evolve", &mut commands, |(number, command)| {
-            black_box(bench.take(command, number));
+            black_box(bench.apply_command(command, number));
         });
     }
     let (number, command) = commands().remove(0);
-    let events = bench.take(command, number);
+    let events = bench.apply_command(command, number);
     let record = audit(&bench.entity, number);
     let units = || (0..CHUNK).collect::<Vec<_>>();
     per_round("encode the events", units, |_| {

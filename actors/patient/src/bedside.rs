@@ -1,4 +1,5 @@
-//! What a record says to the scores that somebody asks for: values, diagnoses, and the stay.
+//! Extracts the inputs of on-demand clinical scores from a patient record: values, diagnoses and
+//! the encounter.
 
 use actors_risk::bedside::{Comorbidities, Inputs, Setting, comorbidities};
 use schema_types::clinical::{EncounterClass, ResourceMeta};
@@ -13,8 +14,8 @@ use crate::withheld::Withheld;
 const HALF_YEAR_MICROS: i64 = 183 * MICROS_PER_DAY;
 const YEAR_MICROS: i64 = 365 * MICROS_PER_DAY;
 
-/// The stay that a question is about: the open one, else the last one.
-fn stay_at(state: &State, at: Timestamp) -> Option<&Encounter> {
+/// Returns the encounter relevant at `at`: the open encounter, or otherwise the most recent.
+fn encounter_at(state: &State, at: Timestamp) -> Option<&Encounter> {
     let began = |stay: &&Encounter| stay.started_at.is_some_and(|started_at| started_at <= at);
     let stays = state.encounters.values().map(|stay| &**stay).filter(began);
     stays.max_by_key(|stay| (stay.status == EncounterStatus::Open, stay.started_at))
@@ -29,14 +30,15 @@ fn diagnoses(state: &State, withheld: &Withheld) -> Option<Comorbidities> {
             && !withheld.hides(&meta.key)
     };
     let known: Vec<&ResourceMeta> = state.resources.values().filter(is_meant).collect();
-    // A record without any diagnosis says nothing about diseases.
+    // If the record has no diagnoses at all, comorbidities are unknown rather than absent.
     let codes = known.iter().flat_map(|meta| &meta.codes);
     (!known.is_empty())
         .then(|| comorbidities(codes.map(|code| (code.system.as_str(), code.code.as_str()))))
 }
 
-/// What the record says at a time, as far as who asks may know of it. What no record has, such as
-/// doses of running infusions, stays open and widens the range of a score.
+/// Returns the score inputs at `at`, using only data that the caller may see. Inputs that records
+/// never contain, such as the doses of running infusions, are left unset and widen the range of a
+/// score.
 #[must_use]
 pub fn inputs(state: &State, withheld: &Withheld, at: Timestamp) -> Inputs {
     let mut inputs = Inputs {
@@ -46,7 +48,7 @@ pub fn inputs(state: &State, withheld: &Withheld, at: Timestamp) -> Inputs {
         ..Inputs::default()
     };
     inputs = inputs.with_history(&View::of(state, Timeline::Present), at);
-    let Some(stay) = stay_at(state, at) else { return inputs };
+    let Some(stay) = encounter_at(state, at) else { return inputs };
     let started_at = stay.started_at.unwrap_or(at);
     let ended_at = stay.ended_at.filter(|ended_at| *ended_at <= at).unwrap_or(at);
     let days = ended_at.micros_since(started_at).div_euclid(MICROS_PER_DAY);
@@ -60,7 +62,8 @@ pub fn inputs(state: &State, withheld: &Withheld, at: Timestamp) -> Inputs {
         }
         EncounterClass::PreAdmission | EncounterClass::Unknown => None,
     };
-    // That it was none is not said by a stay that begins on a ward.
+    // An encounter that starts on a ward does not rule out an emergency admission, so the input is
+    // either true or unknown, never false.
     inputs.is_emergency_admission = was_emergency.then_some(true);
     let before = |class: EncounterClass, micros: i64| {
         let since = started_at.plus_micros(-micros);

@@ -1,5 +1,5 @@
-//! When results that are expected at home have to be there: by the clock and calendar of the
-//! patient's zone, through daylight saving. What becomes of a missing one is decided elsewhere.
+//! Computes when home monitoring results are due, using the clock and calendar of the patient's
+//! time zone, including daylight saving time. Missing results are handled elsewhere.
 
 use chrono::offset::LocalResult;
 use chrono::{
@@ -11,32 +11,34 @@ use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, Timestamp};
 
 use crate::limits::{EARLY_MICROS_MAX, WINDOWS_MAX};
 
-/// Minutes by which a time that a change of the clock leaves out is moved until there is one.
+/// The step, in minutes, by which a local time skipped by a clock change is advanced until it is
+/// valid.
 const GAP_STEP_MINUTES: i64 = 15;
-/// Islands that changed sides left out a whole day.
+/// Maximum number of such steps. Some islands skipped an entire day when they moved across the date
+/// line.
 const GAP_STEPS_MAX: i64 = 100;
 const DAYS_PER_WEEK: i64 = 7;
 const MONTHS_PER_YEAR: i64 = 12;
 const MINUTES_PER_DAY: u16 = 1_440;
 
-/// Where the patient's clock is.
+/// The patient's time zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HomeZone {
-    /// A place with its daylight saving.
+    /// An IANA time zone, including its daylight saving rules.
     Place(Tz),
-    /// The same distance from UTC all year.
+    /// A fixed offset from UTC.
     Fixed(FixedOffset),
 }
 
 impl HomeZone {
-    /// The zone of an IANA name, or of an offset such as `+01:00`; `None`: there is no such zone.
+    /// Parses an IANA zone name or an offset such as `+01:00`. Returns `None` if it is neither.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         let place = name.parse().map(Self::Place).ok();
         place.or_else(|| name.parse().map(Self::Fixed).ok())
     }
 
-    /// The local day of an instant.
+    /// Returns the local date of an instant.
     fn day(self, at: Timestamp) -> NaiveDate {
         let utc = DateTime::from_timestamp_micros(at.unix_micros()).unwrap_or_default();
         match self {
@@ -45,8 +47,8 @@ impl HomeZone {
         }
     }
 
-    /// The instant of a local time: the first one where the clock shows it twice, the next one that
-    /// there is where the clock leaves it out.
+    /// Converts a local time to an instant. An ambiguous time resolves to its first occurrence, and
+    /// a skipped time to the next valid time.
     fn instant(self, day: NaiveDate, minute: u16) -> Timestamp {
         let local = day.and_time(chrono::NaiveTime::MIN) + TimeDelta::minutes(i64::from(minute));
         let existing = (0..GAP_STEPS_MAX).find_map(|step| {
@@ -69,23 +71,24 @@ fn utc_instant(local: NaiveDateTime) -> Timestamp {
     Timestamp::from_unix_micros(local.and_utc().timestamp_micros())
 }
 
-/// A stretch of time in which results have to come.
+/// A time window in which results are expected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Window {
-    /// From when on a result counts.
+    /// The earliest time at which a result counts.
     pub from: Timestamp,
-    /// When they have to be there.
+    /// The time by which the results are due.
     pub until: Timestamp,
-    /// When somebody is told if they are not.
+    /// The time at which missing results are reported.
     pub told_at: Timestamp,
-    /// How many.
+    /// The number of results expected.
     pub count: usize,
-    /// What has to lie between begin and end of the plan, so that nobody is asked for the results
-    /// of a week on its last evening.
+    /// The instant that must fall between the start and end of the plan for the window to apply.
+    /// This avoids expecting a week's results from a plan that starts on the last evening of that
+    /// week.
     middle: Timestamp,
 }
 
-/// How many results have to come each time.
+/// Returns the number of results expected in each window.
 #[must_use]
 pub fn count(expected: &ExpectedResult) -> usize {
     match &expected.rhythm {
@@ -94,21 +97,21 @@ pub fn count(expected: &ExpectedResult) -> usize {
     }
 }
 
-/// An expected result with what its times depend on.
+/// An expected result and the context needed to compute its due times.
 #[derive(Debug, Clone, Copy)]
 pub struct Schedule<'a> {
-    /// What is expected.
+    /// The expected result.
     pub expected: &'a ExpectedResult,
-    /// Whose times these are.
+    /// The patient's time zone.
     pub zone: HomeZone,
-    /// When the plan was first heard of.
+    /// The time the plan was first received.
     pub since: Timestamp,
 }
 
 impl Schedule<'_> {
-    /// The last window of which somebody would have been told by `at`, and the next one.
+    /// Returns the last window whose reporting time is at or before `at`, and the next window.
     #[must_use]
-    pub fn around(&self, at: Timestamp) -> (Option<Window>, Option<Window>) {
+    pub fn windows_around(&self, at: Timestamp) -> (Option<Window>, Option<Window>) {
         let (begin, end) = (self.begin(), self.day_begin(self.expected.until));
         let mut last = None;
         for window in self.windows(at.max(begin)).take(WINDOWS_MAX) {
@@ -126,12 +129,13 @@ impl Schedule<'_> {
         (last, None)
     }
 
-    /// When the results begin to be expected.
+    /// Returns the time from which results are expected.
     fn begin(&self) -> Timestamp {
         self.day_begin(self.expected.from).max(self.since)
     }
 
-    /// A date without a time was read as one of UTC. It means the day of the patient.
+    /// Reinterprets a date without a time, which was parsed as midnight UTC, as the start of that
+    /// day in the patient's zone.
     fn day_begin(&self, at: Timestamp) -> Timestamp {
         let is_date = at.unix_micros().rem_euclid(MICROS_PER_DAY) == 0;
         match DateTime::from_timestamp_micros(at.unix_micros()).filter(|_| is_date) {
@@ -140,13 +144,14 @@ impl Schedule<'_> {
         }
     }
 
-    /// Windows in order: from one of which somebody was told before `at`, if there is any.
+    /// Returns the windows in order, starting with a window whose reporting time is before `at`, if
+    /// there is any.
     fn windows(&self, at: Timestamp) -> Box<dyn Iterator<Item = Window> + '_> {
         let grace = i64::from(self.expected.grace_minutes).saturating_mul(MICROS_PER_MINUTE);
         let before = at.plus_micros(-grace);
         match &self.expected.rhythm {
             Rhythm::Instants(instants) => Box::new(instants.iter().map(|instant| {
-                self.window((instant.plus_micros(-EARLY_MICROS_MAX), *instant), *instant)
+                self.window(instant.plus_micros(-EARLY_MICROS_MAX), *instant, *instant)
             })),
             Rhythm::Minutes(minutes) => {
                 let width = i64::from(*minutes).max(1).saturating_mul(MICROS_PER_MINUTE);
@@ -155,7 +160,7 @@ impl Schedule<'_> {
                 Box::new((first..).map(move |number| {
                     let from = begin.plus_micros(number.saturating_mul(width));
                     let until = from.plus_micros(width);
-                    self.window((from, until), until)
+                    self.window(from, until, until)
                 }))
             }
             Rhythm::Calendar(calendar) => {
@@ -166,20 +171,20 @@ impl Schedule<'_> {
         }
     }
 
-    fn window(&self, (from, until): (Timestamp, Timestamp), middle: Timestamp) -> Window {
+    fn window(&self, from: Timestamp, until: Timestamp, middle: Timestamp) -> Window {
         let grace = i64::from(self.expected.grace_minutes).saturating_mul(MICROS_PER_MINUTE);
         let told_at = until.plus_micros(grace);
         Window { from, until, told_at, count: count(self.expected), middle }
     }
 }
 
-/// The days, weeks or months of a rhythm, numbered.
+/// The numbered periods (days, weeks or months) of a recurring schedule.
 #[derive(Clone, Copy)]
 struct Periods<'a> {
     calendar: &'a CalendarRhythm,
     unit: CalendarUnit,
     every: i64,
-    /// The first day of number 0.
+    /// The first day of period 0.
     anchor: NaiveDate,
 }
 
@@ -194,11 +199,11 @@ impl<'a> Periods<'a> {
         let stated = schedule.expected.from;
         let mut anchor = schedule.zone.day(schedule.begin());
         if stated == Timestamp::MIN && calendar.parts.is_empty() && !has_weekdays {
-            // The rest of today is no whole period.
-            anchor = after(anchor, 1);
+            // The rest of today is not a full period, so the first period starts tomorrow.
+            anchor = add_days(anchor, 1);
         }
         if unit == CalendarUnit::Week && has_weekdays {
-            anchor = after(anchor, -i64::from(anchor.weekday().num_days_from_monday()));
+            anchor = add_days(anchor, -i64::from(anchor.weekday().num_days_from_monday()));
         }
         Self { calendar, unit, every, anchor }
     }
@@ -215,8 +220,8 @@ impl<'a> Periods<'a> {
     fn begin(&self, number: i64) -> NaiveDate {
         let units = number.saturating_mul(self.every);
         match self.unit {
-            CalendarUnit::Day => after(self.anchor, units),
-            CalendarUnit::Week => after(self.anchor, units.saturating_mul(DAYS_PER_WEEK)),
+            CalendarUnit::Day => add_days(self.anchor, units),
+            CalendarUnit::Week => add_days(self.anchor, units.saturating_mul(DAYS_PER_WEEK)),
             CalendarUnit::Month => first_of(month(self.anchor).saturating_add(units)),
         }
     }
@@ -226,7 +231,7 @@ impl<'a> Periods<'a> {
         let parts = self.calendar.parts.as_slice();
         if self.calendar.weekdays != 0 {
             let last = match self.unit {
-                CalendarUnit::Day | CalendarUnit::Week => after(begin, DAYS_PER_WEEK),
+                CalendarUnit::Day | CalendarUnit::Week => add_days(begin, DAYS_PER_WEEK),
                 CalendarUnit::Month => first_of(month(begin) + 1),
             };
             let is_named = |day: &NaiveDate| {
@@ -243,14 +248,14 @@ impl<'a> Periods<'a> {
 
     fn of_day(&self, schedule: &Schedule<'_>, day: NaiveDate) -> Vec<Window> {
         if self.calendar.parts.is_empty() {
-            return vec![self.of_days(schedule, day, after(day, 1))];
+            return vec![self.of_days(schedule, day, add_days(day, 1))];
         }
         let window = |part: &DayPart| {
             let begins_before = part.from_minute > part.until_minute;
-            let first = if begins_before { after(day, -1) } else { day };
+            let first = if begins_before { add_days(day, -1) } else { day };
             let from = schedule.zone.instant(first, part.from_minute.min(MINUTES_PER_DAY));
             let until = schedule.zone.instant(day, part.until_minute.min(MINUTES_PER_DAY));
-            schedule.window((from, until), until)
+            schedule.window(from, until, until)
         };
         self.calendar.parts.iter().map(window).collect()
     }
@@ -258,19 +263,19 @@ impl<'a> Periods<'a> {
     fn of_days(&self, schedule: &Schedule<'_>, first: NaiveDate, end: NaiveDate) -> Window {
         let (from, until) = (schedule.zone.instant(first, 0), schedule.zone.instant(end, 0));
         let middle = from.plus_micros(until.micros_since(from) / 2);
-        schedule.window((from, until), middle)
+        schedule.window(from, until, middle)
     }
 }
 
-/// The day so many days later; the same where the calendar ends.
-fn after(day: NaiveDate, days: i64) -> NaiveDate {
+/// Adds `days` to a date. Returns the date unchanged on overflow.
+fn add_days(day: NaiveDate, days: i64) -> NaiveDate {
     let distance = Days::new(days.unsigned_abs());
     let moved =
         if days < 0 { day.checked_sub_days(distance) } else { day.checked_add_days(distance) };
     moved.unwrap_or(day)
 }
 
-/// Months since the year 0.
+/// Returns the number of months since year 0.
 fn month(day: NaiveDate) -> i64 {
     i64::from(day.year()) * MONTHS_PER_YEAR + i64::from(day.month0())
 }

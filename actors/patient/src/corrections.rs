@@ -1,7 +1,7 @@
 //! Corrections of misfiled data (PAT-15): the command, and queries over the corrections that a
 //! record has stored.
 
-use actors_core::found::tie;
+use actors_core::search_index::tie_breaker;
 use schema_types::clinical::{Movement, Observation, ObservationValue, ResourceKey};
 use schema_types::ids::{EncounterId, MessageDigest};
 use schema_types::patient::{
@@ -10,46 +10,47 @@ use schema_types::patient::{
 use schema_types::privacy::AccessMarks;
 use serde::{Deserialize, Serialize};
 
-use crate::command::ResourceWrite;
 use crate::event::Event;
+use crate::resource_write::ResourceWrite;
 
 const OBSERVATION: &str = "Observation";
-/// The start of `meta.source` in the resources that are derived from HL7 v2 messages.
+/// The prefix of `meta.source` in resources derived from HL7 v2 messages.
 pub const HL7_SOURCE: &str = "urn:medulla:source:";
-/// The types whose identifiers are commonly shared by different items.
+/// The resource types whose business identifiers are commonly shared by different items.
 const SHARED_NUMBERS: [&str; 4] = ["Claim", "ClaimResponse", "Coverage", "ExplanationOfBenefit"];
 
-/// One record's part of a correction. Both parts are committed in one atomic group.
+/// The changes that a correction makes to one record. If a correction affects two records, the
+/// commands for both are committed in one atomic group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CorrectionCommand {
-    /// The entry to store. The patient sets its user, time and sequence number.
+    /// The correction to store. The patient entity sets its user, time and sequence number.
     pub correction: Correction,
-    /// The journal sequence number that the plan is based on. After a later event the command is
-    /// rejected as a version conflict.
+    /// The journal sequence number that the correction was planned against. If a later event
+    /// exists, the command is rejected as a version conflict.
     pub sequence: u64,
-    /// Observations that leave the record.
+    /// The observations to remove from the record.
     pub withdrawn: Vec<Observation>,
-    /// Deletions of the resources that leave the record.
+    /// The deletions of the resources to remove from the record.
     pub deletions: Vec<ResourceWrite>,
-    /// Replaces the demographics and identifiers.
+    /// The replacement demographics and identifiers, if any.
     pub identity: Option<RecordIdentity>,
-    /// Movements that the record gains.
+    /// The ADT events to add to the record.
     pub movements: Vec<(EncounterId, Movement)>,
-    /// Resources that the record gains, or whose content is replaced.
+    /// The resources to add to the record, or whose content is replaced.
     pub writes: Vec<ResourceWrite>,
-    /// Observations that the record gains and that did not arrive as FHIR resources.
+    /// The observations to add to the record that did not arrive as FHIR resources.
     pub observations: Vec<Observation>,
-    /// Security labels of the observations and encounters that the record gains.
+    /// The security labels of the added observations and encounters.
     pub marks: Vec<(ResourceKey, AccessMarks)>,
 }
 
-/// The operation of a correction in the audit log. Policies know all of them as one action.
+/// Returns the audit operation name of a correction. Policies treat all corrections as one action.
 #[must_use]
 pub fn operation(kind: CorrectionKind) -> String {
     format!("{}-{}", actors_core::CORRECT, kind.label())
 }
 
-/// The fingerprint of a resource, from the digest of its content as it was sent.
+/// Returns the fingerprint of a resource, from the digest of its content as sent.
 #[must_use]
 pub fn resource_fingerprint(digest: &MessageDigest) -> u64 {
     digest.0.first_chunk().copied().map_or(0, u64::from_be_bytes)
@@ -76,9 +77,9 @@ struct Meta {
     source: String,
 }
 
-/// A fingerprint that stays the same when a resource is amended or written differently: that of its
-/// business identifier and code, or else of its measured values. `None` if it has neither, or comes
-/// from HL7 v2, whose items are recognised by their ids.
+/// Returns a fingerprint that is stable when a resource is amended or reformatted. It is based on
+/// the business identifier and code or, failing that, the measured values. Returns `None` if the
+/// resource has neither, or comes from HL7 v2, whose items are recognised by id.
 #[must_use]
 pub fn identity_fingerprint(write: &ResourceWrite) -> Option<u64> {
     let resource: Identification = serde_json::from_slice(write.body.expose()).ok()?;
@@ -90,14 +91,15 @@ pub fn identity_fingerprint(write: &ResourceWrite) -> Option<u64> {
     let master = resource.master_identifier.and_then(|one| one.system.zip(one.value));
     if let Some((system, value)) = master.or_else(|| identifiers.min()) {
         let code = write.facts.codes.first().map_or("", |code| code.code.as_str());
-        return Some(tie(&format!("{resource_type}\n{system}\n{value}\n{code}")));
+        return Some(tie_breaker(&format!("{resource_type}\n{system}\n{value}\n{code}")));
     }
-    // Values without a stated time have the time of their arrival.
+    // Skip values without a specified time: they are dated on arrival, so their fingerprint is not
+    // stable.
     let values = write.observations.iter().filter(|_| write.facts.date.is_some());
     values.map(observation_fingerprint).reduce(u64::wrapping_add)
 }
 
-/// The fingerprint of an observation: its code, time and value.
+/// Returns the fingerprint of an observation's code, time and value.
 #[must_use]
 pub fn observation_fingerprint(observation: &Observation) -> u64 {
     let value = match &observation.value {
@@ -108,10 +110,10 @@ pub fn observation_fingerprint(observation: &Observation) -> u64 {
         ObservationValue::Absent(reason) => reason.clone(),
     };
     let (code, at) = (&observation.code, observation.effective_at.unix_micros());
-    tie(&format!("{}\n{}\n{at}\n{value}", code.code, code.display))
+    tie_breaker(&format!("{}\n{}\n{at}\n{value}", code.code, code.display))
 }
 
-/// The latest correction of a resource, with its entry.
+/// Returns the latest correction of a resource, and the resource's entry in that correction.
 #[must_use]
 pub fn latest<'a>(
     corrections: &'a [Correction],
@@ -120,14 +122,15 @@ pub fn latest<'a>(
     corrections.iter().rev().find_map(|one| Some((one, one.item(resource_type, id)?)))
 }
 
-/// The correction that removed a resource, if the record still rejects it.
+/// Returns the correction that removed a resource, if the removal is still in effect.
 #[must_use]
 pub fn removed_by<'a>(corrections: &'a [Correction], key: (&str, &str)) -> Option<&'a Correction> {
     let (correction, item) = latest(corrections, key)?;
     (item.change == ItemChange::Removed).then_some(correction)
 }
 
-/// The reason for rejecting an item that a correction has removed. It has no patient data (PHI-1).
+/// Returns the reason for rejecting an item that a correction has removed. It contains no patient
+/// data (PHI-1).
 #[must_use]
 pub fn resend_reason(correction: &Correction) -> String {
     format!("correction {} removed this item from the record as misfiled", correction.id)
@@ -144,19 +147,21 @@ pub(crate) fn content_removed_by(
         .find_map(|item| removed_by(corrections, (&item.key.resource_type, &item.key.id)))
 }
 
-/// Whether a source message was split off from the record, and the split has not been reverted.
+/// Returns whether a split correction moved a source message's data to another record and has not
+/// been reverted.
 #[must_use]
 pub fn is_split_off(corrections: &[Correction], message: &MessageDigest) -> bool {
     let latest = corrections.iter().rfind(|correction| correction.has_message(message));
     latest.is_some_and(|one| one.is_source == (one.kind == CorrectionKind::Split))
 }
 
-/// Whether a later correction superseded an event, so that timelines omit it. `message` is the
-/// source message of the event's journal row.
+/// Returns whether a later correction superseded an event, in which case timelines omit it.
+/// `message` is the source message of the event's journal row.
 #[must_use]
 pub fn is_superseded(
     corrections: &[Correction],
-    (sequence, message): (u64, Option<&MessageDigest>),
+    sequence: u64,
+    message: Option<&MessageDigest>,
     event: &Event,
 ) -> bool {
     let mut later = corrections.iter().filter(|correction| correction.sequence > sequence);
@@ -173,7 +178,7 @@ pub fn is_superseded(
     } else {
         return false;
     };
-    // The components of an observation have its id with a suffix.
+    // The id of a component is its observation's id with a suffix.
     let parent = id.rsplit_once(".c").filter(|_| resource_type == OBSERVATION);
     let ids = [Some(id), parent.map(|(parent, _)| parent)];
     later.any(|one| ids.iter().flatten().any(|id| one.item(resource_type, id).is_some()))

@@ -1,22 +1,23 @@
-//! Decisions: one command into events, effects and a reply, or a rejection. Pure; each concern has
-//! its file, all build on one draft so that a command is all or nothing.
+//! Decides patient commands: turns a command into events, effects and a reply, or rejects it. Pure.
+//! Each concern has its own submodule, and all of them modify one pending decision, so that a
+//! command is atomic.
 
 mod adt;
+mod alert_responses;
 mod alerts;
-mod answers;
-mod apart;
 mod corrections;
 mod critical;
 mod devices;
 mod discharge;
-mod draft;
 mod erase;
 mod flagged;
 mod identity;
 mod links;
+mod merged_parts;
 mod monitoring;
+mod not_duplicate;
 mod observations;
-mod parts;
+mod pending_decision;
 mod person;
 mod reads;
 mod resources;
@@ -26,9 +27,9 @@ mod visit;
 use std::borrow::Cow;
 
 use actors_core::resource::audit_action;
-use actors_core::{AuditNote, Context, Decision, RecordForm, Rejection};
-use draft::Draft;
-use parts::Parts;
+use actors_core::{AuditNote, Context, Decision, RecordFormat, Rejection};
+use merged_parts::Parts;
+use pending_decision::PendingDecision;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::patient::PatientNotice;
@@ -37,21 +38,24 @@ use crate::Patient;
 use crate::command::{Command, Reply, Timer};
 use crate::state::State;
 
-/// Why a command cannot be done, before the audit note is added.
+pub use erase::LEGAL_HOLD;
+
+/// The reason a command is rejected, before the audit description is added.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub(crate) struct CommandError {
     code: ErrorCode,
     reason: Cow<'static, str>,
     denied: bool,
 }
 
-impl Refusal {
-    const fn wrong(code: ErrorCode, reason: &'static str) -> Self {
+impl CommandError {
+    const fn invalid(code: ErrorCode, reason: &'static str) -> Self {
         Self { code, reason: Cow::Borrowed(reason), denied: false }
     }
 
-    /// A reason that says more than that the command is wrong. It contains no patient data.
-    fn told(code: ErrorCode, reason: String) -> Self {
+    /// Creates a rejection with a detailed, dynamically built reason. The reason must not contain
+    /// patient data.
+    fn with_detail(code: ErrorCode, reason: String) -> Self {
         Self { code, reason: Cow::Owned(reason), denied: false }
     }
 
@@ -60,38 +64,37 @@ impl Refusal {
     }
 
     const fn limit(reason: &'static str) -> Self {
-        Self::wrong(ErrorCode::EntityLimit, reason)
+        Self::invalid(ErrorCode::EntityLimit, reason)
     }
 }
 
-pub use erase::LEGAL_HOLD;
-
-type Decided<T = ()> = Result<T, Refusal>;
+type DecideResult<T = ()> = Result<T, CommandError>;
 
 /// Decides a command. Pure: the same arguments give the same decision.
 ///
 /// # Errors
-/// [`Rejection`] when the command is wrong, beyond a limit, or a read without a purpose.
+/// Returns a [`Rejection`] if the command is invalid, exceeds a limit, or is a read without a
+/// purpose of use.
 pub fn decide(
     state: &State,
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Patient>, Rejection> {
-    decide_in_form(state, context, command, RecordForm::NEWEST)
+    decide_in_form(state, context, command, RecordFormat::NEWEST)
 }
 
 pub(crate) fn decide_in_form(
     state: &State,
     context: &Context<'_>,
     command: Command,
-    form: RecordForm,
+    form: RecordFormat,
 ) -> Result<Decision<Patient>, Rejection> {
     let audit = audit_note(&command);
-    let mut draft = Draft::new(state, context, form);
+    let mut draft = PendingDecision::new(state, context, form);
     match decide_in(&mut draft, command) {
-        Ok(Answer::Changed(reply)) => {
-            monitoring::settle(&mut draft);
-            devices::settle(&mut draft);
+        Ok(CommandOutcome::Changed(reply)) => {
+            monitoring::reconcile_monitoring(&mut draft);
+            devices::reconcile_devices(&mut draft);
             let (events, effects, changes) = draft.finish();
             let reply = match reply {
                 ChangedReply::Done => Reply::Done(changes),
@@ -100,30 +103,37 @@ pub(crate) fn decide_in_form(
             };
             Ok(Decision { events, effects, reply, audit })
         }
-        Ok(Answer::Read(reply)) => {
+        Ok(CommandOutcome::Read(reply)) => {
             Ok(Decision { events: Vec::new(), effects: Vec::new(), reply, audit })
         }
-        Err(Refusal { code, reason, denied: true }) => Err(Rejection::denied(code, reason, audit)),
-        Err(Refusal { code, reason, denied: false }) => Err(Rejection::wrong(code, reason, audit)),
+        Err(CommandError { code, reason, denied: true }) => {
+            Err(Rejection::denied(code, reason, audit))
+        }
+        Err(CommandError { code, reason, denied: false }) => {
+            Err(Rejection::invalid(code, reason, audit))
+        }
     }
 }
 
-/// What a command came to.
-enum Answer {
+/// The outcome of a command.
+enum CommandOutcome {
     Changed(ChangedReply),
     Read(Reply),
 }
 
-/// Which reply the changes of a draft make.
+/// The kind of reply to build from the pending decision's changes.
 enum ChangedReply {
     Done,
     Stored(Vec<crate::command::StoredVersion>),
     Alerts,
 }
 
-fn decide_in(draft: &mut Draft<'_>, mut command: Command) -> Decided<Answer> {
-    corrections::screen(draft, &mut command)?;
-    let done = || Answer::Changed(ChangedReply::Done);
+fn decide_in(
+    draft: &mut PendingDecision<'_>,
+    mut command: Command,
+) -> DecideResult<CommandOutcome> {
+    corrections::reject_removed_items(draft, &mut command)?;
+    let done = || CommandOutcome::Changed(ChangedReply::Done);
     match command {
         Command::ApplyAdt(report) => adt::decide_apply_adt(draft, *report).map(|()| done()),
         Command::Merge { retired, at, provenance } => {
@@ -137,7 +147,7 @@ fn decide_in(draft: &mut Draft<'_>, mut command: Command) -> Decided<Answer> {
         }
         Command::StoreResources { operation: _, writes } => {
             resources::decide_store_resources(draft, writes)
-                .map(|versions| Answer::Changed(ChangedReply::Stored(versions)))
+                .map(|versions| CommandOutcome::Changed(ChangedReply::Stored(versions)))
         }
         Command::ReportWithResources { report, writes } => {
             let answer = decide_report(draft, *report)?;
@@ -148,15 +158,14 @@ fn decide_in(draft: &mut Draft<'_>, mut command: Command) -> Decided<Answer> {
         | Command::ResolveAlert { .. }
         | Command::MuteAlert { .. }
         | Command::UnmuteAlert { .. }
-        | Command::CallTeam { .. } => {
-            answers::decide_answer(draft, command).map(|()| Answer::Changed(ChangedReply::Alerts))
-        }
+        | Command::CallTeam { .. } => alert_responses::decide_alert_response(draft, command)
+            .map(|()| CommandOutcome::Changed(ChangedReply::Alerts)),
         Command::ListCalls { alert, steps } => {
-            answers::decide_list_calls(draft, &alert, steps);
+            alert_responses::decide_list_calls(draft, &alert, steps);
             Ok(done())
         }
         Command::NoteCall { alert, call, delivered } => {
-            answers::decide_note_call(draft, &alert, (call, delivered));
+            alert_responses::decide_call_outcome(draft, &alert, call, delivered);
             Ok(done())
         }
         Command::Notice(notice) => decide_notice(draft, notice).map(|()| done()),
@@ -165,35 +174,40 @@ fn decide_in(draft: &mut Draft<'_>, mut command: Command) -> Decided<Answer> {
             Ok(done())
         }
         Command::Timer(Timer::LookForResults { due }) => {
-            monitoring::look_for_results(draft, due);
+            monitoring::check_overdue_results(draft, due);
             Ok(done())
         }
         Command::Read(read) => {
-            reads::decide_read(draft.base, draft.context, read).map(Answer::Read)
+            reads::decide_read(draft.base, draft.context, read).map(CommandOutcome::Read)
         }
         Command::Correct(command) => corrections::decide_correct(draft, *command).map(|()| done()),
         Command::Erase => erase::decide_erase(draft).map(|()| done()),
-        Command::TellApart { other } => apart::decide_tell_apart(draft, other).map(|()| done()),
+        Command::TellApart { other } => {
+            not_duplicate::decide_not_duplicate(draft, other).map(|()| done())
+        }
     }
 }
 
-/// Decides what a message reports. Nothing else comes with resources, so that no command can hold
-/// another one that holds another one.
-fn decide_report(draft: &mut Draft<'_>, report: Command) -> Decided<Answer> {
+/// Decides the report in a message. Only reports may be combined with resources, which prevents
+/// commands from nesting recursively.
+fn decide_report(draft: &mut PendingDecision<'_>, report: Command) -> DecideResult<CommandOutcome> {
     if matches!(report, Command::ApplyAdt(_) | Command::RecordObservations(_)) {
         return decide_in(draft, report);
     }
-    Err(Refusal::wrong(ErrorCode::BadRequest, "that is no report of a message"))
+    Err(CommandError::invalid(
+        ErrorCode::BadRequest,
+        "only an ADT or observation report can be combined with resources",
+    ))
 }
 
-fn decide_notice(draft: &mut Draft<'_>, notice: PatientNotice) -> Decided {
+fn decide_notice(draft: &mut PendingDecision<'_>, notice: PatientNotice) -> DecideResult {
     match notice {
         PatientNotice::Contribution { from, values } => {
             links::on_contribution(draft, &from, values);
             Ok(())
         }
         PatientNotice::Parts { from, stays, devices, plans } => {
-            parts::on_parts(draft, &from, Parts { stays, devices, plans });
+            merged_parts::on_parts(draft, &from, Parts { stays, devices, plans });
             Ok(())
         }
         PatientNotice::Movement { encounter, movement } => {

@@ -1,33 +1,34 @@
-//! The fold: one event into the state. Pure and total (DET-1): any event leaves a valid state, in
-//! debug builds checked by `validate`. What an event means for one part is in the files beside.
+//! Folds events into the state. Pure and total (DET-1): every event leaves a valid state, which
+//! debug builds check with `validate`. The submodules handle the individual parts of the state.
 
 mod alerts;
 mod corrections;
 mod demographics;
+mod encounters;
 mod links;
 pub(crate) mod measures;
 pub(crate) mod monitoring;
 pub(crate) mod scores;
-mod stays;
 mod trend;
+pub mod validate;
 
 use crate::event::{Event, LinkRole};
+use crate::evolve::validate::validate;
 use crate::state::State;
-use crate::validate::validate;
 use crate::view::{Timeline, View};
 
 pub(crate) use demographics::apply_patch;
-pub(crate) use scores::Ground;
-pub use stays::encounter_resource;
-pub(crate) use stays::{REWRITABLE, is_rewritable, position_of, stay_of};
+pub use encounters::encounter_resource;
+pub(crate) use encounters::{FHIR_ENCOUNTER_PREFIX, build_encounter, is_rewritable, position_of};
+pub(crate) use scores::ScoreBasis;
 
-/// How often builds with assertions check a state whole.
+/// The number of observations between full state checks in builds with debug assertions.
 const OBSERVATIONS_BETWEEN_CHECKS: u64 = 64;
 
 /// Folds one event into the state (DET-1).
 pub fn evolve(state: &mut State, event: &Event) {
-    trend::forget(state, event);
-    for model in Ground::of(state).falls_with(event) {
+    trend::drop_invalidated(state, event);
+    for model in ScoreBasis::of(state).invalidated_by(event) {
         state.scores.remove(model);
     }
     match event {
@@ -37,7 +38,7 @@ pub fn evolve(state: &mut State, event: &Event) {
         }
         Event::ObservationRecorded { observation, recorded_at, future_dated, .. } => {
             measures::evolve_observation_recorded(state, observation, *recorded_at, *future_dated);
-            monitoring::note_result(state, observation);
+            monitoring::record_expected_result(state, observation);
         }
         Event::CorrectionRecorded { .. } => {
             evolve_part(state, event);
@@ -67,8 +68,8 @@ pub fn evolve(state: &mut State, event: &Event) {
         | Event::MonitoringStated { .. }
         | Event::ResourceMarked { .. } => evolve_part(state, event),
     }
-    trend::note(state, event);
-    // It reads the whole state: a long record is not checked after each of its observations.
+    trend::update_trend(state, event);
+    // Validation reads the entire state, so a long record is not checked after every observation.
     debug_assert!(
         !state.observations_total.is_multiple_of(OBSERVATIONS_BETWEEN_CHECKS)
             || validate(state).is_ok(),
@@ -77,16 +78,16 @@ pub fn evolve(state: &mut State, event: &Event) {
     );
 }
 
-/// Folds an event that concerns one part only, also into a state that holds no other part: the
-/// draft of a decision copies only what it changes. Values and what falls with them are not folded
-/// here, see [`evolve`].
+/// Folds an event that affects only one part of the state. The other parts may be absent, because a
+/// pending decision copies only what it changes. Values, and the scores they invalidate, are not
+/// handled here; see [`evolve`].
 pub(crate) fn evolve_part(state: &mut State, event: &Event) {
     match event {
         Event::DemographicsStated { registration, patch, stated_at } => {
             demographics::evolve_demographics_stated(state, *registration, patch, *stated_at);
         }
         Event::MovementRecorded { encounter, movement } => {
-            stays::evolve_movement_recorded(state, encounter, movement);
+            encounters::evolve_movement_recorded(state, encounter, movement);
         }
         Event::ObservationRecorded { .. } | Event::ScoreRecorded { .. } => {}
         Event::ScoresRecorded { results } => {
@@ -116,7 +117,7 @@ pub(crate) fn evolve_part(state: &mut State, event: &Event) {
         Event::LinkRemoved { other, .. } => links::evolve_link_removed(state, other),
         Event::PartsReceived { from, stays, devices, plans } => {
             links::evolve_parts_received(state, from, stays, devices.as_ref());
-            monitoring::evolve_joined_plans(state, from, plans.as_ref());
+            monitoring::evolve_merged_plans(state, from, plans.as_ref());
         }
         Event::ContributionReceived { from, measure, value } => {
             links::evolve_contribution_received(state, from, *measure, value);

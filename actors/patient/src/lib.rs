@@ -1,34 +1,34 @@
-//! The patient as an entity: a pure core that decides commands and folds events (DET-1). It owns a
-//! person's live record, scores and alerts; it performs no I/O, reads no clock, knows no runtime.
-//! Its rules are the table `PAT-n` in README.md.
+//! The patient entity: pure logic that decides commands and folds events (DET-1). It owns a
+//! person's live record, scores and alerts. It performs no I/O, reads no clock and does not depend
+//! on the runtime. Its invariants are listed in the `PAT-n` table in README.md.
 
 pub mod bedside;
-mod between_nodes;
 pub mod calendar;
-pub mod calling;
 pub mod command;
 pub mod corrections;
 pub mod decide;
+mod downgrade;
+pub mod effective_time;
+pub mod escalation;
 pub mod event;
 pub mod evolve;
-pub mod found;
 pub mod limits;
 pub mod live;
 pub mod matching;
-pub mod moments;
 pub mod names;
-mod older_form;
 pub mod person;
 mod privacy;
+pub mod resource_write;
+pub mod search_index;
 pub mod state;
-pub mod validate;
+mod state_serde;
 pub mod view;
 pub mod withheld;
 
 use std::collections::BTreeMap;
 
 use actors_core::{
-    ConsentChange, Context, Decision, DecodeError, Entity, Facts, Notice, RecordForm, Rejection,
+    ConsentChange, Context, Decision, DecodeError, Entity, Facts, Notice, RecordFormat, Rejection,
 };
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
@@ -114,7 +114,7 @@ impl Entity for Patient {
     }
 
     fn retain_critical_alerts(reply: &mut Self::Reply) {
-        if let command::Reply::Alerts(alerts) = reply {
+        if let Reply::Alerts(alerts) = reply {
             alerts.retain(|alert| alert.severity == schema_types::patient::Severity::Critical);
         }
     }
@@ -131,15 +131,15 @@ impl Entity for Patient {
         state: &State,
         context: &Context<'_>,
         command: Command,
-        form: RecordForm,
+        form: RecordFormat,
     ) -> Result<Decision<Self>, Rejection> {
         decide::decide_in_form(state, context, command, form)
     }
 
-    fn put_in_form(command: &mut Command, form: RecordForm) -> Result<(), Rejection> {
-        older_form::put_in_form(command, form).map_err(|what| {
-            let reason = format!("{what} wait until the upgrade of the cluster is finished");
-            Rejection::wrong(ErrorCode::ClusterRefused, reason, decide::audit_note(command))
+    fn put_in_form(command: &mut Command, form: RecordFormat) -> Result<(), Rejection> {
+        downgrade::put_in_form(command, form).map_err(|what| {
+            let reason = format!("{what} are unavailable until the cluster upgrade is finished");
+            Rejection::invalid(ErrorCode::ClusterRefused, reason, decide::audit_note(command))
         })
     }
 
@@ -185,6 +185,6 @@ impl Entity for Patient {
     const HAS_MOMENTS: bool = true;
 
     fn moments(event: &Event, recorded_at: Timestamp, found: &mut dyn FnMut(Timestamp, bool)) {
-        moments::each(event, recorded_at, found);
+        effective_time::for_each_effective_time(event, recorded_at, found);
     }
 }

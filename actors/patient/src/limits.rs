@@ -1,113 +1,121 @@
-//! Every bound of one patient, with its unit and reason. What would pass one is rejected with
-//! `EntityLimit` or, for histories, leaves the live state (the journal keeps all).
+//! Per-patient limits, with their units and rationale. A command that exceeds a limit is rejected
+//! with `EntityLimit`, except for histories, whose oldest entries are dropped from the live state
+//! and remain in the journal.
 
 use schema_types::measure::Measure;
 use schema_types::patient::{AlertCondition, Severity};
 use schema_types::score::ScoreModel;
 use schema_types::time::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE};
 
-/// Stays of one patient.
+/// Maximum number of encounters per patient.
 pub const ENCOUNTERS_MAX: usize = 4_096;
-/// Movements of one stay. A long stay with a daily update for a year stays below.
+/// Maximum number of ADT events per encounter. This allows for a year-long encounter with daily
+/// updates.
 pub const MOVEMENTS_MAX: usize = 512;
-/// Former names of one patient that are compared, and former birth dates.
+/// Maximum number of former names, and of former birth dates, compared per patient.
 pub const OTHER_NAMES_MAX: usize = actors_matching::limits::OTHER_NAMES_MAX;
-/// Identifiers of one patient.
+/// Maximum number of identifiers per patient.
 pub const IDENTIFIERS_MAX: usize = 128;
-/// Observations in one command.
+/// Maximum number of observations per command.
 pub const OBSERVATIONS_MAX: usize = 10_000;
-/// Resource writes in one command.
+/// Maximum number of resource writes per command.
 pub const WRITES_MAX: usize = 10_000;
-/// FHIR resources of one patient, deleted ones included.
+/// Maximum number of FHIR resources per patient, including deleted resources.
 pub const RESOURCES_MAX: usize = 100_000;
-/// Devices that measure one patient at the same time.
+/// Maximum number of devices associated with one patient at the same time.
 pub const DEVICES_MAX: usize = 64;
-/// How long before a hospital stay a device may have been associated and still end with it,
-/// microseconds. One that the patient had for longer is a home device.
-pub const DEVICE_BEFORE_STAY_MICROS_MAX: i64 = MICROS_PER_DAY;
-/// The longest gap between two stays that continue each other, such as an emergency visit and the
-/// admission that follows; microseconds.
-pub const STAY_GAP_MICROS_MAX: i64 = MICROS_PER_HOUR;
-/// Corrections of one record, including reverts. At the limit only reverts are accepted.
+/// How long before an encounter a device may have been associated and still be dissociated when the
+/// encounter ends, in microseconds. A device associated for longer is considered a home device.
+pub const DEVICE_LEAD_MICROS_MAX: i64 = MICROS_PER_DAY;
+/// Maximum gap between two encounters that count as continuous, such as an emergency visit and the
+/// following admission, in microseconds.
+pub const ENCOUNTER_GAP_MICROS_MAX: i64 = MICROS_PER_HOUR;
+/// Maximum number of corrections per record, including reverts. At the limit only reverts are
+/// accepted.
 pub const CORRECTIONS_MAX: usize = 1_024;
-/// Items and source messages in all corrections of one record.
+/// Maximum number of items and source messages across all corrections of one record.
 pub const CORRECTED_ITEMS_MAX: usize = 100_000;
-/// Records retired into one patient.
+/// Maximum number of records merged into one patient.
 pub const LINKS_MAX: usize = 32;
-/// Open alerts: every model, every device, and every measure as critical, missing and beyond a
-/// limit of the patient's own at once.
+/// Maximum number of open alerts. This allows for simultaneous alerts for every model, every
+/// device, and every measure as critical, overdue and beyond a personal limit.
 pub const OPEN_ALERTS_MAX: usize = 256;
-/// Resources of one patient that say something of monitoring at home.
+/// Maximum number of resources with a home monitoring plan per patient.
 pub const PLANS_MAX: usize = 64;
-/// How long before its time a result counts as the one that is expected then, microseconds.
+/// How long before its due time a result still counts as the expected result, in microseconds.
 pub const EARLY_MICROS_MAX: i64 = 4 * MICROS_PER_HOUR;
-/// Times of an expected result that are looked at to find the next one: those of two months with
-/// one in each hour.
+/// Maximum number of windows examined to find the next due time: enough for two months of hourly
+/// results.
 pub const WINDOWS_MAX: usize = 2_048;
-/// Characters of the code that names a flagged result.
+/// Maximum number of characters in the code that identifies a flagged result.
 pub const FLAGGED_CODE_CHARACTERS_MAX: usize = 40;
-/// Resolved alerts that the live state remembers.
+/// Maximum number of resolved alerts retained in the live state.
 pub const RESOLVED_ALERTS_MAX: usize = 32;
 
-/// Values of one measure in the live state, on each of the two timelines (present and
-/// future-dated): one value in a quarter of an hour for 16 hours, which is longer than a spot
-/// value's validity, and far more laboratory values than a week brings.
+/// Maximum number of values per measure in the live state, on each of the two timelines (present
+/// and future-dated). This covers one value every 15 minutes for 16 hours, which exceeds a spot
+/// value's validity, and far more than a week of laboratory values.
 pub const HISTORY_VALUES_MAX: usize = 64;
-/// How much older than the newest value of its measure a value may be, microseconds. Creatinine
-/// baselines reach back 7 days; one more day lets late results find their baseline. The newest
-/// value is kept whatever its age.
+/// Maximum age of a value relative to the latest value of its measure, in microseconds. Creatinine
+/// baselines look back 7 days, and one more day lets late results find their baseline. The latest
+/// value is retained regardless of its age.
 pub const HISTORY_MICROS_MAX: i64 = 8 * MICROS_PER_DAY;
 const _: () = assert!(HISTORY_MICROS_MAX > actors_risk::limits::BASELINE_MICROS_MAX);
 
-/// How far a clock may be ahead before that is worth a word, microseconds.
+/// How far a source's clock may be ahead before it is flagged, in microseconds.
 pub const CLOCK_AHEAD_MICROS: i64 = 2 * MICROS_PER_MINUTE;
-/// How far after its arrival an observation may be dated before it counts as future-dated,
-/// microseconds. Within it the source's clock or time zone is wrong, and the value is of now.
+/// How far after its arrival an observation may be dated before it counts as future-dated, in
+/// microseconds. Within this tolerance the source's clock or time zone is assumed to be wrong, and
+/// the value is treated as current.
 pub const FUTURE_TOLERANCE_MICROS: i64 = 24 * MICROS_PER_HOUR;
-/// How much older than the current result a late result may be and still raise an alert,
-/// microseconds. Older ones are recorded and page nobody.
+/// How much older than the current result a late result may be and still raise an alert, in
+/// microseconds. Older results are recorded without an alert.
 pub const LATE_ALERT_MICROS_MAX: i64 = 24 * MICROS_PER_HOUR;
-/// Instants in the past at which one command runs each model again, the newest ones.
+/// Maximum number of past instants at which one command recomputes each model. The most recent
+/// instants are used.
 pub const LATE_INSTANTS_MAX: usize = 64;
 
-/// Results in a row below the threshold that end an alert from a score or vital sign.
-pub const CALM_RESULTS_NEEDED: u32 = 2;
-/// The same for a laboratory value and for a device: one good result is the end of it.
-pub const CALM_RESULTS_NEEDED_SINGLE: u32 = 1;
+/// The number of consecutive results below the threshold that resolve a score or vital sign alert.
+pub const NORMAL_RESULTS_NEEDED: u32 = 2;
+/// The number of normal results that resolve an alert for a laboratory value or a device.
+pub const NORMAL_RESULTS_NEEDED_SINGLE: u32 = 1;
 
-/// How long a critical alert waits for an answer before it is escalated, microseconds.
+/// How long a critical alert waits for a response before it is escalated, in microseconds.
 pub const ESCALATION_MICROS_CRITICAL: i64 = 5 * MICROS_PER_MINUTE;
-/// The same for a warning.
+/// How long a warning waits for a response before it is escalated, in microseconds.
 pub const ESCALATION_MICROS_WARNING: i64 = 30 * MICROS_PER_MINUTE;
-/// How often one alert is escalated where no call list says it.
+/// Maximum number of escalations of an alert that has no call list.
 pub const ESCALATIONS_MAX: u32 = 3;
-/// How many times longer than a critical alert a warning waits before each step of a call list.
+/// The factor by which a warning waits longer than a critical alert before each step of a call
+/// list.
 pub const WARNING_PACE: i64 = ESCALATION_MICROS_WARNING / ESCALATION_MICROS_CRITICAL;
-/// Steps of a call list.
+/// Maximum number of steps in a call list.
 pub const CALL_STEPS_MAX: usize = 12;
-/// Characters of a name or role on a call list.
-pub const WHOM_CHARACTERS_MAX: usize = 80;
-/// The latest step of a call list, minutes.
+/// Maximum number of characters in a name or role on a call list.
+pub const RECIPIENT_CHARACTERS_MAX: usize = 80;
+/// Maximum delay of a call list step, in minutes.
 pub const CALL_MINUTES_MAX: u32 = 24 * 60;
-/// Calls that an alert remembers, the newest ones.
+/// Maximum number of calls retained per alert. The most recent calls are retained.
 pub const CALLS_MAX: usize = 32;
-/// How long an alert can be muted, microseconds.
+/// Maximum duration of a mute, in microseconds.
 pub const MUTE_MICROS_MAX: i64 = 4 * MICROS_PER_HOUR;
-/// By how many points a score must rise to end the time for which its alert is muted.
+/// The number of points by which a score must rise to end the mute of its alert.
 pub const WORSE_POINTS: u32 = 2;
-/// Characters of the reason for which an alert is muted.
+/// Maximum number of characters in the reason for muting an alert.
 pub const REASON_CHARACTERS_MAX: usize = 200;
-/// An answer within so many microseconds counts as one in time.
-pub const ANSWER_MICROS: i64 = 5 * MICROS_PER_MINUTE;
+/// A response to an alert within this many microseconds counts as timely.
+pub const TIMELY_RESPONSE_MICROS: i64 = 5 * MICROS_PER_MINUTE;
 
-/// Values in one notice from a retired record to its survivor; more go in several.
+/// Maximum number of values per `Notice` from a retired record to its survivor. More values are
+/// split across several messages.
 pub const CONTRIBUTION_VALUES_MAX: usize = 512;
-/// Stays in one notice from a retired record to its survivor; more go in several.
-pub const PARTS_STAYS_MAX: usize = 16;
-/// Depth of records retired into records retired into this one.
+/// Maximum number of encounters per `Notice` from a retired record to its survivor. More encounters
+/// are split across several messages.
+pub const PARTS_ENCOUNTERS_MAX: usize = 16;
+/// Maximum depth of a chain of merged records.
 pub const LINK_DEPTH_MAX: usize = 8;
 
-/// How long an alert of this severity waits for an answer, microseconds.
+/// Returns how long an alert of this severity waits for a response, in microseconds.
 #[must_use]
 pub const fn escalation_micros(severity: Severity) -> i64 {
     match severity {
@@ -116,17 +124,18 @@ pub const fn escalation_micros(severity: Severity) -> i64 {
     }
 }
 
-/// How many results in a row below the threshold end an alert of this condition.
+/// Returns the number of consecutive results below the threshold that resolve an alert with this
+/// condition.
 #[must_use]
-pub const fn calm_results_needed(condition: &AlertCondition) -> u32 {
+pub const fn normal_results_needed(condition: &AlertCondition) -> u32 {
     match condition {
-        AlertCondition::Score(_) => CALM_RESULTS_NEEDED,
-        AlertCondition::CriticalValue(measure) if is_vital_sign(*measure) => CALM_RESULTS_NEEDED,
+        AlertCondition::Score(_) => NORMAL_RESULTS_NEEDED,
+        AlertCondition::CriticalValue(measure) if is_vital_sign(*measure) => NORMAL_RESULTS_NEEDED,
         AlertCondition::CriticalValue(_)
         | AlertCondition::DeviceSilent(_)
         | AlertCondition::FlaggedResult(_)
         | AlertCondition::OverdueResult(_)
-        | AlertCondition::PersonalLimit(_) => CALM_RESULTS_NEEDED_SINGLE,
+        | AlertCondition::PersonalLimit(_) => NORMAL_RESULTS_NEEDED_SINGLE,
     }
 }
 

@@ -1,10 +1,12 @@
-//! The patient's row for live queries: newest values, scores, stay and alerts, as `schema_types::
-//! live` names them. Made with every event, so it copies numbers and hardly allocates.
+//! The patient's row for live queries: latest values, scores, encounter and alerts, with the
+//! columns defined in `schema_types::live`. The row is rebuilt after every event, so the code only
+//! copies numbers and rarely allocates.
 
 use schema_types::clinical::EncounterClass;
 use schema_types::ids::EntityId;
-use schema_types::live::patient_slot::{self as slot, flag};
-use schema_types::live::{BAND_BITS, packed_date, time_slot, value_slot};
+use schema_types::live::packed_date;
+use schema_types::live::patient_slot::flag;
+use schema_types::live::{BAND_BITS, patient_slot as slot, time_slot, value_slot};
 use schema_types::measure::Measure;
 use schema_types::patient::{
     AdministrativeSex, Alert, DECEASED_AT_UNKNOWN, Demographics, Encounter, EncounterStatus,
@@ -14,22 +16,24 @@ use schema_types::score::ScoreModel;
 use schema_types::time::Timestamp;
 use schema_wire::live::RowWriter;
 
-use crate::evolve::stay_of;
+use crate::evolve::build_encounter;
 use crate::privacy::{is_merged, own_labels, restricts_record};
 use crate::state::{State, is_known};
 use crate::view::{Timeline, View};
 use crate::withheld::Withheld;
 
-/// The row of a patient; none while nothing was ever said about the person. Future-dated and
-/// withdrawn values are not in it, nor what carries a security label: a question over all patients
-/// cannot ask each of them. Values of records retired into this one are (PAT-4, PAT-5).
+/// Builds a patient's row, or returns `None` if nothing is recorded about the patient. The row
+/// includes values of merged records and excludes future-dated and withdrawn values (PAT-4, PAT-5).
+/// It also excludes data with a security label, because a query over all patients cannot check
+/// access for each patient.
 #[must_use]
 pub fn row(_entity: &EntityId, state: &State) -> Option<Vec<u8>> {
     is_known(state).then(|| row_without(state, &Withheld::of_parts(state, false)))
 }
 
-/// The row of a survivor without the values that are labelled in the other records of its merge,
-/// or `None` if the stored row serves. The stored row depends on the record's own journal alone.
+/// Builds a survivor's row without the values that are labelled in the other merged records, or
+/// returns `None` if the stored row can be used. The stored row depends only on the record's own
+/// journal.
 #[must_use]
 pub fn row_of_merge(state: &State) -> Option<Vec<u8>> {
     let has_labels = state.merge_marks.0.as_ref().is_some_and(|merge| !merge.labelled.is_empty());
@@ -38,7 +42,8 @@ pub fn row_of_merge(state: &State) -> Option<Vec<u8>> {
 }
 
 fn row_without(state: &State, withheld: &Withheld) -> Vec<u8> {
-    // Of the whole record: without what is withheld it may look plain.
+    // Compute the flags from the complete record, which may look unrestricted once withheld data is
+    // removed.
     let is_plain = state.marks.is_empty() && !is_merged(state);
     let is_guarded = is_merged(state)
         || state.marks.values().any(|marks| marks.consent.is_some())
@@ -54,8 +59,8 @@ fn row_without(state: &State, withheld: &Withheld) -> Vec<u8> {
 fn row_of(state: &State, access_flags: u32) -> Vec<u8> {
     let mut newest = [None; Measure::ALL.len()];
     let observed_at = newest_values(state, &mut newest);
-    let joined = joined_stays(state);
-    let stay = open_stay(state, &joined);
+    let joined = merged_encounters(state);
+    let stay = open_encounter(state, &joined);
     let begun_at = stay.and_then(|stay| stay.started_at);
     let base = observed_at.or(begun_at).unwrap_or_default();
     let news2 = state.scores.get(&ScoreModel::News2).filter(|result| !result.future_dated);
@@ -75,14 +80,14 @@ fn row_of(state: &State, access_flags: u32) -> Vec<u8> {
     put_person(&mut row, &state.demographics);
     flags |= put_alerts(&mut row, state);
     if let Some(stay) = stay {
-        flags |= put_stay(&mut row, stay);
+        flags |= put_encounter(&mut row, stay);
     }
     row.text(slot::NEWS2_HOURS, &news2_hours);
     row.count(slot::FLAGS, flags);
     row.finish()
 }
 
-/// The newest present value of each measure, and the time of the newest of all.
+/// Fills in the latest present value of each measure, and returns the latest time among them.
 fn newest_values<'a>(
     state: &'a State,
     newest: &mut [Option<&'a MeasuredValue>; Measure::ALL.len()],
@@ -145,7 +150,8 @@ fn put_person(row: &mut RowWriter<'_>, person: &Demographics) {
     }
 }
 
-/// An ISO 8601 date; without month or day as early as it can be, as models count ages.
+/// Parses an ISO 8601 date. A missing month or day defaults to the earliest possible, as when
+/// models compute ages.
 fn date(text: &str) -> Option<u32> {
     let mut parts = text.splitn(3, '-');
     let year = parts.next()?.parse().ok()?;
@@ -178,15 +184,15 @@ fn put_alerts(row: &mut RowWriter<'_>, state: &State) -> u32 {
     severity << flag::SEVERITY
 }
 
-/// Stays of records retired into this one.
-fn joined_stays(state: &State) -> Vec<Encounter> {
+/// Returns the encounters of the records merged into this one.
+fn merged_encounters(state: &State) -> Vec<Encounter> {
     let stays = state.links.values().flat_map(|link| link.stays.values());
-    stays.map(|movements| stay_of(movements.clone())).collect()
+    stays.map(|movements| build_encounter(movements.clone())).collect()
 }
 
-/// The open stay: an inpatient one before others, then the one that began last. That of a retired
-/// record is its survivor's.
-fn open_stay<'a>(state: &'a State, joined: &'a [Encounter]) -> Option<&'a Encounter> {
+/// Returns the open encounter, preferring inpatient encounters and then the latest start. A retired
+/// record has none, because its encounters belong to its survivor.
+fn open_encounter<'a>(state: &'a State, joined: &'a [Encounter]) -> Option<&'a Encounter> {
     if state.merged_into.is_some() {
         return None;
     }
@@ -195,7 +201,7 @@ fn open_stay<'a>(state: &'a State, joined: &'a [Encounter]) -> Option<&'a Encoun
     open.max_by_key(|stay| (stay.class == EncounterClass::Inpatient, stay.started_at))
 }
 
-fn put_stay<'a>(row: &mut RowWriter<'a>, stay: &'a Encounter) -> u32 {
+fn put_encounter<'a>(row: &mut RowWriter<'a>, stay: &'a Encounter) -> u32 {
     if let Some(at) = stay.started_at {
         row.time(slot::ADMITTED_AT, at);
     }

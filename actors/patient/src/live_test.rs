@@ -1,4 +1,4 @@
-//! The row of a patient: what is in it, what is not, and how large it is.
+//! Tests the content and size of a patient's live query row.
 
 use actors_core::Entity;
 use schema_types::Decimal;
@@ -114,7 +114,7 @@ fn after(events: &[Event]) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn nobody_has_no_row() {
+fn unknown_patient_has_no_row() {
     assert_eq!(after(&[]), None);
 }
 
@@ -139,7 +139,7 @@ fn the_newest_present_value_is_shown() {
 }
 
 #[test]
-fn stay_and_alerts_are_shown_while_open() {
+fn encounter_and_alerts_are_shown_while_open() {
     let mut events = vec![
         stated("1980-02-29"),
         moved(MovementKind::Admit, EncounterClass::Inpatient, 1),
@@ -166,7 +166,7 @@ fn stay_and_alerts_are_shown_while_open() {
 }
 
 #[test]
-fn dates_are_as_early_as_they_can_be() {
+fn partial_dates_default_to_the_earliest_day() {
     let cases = [
         ("2010-03-02", packed_date(2010, 3, 2)),
         ("2010-03", packed_date(2010, 3, 1)),
@@ -204,8 +204,9 @@ fn ten_vitals_fit_150_bytes() {
     }
     let bytes = after(&events).unwrap();
     assert!(bytes.len() <= 122, "{} bytes without scores", bytes.len());
-    // A score takes two bytes for minimum, maximum and time each; the shock index takes four for
-    // each number, and the bands of all take four.
+    // Add the size of the scores. A score needs two bytes each for its minimum, maximum and time,
+    // except that the shock index needs four for each of its numbers. The bands of all scores need
+    // four bytes together.
     let scores = 4 * 6 + 10 + 4;
     assert!(bytes.len() + scores <= 160, "{} bytes", bytes.len() + scores);
 }

@@ -1,10 +1,10 @@
-//! Adapts a record to `actors-matching`: the person for the identity decision and for duplicate
-//! detection, and the index rows by which possible duplicates are found.
+//! Adapts a record to `actors-matching`: builds the person used for the identity decision and
+//! duplicate detection, and the index rows that find possible duplicates.
 
 use std::collections::BTreeSet;
 
 use actors_core::{Effect, IndexEntry};
-use actors_matching::identity::{self, Traits};
+use actors_matching::identity::demographics::{self, Traits};
 use actors_matching::{Person, blocking_keys};
 use schema_types::patient::{Demographics, DemographicsPatch};
 use schema_types::time::Timestamp;
@@ -15,7 +15,7 @@ use crate::evolve::apply_patch;
 pub use actors_matching::KEYS_VERSION;
 pub use actors_matching::identity::{Contradiction, Intent};
 
-/// The person of a record.
+/// Converts a record's demographics to the matching engine's person type.
 #[must_use]
 pub fn person(demographics: &Demographics) -> Person {
     let name = demographics.name.value.as_ref().map(|name| name.expose().clone());
@@ -36,13 +36,14 @@ pub fn person(demographics: &Demographics) -> Person {
     }
 }
 
-/// Why a result, document or other input that names a person cannot be about a record (ID-1).
+/// Returns the reason, if any, that a result, document or other input that refers to a person
+/// cannot be about a record (ID-1).
 #[must_use]
 pub fn contradiction(record: &Demographics, input: &Person) -> Option<Contradiction> {
     contradiction_for(record, input, Intent::Reference)
 }
 
-/// The same for an input with any intent.
+/// Returns the reason, if any, that an input with the given intent cannot be about a record.
 #[must_use]
 pub fn contradiction_for(
     record: &Demographics,
@@ -51,14 +52,14 @@ pub fn contradiction_for(
 ) -> Option<Contradiction> {
     let (record, input) = (Traits::from(&person(record)), Traits::from(input));
     let is_strict = matches!(intent, Intent::Reference | Intent::Registration);
-    if is_strict && identity::overrides_record_number(&record, &input) {
+    if is_strict && demographics::overrides_record_number(&record, &input) {
         return Some(Contradiction::RecordNumber);
     }
-    identity::contradiction(&record, &input, intent)
+    demographics::contradiction(&record, &input, intent)
 }
 
-/// Whether a retired record knows too little of its person to check an input by itself. A gateway
-/// then compares the input with all records of the merge, and passes on no demographics.
+/// Returns whether a retired record has too few demographics to check an input by itself. In that
+/// case the gateway compares the input with all merged records and forwards no demographics.
 #[must_use]
 pub fn needs_survivor(retired: &Demographics, input: &Person) -> bool {
     let is_complete = retired.name.value.is_some() && retired.birth_date.value.is_some();
@@ -67,8 +68,8 @@ pub fn needs_survivor(retired: &Demographics, input: &Person) -> bool {
 }
 
 impl AdtReport {
-    /// The intent of a report with this `operation`. Admissions, transfers and
-    /// other movements may not change whom the record describes; the update events may correct it.
+    /// Returns the intent of a report with this `operation`. Admissions, transfers and similar ADT
+    /// events may not change the patient's identity; update events may correct it.
     #[must_use]
     pub fn intent_of(operation: &str) -> Intent {
         const UPDATES: [&str; 11] =
@@ -80,8 +81,8 @@ impl AdtReport {
     }
 }
 
-/// The intent of an input towards one record. A registration that was stated before the record's
-/// current name may carry what has been corrected since.
+/// Returns the intent of an input for a specific record. A registration older than the record's
+/// current name may contain data that has since been corrected.
 #[must_use]
 pub fn intent_at(record: &Demographics, intent: Intent, stated_at: Timestamp) -> Intent {
     match intent {
@@ -92,7 +93,7 @@ pub fn intent_at(record: &Demographics, intent: Intent, stated_at: Timestamp) ->
     }
 }
 
-/// The person as a message alone describes them.
+/// Returns the person as described by a message alone.
 #[must_use]
 pub fn person_of(patch: &DemographicsPatch) -> Person {
     let mut demographics = Demographics::default();
@@ -100,13 +101,13 @@ pub fn person_of(patch: &DemographicsPatch) -> Person {
     person(&demographics)
 }
 
-/// The blocking keys of the person, sorted.
+/// Returns the person's blocking keys, sorted.
 #[must_use]
 pub fn keys(demographics: &Demographics) -> Vec<String> {
     blocking_keys(&person(demographics))
 }
 
-/// The rows to write and to clear when what is known of a person changes.
+/// Returns the blocking key rows to write and clear when a person's demographics change.
 pub(crate) fn changed_rows(before: &Demographics, now: &Demographics) -> Vec<Effect> {
     let is_same = before.identifiers == now.identifiers
         && before.name.value == now.name.value

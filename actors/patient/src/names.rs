@@ -1,4 +1,4 @@
-//! The names of a person in plain letters.
+//! Normalised names of a person.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use schema_types::letters::plain;
 use schema_types::patient::Demographics;
 use schema_types::phi::Phi;
 
-/// The names of a person in plain letters.
+/// Returns a person's normalised family and given names.
 #[must_use]
 pub fn names(demographics: &Demographics) -> BTreeSet<(NameKind, String)> {
     let Some(name) = demographics.name.value.as_ref().map(Phi::expose) else {

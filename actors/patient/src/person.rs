@@ -1,12 +1,12 @@
-//! The person as models see one: the age in completed years at an instant, from an ISO 8601 date of
-//! any precision, and an instant in words for people who are refused something.
+//! The patient attributes that models use, namely the age at an instant, computed from an ISO 8601
+//! date of any precision. Also formats instants for error messages.
 
 use actors_risk::Person;
 use schema_types::patient::Demographics;
 use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, Timestamp};
 
-/// The person at the instant `as_of` (UTC). A birth date without month or day counts as early as it
-/// can be: an adult taken for a child would not be watched.
+/// Returns the patient's attributes at `as_of` (UTC). A birth date without a month or day is taken
+/// as the earliest possible date, because an adult mistaken for a child would not be monitored.
 #[must_use]
 pub fn person_at(demographics: &Demographics, as_of: Timestamp) -> Person {
     let birth_date = demographics.birth_date.value.as_ref();
@@ -14,7 +14,8 @@ pub fn person_at(demographics: &Demographics, as_of: Timestamp) -> Person {
     Person { age_years }
 }
 
-/// The age in completed months, as early as a birth date without month or day can be.
+/// Returns the age in completed months. A birth date without a month or day is taken as the
+/// earliest possible date.
 #[must_use]
 pub fn age_months(demographics: &Demographics, as_of: Timestamp) -> Option<u32> {
     let birth_date = demographics.birth_date.value.as_ref()?.expose();
@@ -38,15 +39,15 @@ fn age_years(birth_date: &str, as_of: Timestamp) -> Option<u32> {
     u32::try_from(years).ok()
 }
 
-/// An instant in UTC, to the minute: `2026-01-31 08:05 UTC`.
+/// Formats an instant in UTC, to the minute: `2026-01-31 08:05 UTC`.
 pub(crate) fn minute_text(at: Timestamp) -> String {
     let (year, month, day) = civil_from_days(at.unix_micros().div_euclid(MICROS_PER_DAY));
     let minutes = at.unix_micros().rem_euclid(MICROS_PER_DAY) / MICROS_PER_MINUTE;
     format!("{year}-{month:02}-{day:02} {:02}:{:02} UTC", minutes / 60, minutes % 60)
 }
 
-/// Year, month and day of the proleptic Gregorian calendar, from days since 1970-01-01: counted in
-/// eras of 400 years that begin on 1 March.
+/// Converts days since 1970-01-01 to a year, month and day in the proleptic Gregorian calendar,
+/// using 400-year eras that start on 1 March.
 const fn civil_from_days(days: i64) -> (i64, i64, i64) {
     const DAYS_PER_ERA: i64 = 146_097;
     const EPOCH_TO_ERA_DAYS: i64 = 719_468;
@@ -63,8 +64,8 @@ const fn civil_from_days(days: i64) -> (i64, i64, i64) {
     (year, month, day)
 }
 
-/// Days since 1970-01-01 of a whole date, the reverse of [`civil_from_days`]; `None` for a date
-/// without a day, or that no calendar has.
+/// Converts a full date to days since 1970-01-01, the inverse of [`civil_from_days`]. Returns
+/// `None` for a partial or invalid date.
 pub(crate) fn days_of(date: &str) -> Option<i64> {
     let parts: Vec<i64> = date.splitn(3, '-').map(str::parse).collect::<Result<_, _>>().ok()?;
     let [year, month @ 1..=12, day @ 1..=31] = parts[..] else { return None };
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_minute_is_told_in_utc() {
+    fn minutes_are_formatted_in_utc() {
         let at = Timestamp::from_unix_seconds(1_772_409_600 + 8 * 3_600 + 5 * 60 + 59);
         assert_eq!(minute_text(at), "2026-03-02 08:05 UTC");
     }
@@ -139,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_date_is_a_day() {
+    fn only_full_valid_dates_convert_to_days() {
         for (date, days) in [("1970-01-01", 0), ("2000-02-29", 11_016), ("1899-12-31", -25_568)] {
             assert_eq!(days_of(date), Some(days), "{date}");
         }

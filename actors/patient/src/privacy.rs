@@ -1,6 +1,6 @@
-//! What a record says about access. All records of a merge belong to one person, so the refusals of
-//! each hold for all of them, and so does a label that restricts the patient. A permit opens only
-//! the labels of its own record.
+//! The access control attributes of a record. All merged records belong to one person, so a consent
+//! denial in any of them applies to all, as does a label that restricts the patient. A permit
+//! covers only the labels of its own record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,22 +13,24 @@ use schema_types::privacy::{ConsentDecision, LabelledRecord, MergeMarks, Provisi
 
 use crate::state::State;
 
-/// The prefix of the name of a part that is labelled in another record of the merge. No security
-/// label begins with a space.
+/// The name prefix of a labelled part (the data that carries one security label) whose label is in
+/// another merged record. The prefix starts with a space, so it cannot collide with a security
+/// label.
 pub(crate) const MERGED_PART: &str = " merged ";
 
-/// Whether a label on a resource restricts the whole record: `R` or `V` on the Patient.
+/// Returns whether a label on a resource restricts the entire record: `R` or `V` on the Patient.
 pub(crate) fn restricts_record(key: &ResourceKey, label: &str) -> bool {
     key.resource_type == "Patient" && matches!(label, "R" | "V")
 }
 
-/// The labels of the record itself, each with its resource.
+/// Returns the record's own labels, each with its resource.
 pub(crate) fn own_labels(state: &State) -> impl Iterator<Item = (&ResourceKey, &String)> {
     state.marks.iter().flat_map(|(key, marks)| marks.labels.iter().map(move |label| (key, label)))
 }
 
-/// The labels of other records that apply to this one: those that restrict the patient, and for a
-/// survivor all of them, because it shows values, stays and plans of the other records.
+/// Returns the labels of other merged records that apply to this one. These are the labels that
+/// restrict the patient or, for a survivor, all labels, because it shows the other records' values,
+/// encounters and plans.
 pub(crate) fn merged_labels(
     state: &State,
 ) -> impl Iterator<Item = (&LabelledRecord, &ResourceKey, &String)> {
@@ -40,12 +42,12 @@ pub(crate) fn merged_labels(
         .filter(move |(_, key, label)| is_survivor || restricts_record(key, label))
 }
 
-/// All labels that apply to a record.
+/// Returns all labels that apply to a record.
 pub(crate) fn all_labels(state: &State) -> impl Iterator<Item = (&ResourceKey, &String)> {
     own_labels(state).chain(merged_labels(state).map(|(_, key, label)| (key, label)))
 }
 
-/// Whether a record is part of a merge.
+/// Returns whether a record is part of a merge.
 pub(crate) fn is_merged(state: &State) -> bool {
     state.merged_into.is_some() || !state.links.is_empty()
 }
@@ -54,7 +56,7 @@ fn consents(state: &State) -> impl Iterator<Item = Provision> {
     state.marks.values().filter_map(|marks| marks.consent.clone())
 }
 
-/// What the access decision needs to know about a record.
+/// Returns the attributes of a record that the access decision uses.
 pub(crate) fn facts(state: &State) -> Facts {
     let moves = state.encounters.values().flat_map(|stay| &stay.movements);
     let places = moves.filter_map(|movement| movement.location.as_ref());
@@ -74,7 +76,8 @@ pub(crate) fn facts(state: &State) -> Facts {
     }
 }
 
-/// The consents of the records that restrict a merged record, or its own if none does.
+/// For a merged record, returns the consents of each record whose labels restrict the patient, or
+/// this record's own consents if no record does. Empty if the record is not merged.
 fn holders(state: &State) -> Vec<Vec<Provision>> {
     if state.merge_marks.0.is_none() {
         return Vec::new();
@@ -88,7 +91,9 @@ fn holders(state: &State) -> Vec<Vec<Provision>> {
     holders
 }
 
-/// One part for each label of the record itself, and one for each label of the other records.
+/// Returns the labelled parts of a record, each with its name and access attributes. There is one
+/// part for each of the record's own security labels, and one for each label of the other merged
+/// records.
 pub(crate) fn labelled_parts(state: &State) -> Vec<(String, Facts)> {
     let own: BTreeSet<&String> = own_labels(state).map(|(_, label)| label).collect();
     let mut merged: BTreeMap<&String, BTreeSet<&Vec<Provision>>> = BTreeMap::new();
@@ -115,12 +120,13 @@ pub(crate) fn labelled_parts(state: &State) -> Vec<(String, Facts)> {
     parts
 }
 
-/// The records that this one names as retired into it or as its survivor.
+/// Returns the records merged into this one, and its survivor if it has one.
 pub(crate) fn merged_with(state: &State) -> Vec<EntityId> {
     state.links.keys().chain(state.merged_into.iter().map(|(into, _)| into)).cloned().collect()
 }
 
-/// Attaches the marks of the other records. If they could not all be read, everybody is refused.
+/// Attaches the security labels and consents of the other merged records to the state. If those
+/// records could not all be read, all access is denied.
 pub(crate) fn attach(
     entity: &EntityId,
     state: &mut State,
@@ -137,8 +143,9 @@ pub(crate) fn attach(
     state.merge_marks.0 = marks.map(Arc::new);
 }
 
-/// The survivor decides a merge and an unmerge, and the retired record is told afterwards, so two
-/// records count as merged exactly while the survivor has the link.
+/// Collects the security labels and consents of the other merged records. The survivor decides a
+/// merge or unmerge and notifies the retired record afterwards, so two records count as merged
+/// exactly while the survivor has the link.
 fn marks_of_merge(this: (&EntityId, &State), others: &BTreeMap<&EntityId, &State>) -> MergeMarks {
     let mut marks = MergeMarks::default();
     let mut waiting = vec![this];

@@ -1,11 +1,11 @@
-//! The live state of a patient, as `schema_types` names it, with what can be read from it directly:
-//! whether the patient is known, and labels of alerts. Only `evolve` changes it.
+//! The live state of a patient, as defined in `schema_types`, with simple accessors: whether the
+//! patient exists, and the labels of alerts. Only `evolve` changes the state.
 
 use schema_types::patient::{AlertCondition, Registration};
 
 pub use schema_types::patient::PatientState as State;
 
-/// Whether anything was ever said about this patient, or by a link.
+/// Returns whether any data or merge has been recorded for this patient.
 #[must_use]
 pub fn is_known(state: &State) -> bool {
     state.registration != Registration::Unknown
@@ -13,8 +13,8 @@ pub fn is_known(state: &State) -> bool {
         || state.merged_into.is_some()
 }
 
-/// Whether there is a person to show: registered, or described by the results that named them. A
-/// record that only a reference names has nothing to show.
+/// Returns whether the record has demographics to show: the patient is registered, or was described
+/// by results. A record that was only referenced has none.
 #[must_use]
 pub fn has_person(state: &State) -> bool {
     match state.registration {
@@ -26,8 +26,9 @@ pub fn has_person(state: &State) -> bool {
     }
 }
 
-/// Short name of a condition: unique within a patient, in the FHIR id alphabet except for the hash
-/// of a device. Used in alert ids, timer names and queries; holds no patient data.
+/// Returns the short name of a condition, for use in alert ids, timer names and queries. It is
+/// unique within a patient, uses the FHIR id alphabet except for a device's hash, and contains no
+/// patient data.
 #[must_use]
 pub fn condition_label(condition: &AlertCondition) -> String {
     match condition {
@@ -40,13 +41,13 @@ pub fn condition_label(condition: &AlertCondition) -> String {
     }
 }
 
-/// The name of the timer that escalates an alert of this condition.
+/// Returns the name of the timer that escalates an alert with this condition.
 #[must_use]
 pub fn timer_name(condition: &AlertCondition) -> String {
     format!("{TIMER_PREFIX}{}", condition_label(condition))
 }
 
-/// How the names of escalation timers begin.
+/// The prefix of escalation timer names.
 pub(crate) const TIMER_PREFIX: &str = "alert/";
-/// The name of the timer that looks for results that are expected at home.
+/// The name of the timer that checks for overdue home monitoring results.
 pub(crate) const MONITORING_TIMER: &str = "monitoring";

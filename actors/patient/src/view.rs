@@ -1,5 +1,5 @@
-//! What models may see of a patient: own values and those of retired records, on one timeline.
-//! Future-dated values are only ever combined with each other (PAT-4).
+//! The view of a patient's values that models read: the record's own values and those of merged
+//! records, on one timeline. Future-dated values are only ever combined with each other (PAT-4).
 
 use std::collections::BTreeMap;
 
@@ -7,38 +7,38 @@ use actors_risk::{Evaluation, History};
 use schema_types::history::{Measures, Series, value_order};
 use schema_types::ids::EntityId;
 use schema_types::measure::Measure;
-use schema_types::patient::{Link, MeasuredValue};
+use schema_types::patient::Link;
+use schema_types::patient::MeasuredValue;
 use schema_types::score::{Score, ScoreInput, ScoreModel, ScoreResult};
 use schema_types::time::Timestamp;
 
-use crate::evolve::measures::WITHDRAWN_AT;
 use crate::person::person_at;
 use crate::state::State;
 
-/// Which values are looked at.
+/// Selects which values a view includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Timeline {
-    /// Those dated when they were true.
+    /// Values that were not future-dated on arrival.
     Present,
-    /// Those dated in the future when they arrived.
+    /// Values that were dated in the future on arrival.
     Future,
 }
 
-/// What a decision has made of the values of a measure so far.
+/// The changes that a pending decision has made to a measure's values.
 #[derive(Debug)]
-pub(crate) enum Changed {
-    /// One value joined behind all others, and the oldest ones left.
+pub(crate) enum SeriesChange {
+    /// One value was appended, and the oldest values may have been dropped.
     Appended {
-        /// How many left.
+        /// The number of values dropped.
         left: usize,
-        /// The value that joined.
+        /// The appended value.
         value: MeasuredValue,
     },
-    /// Anything else: all values.
+    /// Any other change, given as the complete new series.
     Replaced(Series),
 }
 
-/// Values oldest first, as up to three runs.
+/// Values in oldest-first order, stored as up to three slices.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Values<'a> {
     runs: [&'a [MeasuredValue]; 3],
@@ -58,42 +58,43 @@ impl<'a> Values<'a> {
     }
 }
 
-/// The values of one timeline: own ones joined with contributions of retired records.
+/// The values on one timeline: the record's own values combined with the contributions of retired
+/// records.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
-    /// Values that a decision has not touched.
+    /// The values before the pending decision.
     base: &'a Measures,
-    /// What a decision has touched.
-    changed: &'a [(Measure, Changed)],
+    /// The measures that the pending decision has changed.
+    changed: &'a [(Measure, SeriesChange)],
     links: &'a BTreeMap<EntityId, Link>,
     timeline: Timeline,
 }
 
 impl<'a> View<'a> {
-    /// A view of a state.
+    /// Creates a view of a state.
     #[must_use]
     pub const fn of(state: &'a State, timeline: Timeline) -> Self {
         Self { base: &state.measures, changed: &[], links: &state.links, timeline }
     }
 
-    /// A view of a state of which some measures were changed.
+    /// Creates a view of a state with pending changes to some measures.
     pub(crate) const fn of_changed(
         base: &'a State,
-        changed: &'a [(Measure, Changed)],
+        changed: &'a [(Measure, SeriesChange)],
         links: &'a BTreeMap<EntityId, Link>,
         timeline: Timeline,
     ) -> Self {
         Self { base: &base.measures, changed, links, timeline }
     }
 
-    /// This record's own values of a measure, both timelines, oldest first.
+    /// Returns this record's own values of a measure on both timelines, oldest first.
     #[must_use]
     pub(crate) fn own(&self, measure: Measure) -> Values<'a> {
         let base = || self.base.get(&measure);
         match self.changed.iter().find(|(changed, _)| *changed == measure) {
             None => base().map(|series| Values::of(series, 0, &[])).unwrap_or_default(),
-            Some((_, Changed::Replaced(series))) => Values::of(series, 0, &[]),
-            Some((_, Changed::Appended { left, value })) => {
+            Some((_, SeriesChange::Replaced(series))) => Values::of(series, 0, &[]),
+            Some((_, SeriesChange::Appended { left, value })) => {
                 let joined = std::slice::from_ref(value);
                 base().map_or(Values { runs: [joined, &[], &[]] }, |series| {
                     Values::of(series, *left, joined)
@@ -102,7 +103,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The measure and value of an observation, if this record holds it.
+    /// Returns the measure and value of an observation, if it is stored in this record.
     pub(crate) fn find_own(
         &self,
         id: &schema_types::ids::ObservationId,
@@ -118,7 +119,8 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Own and contributed values, each list oldest first, with the record they come from.
+    /// Returns the record's own values and each set of contributed values, oldest first, with their
+    /// source record.
     fn sources(
         &self,
         measure: Measure,
@@ -135,7 +137,7 @@ impl<'a> View<'a> {
             && value.effective_at != WITHDRAWN_AT
     }
 
-    /// The newest value of a measure at or before `as_of`.
+    /// Returns the latest value of a measure at or before `as_of`.
     #[must_use]
     pub fn newest_value(&self, measure: Measure, as_of: Timestamp) -> Option<&'a MeasuredValue> {
         let newest = |values: Values<'a>| {
@@ -148,7 +150,7 @@ impl<'a> View<'a> {
         found.max_by(|one, other| value_order(one).cmp(&value_order(other)))
     }
 
-    /// The time of the newest value that a model reads.
+    /// Returns the time of the latest value that a model reads.
     #[must_use]
     pub fn newest_trigger(&self, model: ScoreModel) -> Option<Timestamp> {
         let newest = |measure: &Measure| self.newest_value(*measure, Timestamp::MAX);
@@ -159,14 +161,14 @@ impl<'a> View<'a> {
             .max()
     }
 
-    /// Whether an input of the score is a value of this timeline.
+    /// Returns whether any input of the score is a value on this timeline.
     #[must_use]
     pub fn is_input_of(&self, score: &Score) -> bool {
         let mut inputs = score.parts.iter().flat_map(|part| &part.inputs);
         inputs.any(|input| self.find(input).is_some())
     }
 
-    /// The value behind an input of a score, and the record that contributed it.
+    /// Returns the value used as a score input, and the record that contributed it.
     #[must_use]
     pub fn find(&self, input: &ScoreInput) -> Option<(Option<&'a EntityId>, &'a MeasuredValue)> {
         let is_it = |value: &&MeasuredValue| {
@@ -201,13 +203,13 @@ impl History for View<'_> {
     }
 }
 
-/// A view whose newest values are looked up once: models share most of their inputs.
-pub(crate) struct Newest<'a> {
+/// A view that caches the latest value of each measure, because models share most of their inputs.
+pub(crate) struct CachedView<'a> {
     view: View<'a>,
     values: [Option<&'a MeasuredValue>; Measure::COUNT],
 }
 
-impl<'a> Newest<'a> {
+impl<'a> CachedView<'a> {
     pub(crate) fn of(view: View<'a>) -> Self {
         let mut values = [None; Measure::COUNT];
         if view.links.is_empty() {
@@ -223,7 +225,7 @@ impl<'a> Newest<'a> {
         Self { view, values }
     }
 
-    /// The time of the newest value that a model reads.
+    /// Returns the time of the latest value that a model reads.
     pub(crate) fn trigger(&self, model: ScoreModel) -> Option<Timestamp> {
         let newest = |measure: &Measure| self.values[measure.index()];
         let reads = actors_risk::depends_on(model).iter().filter_map(newest);
@@ -231,7 +233,7 @@ impl<'a> Newest<'a> {
     }
 }
 
-impl History for Newest<'_> {
+impl History for CachedView<'_> {
     fn newest(&self, measure: Measure, as_of: Timestamp) -> Option<&MeasuredValue> {
         let newest = self.values[measure.index()]?;
         if newest.effective_at <= as_of {
@@ -250,29 +252,29 @@ impl History for Newest<'_> {
     }
 }
 
-/// The current result of a model with its parts, found again from the values held by the version of
-/// the model that made it. `None` when that version is not built in, or no longer says anything of
-/// these values, which after a command does not happen (PAT-5): such a result cannot be replayed.
+/// Recomputes a model's current result, with its components (`parts`), from the stored values using
+/// the model version that produced it. Returns `None` if that version is not built in, or if the
+/// recomputed result differs. After a completed command, the result never differs (PAT-5).
 #[must_use]
-pub fn replayed(state: &State, result: &ScoreResult) -> Option<Score> {
+pub fn recompute_score(state: &State, result: &ScoreResult) -> Option<Score> {
     let timeline = if result.future_dated { Timeline::Future } else { Timeline::Present };
     let view = View::of(state, timeline);
     let again = replay(&view, &state.demographics, result)?;
     (again.result(result.future_dated) == *result).then(|| again.to_score())
 }
 
-/// What the version of the model that made a result says of a view, at the result's instant.
+/// Evaluates the model version that produced `result` on a view, at the result's instant.
 pub(crate) fn replay<'a>(
     view: &'a View<'_>,
     demographics: &schema_types::patient::Demographics,
     result: &ScoreResult,
 ) -> Option<Evaluation<'a>> {
     let person = person_at(demographics, result.as_of);
-    let version = (result.model, result.model_version);
-    actors_risk::evaluate_version(version, view, result.as_of, &person).ok()?
+    actors_risk::evaluate_version(result.model, result.model_version, view, result.as_of, &person)
+        .ok()?
 }
 
-/// A result as a score without parts, for results that cannot be replayed.
+/// Converts a result that cannot be recomputed into a score with no components (`parts`).
 #[must_use]
 pub fn without_parts(result: &ScoreResult) -> Score {
     Score {
@@ -285,3 +287,7 @@ pub fn without_parts(result: &ScoreResult) -> Score {
         parts: Vec::new(),
     }
 }
+
+/// The effective time that marks a contributed value as withdrawn at its source. Such a value is
+/// not shown in any history, but overrides older copies of the value that arrive later.
+pub(crate) const WITHDRAWN_AT: Timestamp = Timestamp::MIN;

@@ -1,26 +1,28 @@
-//! What of a record somebody may not see: resources with security labels, the values that they
-//! hold, and what models and alerts made of these. An alert about a danger to life is always shown:
-//! also 42 CFR 2.51 lets those know who can help. And what a purpose can do without: findings for
-//! who pays, names for research. The labels `R` and `V` on the Patient withhold the whole record.
+//! Filters out the parts of a record that a caller may not see: resources with security labels,
+//! their values, and the scores and alerts derived from them. An alert about a danger to life is
+//! always shown, as 42 CFR 2.51 also permits disclosure in a medical emergency. Data that the
+//! purpose of use does not need is also withheld: clinical data for payment, and identity for
+//! research. The labels `R` and `V` on the Patient withhold the entire record.
 
 use std::collections::BTreeSet;
 
-use actors_core::purpose::Needless;
+use actors_core::purpose::WithheldData;
 use schema_types::clinical::ResourceKey;
 use schema_types::history::Series;
 use schema_types::ids::{EncounterId, ObservationId};
-use schema_types::patient::{
-    Alert, AlertCondition, Demographics, KeptPlan, MeasuredValue, Severity, Trend,
-};
+use schema_types::patient::MeasuredValue;
+use schema_types::patient::{Alert, AlertCondition, Demographics, KeptPlan, Severity, Trend};
 
-use crate::command::{Command, ResourceWrite, is_observation_of};
+use crate::command::{Command, is_observation_of};
 use crate::event::Event;
 use crate::privacy::{MERGED_PART, all_labels, merged_labels, own_labels, restricts_record};
+use crate::resource_write::ResourceWrite;
 use crate::state::State;
-use crate::view::replayed;
+use crate::view::recompute_score;
 
-/// Resources that tell who pays what was done and why; all others are findings.
-const BUSINESS: [&str; 17] = [
+/// The resource types that tell a payer what was done and why. All other types count as clinical
+/// data.
+const PAYMENT_TYPES: [&str; 17] = [
     "Account",
     "ChargeItem",
     "Claim",
@@ -39,8 +41,9 @@ const BUSINESS: [&str; 17] = [
     "Procedure",
     "RelatedPerson",
 ];
-/// Resources that are about who somebody is, or may say it anywhere.
-const PERSONAL: [&str; 10] = [
+/// The resource types that describe a person's identity or may contain it anywhere in their
+/// content.
+const IDENTIFYING_TYPES: [&str; 10] = [
     "Binary",
     "Bundle",
     "Communication",
@@ -53,26 +56,26 @@ const PERSONAL: [&str; 10] = [
     "RelatedPerson",
 ];
 
-/// What is not shown.
+/// The parts of a record that are withheld from a caller.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Withheld {
     resources: BTreeSet<ResourceKey>,
-    needless: Option<Needless>,
-    /// Whether the patient is restricted, and with it everything in the record.
+    needless: Option<WithheldData>,
+    /// Whether the patient is restricted, which withholds the entire record.
     is_whole: bool,
     /// Whether the record's own Patient resource is withheld.
     hides_person: bool,
-    /// The conditions of critical alerts, whose changes are shown although resources are withheld.
+    /// The conditions of critical alerts, whose changes are shown even when resources are withheld.
     critical: BTreeSet<AlertCondition>,
 }
 
-/// Every label that applies to a record or a part of it.
+/// Returns every label that applies to a record or a part of it.
 #[must_use]
 pub fn labels(state: &State) -> BTreeSet<&str> {
     all_labels(state).map(|(_, label)| label.as_str()).collect()
 }
 
-/// The labels of the resources that a command replaces or deletes.
+/// Returns the labels of the resources that a command replaces or deletes.
 pub(crate) fn labels_written(state: &State, command: &Command) -> Vec<String> {
     let (Command::StoreResources { writes, .. } | Command::ReportWithResources { writes, .. }) =
         command
@@ -84,8 +87,8 @@ pub(crate) fn labels_written(state: &State, command: &Command) -> Vec<String> {
     labels.into_iter().cloned().collect()
 }
 
-/// A write leaves a resource the labels that its writer may not see: otherwise whoever rewrites or
-/// deletes what is withheld could read its earlier versions.
+/// Makes each write retain the labels whose data the writer may not see. Otherwise a caller could
+/// rewrite or delete a withheld resource and then read its earlier versions.
 pub(crate) fn with_labels_kept(state: &State, mut command: Command, labels: &[String]) -> Command {
     let (Command::StoreResources { writes, .. } | Command::ReportWithResources { writes, .. }) =
         &mut command
@@ -103,8 +106,8 @@ pub(crate) fn with_labels_kept(state: &State, mut command: Command, labels: &[St
 }
 
 impl Withheld {
-    /// All resources in these parts. A part is named by its label, with a prefix if the label is in
-    /// another record of the merge.
+    /// Withholds all resources that carry one of the given security labels. A label that is in
+    /// another merged record is given with the prefix `MERGED_PART`.
     #[must_use]
     pub fn of<T: AsRef<str>>(state: &State, labels: &[T]) -> Self {
         let is_one = |prefix: &str, label: &str| {
@@ -124,12 +127,13 @@ impl Withheld {
             let critical = alerts.filter(|alert| alert.severity == Severity::Critical);
             withheld.critical = critical.map(|alert| alert.condition.clone()).collect();
         }
-        withheld.needless = labels.iter().find_map(|label| Needless::labelled(label.as_ref()));
+        withheld.needless =
+            labels.iter().find_map(|label| WithheldData::from_label(label.as_ref()));
         withheld
     }
 
-    /// The labelled resources of the record itself, or of its whole merge, except for the Patient:
-    /// for rows that are read only by those who may see the patient.
+    /// Withholds the labelled resources of the record, or of all its merged records, except the
+    /// Patient. Used for rows that are read only by callers who may see the patient.
     pub(crate) fn of_parts(state: &State, is_of_merge: bool) -> Self {
         let labels: Vec<(&ResourceKey, &String)> =
             if is_of_merge { all_labels(state).collect() } else { own_labels(state).collect() };
@@ -137,32 +141,32 @@ impl Withheld {
         Self { resources: parts.map(|(key, _)| key.clone()).collect(), ..Self::default() }
     }
 
-    /// Whether the patient's name and other demographics are not shown.
+    /// Returns whether the patient's name and other demographics are withheld.
     #[must_use]
     pub fn hides_identity(&self) -> bool {
-        self.is_whole || self.hides_person || self.needless == Some(Needless::Identity)
+        self.is_whole || self.hides_person || self.needless == Some(WithheldData::Identity)
     }
 
-    /// Whether everything may be seen.
+    /// Returns whether nothing is withheld.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.resources.is_empty() && self.needless.is_none()
     }
 
-    /// Whether a resource is not shown.
+    /// Returns whether a resource is withheld.
     #[must_use]
     pub fn hides(&self, key: &ResourceKey) -> bool {
         let resource_type = key.resource_type.as_str();
         let is_needless = match self.needless {
             None => false,
-            Some(Needless::Findings) => !BUSINESS.contains(&resource_type),
-            Some(Needless::Identity) => PERSONAL.contains(&resource_type),
+            Some(WithheldData::Findings) => !PAYMENT_TYPES.contains(&resource_type),
+            Some(WithheldData::Identity) => IDENTIFYING_TYPES.contains(&resource_type),
         };
         self.is_whole || is_needless || self.resources.contains(key)
     }
 
-    /// Whether a command would change or delete something that is not shown. Adding something new
-    /// is no such change, and a merge or unmerge concerns everything in the record.
+    /// Returns whether a command would change or delete withheld data. Adding new data does not
+    /// count, and a merge or unmerge affects everything in the record.
     pub(crate) fn is_changed_by(&self, state: &State, command: &Command) -> bool {
         let replaces = |write: &ResourceWrite| {
             let exists = state.resources.contains_key(&write.key)
@@ -177,10 +181,12 @@ impl Withheld {
                 self.is_changed_by(state, report) || writes.iter().any(replaces)
             }
             Command::ApplyAdt(report) => {
-                self.hides_identity() || report.movement.iter().any(|(id, _)| self.hides_stay(id))
+                self.hides_identity()
+                    || report.movement.iter().any(|(id, _)| self.hides_encounter(id))
             }
             Command::RecordObservations(report) => {
-                // Only the labelled results are known to exist.
+                // Only labelled results are certain to exist already, so only they count as
+                // changed.
                 let labelled = Self { is_whole: false, ..self.clone() };
                 report.observations.iter().any(|one| labelled.hides_observation(&one.id))
             }
@@ -194,7 +200,8 @@ impl Withheld {
                 let is_open = |state: &State| state.alerts.values().any(|one| one.id == *alert);
                 is_open(state) && !is_open(&self.without(state))
             }
-            // A correction is checked for both of its records before it is submitted.
+            // A correction is not checked here, because access to both of its records is checked
+            // before it is submitted.
             Command::Correct(_)
             | Command::Erase
             | Command::ListCalls { .. }
@@ -205,17 +212,18 @@ impl Withheld {
         }
     }
 
-    /// What the purpose can do without.
+    /// Returns the data withheld because the purpose of use does not need it.
     #[must_use]
-    pub const fn needless(&self) -> Option<Needless> {
+    pub const fn withheld_by_purpose(&self) -> Option<WithheldData> {
         self.needless
     }
 
     fn hides_observation(&self, id: &ObservationId) -> bool {
-        if self.is_whole || self.needless == Some(Needless::Findings) {
+        if self.is_whole || self.needless == Some(WithheldData::Findings) {
             return true;
         }
-        // A value from a chain of merges has the records that it passed in front of its id.
+        // The id of a value from a chain of merges is prefixed with the records that it passed
+        // through.
         let contributed = id.as_str().rsplit_once('/').map(|(_, own)| ObservationId::new(own));
         let is_of = |key: &ResourceKey| {
             std::iter::once(id).chain(&contributed).any(|id| is_observation_of(&key.id, id))
@@ -223,15 +231,15 @@ impl Withheld {
         self.resources.iter().filter(|key| key.resource_type == "Observation").any(is_of)
     }
 
-    /// Whether nobody is told of a stay: where somebody lies may say what for.
+    /// Returns whether an encounter is withheld. The ward alone can reveal the diagnosis.
     #[must_use]
-    pub fn hides_stay(&self, id: &EncounterId) -> bool {
+    pub fn hides_encounter(&self, id: &EncounterId) -> bool {
         let encounters = self.resources.iter().filter(|key| key.resource_type == "Encounter");
         self.is_whole || encounters.into_iter().any(|key| key.id == id.as_str())
     }
 
-    /// Whether an event tells what is not shown. Of what models made of values then, nothing can be
-    /// told apart any more.
+    /// Returns whether an event reveals withheld data. If any resource is withheld, all score
+    /// events are too, because their past inputs can no longer be determined.
     #[must_use]
     pub fn hides_event(&self, event: &Event) -> bool {
         if self.is_empty() {
@@ -247,12 +255,12 @@ impl Withheld {
             }
             Event::PartsReceived { stays, plans, .. } => {
                 self.is_whole
-                    || stays.iter().any(|(id, _)| self.hides_stay(id))
+                    || stays.iter().any(|(id, _)| self.hides_encounter(id))
                     || plans.iter().flatten().any(|(key, _)| self.hides(key))
             }
             Event::ContributionReceived { value, .. } => self.hides_observation(&value.observation),
             Event::ScoreRecorded { .. } | Event::ScoresRecorded { .. } => {
-                self.needless == Some(Needless::Findings) || !self.resources.is_empty()
+                self.needless == Some(WithheldData::Findings) || !self.resources.is_empty()
             }
             Event::AlertRaised { alert } => !self.shows_alert(alert, self.resources.is_empty()),
             Event::DemographicsStated { .. } => self.hides_identity(),
@@ -263,10 +271,10 @@ impl Withheld {
             | Event::AlertEscalated { condition, .. }
             | Event::AlertHandled { condition, .. }
             | Event::AlertResolved { condition, .. } => {
-                self.needless == Some(Needless::Findings)
+                self.needless == Some(WithheldData::Findings)
                     || !(self.resources.is_empty() || self.critical.contains(condition))
             }
-            Event::MovementRecorded { encounter, .. } => self.hides_stay(encounter),
+            Event::MovementRecorded { encounter, .. } => self.hides_encounter(encounter),
             Event::DeviceAssociated { .. }
             | Event::DeviceDissociated { .. }
             | Event::CorrectionRecorded { .. }
@@ -275,14 +283,15 @@ impl Withheld {
         }
     }
 
-    /// Whether an alert is shown that stands on what is, or may not.
+    /// Returns whether an alert is shown. `is_of_shown` is whether it is based only on visible
+    /// data.
     fn shows_alert(&self, alert: &Alert, is_of_shown: bool) -> bool {
-        // Who pays helps nobody in danger.
-        let is_needed = self.needless != Some(Needless::Findings);
+        // A payer provides no emergency care, so does not see even critical alerts.
+        let is_needed = self.needless != Some(WithheldData::Findings);
         is_needed && (is_of_shown && !self.is_whole || alert.severity == Severity::Critical)
     }
 
-    /// The record as if what is not shown had never been heard of.
+    /// Returns the record as if the withheld data had never been received.
     #[must_use]
     pub fn without(&self, state: &State) -> State {
         if self.is_empty() {
@@ -296,20 +305,20 @@ impl Withheld {
         for link in clean.links.values_mut() {
             link.contributions.values_mut().for_each(|series| *series = shown(series));
             link.contributions.retain(|_, series| !series.is_empty());
-            link.stays.retain(|id, _| !self.hides_stay(id));
+            link.stays.retain(|id, _| !self.hides_encounter(id));
             link.plans.retain(|key, _| !self.hides(key));
         }
-        clean.encounters.retain(|id, _| !self.hides_stay(id));
+        clean.encounters.retain(|id, _| !self.hides_encounter(id));
         clean.resources.retain(|key, _| !self.hides(key));
         clean.marks.retain(|key, _| !self.hides(key));
         clean.plans.retain(|key, _| !self.hides(key));
         let models: Vec<_> = state.scores.values().copied().collect();
         for result in models {
-            if replayed(&clean, &result).is_none() {
+            if recompute_score(&clean, &result).is_none() {
                 clean.scores.remove(result.model);
             }
         }
-        if self.needless == Some(Needless::Findings) || !self.resources.is_empty() {
+        if self.needless == Some(WithheldData::Findings) || !self.resources.is_empty() {
             clean.trend = Trend::default();
         }
         let (scores, plans) = (clean.scores.clone(), clean.plans.clone());

@@ -1,14 +1,15 @@
-//! Scores that somebody asks for: of a stay, a discharge or a diagnosis, not of every new value.
+//! On-demand clinical scores, computed for an encounter, a discharge or a diagnosis instead of for
+//! every new value.
 //!
-//! Each is a function of [`Inputs`] and gives a [`BedsideResult`]: its points as a range (one
-//! number when everything is known), what each part got and from which value, what is missing, and
-//! what the total means with the source of the figure. Missing is not zero: an input that nobody
-//! measured widens the range by all that it could still add. Nothing here reads a clock or a
-//! record, and no floating point is used, so the same inputs give the same result on every machine
+//! Each score is a function of [`Inputs`] that returns a [`BedsideResult`]: the points as a range
+//! (a single number if all inputs are present), the points and source value of each component (a
+//! "part"), the missing inputs, and the interpretation of the total with its citation. A missing
+//! input is not zero: it widens the range by the most it could add. The code reads no clock or
+//! record and uses no floating point, so the same inputs give the same result on every machine
 //! (DET-1).
 //!
-//! Tables are data, and each names the publication that it was taken from. Where two published
-//! versions are in use, both are here under their own names.
+//! The scoring tables are data, and each cites the publication it was taken from. If two published
+//! versions are in use, both are provided under separate names.
 
 mod charlson;
 mod codes;
@@ -46,10 +47,10 @@ pub use result::{
 pub use sofa::sofa;
 pub use sofa2::sofa2;
 
-/// A score as a function of what is known.
+/// A function that computes a score from the available inputs.
 pub type BedsideScore = fn(&Inputs) -> BedsideResult;
 
-/// Every score, in the order in which [`all`] gives them.
+/// Every score, in the order in which [`all`] returns them.
 pub const SCORES: &[BedsideScore] = &[
     sofa,
     sofa2,
@@ -65,8 +66,8 @@ pub const SCORES: &[BedsideScore] = &[
     hospital_2016,
 ];
 
-/// Every score for this person. One that was not made for people of this age or setting has no
-/// points and says why in [`BedsideResult::not_applicable`].
+/// Computes every score for a patient. A score that was not designed for the patient's age or
+/// setting has no points, and gives the reason in [`BedsideResult::not_applicable`].
 #[must_use]
 pub fn all(inputs: &Inputs) -> Vec<BedsideResult> {
     SCORES.iter().map(|score| score(inputs)).collect()

@@ -1,5 +1,5 @@
-//! Yes-or-no parts as data: one point when any fresh input fulfils its criterion. A part is
-//! missing only when none of its inputs is fresh.
+//! Table-driven binary score components. A component scores one point if any fresh input meets its
+//! criterion, and is missing only if none of its inputs is fresh.
 
 use rust_decimal::Decimal;
 use schema_types::measure::Measure;
@@ -9,7 +9,7 @@ use crate::history::{Observed, input};
 use crate::part::{Inputs, RangedPart};
 use crate::table::Precision;
 
-/// One side of a criterion; the number counts tenths of the measure's unit.
+/// A one-sided threshold of a criterion, in tenths of the measure's unit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Edge {
     Below(i64),
@@ -28,7 +28,7 @@ impl Edge {
         }
     }
 
-    /// The same for a value in tenths.
+    /// Returns whether a value given in tenths crosses the threshold.
     const fn is_crossed_by_tenths(self, tenths: i64) -> bool {
         match self {
             Self::Below(limit) => tenths < limit,
@@ -39,13 +39,13 @@ impl Edge {
     }
 }
 
-/// How one measure fulfils a part.
+/// The condition under which one measure satisfies a score component.
 #[derive(Debug)]
 pub(crate) struct Criterion {
     pub(crate) measure: Measure,
     /// Rounding before comparison; `None` compares laboratory values as reported.
     pub(crate) precision: Option<Precision>,
-    /// Any of these.
+    /// The thresholds. Crossing any of them meets the criterion.
     pub(crate) edges: &'static [Edge],
 }
 
@@ -60,11 +60,11 @@ impl Criterion {
     }
 }
 
-/// A part worth one point.
+/// A score component worth one point.
 #[derive(Debug)]
 pub(crate) struct BinaryPart {
     pub(crate) parameter: &'static str,
-    /// Any of these.
+    /// The criteria. Meeting any of them scores the point.
     pub(crate) criteria: &'static [Criterion],
 }
 

@@ -1,13 +1,15 @@
-//! Values that are critical by themselves, as a table with sources.
+//! Critical value limits, with the source of each limit.
 //!
-//! Laboratory limits start from the means of Kost's survey; those that are called most often are
-//! moved outward to the round numbers that laboratories publish today, so that a page stays rare.
-//! Where another source decides, the row names it.
+//! Laboratory limits are based on the mean limits in Kost's survey. The limits that would trigger
+//! the most calls are widened to the round numbers that laboratories publish today, so that staff
+//! are rarely paged. A row based on another source names that source.
 
+use CriticalBound::{AboveTenths, BelowTenths};
 use rust_decimal::Decimal;
 use schema_types::clinical::Bound;
 use schema_types::measure::Measure;
-use schema_types::patient::{MeasuredValue, Severity};
+use schema_types::patient::MeasuredValue;
+use schema_types::patient::Severity;
 
 use crate::Person;
 use crate::reference::{CRITICAL_LIMITS as KOST, EMERGENCY_TEAM, SURVIVING_SEPSIS};
@@ -21,18 +23,18 @@ pub enum CriticalBound {
     AboveTenths(i64),
 }
 
-/// One row: beyond the bound somebody must be told.
+/// A critical value limit. A value beyond the bound requires a notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CriticalLimit {
-    /// What is measured, in [`Measure::unit`].
+    /// The measure. The bound is in [`Measure::unit`].
     pub measure: Measure,
-    /// From where it is critical.
+    /// The bound beyond which a value is critical.
     pub bound: CriticalBound,
-    /// How urgent that is.
+    /// The severity of a value beyond the bound.
     pub severity: Severity,
-    /// Whether the limit does not hold under [`crate::limits::ADULT_AGE_YEARS_MIN`].
+    /// Whether the limit applies only from the age of [`crate::limits::ADULT_AGE_YEARS_MIN`].
     pub is_for_adults_only: bool,
-    /// Where the limit comes from.
+    /// The citation for the limit.
     pub source: &'static str,
 }
 
@@ -65,9 +67,7 @@ const SATURATION: &str = "Smith GB et al. Review of single-parameter track and t
     at 88-92 %";
 const COMA: &str = "Teasdale G, Jennett B. Lancet 1974;2:81-84; total 8 or less is coma";
 
-use CriticalBound::{AboveTenths, BelowTenths};
-
-/// Every limit, by measure.
+/// All critical value limits, grouped by measure.
 pub const CRITICAL_LIMITS: &[CriticalLimit] = &[
     laboratory(Measure::Potassium, BelowTenths(25), KOST),
     laboratory(Measure::Potassium, AboveTenths(65), KOST),
@@ -101,15 +101,16 @@ pub const CRITICAL_LIMITS: &[CriticalLimit] = &[
     vital_sign(Measure::SystolicPressure, BelowTenths(900), EMERGENCY_TEAM),
 ];
 
-/// How urgent a value is by itself, by the limits for adults; `None` when it is not critical. The
-/// value is in [`Measure::unit`] and compared as observed. All bounds are strict.
+/// Returns the severity of a value under the adult limits, or `None` if it is not critical. The
+/// value is in [`Measure::unit`] and is compared without rounding. All bounds are strict.
 #[must_use]
 pub fn critical_value(measure: Measure, value: Decimal) -> Option<Severity> {
     critical_value_for(&Person::default(), measure, value)
 }
 
-/// How urgent a value is as it was stated: of a bound such as `<2.0` only what lies wholly beyond a
-/// limit counts, and what the sender itself calls critical is.
+/// Returns the severity of a value as reported. A value with a comparator, such as `<2.0`, is
+/// critical only if its entire range is beyond a limit. A value that the sender flags as critical
+/// is always critical.
 #[must_use]
 pub fn critical_statement(
     person: &Person,
@@ -125,25 +126,25 @@ pub fn critical_statement(
                 | (Bound::Above | Bound::AtLeast, AboveTenths(_))
         )
     };
-    // Below the limit itself is beyond it, although the limit is not.
+    // A value such as `<x`, where `x` equals the limit, is critical even though `x` itself is not.
     let is_strict = matches!(stated.statement.bound, Bound::Below | Bound::Above);
     let at_limit = CRITICAL_LIMITS.iter().filter(|limit| {
         let (BelowTenths(bound) | AboveTenths(bound)) = limit.bound;
         is_strict && stated.value == Decimal::new(bound, 1) && limit.applies_to(person, measure)
     });
-    let beyond = beyond(person, measure, stated.value).chain(at_limit);
+    let beyond = exceeded_limits(person, measure, stated.value).chain(at_limit);
     beyond.filter(|limit| reaches(limit)).map(|limit| limit.severity).max().max(by_sender)
 }
 
-/// [`critical_value`] without the limits that do not hold for the person: rates and pressures that
-/// are critical in an adult are normal in a small child.
+/// Like [`critical_value`], but ignores limits that do not apply to the person. Rates and pressures
+/// that are critical in an adult are normal in a small child.
 #[must_use]
 pub fn critical_value_for(person: &Person, measure: Measure, value: Decimal) -> Option<Severity> {
-    beyond(person, measure, value).map(|limit| limit.severity).max()
+    exceeded_limits(person, measure, value).map(|limit| limit.severity).max()
 }
 
-/// The limits that a value exceeds.
-fn beyond(
+/// Returns the limits that a value exceeds.
+fn exceeded_limits(
     person: &Person,
     measure: Measure,
     value: Decimal,

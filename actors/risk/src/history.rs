@@ -1,6 +1,6 @@
-//! What a model may see of a patient: the newest value of a measure, values of a window, and
-//! whether the newest one is still fresh. Which values are usable (not withdrawn, not
-//! future-dated next to present ones) is the caller's decision and not made here.
+//! A model's view of a patient's observations: the latest value of a measure, whether it is still
+//! fresh, and the values in a time window. The caller decides which values are usable (not
+//! withdrawn, and not future-dated when current values exist).
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,14 +9,14 @@ use schema_types::patient::MeasuredValue;
 use schema_types::score::Missing;
 use schema_types::time::Timestamp;
 
-use crate::part::Input;
+use crate::input::Input;
 
 /// The values of one patient that may be scored.
 pub trait History {
-    /// The newest usable value of a measure at or before `as_of`.
+    /// Returns the latest usable value of a measure at or before `as_of`.
     fn newest(&self, measure: Measure, as_of: Timestamp) -> Option<&MeasuredValue>;
 
-    /// The usable values in (from, to], oldest first.
+    /// Returns the usable values in (from, to], oldest first.
     fn between(
         &self,
         measure: Measure,
@@ -25,8 +25,9 @@ pub trait History {
     ) -> Box<dyn Iterator<Item = &MeasuredValue> + '_>;
 }
 
-/// Values per measure, each series oldest first, as `PatientState::measures` holds them; every one
-/// counts as usable. Of two values of one instant the later one in the list is the newest.
+/// A series of values per measure, oldest first, as stored in `PatientState::measures`. All values
+/// are treated as usable. If two values have the same time, the one later in the list is the
+/// latest.
 impl History for BTreeMap<Measure, VecDeque<MeasuredValue>> {
     fn newest(&self, measure: Measure, as_of: Timestamp) -> Option<&MeasuredValue> {
         let values = self.get(&measure)?;
@@ -45,19 +46,19 @@ impl History for BTreeMap<Measure, VecDeque<MeasuredValue>> {
     }
 }
 
-/// The newest value of a measure, by age.
+/// The latest value of a measure, classified by age.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reading<'a> {
     /// Not older than [`Measure::validity_micros`].
     Fresh(&'a MeasuredValue),
-    /// Older than its validity: named in the result, never scored.
+    /// Older than its validity period. The value is listed in the result but never scored.
     Stale(&'a MeasuredValue),
     /// Never observed, or implausible.
     Absent,
 }
 
 impl<'a> Reading<'a> {
-    /// The value, whatever its age.
+    /// Returns the value, regardless of its age.
     #[must_use]
     pub const fn value(self) -> Option<&'a MeasuredValue> {
         match self {
@@ -66,10 +67,10 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// The value if it is fresh.
+    /// Returns the value if it is fresh.
     ///
     /// # Errors
-    /// Why it cannot be scored.
+    /// Returns `Missing` if the value is stale or absent.
     pub const fn fresh(self) -> Result<&'a MeasuredValue, Missing> {
         match self {
             Self::Fresh(value) => Ok(value),
@@ -79,7 +80,12 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// A history seen from one instant.
+/// Wraps a value as an input of a score.
+pub(crate) const fn input(measure: Measure, value: &MeasuredValue) -> Input<'_> {
+    Input { measure, value }
+}
+
+/// A view of a history at a point in time.
 #[derive(Clone, Copy)]
 pub struct Observed<'a> {
     history: &'a dyn History,
@@ -87,20 +93,21 @@ pub struct Observed<'a> {
 }
 
 impl<'a> Observed<'a> {
-    /// Looks at `history` as it was at `as_of`.
+    /// Creates a view of `history` as of `as_of`.
     #[must_use]
     pub fn new(history: &'a dyn History, as_of: Timestamp) -> Self {
         Self { history, as_of }
     }
 
-    /// The instant from which the history is seen.
+    /// Returns the time of the view.
     #[must_use]
     pub const fn as_of(&self) -> Timestamp {
         self.as_of
     }
 
-    /// The newest value of a measure. A value of exactly the age of its validity is fresh. An
-    /// implausible one, which the history should have left out, is absent and never scored.
+    /// Returns the latest value of a measure. A value whose age equals its validity period is still
+    /// fresh. An implausible value, which the history should have excluded, is reported as absent
+    /// and never scored.
     #[must_use]
     pub fn reading(&self, measure: Measure) -> Reading<'a> {
         match self.history.newest(measure, self.as_of) {
@@ -113,7 +120,8 @@ impl<'a> Observed<'a> {
         }
     }
 
-    /// The plausible values in (from, to], oldest first. `to` is not after the instant of view.
+    /// Returns the plausible values in (from, to], oldest first. `to` is capped at the time of the
+    /// view.
     pub fn window(
         &self,
         measure: Measure,
@@ -124,9 +132,4 @@ impl<'a> Observed<'a> {
         let values = self.history.between(measure, from, to);
         values.filter(move |value| measure.is_plausible(value.value))
     }
-}
-
-/// The record of a value's use.
-pub(crate) const fn input(measure: Measure, value: &MeasuredValue) -> Input<'_> {
-    Input { measure, value }
 }

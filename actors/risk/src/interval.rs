@@ -1,13 +1,13 @@
-//! How often somebody is to be observed: NEWS2 chart 4 (RCP 2017), the longest time that it allows.
+//! Observation frequency: the longest intervals allowed by NEWS2 chart 4 (RCP 2017).
 
 use schema_types::score::Band;
 use schema_types::time::{MICROS_PER_HOUR, MICROS_PER_MINUTE};
 
-/// The longest time between two observations by the band of NEWS2, microseconds. `None`: there is
-/// no result, and the first observations are due within an hour.
+/// Returns the maximum interval between observations for a NEWS2 band, in microseconds. `None`
+/// means that there is no result yet, and the first observations are due within an hour.
 ///
-/// From 7 on the chart asks for continuous monitoring; half an hour without any value says that
-/// there is none.
+/// For a score of 7 or more the chart requires continuous monitoring. Half an hour without a value
+/// indicates that the patient is not being monitored.
 #[must_use]
 pub const fn observation_interval_micros(band: Option<Band>) -> i64 {
     match band {

@@ -1,8 +1,10 @@
-//! KDIGO acute kidney injury stage (2012), from creatinine and from urine output; the worse counts.
+//! KDIGO acute kidney injury staging (2012). The result is the higher of the creatinine stage and
+//! the urine output stage.
 //!
-//! Baseline is the lowest creatinine of the 7 days before the newest one, 48 hours for the rise of
-//! 0.3 mg/dL. With a single value there is nothing to compare, so that part is missing. Not
-//! covered, because no input says it: renal replacement, and eGFR below 35 under 18 years.
+//! The baseline is the lowest creatinine in the 7 days before the latest value, or in the 48 hours
+//! before it for the 0.3 mg/dL rise. With only one value there is no baseline, so the creatinine
+//! component is missing. Two criteria are not implemented because there is no input for them: renal
+//! replacement therapy, and eGFR below 35 in patients under 18.
 
 use rust_decimal::Decimal;
 use schema_types::measure::Measure;
@@ -10,11 +12,12 @@ use schema_types::patient::MeasuredValue;
 use schema_types::score::{Band, Missing, ScoreModel};
 use schema_types::time::MICROS_PER_HOUR;
 
+use crate::combine::combine;
 use crate::history::{Observed, input};
 use crate::limits::{
     BASELINE_MICROS_MAX, CREATININE_DECIMALS, RISE_MICROS_MAX, URINE_GAP_MICROS_MAX,
 };
-use crate::part::{Combination, Evaluation, Inputs, Label, Part, RangedPart, combine};
+use crate::part::{Combination, Evaluation, Inputs, Label, Part, RangedPart};
 use crate::reference;
 use crate::table::round;
 
@@ -26,15 +29,15 @@ const URINE_OUTPUT: &str = "urine-output";
 const STAGES: (i32, i32) = (0, 3);
 
 // reference::KDIGO_AKI, table 2.
-/// Ten times the ratio to baseline from which a stage holds.
+/// Pairs of minimum ratio to baseline, in tenths, and stage.
 const RATIO_TENTHS: &[(i64, i32)] = &[(30, 3), (20, 2), (15, 1)];
 /// Rise within 48 hours, in tenths of mg/dL.
 const RISE_TENTHS: i64 = 3;
-/// Creatinine that makes any rise stage 3, in tenths of mg/dL.
+/// The creatinine level at which any qualifying rise is stage 3, in tenths of mg/dL.
 const HIGH_TENTHS: i64 = 40;
-/// Hours, limit in tenths of mL/kg/h, stage; the most serious first.
+/// Rows of (hours, limit in tenths of mL/kg/h, stage), most severe first.
 const OLIGURIA: &[(i64, i64, i32)] = &[(24, 3, 3), (12, 5, 2), (6, 5, 1)];
-/// Hours without any urine that make stage 3.
+/// The duration of anuria, in hours, that indicates stage 3.
 const ANURIA_HOURS: i64 = 12;
 /// Window lengths in hours, longest first.
 const WINDOW_HOURS: &[i64] = &[24, 12, 6];
@@ -73,7 +76,7 @@ fn creatinine<'a>(observed: &Observed<'a>) -> RangedPart<'a> {
     RangedPart::known(CREATININE, stage, inputs)
 }
 
-/// The lowest value that is older than `current` by at most `age_micros_max`.
+/// Returns the lowest value that precedes `current` by at most `age_micros_max`.
 fn lowest_before<'a>(
     observed: &Observed<'a>,
     current: &MeasuredValue,
@@ -97,7 +100,7 @@ fn creatinine_stage(current: Decimal, baseline: Decimal, recent: Option<Decimal>
     if is_injured && reaches(current, Decimal::new(HIGH_TENTHS, 1)) { STAGES.1 } else { stage }
 }
 
-/// `value >= limit` at the precision of laboratories.
+/// Returns whether `value >= limit` at laboratory precision.
 fn reaches(value: Decimal, limit: Decimal) -> bool {
     round(value - limit, CREATININE_DECIMALS) >= Decimal::ZERO
 }
@@ -110,8 +113,10 @@ fn urine_output<'a>(observed: &Observed<'a>) -> RangedPart<'a> {
         Ok(newest) => newest,
         Err(missing) => return RangedPart::missing(URINE_OUTPUT, missing, STAGES, inputs),
     };
-    let windows: Vec<Window<'_>> =
-        WINDOW_HOURS.iter().filter_map(|hours| Window::covered(observed, newest, *hours)).collect();
+    let windows: Vec<Window<'_>> = WINDOW_HOURS
+        .iter()
+        .filter_map(|hours| Window::if_covered(observed, newest, *hours))
+        .collect();
     let Some(longest) = windows.first() else {
         return RangedPart::missing(URINE_OUTPUT, Missing::Absent, STAGES, inputs);
     };
@@ -130,7 +135,7 @@ fn urine_output<'a>(observed: &Observed<'a>) -> RangedPart<'a> {
     }
 }
 
-/// The mean of the hourly volumes per kilogram is compared, as in the MIT-LCP derivation.
+/// Stages oliguria by the mean hourly volume per kilogram, as in the MIT-LCP derivation.
 fn oliguria_stage(windows: &[Window<'_>], weight_kg: Decimal) -> i32 {
     let is_below = |hours: i64, tenths: i64| {
         windows.iter().filter(|window| window.hours == hours).any(|window| {
@@ -141,7 +146,7 @@ fn oliguria_stage(windows: &[Window<'_>], weight_kg: Decimal) -> i32 {
     fulfilled.map_or(0, |(_, _, stage)| *stage)
 }
 
-/// Hourly volumes that leave no gap in the hours up to the newest one.
+/// A gapless series of hourly volumes that ends at the latest value.
 struct Window<'a> {
     hours: i64,
     values: Vec<&'a MeasuredValue>,
@@ -149,9 +154,9 @@ struct Window<'a> {
 }
 
 impl<'a> Window<'a> {
-    /// The window of the last `hours` up to `newest`, if the values cover it. Each value stands
-    /// for the hour before it.
-    fn covered(observed: &Observed<'a>, newest: &MeasuredValue, hours: i64) -> Option<Self> {
+    /// Returns the window of `hours` that ends at `newest`, if the values cover it. Each value
+    /// represents the preceding hour.
+    fn if_covered(observed: &Observed<'a>, newest: &MeasuredValue, hours: i64) -> Option<Self> {
         let to = newest.effective_at;
         let from = to.plus_micros(-hours * MICROS_PER_HOUR);
         let values: Vec<&MeasuredValue> = observed.window(Measure::UrineOutput, from, to).collect();

@@ -1,17 +1,19 @@
-//! Pure, versioned risk models: NEWS2, MEWS, qSOFA, SIRS, shock index and KDIGO AKI, with their
-//! tables as data and the source of each beside it.
+//! Pure, versioned risk models: NEWS2, MEWS, qSOFA, SIRS, shock index and KDIGO AKI. Their scoring
+//! tables are defined as data, each with its source.
 //!
-//! A model is a function of a history, an instant and a person; it reads no clock, keeps no state
-//! and uses no floating point (DET-1), except the learned ones in [`trees`]. Missing is not zero:
-//! an incomplete result has a range, and its band follows from the lower end. Raising, suppressing
-//! and resolving alerts is not done here; the patient entity does that with [`alert_severity`] and
-//! [`critical_value`].
+//! A model is a function of a history, a time and a person. It reads no clock, has no state and
+//! uses no floating point (DET-1), except that the machine-learning models in [`trees`] use
+//! floating point. A missing input is not treated as zero: an incomplete result has a range, and
+//! the lower bound determines its band. The patient entity, not this crate, raises, suppresses and
+//! resolves alerts, using [`alert_severity`] and [`critical_value`].
 
 mod alert;
 pub mod bedside;
+mod combine;
 mod criteria;
 mod critical;
 mod history;
+mod input;
 mod interval;
 mod kdigo;
 pub mod limits;
@@ -35,26 +37,27 @@ pub use critical::{
     critical_value_for,
 };
 pub use history::{History, Observed, Reading};
+pub use input::Input;
 pub use interval::observation_interval_micros;
-pub use part::{Evaluation, Input};
+pub use part::Evaluation;
 
-/// What a model needs to know about the person beside the observations.
+/// The patient attributes that a model needs in addition to the observations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Person {
-    /// Completed years of life at the instant of the evaluation; `None` when unknown, which
-    /// counts as adult, because most patients are and silence would be worse.
+    /// The age in completed years at the time of evaluation. An unknown age (`None`) is treated as
+    /// adult, because most patients are adults and producing no score would be worse.
     pub age_years: Option<u32>,
 }
 
 impl Person {
-    /// Whether the person is known to be younger than [`limits::ADULT_AGE_YEARS_MIN`].
+    /// Returns whether the person is known to be younger than [`limits::ADULT_AGE_YEARS_MIN`].
     #[must_use]
     pub fn is_child(&self) -> bool {
         self.age_years.is_some_and(|age| age < limits::ADULT_AGE_YEARS_MIN)
     }
 }
 
-/// Which reading of "altered mentation" qSOFA uses. Each has its own model version.
+/// The definition of "altered mentation" used by qSOFA. Each definition has its own model version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AlteredMentation {
     /// Glasgow coma scale below 15: the published bedside rule (Singer 2016).
@@ -64,18 +67,19 @@ pub enum AlteredMentation {
     AtMost13,
 }
 
-/// Local choices that the publications leave open; the default is the published bedside rule.
+/// Site-specific choices that the publications leave open. The default is the published bedside
+/// rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Options {
-    /// For qSOFA.
+    /// The definition of altered mentation for qSOFA.
     pub altered_mentation: AlteredMentation,
 }
 
-/// Runs a model on what was known at `as_of`, with the default [`Options`].
+/// Evaluates a model on the values available at `as_of`, with the default [`Options`].
 ///
-/// `None` when no input of the model was ever observed (settings such as the SpO2 scale or the
-/// weight do not count), or when the model is not for this person: all models except KDIGO AKI
-/// were made for adults, and NEWS2 excludes those under 16 by its own terms.
+/// Returns `None` if no input of the model was ever observed (ignoring settings such as the SpO2
+/// scale or the weight), or if the model does not apply to this person. All models except KDIGO AKI
+/// were designed for adults, and NEWS2 explicitly excludes patients under 16.
 #[must_use]
 pub fn evaluate<'a>(
     model: ScoreModel,
@@ -86,7 +90,7 @@ pub fn evaluate<'a>(
     evaluate_with(model, history, as_of, person, Options::default())
 }
 
-/// [`evaluate`] with local choices.
+/// Like [`evaluate`], with site-specific options.
 #[must_use]
 pub fn evaluate_with<'a>(
     model: ScoreModel,
@@ -109,21 +113,23 @@ pub fn evaluate_with<'a>(
     }
 }
 
-/// A result names a version of its model that is not built in: it cannot be replayed here.
+/// The error returned when a result cannot be replayed because its model version is not built in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UnknownVersion {
-    /// Which model.
+    /// The model.
     pub model: ScoreModel,
     /// The version that is not built in.
     pub version: u16,
 }
 
-/// [`evaluate`] by the version that a result names: replaying it gives the same parts.
+/// Like [`evaluate`], using the model version recorded in a result, so that a replay produces the
+/// same components.
 ///
 /// # Errors
-/// [`UnknownVersion`] when the version is not built in.
+/// Returns [`UnknownVersion`] if the version is not built in.
 pub fn evaluate_version<'a>(
-    (model, version): (ScoreModel, u16),
+    model: ScoreModel,
+    version: u16,
     history: &'a dyn History,
     as_of: Timestamp,
     person: &Person,
@@ -144,8 +150,8 @@ pub fn evaluate_version<'a>(
     Ok(evaluate_with(model, history, as_of, person, options))
 }
 
-/// Whether the model's limits hold for adults only. Heart and respiratory rates that are normal in
-/// a small child would be alarms in all of these.
+/// Returns whether the model applies only to adults. In these models, heart and respiratory rates
+/// that are normal in a small child would raise alarms.
 #[must_use]
 pub const fn is_for_adults_only(model: ScoreModel) -> bool {
     match model {
@@ -158,7 +164,7 @@ pub const fn is_for_adults_only(model: ScoreModel) -> bool {
     }
 }
 
-/// The measures that a model reads; a change of any other cannot change its result.
+/// Returns the measures that a model reads. Other measures cannot affect its result.
 #[must_use]
 pub const fn depends_on(model: ScoreModel) -> &'static [Measure] {
     match model {

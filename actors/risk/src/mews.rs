@@ -1,13 +1,15 @@
 //! Modified Early Warning Score (Subbe 2001). Not for children.
 //!
-//! The original leaves a heart rate of exactly 40 undefined ("< 40", then "41-50"); here 40 and
-//! less score 2. It knows no confusion either: new confusion scores as "reacts to voice".
+//! The original leaves a heart rate of exactly 40 undefined ("< 40", then "41-50"); here 40 or less
+//! scores 2. It also has no category for confusion, so new confusion is scored as "reacts to
+//! voice".
 
 use schema_types::measure::Measure;
 use schema_types::score::{Band, ScoreModel};
 
+use crate::combine::combine;
 use crate::history::Observed;
-use crate::part::{Combination, Evaluation, Label, Part, combine};
+use crate::part::{Combination, Evaluation, Label, Part};
 use crate::reference;
 use crate::table::{Precision, Table};
 
@@ -65,7 +67,7 @@ pub(crate) fn evaluate<'a>(observed: &Observed<'a>) -> Option<Evaluation<'a>> {
     combine(label, observed, parts, Combination::Sum, band)
 }
 
-/// 5 and more was the trigger of the original; many sites act at 4.
+/// Returns the band for a score. The original trigger is 5 or more, but many sites act at 4.
 fn band(minimum: i32, _: &[Part<'_>]) -> Band {
     match minimum {
         5.. => Band::High,

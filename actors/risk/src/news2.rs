@@ -9,8 +9,9 @@ use schema_types::patient::MeasuredValue;
 use schema_types::score::{Band, Missing, ScoreModel};
 use smallvec::SmallVec;
 
+use crate::combine::combine;
 use crate::history::{Observed, Reading, input};
-use crate::part::{Combination, Evaluation, Inputs, Label, Part, RangedPart, combine};
+use crate::part::{Combination, Evaluation, Inputs, Label, Part, RangedPart};
 use crate::reference;
 use crate::table::{Precision, Table};
 
@@ -85,9 +86,9 @@ const TEMPERATURE: Table = Table {
     rows: &[(350, 3), (360, 1), (380, 0), (390, 1)],
     above: 2,
 };
-/// Room air, in percent; charted in whole numbers.
+/// The oxygen fraction of room air, in percent. Charts record it as an integer.
 const ROOM_AIR_PERCENT: i64 = 21;
-/// A single part of this many points is a red score.
+/// The points in a single parameter that constitute a red score.
 const RED_SCORE: i32 = 3;
 
 pub(crate) fn evaluate<'a>(observed: &Observed<'a>) -> Option<Evaluation<'a>> {
@@ -117,13 +118,14 @@ fn band(minimum: i32, parts: &[Part<'_>]) -> Band {
     }
 }
 
-/// Whether the patient breathes supplemental oxygen, and from which values that is known.
+/// Whether the patient receives supplemental oxygen, with the values that determined this.
 struct Oxygen<'a> {
     is_supplied: Result<bool, Missing>,
     inputs: Inputs<'a>,
 }
 
-/// Flow or inspired fraction, whichever is newer; of one instant, either one that says oxygen.
+/// Determines oxygen use from the flow or the inspired fraction, whichever is more recent. If both
+/// have the same time, either can indicate oxygen.
 fn oxygen<'a>(observed: &Observed<'a>) -> Oxygen<'a> {
     let sources = [Measure::OxygenFlow, Measure::InspiredOxygen];
     let readings = sources.map(|measure| (measure, observed.reading(measure)));
@@ -145,7 +147,8 @@ fn oxygen<'a>(observed: &Observed<'a>) -> Oxygen<'a> {
     Oxygen { is_supplied, inputs }
 }
 
-/// A flow is compared as it is (0.25 L/min is oxygen), a fraction in whole percent.
+/// Returns whether a value indicates supplemental oxygen. A flow is not rounded (0.25 L/min
+/// qualifies); a fraction is rounded to an integer percentage.
 fn supplies_oxygen(measure: Measure, value: Decimal) -> bool {
     if measure == Measure::OxygenFlow {
         value > Decimal::ZERO
@@ -166,9 +169,10 @@ fn supplemental_oxygen(oxygen: Oxygen<'_>) -> RangedPart<'_> {
     }
 }
 
-/// On scale 2 the points from 93 % up depend on whether oxygen is given. While that is unknown the
-/// part has no points but a range; its two ends belong to the two ends of the oxygen part, so that
-/// the ranges of both may be added.
+/// Scores oxygen saturation. On scale 2, the points for 93 % and above depend on whether oxygen is
+/// given. If that is unknown, the component has a range instead of points. As in the supplemental
+/// oxygen component, the lower bound assumes room air and the upper bound assumes oxygen, so the
+/// two ranges can be added.
 fn oxygen_saturation<'a>(observed: &Observed<'a>, oxygen: &Oxygen<'a>) -> RangedPart<'a> {
     let scale = match observed.reading(Measure::OxygenScale) {
         Reading::Fresh(scale) if scale.value == Decimal::TWO => scale,

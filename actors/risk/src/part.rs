@@ -1,28 +1,17 @@
-//! Parts of a result with the points that they can contribute, and their sum with its range. All
-//! borrow the values that they were made from; [`Evaluation`] becomes data when somebody keeps it.
+//! Score components, their possible points, and the total with its range. These types borrow their
+//! input values; an [`Evaluation`] is converted to owned data only when it is stored.
 
 use rust_decimal::Decimal;
-use schema_types::measure::Measure;
-use schema_types::patient::MeasuredValue;
 use schema_types::score::{Band, Missing, Score, ScoreInput, ScoreModel, ScorePart, ScoreResult};
 use schema_types::time::Timestamp;
 use smallvec::SmallVec;
 
-use crate::history::Observed;
+use crate::input::Input;
 
-/// A value that a part used, or found too old to use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Input<'a> {
-    /// What was measured.
-    pub measure: Measure,
-    /// The value.
-    pub value: &'a MeasuredValue,
-}
-
-/// The inputs of a part; nearly always few.
+/// The inputs of a component. There are usually only a few.
 pub(crate) type Inputs<'a> = SmallVec<[Input<'a>; 3]>;
 
-/// What one parameter contributed.
+/// The contribution of one parameter to a score.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Part<'a> {
     pub(crate) parameter: &'static str,
@@ -30,7 +19,8 @@ pub(crate) struct Part<'a> {
     pub(crate) inputs: Inputs<'a>,
 }
 
-/// A part of a result and the points it may stand for: one number if it is known.
+/// A score component with its range of possible points. The bounds are equal if the points are
+/// known.
 #[derive(Debug, Clone)]
 pub(crate) struct RangedPart<'a> {
     pub(crate) part: Part<'a>,
@@ -54,10 +44,10 @@ impl<'a> RangedPart<'a> {
     }
 }
 
-/// The parts of a result in table order; the longest table has seven.
+/// The components of a result, in table order. The longest table has seven.
 pub(crate) type Parts<'a> = SmallVec<[Part<'a>; 7]>;
 
-/// What a model says, with references to the values that it says it of.
+/// The result of a model, with references to its input values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Evaluation<'a> {
     pub(crate) label: Label,
@@ -69,7 +59,8 @@ pub struct Evaluation<'a> {
 }
 
 impl<'a> Evaluation<'a> {
-    /// What is kept of the result. `future_dated`: whether it was made from future-dated values.
+    /// Returns the summary of the result that is stored. `future_dated` indicates that it was
+    /// computed from future-dated values.
     #[must_use]
     pub fn result(&self, future_dated: bool) -> ScoreResult {
         ScoreResult {
@@ -84,7 +75,7 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// The result with its parts and copies of its inputs.
+    /// Returns the result with its components and copies of its inputs.
     #[must_use]
     pub fn to_score(&self) -> Score {
         let input = |input: &Input<'_>| ScoreInput {
@@ -109,62 +100,30 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Every input of every part, in the order of the parts.
+    /// Returns the inputs of all components, in component order.
     pub fn inputs(&self) -> impl Iterator<Item = Input<'a>> {
         self.parts.iter().flat_map(|part| part.inputs.iter().copied())
     }
 
-    /// The input that was observed last; of several at one instant the last in order.
+    /// Returns the most recently observed input. Ties go to the last input in order.
     #[must_use]
     pub fn newest_input(&self) -> Option<Input<'a>> {
         self.inputs().max_by_key(|input| input.value.effective_at)
     }
 }
 
-/// How the parts of a model make a total.
+/// The method of combining a model's components into a total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Combination {
-    /// All points together.
+    /// The sum of all points.
     Sum,
-    /// The most serious part.
+    /// The points of the most severe component.
     Highest,
 }
 
-/// The model and version that a result carries.
+/// The model and version recorded in a result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Label {
     pub(crate) model: ScoreModel,
     pub(crate) version: u16,
-}
-
-/// The result of a model from its parts; `None` when no part has an input, of whatever age.
-pub(crate) fn combine<'a>(
-    label: Label,
-    observed: &Observed<'a>,
-    ranged: impl IntoIterator<Item = RangedPart<'a>>,
-    combination: Combination,
-    band: fn(i32, &[Part<'_>]) -> Band,
-) -> Option<Evaluation<'a>> {
-    let mut parts = Parts::new();
-    let mut total: Option<(i32, i32)> = None;
-    for RangedPart { part, lowest, highest } in ranged {
-        total = Some(match (total, combination) {
-            (None, _) => (lowest, highest),
-            (Some((low, high)), Combination::Sum) => (low + lowest, high + highest),
-            (Some((low, high)), Combination::Highest) => (low.max(lowest), high.max(highest)),
-        });
-        parts.push(part);
-    }
-    if parts.iter().all(|part| part.inputs.is_empty()) {
-        return None;
-    }
-    let (minimum, maximum) = total?;
-    Some(Evaluation {
-        label,
-        as_of: observed.as_of(),
-        minimum: Decimal::from(minimum),
-        maximum: Decimal::from(maximum),
-        band: band(minimum, &parts),
-        parts,
-    })
 }

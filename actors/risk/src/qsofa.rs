@@ -1,16 +1,16 @@
-//! Quick SOFA (Sepsis-3, 2016): one point each for fast breathing, low pressure and altered
-//! mentation; positive from 2. Mentation is altered when the Glasgow coma scale or ACVPU, each
-//! while fresh, says so.
+//! Quick SOFA (Sepsis-3, 2016): one point each for a high respiratory rate, low blood pressure and
+//! altered mentation. A score of 2 or more is positive. Altered mentation is detected from a fresh
+//! Glasgow coma scale or ACVPU value.
 
 use schema_types::measure::Measure;
 use schema_types::score::{Band, ScoreModel};
 
-use crate::AlteredMentation;
+use crate::combine::combine;
 use crate::criteria::{BinaryPart, Criterion, Edge};
 use crate::history::Observed;
-use crate::part::{Combination, Evaluation, Label, Part, combine};
-use crate::reference;
+use crate::part::{Combination, Evaluation, Label, Part};
 use crate::table::Precision;
+use crate::{AlteredMentation, reference};
 
 pub(crate) const DEPENDS_ON: &[Measure] = &[
     Measure::RespiratoryRate,
@@ -81,7 +81,7 @@ pub(crate) fn evaluate<'a>(
     combine(label, observed, parts, Combination::Sum, band)
 }
 
-/// Two of the three criteria.
+/// The minimum positive score: two of the three criteria.
 const POSITIVE_MIN: i32 = 2;
 
 fn band(minimum: i32, _: &[Part<'_>]) -> Band {

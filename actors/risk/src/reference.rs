@@ -1,10 +1,10 @@
-//! Where each model comes from and which version of its rules is built in.
+//! Citations and built-in rule versions of the models.
 
 use schema_types::score::ScoreModel;
 
 use crate::AlteredMentation;
 
-/// The publication that a model's tables were taken from.
+/// Returns the publication that is the source of a model's tables.
 #[must_use]
 pub const fn citation(model: ScoreModel) -> &'static str {
     match model {
@@ -17,8 +17,8 @@ pub const fn citation(model: ScoreModel) -> &'static str {
     }
 }
 
-/// The version of a model's tables and rules, as results carry it. A change of any table, edge or
-/// rule takes a new number; numbers are never reused.
+/// Returns the version of a model's tables and rules, as recorded in results. Any change to a
+/// table, threshold or rule requires a new number, and numbers are never reused.
 #[must_use]
 pub const fn version(model: ScoreModel) -> u16 {
     match model {
@@ -31,7 +31,7 @@ pub const fn version(model: ScoreModel) -> u16 {
     }
 }
 
-/// The version of qSOFA for each reading of altered mentation.
+/// Returns the qSOFA version for a definition of altered mentation.
 #[must_use]
 pub const fn qsofa_version(rule: AlteredMentation) -> u16 {
     match rule {
@@ -73,6 +73,6 @@ pub const CRITICAL_LIMITS: &str = "Kost GJ. Critical limits for urgent clinician
 pub const EMERGENCY_TEAM: &str = "Hillman K et al. Introduction of the medical emergency team \
     (MET) system: a cluster-randomised controlled trial (MERIT). Lancet 2005;365:2091-2097";
 
-/// Lactate that calls for immediate resuscitation.
+/// The source of the lactate level that requires immediate resuscitation.
 pub const SURVIVING_SEPSIS: &str = "Levy MM, Evans LE, Rhodes A. The Surviving Sepsis Campaign \
     bundle: 2018 update. Intensive Care Med 2018;44:925-928";

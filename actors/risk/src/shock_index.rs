@@ -1,6 +1,7 @@
-//! Shock index: heart rate over systolic pressure. Bands use the exact ratio by cross
-//! multiplication; the stored value is rounded. Points of its one part: 0 below 0.9, 1 from 0.9,
-//! 2 from 1.0. While an input is missing, the range spans its plausible values.
+//! Shock index: heart rate divided by systolic pressure. Bands compare the exact ratio by
+//! cross-multiplication; the stored value is rounded. The single component scores 0 below 0.9, 1
+//! from 0.9 and 2 from 1.0. If an input is missing, the range covers all plausible values of that
+//! input.
 
 use rust_decimal::Decimal;
 use schema_types::measure::Measure;
@@ -14,7 +15,7 @@ use crate::table::round;
 
 pub(crate) const DEPENDS_ON: &[Measure] = &[Measure::HeartRate, Measure::SystolicPressure];
 
-/// Ten times the ratio from which each band holds, with its points; reference::SHOCK_INDEX.
+/// The minimum ratio of each band, in tenths, with its points. See reference::SHOCK_INDEX.
 const THRESHOLDS_TENTHS: &[(i64, i32, Band)] = &[(10, 2, Band::High), (9, 1, Band::Medium)];
 
 /// Heart rate and systolic pressure.
@@ -25,10 +26,13 @@ struct Ratio {
 }
 
 impl Ratio {
-    /// Plausible pressures are at least 1 mm\[Hg\], so that this never divides by zero.
+    /// Returns the rounded ratio. Plausible pressures are at least 1 mm\[Hg\], so the divisor is
+    /// never zero.
     fn rounded(self) -> Decimal {
-        // A quotient without end is slow to find; an exact one has a precision of its own.
-        if let Some((rate, pressure)) = self.whole()
+        // If the quotient has more than two decimal places, compute it with integer arithmetic,
+        // because decimal division is slow for such quotients. Other quotients use decimal division
+        // and keep their own number of decimal places.
+        if let Some((rate, pressure)) = self.as_integers()
             && (rate * 100) % pressure != 0
         {
             let hundredths = (rate * 200 + pressure) / (pressure * 2);
@@ -37,8 +41,9 @@ impl Ratio {
         round(self.heart_rate / self.systolic_pressure, SHOCK_INDEX_DECIMALS)
     }
 
-    /// Both as whole numbers, if they are: as they nearly always are, and much faster.
-    fn whole(self) -> Option<(i64, i64)> {
+    /// Returns both values as integers, if possible. This is nearly always the case, and integer
+    /// arithmetic is much faster.
+    fn as_integers(self) -> Option<(i64, i64)> {
         let whole = |value: Decimal| {
             let number = i32::try_from(value.mantissa()).ok().filter(|_| value.scale() == 0)?;
             (number > 0).then_some(i64::from(number))
@@ -47,7 +52,7 @@ impl Ratio {
     }
 
     fn grade(self) -> (i32, Band) {
-        let whole = self.whole();
+        let whole = self.as_integers();
         let reached = THRESHOLDS_TENTHS.iter().find(|(tenths, _, _)| {
             if let Some((rate, pressure)) = whole {
                 return rate * 10 >= pressure * tenths;
@@ -96,7 +101,8 @@ pub(crate) fn evaluate<'a>(observed: &Observed<'a>) -> Option<Evaluation<'a>> {
     })
 }
 
-/// The lowest and highest value that a measure can have, given what is known of it.
+/// Returns the lowest and highest possible value of a measure: the value itself if available,
+/// otherwise the plausible range.
 fn bounds(measure: Measure, value: Result<Decimal, Missing>) -> (Decimal, Decimal) {
     let (low, high) = measure.plausible();
     value.map_or((Decimal::from(low), Decimal::from(high)), |value| (value, value))
@@ -107,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_numbers_give_what_decimals_give() {
+    fn integer_and_decimal_arithmetic_agree() {
         for heart_rate in 1..=350_i64 {
             for systolic_pressure in [1_i64, 3, 7, 8, 16, 64, 80, 99, 100, 120, 125, 200, 349, 350]
             {

@@ -1,13 +1,14 @@
-//! Systemic inflammatory response syndrome (1992): four criteria, all strict, positive from 2.
-//! Laboratory values are compared as reported: the definition counts whole cells per cubic
-//! millimetre, finer than any rounding of 10*9/L would be.
+//! Systemic inflammatory response syndrome (SIRS, 1992): four criteria with strict thresholds. A
+//! score of 2 or more is positive. Laboratory values are not rounded, because the definition uses
+//! cells per cubic millimetre, which is finer than any rounding of 10*9/L.
 
 use schema_types::measure::Measure;
 use schema_types::score::{Band, ScoreModel};
 
+use crate::combine::combine;
 use crate::criteria::{BinaryPart, Criterion, Edge};
 use crate::history::Observed;
-use crate::part::{Combination, Evaluation, Label, Part, combine};
+use crate::part::{Combination, Evaluation, Label, Part};
 use crate::reference;
 use crate::table::Precision;
 
@@ -20,7 +21,7 @@ pub(crate) const DEPENDS_ON: &[Measure] = &[
     Measure::Bands,
 ];
 
-/// reference::SIRS; edges as in the MIT-LCP derivation for MIMIC.
+/// See reference::SIRS. The thresholds follow the MIT-LCP derivation for MIMIC.
 const PARTS: &[BinaryPart] = &[
     BinaryPart {
         parameter: "temperature",

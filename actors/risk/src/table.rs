@@ -1,4 +1,4 @@
-//! A scoring table as data: rounding precision, rows from the lowest value up, points.
+//! Scoring tables: a rounding precision and ascending rows of thresholds with their points.
 
 use rust_decimal::{Decimal, RoundingStrategy};
 use schema_types::measure::Measure;
@@ -24,7 +24,8 @@ impl Precision {
         }
     }
 
-    /// The rounded value in units of the last decimal: 37.15 at one decimal is 372.
+    /// Returns the rounded value in units of the last decimal place: 37.15 at one decimal place is
+    /// 372.
     pub(crate) fn units(self, value: Decimal) -> i64 {
         units(value, self.decimals())
     }
@@ -35,14 +36,15 @@ pub(crate) fn round(value: Decimal, decimals: u32) -> Decimal {
     value.round_dp_with_strategy(decimals, RoundingStrategy::MidpointAwayFromZero)
 }
 
-/// Rounds half away from zero and counts in units of the last of `decimals`; saturates.
+/// Rounds half away from zero to `decimals` places and returns the result in units of the last
+/// place. Saturates on overflow.
 fn units(value: Decimal, decimals: u32) -> i64 {
     let (mantissa, scale) = (value.mantissa(), value.scale());
     let units = if let Some(missing) = decimals.checked_sub(scale) {
         mantissa.saturating_mul(10_i128.pow(missing))
     } else {
         let one = 10_i128.pow(scale - decimals);
-        // Narrow numbers are divided much faster.
+        // Division of `i64` is much faster than division of `i128`.
         match (i64::try_from(mantissa), i64::try_from(one)) {
             (Ok(mantissa), Ok(one)) if mantissa.abs() < i64::MAX / 2 && one < i64::MAX / 2 => {
                 i128::from((mantissa + one / 2 * mantissa.signum()) / one)
@@ -56,33 +58,33 @@ fn units(value: Decimal, decimals: u32) -> i64 {
 /// One parameter of a model.
 #[derive(Debug)]
 pub(crate) struct Table {
-    /// Name of the part in results.
+    /// The name of the component in results.
     pub(crate) parameter: &'static str,
-    /// What is read.
+    /// The measure that is scored.
     pub(crate) measure: Measure,
     /// Rounding, and the unit of the rows: tenths for [`Precision::Tenth`].
     pub(crate) precision: Precision,
-    /// `(largest value that still belongs to the row, points)`, ascending.
+    /// Pairs of `(inclusive upper bound, points)`, in ascending order.
     pub(crate) rows: &'static [(i64, i32)],
     /// Points above the last row.
     pub(crate) above: i32,
 }
 
 impl Table {
-    /// The points of a value.
+    /// Returns the points for a value.
     pub(crate) fn points(&self, value: Decimal) -> i32 {
         let units = self.precision.units(value);
         let row = self.rows.iter().find(|(at_most, _)| units <= *at_most);
         row.map_or(self.above, |(_, points)| *points)
     }
 
-    /// The fewest and the most points that any value can get.
+    /// Returns the minimum and maximum points in the table.
     pub(crate) fn range(&self) -> (i32, i32) {
         let points = self.rows.iter().map(|(_, points)| *points);
         points.fold((self.above, self.above), |(low, high), p| (low.min(p), high.max(p)))
     }
 
-    /// The part of a result, scored or with its range.
+    /// Returns the score component: its points, or its range if the value is missing.
     pub(crate) fn part<'a>(&self, observed: &Observed<'a>) -> RangedPart<'a> {
         let reading = observed.reading(self.measure);
         let inputs = reading.value().map(|value| input(self.measure, value)).into_iter().collect();
@@ -98,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn units_are_the_rounded_value() {
+    fn units_match_the_rounded_value() {
         let numbers = [
             "0",
             "0.4",

@@ -1,24 +1,26 @@
-//! Learned models: boosted trees as a plain table, which `deploy/models/train.py` writes.
+//! Machine-learning models: gradient-boosted trees in a plain table format, written by
+//! `deploy/models/train.py`.
 //!
-//! [`Model::read`] takes the file and refuses what is not whole; [`features`] makes its inputs from
-//! a patient's values; [`Model::predict`] gives a probability with the same bits on every machine;
-//! [`drift`] says whether the patients of today are still those that the model learned from.
-//! Nothing here learns, and nothing here raises an alert: a model that is on trial is computed
-//! beside the scores, for those who judge it.
+//! [`Model::read`] parses and validates a model file. [`features`] computes the inputs from a
+//! patient's values. [`Model::predict`] returns a probability that is bit-identical on every
+//! machine. [`drift`] measures how far current patients differ from the training population. This
+//! module neither trains models nor raises alerts: a model under evaluation runs in shadow mode
+//! alongside the scores, for review.
 //!
-//! Floating point is used with basic operations alone, which every machine rounds alike (DET-1).
+//! Only basic floating-point operations are used, because every machine rounds them identically
+//! (DET-1).
 
 mod arithmetic;
 mod calibration;
 mod drift;
+mod error;
 mod features;
 mod file;
 pub mod limits;
 mod model;
-mod refused;
 mod tree;
 
 pub use drift::{Drift, Outcomes, Tally, drift};
+pub use error::{ModelFileError, Reason};
 pub use features::{Feature, Window, features};
 pub use model::{Model, Prediction, Status};
-pub use refused::{Reason, Refused};

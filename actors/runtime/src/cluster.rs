@@ -1,5 +1,5 @@
-//! The node among others: commands go to the owner of their shard, shards come and go, and groups
-//! take effect on several entities at once, wherever they live.
+//! Cluster support: forwards commands to the owner of their shard, acquires and releases shards,
+//! and applies command groups atomically to entities on any node.
 
 pub(crate) mod backoff;
 pub(crate) mod forward;

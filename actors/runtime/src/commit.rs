@@ -1,5 +1,5 @@
-//! How what was decided becomes durable: admission, ownership of shards, audit logs, and the one
-//! committer that puts the units of many actors into one transaction.
+//! Makes decisions durable: admission control, shard ownership, audit logs, and the single
+//! committer that batches the units of many actors into one transaction.
 
 pub(crate) mod admission;
 pub(crate) mod audit_log;

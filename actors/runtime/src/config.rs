@@ -1,4 +1,5 @@
-//! What the runtime is told when it starts. Read once; no environment is consulted here.
+//! The runtime configuration. It is read once at startup; this module does not read environment
+//! variables.
 
 use crate::limits;
 
@@ -7,31 +8,35 @@ use crate::limits;
 pub struct RuntimeConfig {
     /// The node's name in `own/{shard}` rows. Default `node-1`.
     pub node: String,
-    /// Equal ranges of the hash space; fixed when a data directory is created. Default 16.
+    /// The number of equal ranges of the hash space. Fixed when a data directory is created.
+    /// Default 16.
     pub shards: u16,
-    /// Whether the node claims every shard when it starts; a cluster gives them out one by one.
-    /// Default yes.
+    /// Whether the node claims every shard at startup. In a cluster, shards are assigned
+    /// individually instead. Default `true`.
     pub opens_all_shards: bool,
-    /// Public keys of other nodes whose audit heads count (AUD-2). Default none.
+    /// The public keys of other nodes whose audit tree heads are trusted (AUD-2). Empty by default.
     pub trusted_audit_keys: Vec<[u8; 32]>,
-    /// Entities of one kind kept resident. Past it, idle ones are put to sleep; past it by a
-    /// quarter or by `in_flight_max`, whichever is more, entities that sleep are refused as
-    /// overloaded until others do. Default 50 000.
+    /// The target number of resident entities of each kind. Above it, idle entities are passivated.
+    /// If the number of resident entities exceeds the target by a quarter or by `in_flight_max`,
+    /// whichever is greater, commands for non-resident entities are rejected as overloaded until
+    /// other entities are passivated. Default 50 000.
     pub resident_entities_max: u64,
-    /// Idle time after which an entity is put to sleep, seconds. Default 600.
+    /// The idle time after which an entity is passivated, in seconds. Default 600.
     pub idle_seconds_max: u64,
-    /// Commands in flight on the node. Default [`limits::NODE_IN_FLIGHT_MAX`].
+    /// The maximum number of commands in flight on the node. Default
+    /// [`limits::NODE_IN_FLIGHT_MAX`].
     pub in_flight_max: usize,
-    /// Commands in flight per entity. Default [`limits::ENTITY_IN_FLIGHT_MAX`].
+    /// The maximum number of commands in flight per entity. Default
+    /// [`limits::ENTITY_IN_FLIGHT_MAX`].
     pub entity_in_flight_max: u32,
-    /// Units in one transaction. Default [`limits::BATCH_UNITS_MAX`]; 1 gives every command a
-    /// commit of its own, to measure what batching is worth.
+    /// The maximum number of units in one transaction. Default [`limits::BATCH_UNITS_MAX`]. A value
+    /// of 1 commits each command separately, which is useful for measuring the benefit of batching.
     pub batch_units_max: usize,
     /// Events between snapshots of an entity. Default 64.
     pub snapshot_interval_events: u32,
     /// Time a caller waits for a durable result, milliseconds. Default 30 000.
     pub deadline_ms: u64,
-    /// How often due timers are looked for, milliseconds. Default 200.
+    /// The polling interval for due timers, in milliseconds. Default 200.
     pub timer_interval_ms: u64,
 }
 

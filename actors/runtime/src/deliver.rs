@@ -1,4 +1,4 @@
-//! What follows from commits by itself: messages between entities, and timers that are due.
+//! Background delivery of the effects of commits: messages between entities, and due timers.
 
 mod device_values;
 pub(crate) mod outbox;

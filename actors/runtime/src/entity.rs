@@ -1,5 +1,5 @@
-//! The entities of this node: one supervised actor each, started from the store, that decides its
-//! commands in order and sleeps when it is idle.
+//! The entities on this node. Each has one supervised actor that is loaded from the store, decides
+//! its commands in order and is passivated when idle.
 
 pub(crate) mod access;
 pub(crate) mod activation;

@@ -1,4 +1,4 @@
-//! Why a command did not get its result, as values with stable codes.
+//! Errors for commands and reads, with stable error codes.
 
 use actors_core::{DecodeError, Rejection};
 use actors_store::{CommitError, ReadError};
@@ -6,58 +6,58 @@ use schema_types::error_code::ErrorCode;
 
 use crate::limits::RETRY_AFTER_MS;
 
-/// Why a command or a read did not get its result.
+/// The reason why a command or read failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
-    /// The entity refused; audited, no effect.
+    /// The entity rejected the command. The rejection is audited and has no effect.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// No room for more work now (LIM-1); nothing was done.
-    #[error("no room for more work: {what}; retry after {retry_after_ms} ms")]
+    /// The node has no capacity for more work (LIM-1). The command had no effect.
+    #[error("overloaded: {what}; retry after {retry_after_ms} ms")]
     Overloaded {
-        /// Which limit was reached.
+        /// The limit that was reached.
         what: &'static str,
-        /// When to try again.
+        /// The time to wait before retrying.
         retry_after_ms: u64,
     },
-    /// The command's name was used before with other content (ONCE-1); no effect.
+    /// The command id was already used with different content (ONCE-1). The command had no effect.
     #[error("command id was used before with other content")]
     CommandIdReused,
-    /// A row that the command needs absent is there, or the other way round; no effect.
-    #[error("a precondition of the command does not hold")]
+    /// A row that must be absent exists, or a required row is missing. The command had no effect.
+    #[error("a precondition of the command is not met")]
     Precondition,
-    /// The actor failed while it worked on the command; retry with the same id.
+    /// The actor failed while processing the command. Retry with the same id.
     #[error("entity failed and was restarted from the store")]
     EntityFailed,
     /// The command took longer than its deadline; retry with the same id to learn the outcome.
     #[error("deadline exceeded, outcome unknown")]
     OutcomeUnknown,
-    /// The store stopped for good.
+    /// The store has stopped permanently.
     #[error("store stopped: {reason}")]
     StoreStopped {
-        /// First cause.
+        /// The original cause.
         reason: String,
     },
-    /// The disk is full; nothing was done.
+    /// The disk is full. The command had no effect.
     #[error("disk is full")]
     DiskFull,
-    /// Stored bytes are damaged; they are never served.
-    #[error("stored data are damaged: {place}")]
+    /// Stored data is corrupt. Corrupt data is never served.
+    #[error("stored data is corrupt: {place}")]
     Damaged {
-        /// Where, never a key.
+        /// The location of the corruption. It never contains a key.
         place: String,
     },
-    /// The command is larger than one transaction can be.
+    /// The command exceeds the maximum transaction size.
     #[error("command is too large: {bytes} bytes")]
     TooLarge {
         /// Size of its mutations.
         bytes: usize,
     },
-    /// The entity's shard is not served by this node, or no longer (OWN-1); nothing was done.
-    /// Its owner takes the command.
+    /// This node does not serve the entity's shard (OWN-1). The command had no effect and should be
+    /// sent to the shard's owner.
     #[error("the shard is served elsewhere")]
     NotServed {
-        /// The shard, as far as this node knows it.
+        /// The shard, if this node can identify it.
         shard: Option<u16>,
     },
     /// The node is shutting down.
@@ -65,7 +65,7 @@ pub enum SubmitError {
     ShuttingDown,
 }
 
-/// What is said when a commit met another one, above all the claim of another owner.
+/// The limit name reported when a commit conflicts with another, typically a new owner's claim.
 const CONFLICTING_COMMITS: &str = "conflicting commits";
 
 impl SubmitError {
@@ -73,23 +73,24 @@ impl SubmitError {
         Self::Overloaded { what: CONFLICTING_COMMITS, retry_after_ms: RETRY_AFTER_MS }
     }
 
-    /// Whether the command was not done because of another commit, above all one of another owner:
-    /// it can be submitted again at once, where the owner is now.
+    /// Returns whether the command failed because of another commit, typically a new owner's. It
+    /// can be resubmitted immediately to the current owner.
     #[must_use]
-    pub fn was_given_back(&self) -> bool {
+    pub fn should_resubmit(&self) -> bool {
         let is_conflict = |what: &str| what == CONFLICTING_COMMITS;
         matches!(self, Self::NotServed { .. })
             || matches!(self, Self::Overloaded { what, .. } if is_conflict(what))
     }
 
-    /// What is told to who does not look for owners: that a shard is elsewhere is a word between
-    /// nodes (OWN-1).
+    /// Converts the error for callers that do not route by owner. A moved shard is reported as a
+    /// conflict, because ownership is internal to the cluster (OWN-1).
     pub(crate) fn for_callers(self) -> Self {
         if matches!(self, Self::NotServed { .. }) { Self::conflicting() } else { self }
     }
 
-    /// Whether it promises that the command had no effect, for a reason that is not the command's.
-    pub(crate) const fn says_nothing_was_done(&self) -> bool {
+    /// Returns whether the error guarantees that the command had no effect, for a reason other than
+    /// a rejection of the command itself.
+    pub(crate) const fn guarantees_no_effect(&self) -> bool {
         matches!(
             self,
             Self::Overloaded { .. }
@@ -100,7 +101,7 @@ impl SubmitError {
         )
     }
 
-    /// The stable code.
+    /// Returns the stable error code.
     #[must_use]
     pub const fn code(&self) -> ErrorCode {
         match self {
@@ -119,7 +120,7 @@ impl SubmitError {
         }
     }
 
-    /// Whether the same command may succeed later without any change.
+    /// Returns whether the same command may succeed if it is retried later.
     #[must_use]
     pub const fn is_transient(&self) -> bool {
         matches!(
@@ -144,7 +145,7 @@ impl From<ReadError> for SubmitError {
             ReadError::Corrupt { place } => Self::Damaged { place },
             ReadError::Stopped { reason } => Self::StoreStopped { reason },
             ReadError::Failed { .. } => Self::Overloaded {
-                what: "store that cannot be read now",
+                what: "store temporarily unreadable",
                 retry_after_ms: RETRY_AFTER_MS,
             },
         }

@@ -1,22 +1,23 @@
-//! The shell around the pure entities: the only user of ractor. It hosts one supervised actor per
-//! entity, admits and routes commands, commits many actors' units at once, keeps the audit logs,
-//! delivers outbox messages and timers, and puts idle entities to sleep.
+//! The actor runtime that hosts the pure entities, and the only crate that uses ractor. It runs one
+//! supervised actor per entity, admits and routes commands, commits the units of many actors in
+//! batches, maintains the audit logs, delivers outbox messages and timers, and passivates idle
+//! entities.
 //!
-//! Nothing here knows a protocol or a clinical rule.
+//! This crate contains no protocol or clinical logic.
 //!
-//! The crate has rooms, one above the other. A room uses what is below it and never what is above;
-//! `deploy/xtask` checks that. From the ground up:
+//! The crate is organised in layers. A layer may use only the layers below it, which `deploy/xtask`
+//! enforces. From the lowest layer up:
 //!
-//! | room | what happens there |
+//! | layer | responsibility |
 //! |---|---|
-//! | `error` `limits` `config` `metrics` | the words of all rooms |
-//! | `rows` | what is stored, and how it is read and written |
-//! | `commit` | units of many actors become durable in one transaction |
-//! | `entity` | an actor takes commands, decides, and sleeps when it is idle |
-//! | `cluster` | commands find their owner, shards come and go, groups take effect together |
+//! | `error` `limits` `config` `metrics` | types shared by all layers |
+//! | `rows` | the stored rows, and how to read and write them |
+//! | `commit` | commits the units of many actors in one transaction |
+//! | `entity` | actors that decide commands and are passivated when idle |
+//! | `cluster` | command forwarding, the shard lifecycle and atomic groups |
 //! | `deliver` | messages between entities and timers |
-//! | `read` | searches, the audit trail, what a node has in hand |
-//! | `runtime` | all of it put together, and what applications may ask |
+//! | `read` | searches, the audit trail and node resource usage |
+//! | `runtime` | assembles the layers and provides the public API |
 
 mod cluster;
 mod commit;
@@ -46,12 +47,14 @@ pub use entity::access::AccessRequest;
 pub use entity::command::{Attachments, Outcome};
 pub use entity::residents::HostedEntity;
 pub use error::SubmitError;
-pub use read::page_view::{Glance, PageView};
+pub use read::page_view::{PageAccess, PageView};
 pub use read::usage::Usage;
-pub use read::{habits, older, older_writers, pace, query, reindex, scan, trail};
+pub use read::{
+    access_anomalies, index_backfill, legacy_writers, pace, query, reindex, scan, trail,
+};
 pub use rows::owners::{StoredShard, stored_shards};
 pub use rows::{
-    Host, alike, blob, calls, entity_ref, found, found_people, live, load, moments, stays,
-    ward_load,
+    Host, blob, calls, demographics_index, encounter_backfill, entity_ref, live, load, match_index,
+    resource_index, time_index, ward_load,
 };
-pub use runtime::{Runtime, RuntimeParts, noted_audit_keys, notes, secrets};
+pub use runtime::{Runtime, RuntimeParts, notes, registered_audit_keys, secrets};

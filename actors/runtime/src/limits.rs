@@ -1,157 +1,179 @@
-//! Every limit of the runtime, by name (LIM-1). Past one, callers get `Overloaded`.
+//! The runtime's limits (LIM-1). Callers that exceed a limit get `Overloaded`.
 
-/// Commands of one entity that may wait or be in flight at once.
+/// The maximum number of commands waiting or in flight per entity.
 pub const ENTITY_IN_FLIGHT_MAX: u32 = 512;
-/// Commands of one node that may wait or be in flight at once.
+/// The maximum number of commands waiting or in flight per node.
 pub const NODE_IN_FLIGHT_MAX: usize = 16_384;
-/// Units that may wait for the committer.
+/// The maximum number of units queued for the committer.
 pub const COMMIT_QUEUE_UNITS_MAX: usize = 32_768;
-/// Units in one transaction.
+/// The maximum number of units in one transaction.
 pub const BATCH_UNITS_MAX: usize = 4_096;
-/// Bytes of mutations after which a batch is closed.
+/// The total size of mutations, in bytes, at which a batch is closed.
 pub const BATCH_BYTES_WANTED_MAX: usize = 1_000_000;
-/// Reads of one kind that a batch has under way at once, before it is sent.
+/// The maximum number of concurrent reads of one kind while a batch is prepared.
 pub const BATCH_READS_AT_ONCE_MAX: usize = 256;
-/// Owner rows that a batch may read for each that it needs, to get them all with one read.
+/// A batch reads the owner rows of its shards with a single range read if that range has at most
+/// this many rows for each row needed.
 pub const OWNERS_READ_ALONG_MAX: usize = 16;
-/// Time that the store should take for one batch, where smaller ones end sooner, microseconds.
+/// The target commit time for one batch, in microseconds. It applies only if smaller batches
+/// complete sooner.
 pub const BATCH_MICROS_WANTED_MAX: u64 = 25_000;
-/// How long it is believed what batches of a size took, microseconds.
-pub const BATCH_TIME_KNOWN_MICROS_MAX: u64 = 10_000_000;
-/// Bytes above which bodies are written ahead of the atomic commit that refers to them.
+/// The time for which the measured cost of a batch size remains valid, in microseconds.
+pub const BATCH_COST_AGE_MICROS_MAX: u64 = 10_000_000;
+/// The size in bytes above which bodies are written before the atomic commit that refers to them.
 pub const UNIT_INLINE_BYTES_MAX: usize = 2_000_000;
-/// Bytes of the rows of one decision up to which they are laid together in memory.
-pub const ROWS_TOGETHER_BYTES_MAX: usize = 16_384;
-/// Bytes of a value stored in place; longer ones are stored by digest in chunks.
+/// The maximum size in bytes of a decision's rows that are copied into one contiguous allocation.
+pub const ROWS_CONTIGUOUS_BYTES_MAX: usize = 16_384;
+/// The maximum size in bytes of an inline value. Larger values are stored in chunks, addressed by
+/// digest.
 pub const VALUE_INLINE_BYTES_MAX: usize = 90_000;
-/// Bytes of one staging transaction.
+/// The maximum size in bytes of one staging transaction.
 pub const STAGE_BYTES_MAX: usize = 900_000;
-/// Room that an idle actor keeps for the names of commands whose marks are not durable yet.
+/// The number of entries that an idle actor keeps allocated in its list of commands whose
+/// idempotency records are not yet durable.
 pub const RECENT_COMMANDS_KEPT: usize = 1;
-/// Commands of one entity of which its actor knows that they have a mark, in two bytes each. An
-/// entity with more has a mark looked up for every command.
-pub const MARKS_KNOWN_MAX: usize = 4_096;
-/// Marks that are listed for each that was looked up; so many rows of a range cost about one read.
-pub const MARKS_LISTED_PER_READ: usize = 32;
-/// Messages that one decision may send.
+/// The maximum number of idempotency keys that an actor caches, at two bytes each. An entity with
+/// more keys needs a store lookup for every command.
+pub const IDEMPOTENCY_KEYS_CACHED_MAX: usize = 4_096;
+/// When an actor lists its idempotency records, it reads at most this many for each individual
+/// lookup made so far. A range read of this many rows costs about as much as one lookup.
+pub const IDEMPOTENCY_ROWS_PER_READ: usize = 32;
+/// The maximum number of messages that one decision may send.
 pub const SENDS_PER_COMMAND_MAX: usize = 1_023;
-/// Outbox messages that may wait in one lane in memory; more wait in the store.
+/// The maximum number of outbox messages queued in memory per lane. Further messages wait in the
+/// store.
 pub const OUTBOX_LANE_MAX: usize = 1_024;
-/// Commands of one source to one entity that wait for each other on a node that sends them on.
-pub const ORDER_LINE_MAX: usize = 1_024;
-/// Tables that keep their order, so that few commands meet at one lock.
+/// The maximum number of commands from one source to one entity that a forwarding node queues to
+/// preserve their order.
+pub const ORDER_QUEUE_MAX: usize = 1_024;
+/// The number of tables of command queues. Several tables reduce lock contention.
 pub const ORDER_TABLES: usize = 64;
 /// Lanes of the outbox dispatcher; messages of one sender share a lane and keep their order.
 pub const OUTBOX_LANES: usize = 64;
-/// Journal rows that one step of a reattribution of device values reads.
+/// The maximum number of journal rows read in one step of reattributing device values.
 pub const REATTRIBUTION_ROWS_MAX: usize = 256;
-/// Values after which such a step reads no further row.
+/// The number of values after which a reattribution step stops reading.
 pub const REATTRIBUTION_VALUES_MAX: usize = 512;
-/// Bytes of journal rows after which such a step reads no further row.
+/// The number of journal bytes after which a reattribution step stops reading.
 pub const REATTRIBUTION_BYTES_MAX: usize = 1 << 20;
-/// Timers fired per shard and turn.
+/// The maximum number of timers fired per shard and iteration.
 pub const TIMERS_PER_TURN_MAX: usize = 256;
-/// How often a node whose store is full looks whether there is room again, in milliseconds.
-pub const ROOM_LOOK_MS: u64 = 1_000;
-/// Entities that the passivator may be told about at once; the rest waits for its sweep.
+/// The interval at which a node with a full store probes for free space, in milliseconds.
+pub const FREE_SPACE_PROBE_MS: u64 = 1_000;
+/// The capacity of the passivator's eviction queue. Entities that do not fit are found by its
+/// sweep.
 pub const PASSIVATION_QUEUE_MAX: usize = 4_096;
-/// Keys of one page when a range is read to its end.
+/// The page size, in keys, for reading an entire range.
 pub const PAGE_ITEMS_MAX: usize = 1_000;
-/// Events that are folded again to repeat an answer; behind more of them a repeat is told without.
+/// The maximum number of events replayed to reconstruct the reply to a duplicate command. If more
+/// are needed, the duplicate is reported without a reply.
 pub const REPEAT_EVENTS_MAX: u64 = 4_096;
-/// Journal rows that a timeline or replay reads for one request.
+/// The maximum number of journal rows read for one timeline or replay request.
 pub const REPLAY_ROWS_MAX: usize = 1_000_000;
-/// Bytes of a source, a command id, a principal, a purpose or an operation, each.
+/// The maximum length in bytes of a source, command id, principal, purpose or operation.
 pub const NAME_BYTES_MAX: usize = 2_048;
-/// Shortest retry hint that goes with `Overloaded`, in milliseconds.
+/// The shortest retry hint returned with `Overloaded`, in milliseconds.
 pub const RETRY_AFTER_MS: u64 = 50;
 /// Longest retry hint, in milliseconds.
 pub const RETRY_AFTER_MS_MAX: u64 = 2_000;
-/// Bulk commands in flight that are always let in, however slow the node was lately.
+/// The minimum in-flight limit for bulk commands, regardless of recent throughput.
 pub const ADMISSION_BULK_FLOOR: usize = 1_536;
-/// Bulk in flight is held to what the node settles in this time, in milliseconds.
+/// The target queueing time, in milliseconds. Bulk commands in flight are limited to the number
+/// that the node completes in this time.
 pub const ADMISSION_QUEUE_TARGET_MS: u64 = 100;
-/// How often the room for bulk is fitted to the node's pace, in milliseconds.
+/// The interval at which the bulk limit is adjusted to the node's throughput, in milliseconds.
 pub const ADMISSION_INTERVAL_MS: u64 = 100;
-/// Transactions of the committer in flight at once.
+/// The maximum number of transactions that the committer has in flight.
 pub const COMMITS_IN_FLIGHT_MAX: usize = 4;
-/// Share of the commands in flight that make a batch, as a divisor.
+/// The divisor applied to the number of commands in flight to get the target batch size.
 pub const BATCH_SHARE_DIVISOR: usize = 4;
-/// Units of a batch that hardly earns the sync that it costs: up to so many, half of the commands
-/// in flight make one.
+/// The smallest batch, in units, that justifies a disk sync. Up to this size, the target batch is
+/// half of the commands in flight.
 pub const BATCH_UNITS_FEW: usize = 48;
-/// Entities that one audit record may point to.
+/// The maximum number of entities that one audit record may refer to.
 pub const TOUCHED_MAX: usize = 10_000;
-/// Bytes of the set of patients in one audit record. The rest of the record's 64 KiB is for its
-/// five names.
+/// The maximum size in bytes of the patient set in one audit record. The rest of the record's 64
+/// KiB is reserved for its source, command id, principal, purpose and operation.
 pub const PATIENT_SET_BYTES_MAX: usize = 48 * 1_024;
-/// Patients per bucket from which an audit record is indexed by bucket instead of by patient.
+/// The minimum number of patients in a bucket at which an audit record is indexed by bucket instead
+/// of by patient.
 pub const BUCKET_PATIENTS_MIN: usize = 16;
-/// Audit leaves between heads that are kept for good.
+/// The number of audit leaves between permanently retained tree heads.
 pub const HEAD_INTERVAL_LEAVES: usize = 1_024;
-/// Entities of one kind that write a snapshot before they sleep, at once.
+/// The maximum number of entities of one kind that concurrently write a snapshot before
+/// passivation.
 pub const PASSIVATIONS_AT_ONCE_MAX: usize = 256;
-/// Events behind its snapshot with which an entity sleeps without writing another: loading reads
-/// the journal anyway.
+/// An entity with at most this many events since its last snapshot is passivated without a new
+/// snapshot. Loading reads the journal in any case.
 pub const PASSIVATION_EVENTS_MAX: u32 = 32;
-/// Share of the resident entities, as a divisor, that are drowsy rather than kept by the policy.
-pub const DROWSY_SHARE_DIVISOR: u64 = 16;
-/// How often the passivator looks for who is idle when nobody needs room, in milliseconds.
+/// The target number of resident entities is divided by this value to get the number that the
+/// eviction policy does not retain and that are therefore passivation candidates.
+pub const CANDIDATE_SHARE_DIVISOR: u64 = 16;
+/// The interval at which the passivator scans for idle entities when no capacity is needed, in
+/// milliseconds.
 pub const PASSIVATION_TURN_MS: u64 = 250;
-/// Pause before the passivator looks again for room that it did not find, in milliseconds.
+/// The delay before the passivator retries after failing to free enough capacity, in milliseconds.
 pub const PASSIVATION_PAUSE_MS: u64 = 10;
-/// Turns in which the passivator looks at every resident entity once, if those are not too many.
+/// The number of iterations in which the passivator scans all resident entities once, subject to
+/// the limit per iteration.
 pub const SWEEP_TURNS: usize = 16;
-/// Entities that the passivator looks at in one turn.
+/// The maximum number of entities that the passivator scans in one iteration.
 pub const SWEEP_SLOTS_MAX: usize = 4_096;
-/// Share of the wanted residents, as a divisor, by which they may grow before entities that sleep
-/// are refused; or the commands in flight of the node, if those are more.
+/// The divisor that gives the margin by which resident entities may exceed their target before
+/// activations are rejected. The margin is at least the node's limit on commands in flight.
 pub const RESIDENT_MARGIN_DIVISOR: u64 = 4;
 
-/// Journal bytes of the states that readers can look at again without folding them anew.
-pub const KNOWN_STATES_BYTES_MAX: usize = 16 << 20;
-/// What a known state counts for besides its journal, bytes.
-pub const KNOWN_STATE_BYTES: usize = 1 << 10;
-/// Longest time for which a state is known that nobody looks at, milliseconds.
-pub const KNOWN_STATE_MS_MAX: u64 = 120_000;
-/// Parts of the known states, each behind a lock of its own.
-pub const KNOWN_STATES_PARTS: usize = 16;
+/// The capacity of the entity state cache, in journal bytes. Readers use cached states without
+/// replaying their events.
+pub const STATE_CACHE_BYTES_MAX: usize = 16 << 20;
+/// The fixed cost of a cached state in addition to its journal, in bytes.
+pub const CACHED_STATE_OVERHEAD_BYTES: usize = 1 << 10;
+/// The maximum time for which an unused state stays cached, in milliseconds.
+pub const STATE_CACHE_IDLE_MS_MAX: u64 = 120_000;
+/// The number of partitions of the state cache, each with its own lock.
+pub const STATE_CACHE_PARTITIONS: usize = 16;
 
-/// Shards of which a node may have to hear at once that they are another's: as many as there are.
+/// The capacity of the channel that reports lost shards. It equals the number of possible shards.
 pub const SHARDS_LOST_MAX: usize = 1 << 16;
-/// First pause before a command for a shard on the move is tried again, milliseconds.
+/// The initial backoff before retrying a command for a moving shard, in milliseconds.
 pub const FORWARD_PAUSE_MS: u64 = 2;
-/// Longest such pause, milliseconds.
+/// The maximum backoff for such retries, in milliseconds.
 pub const FORWARD_PAUSE_MS_MAX: u64 = 100;
-/// How often a shard that closes looks whether its last commands are settled, milliseconds.
+/// The interval at which a closing shard checks whether its remaining commands have completed, in
+/// milliseconds.
 pub const CLOSE_PAUSE_MS: u64 = 5;
 
-/// Bytes of a call to another node: a bundle of the largest size, and what was read from it.
+/// The maximum size in bytes of a call to another node. It fits the largest bundle together with
+/// the data parsed from it.
 pub const REMOTE_CALL_BYTES_MAX: usize = 128 << 20;
-/// Bytes of an answer to another node: the whole state of the largest entity.
-pub const REMOTE_ANSWER_BYTES_MAX: usize = 128 << 20;
+/// The maximum size in bytes of a response to another node. It fits the complete state of the
+/// largest entity.
+pub const REMOTE_RESPONSE_BYTES_MAX: usize = 128 << 20;
 
-/// Entities of this node that may be held for groups of other nodes at once.
+/// The maximum number of local entities held for other nodes' groups at one time.
 pub const GROUP_HOLDS_MAX: usize = 4_096;
-/// Names of holds that are over and are still known, so that a late call for one does nothing.
+/// The maximum number of finished hold names that are retained so that late calls for them have no
+/// effect.
 pub const GROUP_HOLDS_REMEMBERED_MAX: usize = 8_192;
-/// Bytes of the name of a hold.
+/// The maximum length in bytes of a hold name.
 pub const GROUP_HOLD_NAME_BYTES_MAX: usize = 256;
-/// Members of one group that are held on other nodes.
+/// The maximum number of remote members in one group.
 pub const GROUP_MEMBERS_MAX: usize = 1_024;
-/// Bytes that the members of one group write, if some of them are on other nodes.
+/// The maximum number of bytes written by a group that has remote members.
 pub const GROUP_BYTES_MAX: usize = 8_000_000;
-/// How long an entity is held before its owner stops waiting for the group, milliseconds.
+/// The time for which an entity is held before its owner stops waiting for the group, in
+/// milliseconds.
 pub const GROUP_HOLD_MS_MAX: u64 = 10_000;
-/// How long a group takes to hold all its members from the first one on another node on,
+/// The maximum time for a group to hold all its members, measured from its first remote member, in
 /// milliseconds.
 pub const GROUP_PREPARE_MS_MAX: u64 = 6_000;
-/// How long an entity of a shard that closes is still held, milliseconds.
+/// The time for which an entity remains held after its shard starts closing, in milliseconds.
 pub const GROUP_CLOSING_MS_MAX: u64 = 250;
-/// How often an owner that holds an entity looks whether its shard closes, and pause before a mark
-/// is renewed again, milliseconds.
+/// The interval at which the owner of a held entity checks whether its shard is closing, and the
+/// delay before retrying a fencing mark renewal, in milliseconds.
 pub const GROUP_PAUSE_MS: u64 = 50;
-/// Other records of a merge that are read for an access decision. Beyond that access is refused.
+/// The maximum number of other merged records read for an access decision. Access is denied if
+/// there are more.
 pub const MERGED_RECORDS_MAX: usize = 1_024;
 
 const _: () = assert!(GROUP_PREPARE_MS_MAX < GROUP_HOLD_MS_MAX);

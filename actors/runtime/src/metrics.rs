@@ -1,31 +1,31 @@
-//! What the runtime counts and how long its commits take. Names carry no patient data (PHI-1).
+//! Runtime counters and commit latencies. Metric names contain no patient data (PHI-1).
 
 mod by_shard;
+mod fine_histogram;
 mod latency;
-mod spread;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-pub use by_shard::{ByShard, Committed};
+pub use by_shard::{ByShard, ShardCommitCounts};
+pub use fine_histogram::{FineHistogram, HistogramSnapshot};
 pub use latency::Latency;
-pub use spread::{Counted, Spread};
 
 macro_rules! counters {
     ($( $(#[$doc:meta])* $name:ident, $metric:literal; )*) => {
-        /// What the runtime counted since it started.
+        /// The runtime's metrics since startup.
         #[derive(Debug, Default)]
         pub struct Metrics {
             $( $(#[$doc])* pub $name: Counter, )*
-            /// From the moment when a batch is handed to the store until it is durable.
+            /// The time from submitting a batch to the store until it is durable.
             pub commits: Latency,
-            /// The same, finely, of those that took effect.
-            pub durable: Spread,
-            /// What was committed in each shard.
+            /// The same latency at a finer resolution, for successful commits only.
+            pub durable: FineHistogram,
+            /// Commit counts per shard.
             pub by_shard: ByShard,
         }
 
         impl Metrics {
-            /// Metric names with their values, in stable order.
+            /// Returns the metric names and values in a stable order.
             #[must_use]
             pub fn snapshot(&self) -> Vec<(&'static str, u64)> {
                 vec![$(($metric, self.$name.get()),)*]
@@ -34,7 +34,7 @@ macro_rules! counters {
     };
 }
 
-/// A number that grows, or says whether something is so.
+/// A monotonic counter or a boolean gauge.
 #[derive(Debug, Default)]
 pub struct Counter(AtomicU64);
 
@@ -44,12 +44,12 @@ impl Counter {
         self.0.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// Says whether something is so: 1 or 0.
+    /// Sets a boolean gauge to 1 or 0.
     pub(crate) fn set(&self, is_so: bool) {
         self.0.store(u64::from(is_so), Ordering::Relaxed);
     }
 
-    /// The value.
+    /// Returns the current value.
     #[must_use]
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
@@ -59,11 +59,11 @@ impl Counter {
 counters! {
     /// Commands that were accepted.
     commands_accepted, "medulla_runtime_commands_accepted_total";
-    /// Commands that were refused by their entity.
+    /// Commands rejected by their entity.
     commands_rejected, "medulla_runtime_commands_rejected_total";
-    /// Commands that were repeats.
+    /// Duplicate commands.
     commands_repeated, "medulla_runtime_commands_repeated_total";
-    /// Commands that found no room (LIM-1).
+    /// Commands rejected because of overload (LIM-1).
     commands_overloaded, "medulla_runtime_commands_overloaded_total";
     /// Events written to journals.
     events_recorded, "medulla_runtime_events_recorded_total";
@@ -79,11 +79,11 @@ counters! {
     audit_records, "medulla_runtime_audit_records_total";
     /// Entities started.
     entities_activated, "medulla_runtime_entities_activated_total";
-    /// Shards that turned out to be another owner's (OWN-1).
+    /// Shards lost to another owner (OWN-1).
     shards_lost, "medulla_runtime_shards_lost_total";
-    /// Entities that found no room to become resident (LIM-1).
+    /// Entity activations rejected for lack of capacity (LIM-1).
     entities_refused, "medulla_runtime_entities_refused_total";
-    /// Entities put to sleep.
+    /// Entities passivated.
     entities_passivated, "medulla_runtime_entities_passivated_total";
     /// Entities that failed and were restarted.
     entities_failed, "medulla_runtime_entities_failed_total";
@@ -91,15 +91,15 @@ counters! {
     entities_reloaded, "medulla_runtime_entities_reloaded_total";
     /// Outbox messages that took effect.
     outbox_delivered, "medulla_runtime_outbox_delivered_total";
-    /// Outbox messages that their receiver refused.
+    /// Outbox messages rejected by their receiver.
     outbox_refused, "medulla_runtime_outbox_refused_total";
     /// Timers that fired.
     timers_fired, "medulla_runtime_timers_fired_total";
-    /// Entities held for groups that other nodes put together.
+    /// Entities held for groups coordinated by other nodes.
     group_members_held, "medulla_runtime_group_members_held_total";
-    /// Times that an owner stopped waiting for the groups of a shard.
+    /// Fencing mark renewals, which occur when an owner stops waiting for a shard's groups.
     group_marks_renewed, "medulla_runtime_group_marks_renewed_total";
-    /// Whether the disk of the store is full: nothing is taken, and reading goes on.
+    /// Whether the store's disk is full. While it is, writes are rejected and reads continue.
     store_is_full, "medulla_runtime_store_is_full";
     /// Snapshots written.
     snapshots_written, "medulla_runtime_snapshots_written_total";

@@ -1,8 +1,8 @@
-//! What is read without waking anybody: searches, the audit trail, what a node has in hand.
+//! Reads that do not activate entities: searches, the audit trail and node resource usage.
 
-pub mod habits;
-pub mod older;
-pub mod older_writers;
+pub mod access_anomalies;
+pub mod index_backfill;
+pub mod legacy_writers;
 pub mod pace;
 pub(crate) mod page_view;
 pub mod query;

@@ -1,22 +1,22 @@
-//! What is stored of entities and of the shards that they are in: how each row is written and read,
-//! from a snapshot of the store alone. Who writes it, and when, is decided in the rooms above.
+//! The stored rows of entities and shards, and how to write them and read them from a store
+//! snapshot. Higher layers decide who writes them and when.
 
-pub mod alike;
 pub(crate) mod audit_heads;
 pub mod blob;
 pub mod calls;
-pub(crate) mod disclosed;
-pub mod found;
-pub mod found_people;
+pub mod demographics_index;
+pub(crate) mod disclosures;
+pub mod encounter_backfill;
 pub(crate) mod index;
-pub(crate) mod known_states;
 pub mod live;
 pub mod load;
+pub mod match_index;
 pub(crate) mod merge;
-pub mod moments;
 pub(crate) mod owners;
 pub(crate) mod pages;
-pub mod stays;
+pub mod resource_index;
+pub(crate) mod state_cache;
+pub mod time_index;
 pub(crate) mod timers;
 pub mod ward_load;
 
@@ -25,19 +25,19 @@ use std::sync::Arc;
 use actors_store::{Store, keys};
 use schema_types::ids::EntityId;
 
-/// A running node, as far as those need it who make rows that older data lack.
+/// The view of a running node that backfill tasks need.
 pub trait Host: Send + Sync {
-    /// The store.
+    /// Returns the store.
     fn store(&self) -> &Arc<dyn Store>;
-    /// Whether the node ends: what is begun is left then.
+    /// Returns whether the node is shutting down, in which case work in progress is abandoned.
     fn is_ending(&self) -> bool;
-    /// Whether the shard of an entity is here.
+    /// Returns whether this node serves the entity's shard.
     fn has_shard_of(&self, entity: &EntityId) -> bool;
-    /// Takes note of a newer generation of rows by time.
+    /// Records a newer generation of the time index.
     fn note_generation(&self, number: u64);
 }
 
-/// The key form of an entity.
+/// Returns the representation of an entity used in keys.
 #[must_use]
 pub fn entity_ref(entity: &EntityId) -> keys::EntityRef<'_> {
     keys::EntityRef {

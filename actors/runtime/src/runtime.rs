@@ -1,27 +1,27 @@
-//! The runtime of one node: assembled from the store, a clock and a signing key; takes commands,
-//! answers when they are durable, runs outbox, timers and passivation until it is shut down.
-//! What applications ask of it is in the files of `runtime/`, by subject.
+//! The runtime of one node, built from a store, a clock and a signing key. It accepts commands,
+//! responds once they are durable, and runs the outbox, timers and passivation until shutdown. Its
+//! public methods are grouped by subject in the files under `runtime/`.
 
 mod access;
 mod audit_keys;
 mod commands;
-mod figures;
+mod maintenance;
 pub mod notes;
 pub mod secrets;
 mod shards;
-mod upkeep;
+mod statistics;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use actors_audit::HeadSigner;
-use actors_core::{Entity, RecordForm};
+use actors_core::{Entity, RecordFormat};
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::Patient;
 use actors_store::{CommitLane, CommitRequest, Mutation, Snapshot, Store, keys};
-use node_env::Clock;
-use node_env::trace::Tracer;
+use schema_env::Clock;
+use schema_env::trace::Tracer;
 use schema_types::ids::{EntityId, MessageDigest, ShardCount};
 use schema_types::time::Timestamp;
 use tokio::sync::mpsc;
@@ -46,14 +46,16 @@ use crate::entity::residents::Entities;
 use crate::error::SubmitError;
 use crate::limits::SHARDS_LOST_MAX;
 use crate::read::pace::{self, Recorder};
-use crate::rows::known_states::{self, KnownStates};
 use crate::rows::load::Loaded;
-use crate::rows::moments::Generation;
-use crate::rows::{Host, alike, found, found_people, live, stays};
+use crate::rows::state_cache::{self, StateCache};
+use crate::rows::time_index::Generation;
+use crate::rows::{
+    Host, demographics_index, encounter_backfill, live, match_index, resource_index,
+};
 
-pub use audit_keys::noted_audit_keys;
+pub use audit_keys::registered_audit_keys;
 
-/// What the runtime stands on.
+/// The runtime's dependencies.
 pub struct RuntimeParts {
     /// The store.
     pub store: Arc<dyn Store>,
@@ -69,25 +71,25 @@ pub struct RuntimeParts {
 #[derive(Clone)]
 pub struct Runtime {
     pub(crate) node: Arc<Node>,
-    /// The counters of the last minute.
+    /// The recent activity samples.
     pace: Arc<Recorder>,
     tracer: Arc<OnceLock<Tracer>>,
-    known_states: Arc<KnownStates>,
+    known_states: Arc<StateCache>,
 }
 
 impl Runtime {
-    /// Starts the runtime: checks the shard count and, unless the configuration leaves that to a
-    /// cluster, claims and opens every shard and delivers what an earlier run left in the outbox.
+    /// Starts the runtime and checks the shard count. Unless a cluster assigns the shards, it also
+    /// claims and opens every shard and delivers the outbox messages left by an earlier run.
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when stored data contradict themselves,
-    /// [`SubmitError::StoreStopped`] when the store cannot be used.
+    /// Returns [`SubmitError::Damaged`] if the stored data is inconsistent, or
+    /// [`SubmitError::StoreStopped`] if the store is unavailable.
     pub async fn start(parts: RuntimeParts) -> Result<Self, SubmitError> {
         let RuntimeParts { store, clock, signer, config } = parts;
         let shard_count = shard_count(&store, config.shards).await?;
         let head_keys = Arc::new(HeadKeys::new(signer, config.trusted_audit_keys.clone()));
         let incarnation = ownership::next_incarnation(&store, &config.node).await?;
-        audit_keys::note(&store, &head_keys.all()).await?;
+        audit_keys::register_missing_keys(&store, &head_keys.all()).await?;
         let generation = Generation::read(&store).await?;
         let (lost, lost_shards) = mpsc::channel(SHARDS_LOST_MAX);
         let (committer, queue) = committer::queue();
@@ -140,35 +142,35 @@ impl Runtime {
         let started = entities.supervision.start(&core.metrics).await;
         started.map_err(|_| SubmitError::EntityFailed)?;
         outbox::start(node, lanes);
-        tokio::spawn(shard_lifecycle::follow_losses(Arc::clone(node), lost));
+        tokio::spawn(shard_lifecycle::release_lost_shards(Arc::clone(node), lost));
         tokio::spawn(timers::run(Arc::clone(node)));
         let lifecycle = || Arc::clone(&core.lifecycle);
         let (admission, clock) = (Arc::clone(&core.admission), Arc::clone(&core.clock));
-        tokio::spawn(admission::adapt_to_pace(admission, clock, lifecycle()));
+        tokio::spawn(admission::adapt_to_throughput(admission, clock, lifecycle()));
         let (store, metrics) = (Arc::clone(&core.store), Arc::clone(&core.metrics));
-        tokio::spawn(committer::end_shortage(store, metrics, lifecycle()));
+        tokio::spawn(committer::probe_for_free_space(store, metrics, lifecycle()));
         tokio::spawn(pace::record(Arc::clone(core), Arc::clone(&self.pace)));
-        tokio::spawn(known_states::forget(Arc::downgrade(&self.known_states)));
+        tokio::spawn(state_cache::evict_unused_states(Arc::downgrade(&self.known_states)));
         tokio::spawn(passivation::passivate::<Patient>(Arc::clone(entities)));
         tokio::spawn(passivation::passivate::<Device>(Arc::clone(entities)));
         tokio::spawn(passivation::passivate::<Facility>(Arc::clone(entities)));
         Ok(())
     }
 
-    /// A snapshot of what is durable now.
+    /// Returns a snapshot of the current durable state.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store cannot be read.
+    /// Returns [`SubmitError`] if the store cannot be read.
     pub async fn snapshot(&self) -> Result<Arc<dyn Snapshot>, SubmitError> {
         Ok(self.node.core.store.begin().await?)
     }
 
-    /// An entity's state for a reader, folded only as far as it was not known yet. Not for those
-    /// who look at all entities one after the other: they would push out what others look at.
+    /// Loads an entity's state through the state cache, replaying only uncached events. Do not use
+    /// this to scan all entities, because that would evict the states that other readers need.
     ///
     /// # Errors
-    /// Like [`load::load`](crate::load::load).
-    pub async fn known_state<E: Entity>(
+    /// Fails under the same conditions as [`load::load`](crate::load::load).
+    pub async fn cached_state<E: Entity>(
         &self,
         snapshot: &dyn Snapshot,
         entity: &EntityId,
@@ -176,54 +178,56 @@ impl Runtime {
         self.known_states.load::<E>(snapshot, entity).await
     }
 
-    /// The node's wall time, for `now` in envelopes (TIME-1).
+    /// Returns the node's wall-clock time, for `now` in envelopes (TIME-1).
     #[must_use]
     pub fn now(&self) -> Timestamp {
         self.node.core.now()
     }
 
-    /// Why the store stopped, if it did.
+    /// Returns the reason why the store stopped, if it has.
     #[must_use]
     pub fn stop_reason(&self) -> Option<String> {
         self.node.core.lifecycle.stop_reason()
     }
 
-    /// Waits until the store stops for good; gives the reason.
+    /// Waits until the store stops permanently and returns the reason.
     pub async fn stopped(&self) -> String {
         self.node.core.lifecycle.stopped().await
     }
 
-    /// Sends commands for entities that are not served here to their owners from now on. Set once.
-    pub fn forward_by(&self, forward: Arc<dyn Forward>) {
-        // A second way would be a programming error; the first one stays.
-        self.node.peers.forward_by(forward);
+    /// Installs the transport that forwards commands for remote entities to their owners. Call this
+    /// once.
+    pub fn set_forwarder(&self, forward: Arc<dyn Forward>) {
+        // A second call would be a programming error. The first transport is kept.
+        self.node.peers.set_forwarder(forward);
     }
 
-    /// Writes only what all nodes can read from now on, as this says it (UPG-1). Set once.
-    pub fn hold_form_by(&self, common: CommonForm) {
-        self.node.core.barrier.hold_by(common);
+    /// Restricts writes to the format version that `common` reports as readable by all nodes
+    /// (UPG-1). Call this once.
+    pub fn set_common_format_version(&self, common: CommonForm) {
+        self.node.core.barrier.set_common_version(common);
     }
 
-    /// The form of records that is written now.
+    /// Returns the record format version currently written.
     #[must_use]
-    pub fn record_form(&self) -> RecordForm {
+    pub fn record_form(&self) -> RecordFormat {
         self.node.core.barrier.form()
     }
 
-    /// Traces requests by this tracer from now on. Set once.
-    pub fn trace_by(&self, tracer: Tracer) {
+    /// Installs the request tracer. Call this once.
+    pub fn install_tracer(&self, tracer: Tracer) {
         drop(self.tracer.set(tracer));
     }
 
-    /// The tracer of this node's requests; off when none was set.
+    /// Returns this node's request tracer, which is disabled if none was installed.
     #[must_use]
     pub fn tracer(&self) -> &Tracer {
         static OFF: Tracer = Tracer::off();
         self.tracer.get().unwrap_or(&OFF)
     }
 
-    /// Takes no more commands and waits until those in flight are settled, at most `grace_ms`.
-    /// `true` when all were.
+    /// Stops accepting commands and waits up to `grace_ms` for those in flight to complete. Returns
+    /// `true` if all of them did.
     pub async fn shut_down(&self, grace_ms: u64) -> bool {
         let core = &self.node.core;
         core.lifecycle.end();
@@ -273,8 +277,8 @@ fn committer_parts(
     }
 }
 
-/// The lane of a node's commits: of its own among the nodes that share a store, and above what an
-/// earlier run of the node may still have on its way.
+/// Returns a node's commit lane. Each node that shares the store has its own lane, and the
+/// generation is higher than that of any commit still in transit from an earlier run.
 fn lane(node: &str, incarnation: u64) -> CommitLane {
     const FAILURES_PER_RUN: u64 = 1 << 32;
     let id = MessageDigest::of(node.as_bytes()).0;
@@ -282,7 +286,8 @@ fn lane(node: &str, incarnation: u64) -> CommitLane {
     CommitLane { id, generation: incarnation.saturating_mul(FAILURES_PER_RUN) }
 }
 
-/// The shard count of the data: written once, then the configured one is only a wish.
+/// Returns the store's shard count. It is written once, after which the configured value is
+/// ignored.
 async fn shard_count(store: &Arc<dyn Store>, wanted: u16) -> Result<ShardCount, SubmitError> {
     let key = keys::meta("shard-count");
     if let Some(value) = store.begin().await?.get(&key).await? {
@@ -295,11 +300,11 @@ async fn shard_count(store: &Arc<dyn Store>, wanted: u16) -> Result<ShardCount, 
         mutations: vec![
             Mutation::set(key, wanted.to_be_bytes().to_vec()),
             live::complete_mark(),
-            alike::complete_mark(),
-            found_people::complete_mark(),
-            found::complete_mark(),
-            found::reindexed_mark(),
-            stays::complete_mark(),
+            match_index::complete_mark(),
+            demographics_index::complete_mark(),
+            resource_index::complete_mark(),
+            resource_index::reindexed_mark(),
+            encounter_backfill::complete_mark(),
         ],
         ..CommitRequest::default()
     };

@@ -1,18 +1,18 @@
-//! The shell over the in-memory store: what callers may rely on.
+//! Tests of the runtime's guarantees to callers, using the in-memory store.
 
 mod cluster;
-mod disclosed;
+mod disclosures;
 mod group_faults;
 mod group_random;
 mod groups;
 mod lost_plan;
-mod moments;
 mod moves;
 mod order;
 mod pipeline;
 mod remote;
 mod residency;
 mod round_trips;
+mod time_index;
 mod world;
 
 use actors_device::{Device, command as device};
@@ -46,16 +46,17 @@ async fn a_command_takes_effect_once_once_1() {
     let reused = runtime.submit::<Patient>(other, attachments).await;
     assert_eq!(reused.unwrap_err(), SubmitError::CommandIdReused);
     assert_eq!(state(&runtime, &p).await.encounters.len(), 1);
-    // AUD-1: done, repeat, refusal, read: one record each.
+    // AUD-1: the executed command, the duplicate, the rejection and the read each produce one audit
+    // record.
     until(async || verified_records(&runtime).await >= 5).await;
     let snapshot = runtime.snapshot().await.unwrap();
     assert_eq!(trail::of_entity(&*snapshot, &p, 100).await.unwrap().len(), 4);
 }
 
-/// ONCE-1: every retry gets the same reply, whatever happened in between: nothing yet durable,
-/// later commands, a snapshot that is newer, a restart.
+/// ONCE-1: every retry gets the same reply, whether it arrives before the first call is durable or
+/// after later commands, a newer snapshot or a restart.
 #[tokio::test(start_paused = true)]
-async fn a_repeat_is_answered_like_the_first_time_once_1() {
+async fn a_duplicate_gets_the_original_reply_once_1() {
     let world = World::new();
     let p = patient("p1");
     let runtime = world.start().await;
@@ -81,7 +82,7 @@ async fn a_repeat_is_answered_like_the_first_time_once_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repeat_is_known_after_a_restart_once_1() {
+async fn a_duplicate_is_detected_after_a_restart_once_1() {
     let world = World::new();
     let p = patient("p1");
     let runtime = world.start().await;
@@ -100,12 +101,12 @@ async fn a_repeat_is_known_after_a_restart_once_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_commit_leaves_no_effect_and_no_answer_ack_1() {
+async fn a_failed_commit_has_no_effect_and_is_not_acknowledged_ack_1() {
     let world = World::new();
     let runtime = world.start().await;
     let p = patient("p1");
     submit(&runtime, &p, "m0", potassium(40, 0)).await.unwrap();
-    world.store.refuse_next_commit(CommitError::NoSpace);
+    world.store.fail_next_commit(CommitError::NoSpace);
     let failed = submit(&runtime, &p, "m1", potassium(90, 1)).await;
     assert_eq!(failed.unwrap_err(), SubmitError::DiskFull);
     let now = state(&runtime, &p).await;
@@ -116,12 +117,12 @@ async fn a_failed_commit_leaves_no_effect_and_no_answer_ack_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn everything_decided_behind_a_failed_commit_fails_too_ack_1() {
+async fn commands_decided_after_a_failed_commit_also_fail_ack_1() {
     let world = World::new();
     let runtime = world.start().await;
     let p = patient("p1");
     submit(&runtime, &p, "m0", potassium(40, 0)).await.unwrap();
-    world.store.refuse_next_commit(CommitError::NoSpace);
+    world.store.fail_next_commit(CommitError::NoSpace);
     let results = futures::future::join_all((1..20).map(|n| {
         let (runtime, p) = (runtime.clone(), p.clone());
         async move { submit(&runtime, &p, &format!("m{n}"), potassium(40, n)).await.is_ok() }
@@ -167,7 +168,7 @@ async fn a_node_that_has_just_opened_its_shards_delivers_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_message_that_is_offered_again_costs_its_receiver_nothing_once_1() {
+async fn a_redelivered_message_does_not_reload_its_receiver_once_1() {
     let world = World::new();
     let runtime = world.start().await;
     futures::future::join_all((0..20).map(|n| {
@@ -187,7 +188,7 @@ async fn an_undelivered_message_survives_a_restart_live_1() {
     let world = World::new();
     let runtime = world.start().await;
     submit(&runtime, &patient("p1"), "m", admit("W1", "m")).await.unwrap();
-    // Not a single background turn was granted: the message may still be in the store.
+    // No background task has run yet, so the message may still be in the store.
     runtime.shut_down(0).await;
     let runtime = world.start().await;
     let hospital = id(EntityKind::Facility, "H");
@@ -226,7 +227,8 @@ async fn a_timer_set_before_a_restart_is_still_cancelled() {
     assert_eq!(timer_rows(&first).await, 1);
     assert!(first.shut_down(1_000).await);
     let second = world.start().await;
-    // Concerns no timer, and must not make the actor believe that there are none.
+    // This command involves no timer, and must not make the restarted actor assume that the patient
+    // has no timers.
     submit(&second, &p, "m2", heart_rate(80, 2)).await.unwrap();
     assert_eq!(timer_rows(&second).await, 1);
     let alert = state(&second, &p).await.alerts.values().next().unwrap().id.clone();
@@ -235,7 +237,7 @@ async fn a_timer_set_before_a_restart_is_still_cancelled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_entities_sleep_and_wake_with_their_state() {
+async fn idle_entities_are_passivated_and_reactivated_with_their_state() {
     let world = World::new();
     let config = RuntimeConfig { resident_entities_max: 4, ..RuntimeConfig::default() };
     let runtime = world.start_with(config).await;
@@ -266,7 +268,7 @@ async fn a_panic_restarts_one_actor_and_disturbs_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_entity_refuses_with_overloaded_lim_1() {
+async fn a_full_entity_rejects_commands_as_overloaded_lim_1() {
     let world = World::new();
     let config = RuntimeConfig { entity_in_flight_max: 4, ..RuntimeConfig::default() };
     let runtime = world.start_with(config).await;
@@ -286,7 +288,7 @@ async fn a_full_entity_refuses_with_overloaded_lim_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_group_takes_effect_whole_or_not_at_all() {
+async fn a_group_takes_effect_atomically() {
     let world = World::new();
     let runtime = world.start().await;
     let mut entities = [patient("a"), patient("b")];
@@ -358,7 +360,7 @@ async fn a_newer_owner_fences_the_older_own_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_purpose_is_audited_aud_1() {
+async fn a_denied_purpose_is_audited_aud_1() {
     let world = World::new();
     let runtime = world.start().await;
     let p = patient("p");
@@ -408,7 +410,7 @@ async fn a_commit_of_unknown_result_keeps_its_audit_record_aud_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_row_that_is_too_long_fails_nobody_else() {
+async fn an_oversized_row_does_not_fail_other_commands() {
     let world = World::new();
     let runtime = world.start().await;
     let (p, q) = (patient("p"), patient("q"));
@@ -426,9 +428,9 @@ async fn one_row_that_is_too_long_fails_nobody_else() {
     assert!(good.is_ok());
 }
 
-/// A clock may be set back between the look for due timers and what is done about them.
+/// The clock may be set back between polling for due timers and firing them.
 #[tokio::test(start_paused = true)]
-async fn a_timer_is_over_when_it_fired_whatever_the_clock_says_then_once_1() {
+async fn a_fired_timer_is_cleared_even_if_the_clock_goes_back_once_1() {
     let runtime = World::new().start().await;
     let monitor = EntityId::new(TenantId::new("t"), EntityKind::Device, "monitor");
     let at = runtime.now();

@@ -1,6 +1,6 @@
-//! The conformance suite: named cases that every adapter of the port must pass, the random
-//! comparison with the reference model included. Durability and recovery are not here; they
-//! belong to the adapter that promises them.
+//! The store conformance suite: named cases that every store implementation must pass, including a
+//! randomised comparison with the reference model. Durability and recovery are tested by the
+//! implementations that guarantee them.
 
 mod conflicts;
 mod lanes;
@@ -21,27 +21,27 @@ use crate::port::{CommitRequest, Committed, KeyValue, RangeQuery, Store, Version
 
 /// A new, empty store to be tested.
 pub trait Subject: Send + Sync {
-    /// The store.
+    /// Returns the store.
     fn store(&self) -> Arc<dyn Store>;
 
-    /// Lets more time pass than the transaction window, by the clock that the store uses.
+    /// Advances the store's clock by more than the transaction window.
     fn pass_window(&self);
 }
 
-/// Which case failed and why.
+/// A failed conformance case.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("conformance case {case} failed: {reason}")]
 pub struct Failure {
     /// Name of the case.
     pub case: &'static str,
-    /// What was expected and what came.
+    /// The expected and actual results.
     pub reason: String,
 }
 
 type Outcome = Result<(), String>;
 type Case = for<'a> fn(&'a dyn Subject) -> BoxFuture<'a, Outcome>;
 
-/// Names of all cases with the functions, in the order in which they run.
+/// Returns the name and function of every case, in execution order.
 fn cases() -> Vec<(&'static str, Case)> {
     let mut all: Vec<(&'static str, Case)> = Vec::new();
     all.extend(reads::CASES);
@@ -53,10 +53,10 @@ fn cases() -> Vec<(&'static str, Case)> {
     all
 }
 
-/// Runs every case, each on a new subject; gives the names of the cases that passed.
+/// Runs each case on a new subject and returns the names of the cases that passed.
 ///
 /// # Errors
-/// The first [`Failure`].
+/// Returns the first [`Failure`].
 pub async fn run_all(
     factory: &(dyn Fn() -> Box<dyn Subject> + Send + Sync),
 ) -> Result<Vec<&'static str>, Failure> {
@@ -69,7 +69,7 @@ pub async fn run_all(
     Ok(passed)
 }
 
-/// Fails the case unless both are equal.
+/// Fails the case unless the two values are equal.
 fn equal<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, expected: &T) -> Outcome {
     if found == expected {
         return Ok(());
@@ -77,7 +77,7 @@ fn equal<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, expected: &T) ->
     Err(format!("{what}: expected {expected:?}, found {found:?}"))
 }
 
-fn holds(what: &str, condition: bool) -> Outcome {
+fn ensure_that(what: &str, condition: bool) -> Outcome {
     if condition { Ok(()) } else { Err(what.to_owned()) }
 }
 
@@ -120,7 +120,7 @@ async fn version(store: &Arc<dyn Store>) -> Result<Version, String> {
     Ok(store.begin().await.map_err(text)?.version())
 }
 
-/// Commits one write that depends on what was read at a version.
+/// Commits one write with a read conflict range at the given read version.
 async fn write_after_read(
     store: &Arc<dyn Store>,
     read_version: Version,

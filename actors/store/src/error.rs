@@ -1,42 +1,43 @@
-//! Why reads and commits fail, as values that callers act on. No text here holds a key or a
-//! value: keys can name patients (PHI-1).
+//! Read and commit errors. Error messages never contain a key or a value, because keys can identify
+//! patients (PHI-1).
 
-/// Why a read failed.
+/// An error from a read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// The snapshot is older than the transaction window; begin again.
+    /// The snapshot is older than the transaction window; start a new transaction.
     #[error("read version is older than the transaction window")]
     TooOld,
-    /// Stored bytes do not match their checksum; they are never served.
-    #[error("stored data is damaged: {place}")]
+    /// Stored bytes do not match their checksum. Corrupt data is never returned.
+    #[error("stored data is corrupt: {place}")]
     Corrupt {
-        /// File and position, never the key.
+        /// The file and offset. Never contains the key.
         place: String,
     },
-    /// The store has stopped for good and must be opened again.
+    /// The store has stopped permanently and must be reopened.
     #[error("store has stopped: {reason}")]
     Stopped {
-        /// First cause.
+        /// The error that stopped the store.
         reason: String,
     },
-    /// The store could not be reached or its disk failed; the read may be tried again.
+    /// The store was unreachable or its disk failed; the read can be retried.
     #[error("read failed: {reason}")]
     Failed {
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
 }
 
-/// Why a commit failed. Only [`CommitError::UnknownResult`] leaves open whether it took effect.
+/// An error from a commit. The commit had no effect, except after [`CommitError::UnknownResult`],
+/// where it may have been applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommitError {
-    /// Something that the transaction read was written after its read version; run it again.
+    /// Data that the transaction read was modified after its read version; retry the transaction.
     #[error("transaction conflicts with a later write")]
     Conflict,
-    /// The read version is older than the window; run it again with a new one.
+    /// The read version is older than the transaction window; retry with a new read version.
     #[error("read version is older than the transaction window")]
     TooOld,
-    /// More bytes than a transaction may have.
+    /// The transaction exceeds the size limit.
     #[error("transaction of {bytes} bytes exceeds {bytes_max}")]
     TooLarge {
         /// Size of the transaction.
@@ -44,7 +45,7 @@ pub enum CommitError {
         /// The limit.
         bytes_max: usize,
     },
-    /// A key is longer than a key may be.
+    /// A key exceeds the size limit.
     #[error("key of {bytes} bytes exceeds {bytes_max}")]
     KeyTooLarge {
         /// Size of the key.
@@ -52,7 +53,7 @@ pub enum CommitError {
         /// The limit.
         bytes_max: usize,
     },
-    /// A value is longer than a value may be.
+    /// A value exceeds the size limit.
     #[error("value of {bytes} bytes exceeds {bytes_max}")]
     ValueTooLarge {
         /// Size of the value.
@@ -60,42 +61,43 @@ pub enum CommitError {
         /// The limit.
         bytes_max: usize,
     },
-    /// The request makes no sense; a programming error of the caller.
+    /// The request is invalid, which indicates a bug in the caller.
     #[error("commit request is invalid: {reason}")]
     Invalid {
-        /// What is wrong.
+        /// A description of the fault.
         reason: &'static str,
     },
-    /// The queue of waiting commits is full (LIM-1); try again later.
+    /// The commit queue is full (LIM-1); retry later.
     #[error("store is overloaded, retry after {retry_after_ms} ms")]
     Overloaded {
-        /// When to try again, in milliseconds.
+        /// The delay before retrying, in milliseconds.
         retry_after_ms: u64,
     },
-    /// The disk is full; nothing was written. Reads go on, commits resume when space returns.
+    /// The disk is full and nothing was written. Reads still work, and commits resume when space is
+    /// freed.
     #[error("no space left on the disk of the store")]
     NoSpace,
-    /// An earlier commit of the same lane and generation failed; nothing was written. Begin a
-    /// higher generation and run again what was not acknowledged.
+    /// An earlier commit of the same lane and generation failed, and nothing was written. Start a
+    /// higher generation and retry the unacknowledged transactions.
     #[error("an earlier commit of the same lane failed")]
     Abandoned,
-    /// The commit may or may not have taken effect; look for its idempotency key.
+    /// The commit may or may not have taken effect; look up its idempotency key to find out.
     #[error("result of the commit is unknown: {reason}")]
     UnknownResult {
-        /// What happened.
+        /// The cause of the failure.
         reason: String,
     },
-    /// The store has stopped for good and must be opened again; this commit had no effect.
+    /// The store has stopped permanently and must be reopened; this commit had no effect.
     #[error("store has stopped: {reason}")]
     Stopped {
-        /// First cause.
+        /// The error that stopped the store.
         reason: String,
     },
 }
 
 impl CommitError {
-    /// Whether running the whole transaction again (new read version, new reads, in a lane also
-    /// a higher generation) can help.
+    /// Returns whether retrying the entire transaction can succeed. A retry needs a new read
+    /// version, new reads and, in a lane, a higher generation.
     #[must_use]
     pub fn is_retryable(&self) -> bool {
         match self {
@@ -114,7 +116,7 @@ impl CommitError {
     }
 }
 
-/// Either half of a transaction failed.
+/// An error from either a read or the commit of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransactionError {
     /// A read failed.

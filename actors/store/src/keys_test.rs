@@ -1,4 +1,5 @@
-//! Tests of the key layout: what is built parses back, ranges hold exactly their own keys.
+//! Tests of the key layout: keys round-trip through their parsers, and ranges contain exactly the
+//! intended keys.
 
 use super::*;
 
@@ -9,7 +10,7 @@ fn entity(hash: u64, key: &'static str) -> EntityRef<'static> {
 }
 
 #[test]
-fn keys_come_back_from_their_parsers() {
+fn keys_round_trip_through_parsers() {
     for hash in HASHES {
         let who = entity(hash, "p\0 1");
         let owned = parse_entity(Family::Snapshot, &snapshot(who)).unwrap();
@@ -42,7 +43,7 @@ fn sequences_sort_by_number() {
 }
 
 #[test]
-fn rows_by_time_sort_by_time_then_sequence() {
+fn time_index_keys_sort_by_time_then_sequence() {
     let who = entity(7, "p");
     let places = [(i64::MIN, 1), (-5, 9), (-5, 256), (0, 0), (1, 3), (i64::MAX, 1)];
     for part in [MomentPart::Row, MomentPart::Block] {
@@ -87,7 +88,7 @@ fn families_do_not_overlap() {
 }
 
 #[test]
-fn ranges_hold_their_own_keys_only() {
+fn ranges_contain_only_their_own_keys() {
     let range = entity_range(Family::Journal, entity(5, "p"));
     assert!(range.contains(&journal(entity(5, "p"), 0)));
     assert!(range.contains(&journal(entity(5, "p"), u64::MAX)));

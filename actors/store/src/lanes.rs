@@ -1,5 +1,5 @@
-//! Which lanes of commits have failed (see [`CommitLane`]), for adapters that decide about
-//! commits one after the other. Queues and threads are the adapters'.
+//! Tracks failed commit lanes (see [`CommitLane`]) for adapters that process commits sequentially.
+//! Each adapter provides its own queues and threads.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +13,19 @@ struct Lane {
     failed: bool,
 }
 
-/// The lanes that were seen, at most [`LANES_MAX`] (LIM-1).
+/// The state of every lane used so far, limited to [`LANES_MAX`] lanes (LIM-1).
 #[derive(Debug, Default)]
 pub struct Lanes {
     lanes: BTreeMap<u64, Lane>,
 }
 
 impl Lanes {
-    /// Whether a commit of this lane may be tried; one without a lane always may.
+    /// Checks whether a commit in this lane may proceed. A commit without a lane is always
+    /// admitted.
     ///
     /// # Errors
-    /// [`CommitError::Abandoned`] when its generation failed or is over;
-    /// [`CommitError::Invalid`] when there are too many lanes.
+    /// Returns [`CommitError::Abandoned`] if the generation has failed or been superseded, or
+    /// [`CommitError::Invalid`] if there are too many lanes.
     pub fn admit(&mut self, lane: Option<CommitLane>) -> Result<(), CommitError> {
         let Some(CommitLane { id, generation }) = lane else { return Ok(()) };
         let Some(seen) = self.lanes.get_mut(&id) else {
@@ -43,7 +44,8 @@ impl Lanes {
         Ok(())
     }
 
-    /// Notes that a commit of this generation failed. Does nothing when a higher one has begun.
+    /// Records that a commit of this generation failed. Does nothing if a higher generation has
+    /// started.
     pub fn fail(&mut self, lane: Option<CommitLane>) {
         let Some(CommitLane { id, generation }) = lane else { return };
         if let Some(seen) = self.lanes.get_mut(&id)
@@ -53,11 +55,11 @@ impl Lanes {
         }
     }
 
-    /// Passes a result on; an error is noted as by [`Lanes::fail`].
+    /// Returns `result` unchanged, calling [`Lanes::fail`] first if it is an error.
     ///
     /// # Errors
-    /// That of the result.
-    pub fn settle<T>(
+    /// Returns the error in `result`, if any.
+    pub fn record_result<T>(
         &mut self,
         lane: Option<CommitLane>,
         result: Result<T, CommitError>,
@@ -97,7 +99,7 @@ mod tests {
         {
             assert_eq!(lanes.admit(of), expected, "step {step}");
             if fails {
-                let lost: Result<(), _> = lanes.settle(of, Err(CommitError::NoSpace));
+                let lost: Result<(), _> = lanes.record_result(of, Err(CommitError::NoSpace));
                 assert_eq!(lost, Err(CommitError::NoSpace));
             }
         }

@@ -1,6 +1,7 @@
-//! The store port: ordered keys and serializable transactions with FoundationDB's semantics,
-//! the key layout, an in-memory reference model and the conformance suite that every adapter
-//! runs. No adapter is here; nothing here touches files, time or threads.
+//! The store interface (port): ordered keys and serializable transactions with FoundationDB's
+//! semantics. Also contains the key layout, an in-memory reference model and the conformance suite
+//! for adapters. The adapters are in other crates; this crate does not access files, the system
+//! clock or threads.
 
 pub mod conformance;
 pub mod error;

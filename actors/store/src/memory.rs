@@ -1,6 +1,6 @@
-//! The reference model: the port's semantics in the simplest form that is exact, in memory,
-//! behind one lock. It is the oracle of the conformance suite and serves unit tests of callers;
-//! it is not durable. Failures can be injected.
+//! The reference model: a minimal, exact, in-memory implementation of the store interface, guarded
+//! by one lock. It is the oracle of the conformance suite and is also used in callers' unit tests.
+//! It is not durable, and it supports fault injection.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::ready;
-use node_env::Clock;
+use schema_env::Clock;
 
 use crate::error::{CommitError, ReadError};
 use crate::lanes::Lanes;
@@ -38,28 +38,28 @@ struct State {
     data: BTreeMap<Bytes, Versions>,
     version: Version,
     /// Commits within the window, oldest first.
-    history: VecDeque<Past>,
+    history: VecDeque<PastCommit>,
     /// Read versions below this are too old to be checked for conflicts.
     oldest_version: Version,
-    injected: VecDeque<Injected>,
+    injected: VecDeque<InjectedFault>,
     lanes: Lanes,
     stopped: Option<String>,
 }
 
-struct Past {
+struct PastCommit {
     version: Version,
     committed_at_micros: u64,
     written: Vec<KeyRange>,
     touched: Vec<Bytes>,
 }
 
-enum Injected {
+enum InjectedFault {
     Refuse(CommitError),
     LoseReply,
 }
 
 impl MemoryStore {
-    /// An empty store. The clock only serves the transaction window.
+    /// Creates an empty store. The clock is only used for the transaction window.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Self {
         let state = Mutex::new(State::default());
@@ -67,13 +67,13 @@ impl MemoryStore {
     }
 
     /// Makes the next commit fail with this error and have no effect.
-    pub fn refuse_next_commit(&self, error: CommitError) {
-        self.shared.state().injected.push_back(Injected::Refuse(error));
+    pub fn fail_next_commit(&self, error: CommitError) {
+        self.shared.state().injected.push_back(InjectedFault::Refuse(error));
     }
 
-    /// Makes the next commit take effect but answer `UnknownResult`.
+    /// Makes the next commit take effect but return `UnknownResult`.
     pub fn lose_next_reply(&self) {
-        self.shared.state().injected.push_back(Injected::LoseReply);
+        self.shared.state().injected.push_back(InjectedFault::LoseReply);
     }
 
     /// Stops the store: every later call fails with `Stopped`.
@@ -90,7 +90,7 @@ impl MemoryStore {
         let lane = request.lane;
         state.lanes.admit(lane)?;
         let result = state.commit_or_inject(request, now);
-        state.lanes.settle(lane, result)
+        state.lanes.record_result(lane, result)
     }
 }
 
@@ -109,8 +109,8 @@ impl State {
         request.validate()?;
         match self.injected.pop_front() {
             None => self.commit(request, now),
-            Some(Injected::Refuse(error)) => Err(error),
-            Some(Injected::LoseReply) => {
+            Some(InjectedFault::Refuse(error)) => Err(error),
+            Some(InjectedFault::LoseReply) => {
                 self.commit(request, now)?;
                 Err(CommitError::UnknownResult { reason: "the reply was lost".to_owned() })
             }
@@ -118,18 +118,18 @@ impl State {
     }
 
     fn commit(&mut self, request: CommitRequest, now: u64) -> Result<Committed, CommitError> {
-        self.forget_old(now);
+        self.prune_history(now);
         self.check_conflicts(&request)?;
         let version = self.version + 1;
         let stamp = versionstamp(version, 0);
-        let mut past = Past {
+        let mut past = PastCommit {
             version,
             committed_at_micros: now,
             written: request.write_conflicts,
             touched: Vec::new(),
         };
         for mutation in request.mutations {
-            self.apply(version, mutation.resolved(&stamp), &mut past);
+            self.apply(version, mutation.resolve_versionstamp(&stamp), &mut past);
         }
         self.version = version;
         self.history.push_back(past);
@@ -156,7 +156,7 @@ impl State {
         Ok(())
     }
 
-    fn apply(&mut self, version: Version, mutation: Mutation, past: &mut Past) {
+    fn apply(&mut self, version: Version, mutation: Mutation, past: &mut PastCommit) {
         match mutation {
             Mutation::Set { key, value } => self.put(version, key, Some(value), past),
             Mutation::Clear { key } => self.put(version, key, None, past),
@@ -173,19 +173,19 @@ impl State {
                 self.put(version, key, Some(Bytes::copy_from_slice(&sum)), past);
             }
             Mutation::SetVersionstampedKey { .. } | Mutation::SetVersionstampedValue { .. } => {
-                node_env::always!(false, "STORE-1", "a resolved mutation has no placeholder");
+                schema_env::always!(false, "STORE-1", "a resolved mutation has no placeholder");
             }
         }
     }
 
-    fn put(&mut self, version: Version, key: Bytes, value: Option<Bytes>, past: &mut Past) {
+    fn put(&mut self, version: Version, key: Bytes, value: Option<Bytes>, past: &mut PastCommit) {
         past.written.push(KeyRange::single(&key));
         past.touched.push(key.clone());
         self.data.entry(key).or_default().insert(version, value);
     }
 
     fn get(&self, key: &[u8], version: Version) -> Option<Bytes> {
-        self.data.get(key).and_then(|versions| newest(versions, version))
+        self.data.get(key).and_then(|versions| value_at_version(versions, version))
     }
 
     fn visible(&self, range: &KeyRange, version: Version) -> Vec<(Bytes, Bytes)> {
@@ -194,7 +194,8 @@ impl State {
         }
         let bounds = (Bound::Included(&range.begin), Bound::Excluded(&range.end));
         let keys = self.data.range::<Bytes, _>(bounds);
-        keys.filter_map(|(key, versions)| Some((key.clone(), newest(versions, version)?))).collect()
+        keys.filter_map(|(key, versions)| Some((key.clone(), value_at_version(versions, version)?)))
+            .collect()
     }
 
     fn page(&self, query: &RangeQuery, version: Version) -> RangePage {
@@ -209,8 +210,9 @@ impl State {
         RangePage { items, more }
     }
 
-    /// Drops commits that left the window, and the values that only they still needed.
-    fn forget_old(&mut self, now: u64) {
+    /// Drops commits that are older than the transaction window, and the value versions that they
+    /// superseded.
+    fn prune_history(&mut self, now: u64) {
         while let Some(past) = self.history.front() {
             if past.committed_at_micros.saturating_add(TRANSACTION_WINDOW_MICROS_MAX) >= now {
                 break;
@@ -218,12 +220,12 @@ impl State {
             let Some(past) = self.history.pop_front() else { break };
             self.oldest_version = past.version;
             for key in past.touched {
-                self.forget_versions(&key, past.version);
+                self.prune_versions(&key, past.version);
             }
         }
     }
 
-    fn forget_versions(&mut self, key: &Bytes, version: Version) {
+    fn prune_versions(&mut self, key: &Bytes, version: Version) {
         let Some(versions) = self.data.get_mut(key) else { return };
         let keep =
             versions.range(..=version).next_back().map(|(kept, value)| (*kept, value.is_none()));
@@ -239,7 +241,7 @@ impl State {
     }
 }
 
-fn newest(versions: &Versions, version: Version) -> Option<Bytes> {
+fn value_at_version(versions: &Versions, version: Version) -> Option<Bytes> {
     versions.range(..=version).next_back().and_then(|(_, value)| value.clone())
 }
 

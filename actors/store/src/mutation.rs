@@ -1,5 +1,5 @@
-//! What a commit does to keys, and the ranges in which conflicts are looked for. Applying
-//! mutations to stored data is the adapters' work; the arithmetic they share is here.
+//! Mutations and key ranges, including the ranges used for conflict detection. Adapters apply
+//! mutations to stored data; this module provides the arithmetic that they share.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use crate::error::CommitError;
 use crate::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
-/// Commit version (8 bytes, big-endian) and order within it (2 bytes, big-endian): unique and
-/// ordered as the commits took effect.
+/// A commit version (8 bytes, big-endian) followed by the order within that version (2 bytes,
+/// big-endian). Versionstamps are unique and sort in commit order.
 pub type Versionstamp = [u8; VERSIONSTAMP_BYTES];
 
 /// Length of a versionstamp in bytes.
@@ -26,20 +26,20 @@ pub fn versionstamp(version: u64, order: u16) -> Versionstamp {
 /// Keys from `begin` (included) to `end` (excluded), in byte order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyRange {
-    /// First key.
+    /// The inclusive lower bound.
     pub begin: Bytes,
-    /// Key after the last one.
+    /// The exclusive upper bound.
     pub end: Bytes,
 }
 
 impl KeyRange {
-    /// A range; empty when `begin >= end`.
+    /// Creates a range, which is empty if `begin >= end`.
     #[must_use]
     pub fn new(begin: impl Into<Bytes>, end: impl Into<Bytes>) -> Self {
         Self { begin: begin.into(), end: end.into() }
     }
 
-    /// Exactly one key. The two ends share one allocation.
+    /// Creates a range that contains exactly one key. The two bounds share one allocation.
     #[must_use]
     pub fn single(key: &[u8]) -> Self {
         let mut end = Vec::with_capacity(key.len() + 1);
@@ -49,32 +49,33 @@ impl KeyRange {
         Self { begin: end.slice(..key.len()), end }
     }
 
-    /// All keys that start with `prefix`; an empty or all-0xFF prefix reaches to the last key.
+    /// Creates the range of all keys that start with `prefix`. For an empty or all-0xFF prefix, the
+    /// range extends to the end of the key space.
     #[must_use]
     pub fn prefix(prefix: &[u8]) -> Self {
         Self { begin: Bytes::copy_from_slice(prefix), end: prefix_end(prefix) }
     }
 
-    /// Whether the key lies inside.
+    /// Returns whether the range contains `key`.
     #[must_use]
     pub fn contains(&self, key: &[u8]) -> bool {
         self.begin.as_ref() <= key && key < self.end.as_ref()
     }
 
-    /// Whether the two ranges have a key in common; an empty range never has.
+    /// Returns whether the two ranges have a key in common. An empty range intersects nothing.
     #[must_use]
     pub fn intersects(&self, other: &Self) -> bool {
         let meet = self.begin < other.end && other.begin < self.end;
         meet && !self.is_empty() && !other.is_empty()
     }
 
-    /// Whether no key lies inside.
+    /// Returns whether the range contains no keys.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.begin >= self.end
     }
 
-    /// Whether the range is exactly one key, as [`KeyRange::single`] makes it.
+    /// Returns whether the range contains exactly one key, as created by [`KeyRange::single`].
     #[must_use]
     pub fn is_single(&self) -> bool {
         self.end.len() == self.begin.len() + 1
@@ -83,8 +84,8 @@ impl KeyRange {
     }
 }
 
-/// First key after all keys that start with `prefix`. For a prefix without one (empty or all
-/// 0xFF) it is a key above every legal key.
+/// Returns the first key after all keys that start with `prefix`. If the prefix is empty or all
+/// 0xFF, returns a key greater than every valid key.
 #[must_use]
 pub fn prefix_end(prefix: &[u8]) -> Bytes {
     match prefix.iter().rposition(|&byte| byte != 0xFF) {
@@ -97,7 +98,7 @@ pub fn prefix_end(prefix: &[u8]) -> Bytes {
     }
 }
 
-/// One change. All mutations of a commit take effect together, in their order.
+/// A single change. All mutations of a commit are applied atomically and in order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mutation {
     /// Sets a key to a value.
@@ -117,19 +118,20 @@ pub enum Mutation {
         /// The range.
         range: KeyRange,
     },
-    /// Adds to a little-endian 64-bit integer, wrapping; a missing key counts as zero, a shorter
-    /// value as zero-extended, a longer one as cut to 8 bytes. Reads nothing, so never conflicts.
+    /// Adds to a little-endian 64-bit integer, wrapping on overflow. A missing key is treated as
+    /// zero, a shorter value is zero-extended and a longer value is truncated to 8 bytes. Performs
+    /// no read, so it never conflicts.
     Add {
         /// The key.
         key: Bytes,
-        /// What to add.
+        /// The amount to add.
         delta: i64,
     },
     /// Sets a key in which 10 bytes at `offset` are replaced by the commit's versionstamp.
     SetVersionstampedKey {
         /// The key with a placeholder of 10 bytes.
         key: Bytes,
-        /// Where the placeholder starts.
+        /// The byte offset of the placeholder in the key.
         offset: usize,
         /// The value.
         value: Bytes,
@@ -140,25 +142,25 @@ pub enum Mutation {
         key: Bytes,
         /// The value with a placeholder of 10 bytes.
         value: Bytes,
-        /// Where the placeholder starts.
+        /// The byte offset of the placeholder in the value.
         offset: usize,
     },
 }
 
 impl Mutation {
-    /// A [`Mutation::Set`].
+    /// Creates a [`Mutation::Set`].
     #[must_use]
     pub fn set(key: impl Into<Bytes>, value: impl Into<Bytes>) -> Self {
         Self::Set { key: key.into(), value: value.into() }
     }
 
-    /// A [`Mutation::Clear`].
+    /// Creates a [`Mutation::Clear`].
     #[must_use]
     pub fn clear(key: impl Into<Bytes>) -> Self {
         Self::Clear { key: key.into() }
     }
 
-    /// Bytes that count towards the size of the transaction.
+    /// Returns the number of bytes that this mutation adds to the transaction size.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         match self {
@@ -174,7 +176,8 @@ impl Mutation {
     /// Checks sizes and offsets.
     ///
     /// # Errors
-    /// [`CommitError::KeyTooLarge`], [`CommitError::ValueTooLarge`], [`CommitError::Invalid`].
+    /// Returns [`CommitError::KeyTooLarge`] or [`CommitError::ValueTooLarge`] if a size limit is
+    /// exceeded, or [`CommitError::Invalid`] for an invalid range or offset.
     pub fn validate(&self) -> Result<(), CommitError> {
         match self {
             Self::Set { key, value } => check_key(key).and_then(|()| check_value(value)),
@@ -193,16 +196,16 @@ impl Mutation {
         }
     }
 
-    /// The same change with the versionstamp filled in, so that only `Set`, `Clear`,
-    /// `ClearRange` and `Add` remain. The offsets must have passed [`Mutation::validate`].
+    /// Fills in the versionstamp, so that the result is a `Set`, `Clear`, `ClearRange` or `Add`.
+    /// The mutation must have passed [`Mutation::validate`].
     #[must_use]
-    pub fn resolved(self, stamp: &Versionstamp) -> Self {
+    pub fn resolve_versionstamp(self, stamp: &Versionstamp) -> Self {
         match self {
             Self::SetVersionstampedKey { key, offset, value } => {
-                Self::Set { key: stamped(&key, offset, stamp), value }
+                Self::Set { key: insert_versionstamp(&key, offset, stamp), value }
             }
             Self::SetVersionstampedValue { key, value, offset } => {
-                Self::Set { key, value: stamped(&value, offset, stamp) }
+                Self::Set { key, value: insert_versionstamp(&value, offset, stamp) }
             }
             unchanged @ (Self::Set { .. }
             | Self::Clear { .. }
@@ -212,7 +215,7 @@ impl Mutation {
     }
 }
 
-/// Result of adding `delta` to a stored little-endian integer (see [`Mutation::Add`]).
+/// Adds `delta` to a stored little-endian integer and returns the sum (see [`Mutation::Add`]).
 #[must_use]
 pub fn add_little_endian(stored: Option<&[u8]>, delta: i64) -> [u8; 8] {
     let mut bytes = [0; 8];
@@ -226,7 +229,7 @@ pub fn add_little_endian(stored: Option<&[u8]>, delta: i64) -> [u8; 8] {
 /// Checks the size of a key.
 ///
 /// # Errors
-/// [`CommitError::KeyTooLarge`].
+/// Returns [`CommitError::KeyTooLarge`] if the key exceeds the limit.
 pub fn check_key(key: &[u8]) -> Result<(), CommitError> {
     if key.len() > KEY_BYTES_MAX {
         return Err(CommitError::KeyTooLarge { bytes: key.len(), bytes_max: KEY_BYTES_MAX });
@@ -234,10 +237,11 @@ pub fn check_key(key: &[u8]) -> Result<(), CommitError> {
     Ok(())
 }
 
-/// Checks the ends of a range; the end may be one byte longer than a key.
+/// Checks the bounds of a range. The upper bound may exceed the key size limit by one byte.
 ///
 /// # Errors
-/// [`CommitError::KeyTooLarge`], [`CommitError::Invalid`] when the end is before the begin.
+/// Returns [`CommitError::KeyTooLarge`] if a bound is too long, or [`CommitError::Invalid`] if
+/// `end` is less than `begin`.
 pub fn check_range(range: &KeyRange) -> Result<(), CommitError> {
     check_key(&range.begin)?;
     if range.end.len() > KEY_BYTES_MAX + 1 {
@@ -265,7 +269,7 @@ fn check_offset(bytes: &[u8], offset: usize) -> Result<(), CommitError> {
     }
 }
 
-fn stamped(bytes: &[u8], offset: usize, stamp: &Versionstamp) -> Bytes {
+fn insert_versionstamp(bytes: &[u8], offset: usize, stamp: &Versionstamp) -> Bytes {
     let mut filled = bytes.to_vec();
     filled[offset..offset + VERSIONSTAMP_BYTES].copy_from_slice(stamp);
     Bytes::from(filled)

@@ -1,5 +1,6 @@
-//! The port itself: snapshots to read from, commits to write with. Object-safe, with boxed
-//! futures, so that an adapter is chosen when the node starts. Retrying is the caller's.
+//! The store traits: snapshots for reads and commits for writes. They are object-safe and return
+//! boxed futures, so that the adapter can be chosen at startup. Callers are responsible for
+//! retries.
 
 use std::sync::Arc;
 
@@ -11,42 +12,44 @@ use crate::keys::{self, Family};
 use crate::limits::TRANSACTION_BYTES_MAX;
 use crate::mutation::{KeyRange, Mutation, Versionstamp, check_range};
 
-/// Version of the store: grows with every commit, says nothing about time.
+/// A logical store version. It increases with commits and is unrelated to wall-clock time.
 pub type Version = u64;
 /// A key and its value.
 pub type KeyValue = (Bytes, Bytes);
-/// Result of a read, later.
+/// A future that resolves to the result of a read.
 pub type ReadFuture<'a, T> = BoxFuture<'a, Result<T, ReadError>>;
-/// Result of a commit, later. Owns what it needs, so it can be kept and awaited anywhere.
+/// A future that resolves to the result of a commit. It borrows nothing, so it can be stored and
+/// awaited anywhere.
 pub type CommitFuture = BoxFuture<'static, Result<Committed, CommitError>>;
 
-/// Which keys a range read wants.
+/// The parameters of a range read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RangeQuery {
-    /// First key, included.
+    /// The inclusive lower bound.
     pub begin: Bytes,
-    /// Last key, excluded.
+    /// The exclusive upper bound.
     pub end: Bytes,
-    /// Items wanted, at most [`RANGE_ITEMS_MAX`](crate::limits::RANGE_ITEMS_MAX) are given.
+    /// The maximum number of items to return, capped at
+    /// [`RANGE_ITEMS_MAX`](crate::limits::RANGE_ITEMS_MAX).
     pub limit: usize,
-    /// From the end downwards instead of from the begin upwards.
+    /// Whether to scan in descending key order.
     pub reverse: bool,
 }
 
 impl RangeQuery {
-    /// Forward query over a range.
+    /// Creates a query that scans `range` in ascending order.
     #[must_use]
     pub fn forward(range: KeyRange, limit: usize) -> Self {
         Self { begin: range.begin, end: range.end, limit, reverse: false }
     }
 
-    /// Backward query over a range.
+    /// Creates a query that scans `range` in descending order.
     #[must_use]
     pub fn backward(range: KeyRange, limit: usize) -> Self {
         Self { begin: range.begin, end: range.end, limit, reverse: true }
     }
 
-    /// The query for what is left after a page, or nothing when the page was the last one.
+    /// Returns the query for the next page, or `None` if `page` is the last page.
     #[must_use]
     pub fn after(&self, page: &RangePage) -> Option<Self> {
         let (last, _) = page.items.last()?;
@@ -62,10 +65,10 @@ impl RangeQuery {
         Some(rest)
     }
 
-    /// Reads on over short pages, up to the limit.
+    /// Reads successive pages until the limit or the end of the range is reached.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns [`ReadError`] if a page cannot be read.
     pub async fn read(self, snapshot: &dyn Snapshot) -> Result<Vec<KeyValue>, ReadError> {
         let mut items = Vec::new();
         let mut rest = Some(self);
@@ -80,80 +83,80 @@ impl RangeQuery {
     }
 }
 
-/// Part of a range, in key order (descending for a reverse query); it may be shorter than asked for
-/// where more follows.
+/// One page of a range, in key order (descending for a reverse query). It may contain fewer items
+/// than requested even if more follow.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RangePage {
     /// Keys and values.
     pub items: Vec<KeyValue>,
-    /// Whether the range may hold further items beyond these; false means certainly none.
+    /// Whether the range may contain further items. If false, there are definitely none.
     pub more: bool,
 }
 
-/// The store as of one version. Cheap to hold for a moment; reads fail with `TooOld` when it is
-/// older than the transaction window.
+/// A view of the store at one version, intended to be short-lived. Reads fail with `TooOld` once
+/// the snapshot is older than the transaction window.
 pub trait Snapshot: Send + Sync {
-    /// The read version; one pair with the data seen here.
+    /// Returns the read version, which corresponds to the data visible in this snapshot.
     fn version(&self) -> Version;
 
-    /// Value of a key.
+    /// Returns the value of a key.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns [`ReadError`] if the snapshot has expired or the read fails.
     fn get<'a>(&'a self, key: &'a [u8]) -> ReadFuture<'a, Option<Bytes>>;
 
-    /// One page of a range; an empty or inverted range gives an empty page.
+    /// Returns one page of a range. An empty or inverted range yields an empty page.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns [`ReadError`] if the snapshot has expired or the read fails.
     fn range(&self, query: RangeQuery) -> ReadFuture<'_, RangePage>;
 }
 
-/// A line of commits that depend on each other, for a caller that sends the next one before it
-/// knows the fate of the last. Commits of one lane take effect in the order in which
-/// [`Store::commit`] was called. Once one commit of a generation has failed, for whatever
-/// reason, every later one of that generation (and of older ones) fails with
-/// [`CommitError::Abandoned`] and nothing of it is written, until the caller uses a higher
-/// generation. So what took effect of a generation is always a prefix of what was submitted,
-/// across crashes too. Commits without a lane, and those of other lanes, are not concerned.
+/// A sequence of dependent commits, for callers that pipeline commits without waiting for each
+/// result. Commits in a lane take effect in the order of the [`Store::commit`] calls. Once a commit
+/// fails for any reason, all later commits of that generation or an older generation fail with
+/// [`CommitError::Abandoned`] and write nothing, until the caller uses a higher generation. The
+/// applied commits of a generation are therefore always a prefix of the submitted commits, even
+/// after a crash. Commits in other lanes or without a lane are unaffected.
 ///
-/// Where a result is unknown, the commits sent behind it may be unknown too
-/// ([`CommitError::UnknownResult`]), but never in effect without it; a store that has stopped for
-/// good may answer [`CommitError::Stopped`] instead. The pair is not stored: it counts while the
-/// store is open, and the calls of one lane must come one after the other (from one thread, or
-/// under one lock).
+/// If the result of a commit is unknown, the results of later commits may be unknown too
+/// ([`CommitError::UnknownResult`]), but they never take effect unless that commit did. A store
+/// that has stopped permanently may return [`CommitError::Stopped`] instead. The lane id and
+/// generation are not persisted and apply only while the store is open. Calls for one lane must be
+/// serialised (made from one thread or under one lock).
 ///
-/// An adapter whose database has no such order (FoundationDB) keeps, per lane, a queue of its
-/// own and the generation that failed: it sends the next commit only when the last one is known
-/// to have taken effect, resolves an unknown result first (a marker key of the lane, written by
-/// each commit and read by the next), and answers `Abandoned` itself.
+/// If the database provides no such ordering (FoundationDB), the adapter maintains a queue and the
+/// failed generation for each lane. It sends a commit only after the previous commit is confirmed,
+/// and returns `Abandoned` itself. It first resolves any unknown result through the lane's marker
+/// key, which each commit writes and the next commit reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CommitLane {
-    /// Which lane; at most [`LANES_MAX`](crate::limits::LANES_MAX) different ones while a store
-    /// is open.
+    /// The lane identifier. At most [`LANES_MAX`](crate::limits::LANES_MAX) distinct lanes can be
+    /// used while a store is open.
     pub id: u64,
-    /// Grows by the caller's will, after a failure; never goes back within a lane.
+    /// The generation, which the caller increases after a failure. It never decreases within a
+    /// lane.
     pub generation: u64,
 }
 
-/// What a transaction wants to commit.
+/// The mutations and conflict ranges of a transaction to commit.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CommitRequest {
     /// Version at which everything was read; ignored when `read_conflicts` is empty.
     pub read_version: Version,
-    /// What was read: a later write in any of these is a conflict.
+    /// The ranges that were read. A write to any of them after `read_version` is a conflict.
     pub read_conflicts: Vec<KeyRange>,
-    /// Ranges to be treated as written, beside the keys of the mutations, which always are
-    /// (a versionstamped key counts with its final bytes).
+    /// Ranges to treat as written, in addition to the keys of the mutations (for a versionstamped
+    /// key, the final key).
     pub write_conflicts: Vec<KeyRange>,
     /// The changes, in order.
     pub mutations: Vec<Mutation>,
-    /// The line of commits that this one belongs to, if any.
+    /// The lane that this commit belongs to, if any.
     pub lane: Option<CommitLane>,
 }
 
 impl CommitRequest {
-    /// Bytes that count towards the size limit.
+    /// Returns the size of the request in bytes, as checked against the transaction size limit.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         let ranges = self.read_conflicts.iter().chain(&self.write_conflicts);
@@ -161,10 +164,11 @@ impl CommitRequest {
         conflict_bytes + self.mutations.iter().map(Mutation::size_bytes).sum::<usize>()
     }
 
-    /// Whether it writes to the audit logs alone: somebody read something. A store keeps a little
-    /// room for these, so that reading goes on when its disk is full.
+    /// Returns whether the request only writes audit records, which is all that a read access
+    /// commits. A store reserves some space for such commits, so that reads keep working when its
+    /// disk is full.
     #[must_use]
-    pub fn is_record_of_reading(&self) -> bool {
+    pub fn is_audit_only(&self) -> bool {
         let families = [Family::AuditLeaf, Family::AuditHead, Family::AuditByEntity];
         self.mutations.iter().all(|mutation| match mutation {
             Mutation::Set { key, .. } | Mutation::Clear { key } => {
@@ -177,10 +181,11 @@ impl CommitRequest {
         })
     }
 
-    /// Checks sizes, offsets and ranges; adapters call it before they queue.
+    /// Checks sizes, offsets and ranges. Adapters call this before queueing the request.
     ///
     /// # Errors
-    /// `TooLarge`, `KeyTooLarge`, `ValueTooLarge`, `Invalid`.
+    /// Returns `TooLarge`, `KeyTooLarge` or `ValueTooLarge` if a size limit is exceeded, or
+    /// `Invalid` for an invalid range or offset.
     pub fn validate(&self) -> Result<(), CommitError> {
         self.mutations.iter().try_for_each(Mutation::validate)?;
         self.read_conflicts.iter().chain(&self.write_conflicts).try_for_each(check_range)?;
@@ -192,29 +197,31 @@ impl CommitRequest {
     }
 }
 
-/// A commit that is durable.
+/// The result of a durable commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Committed {
-    /// Version at which it took effect; several commits can share one.
+    /// The version at which the commit took effect. Several commits can share a version.
     pub version: Version,
-    /// Its versionstamp: unique, ordered, the one that was put into versionstamped keys.
+    /// The commit's unique, ordered versionstamp, as written into its versionstamped keys.
     pub versionstamp: Versionstamp,
 }
 
 /// An ordered key-value store with serializable transactions.
 pub trait Store: Send + Sync + 'static {
-    /// A snapshot that shows every commit acknowledged before this call.
+    /// Returns a snapshot that includes every commit acknowledged before this call.
     ///
     /// # Errors
-    /// [`ReadError::Stopped`], [`ReadError::Failed`].
+    /// Returns [`ReadError::Stopped`] if the store has stopped, or [`ReadError::Failed`] if it is
+    /// unavailable.
     fn begin(&self) -> ReadFuture<'_, Arc<dyn Snapshot>>;
 
-    /// Commits. The request is queued when this is called, not when the future is first polled:
-    /// two calls from one thread take effect in their order (unless one fails). The future ends
-    /// only when the commit is durable (ACK-1); dropping it does not undo the commit. A request
-    /// without mutations and write conflicts is only checked for conflicts.
+    /// Commits a transaction. The request is queued by this call, not when the future is first
+    /// polled, so two calls from one thread take effect in order (unless one fails). The future
+    /// succeeds only once the commit is durable (ACK-1), and dropping it does not cancel the
+    /// commit. A request with no mutations and no write conflict ranges is only checked for
+    /// conflicts.
     ///
     /// # Errors
-    /// [`CommitError`].
+    /// Returns [`CommitError`] if the commit fails or its result is unknown.
     fn commit(&self, request: CommitRequest) -> CommitFuture;
 }

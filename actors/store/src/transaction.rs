@@ -1,5 +1,5 @@
-//! A client-side transaction: read-your-writes over a snapshot, conflict ranges collected along
-//! the way, one commit at the end. It holds no lock and does not retry.
+//! A client-side transaction. It provides read-your-writes semantics over a snapshot, collects
+//! conflict ranges and commits once at the end. It takes no locks and does not retry.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -12,25 +12,25 @@ use crate::limits::RANGE_ITEMS_MAX;
 use crate::mutation::{KeyRange, Mutation, add_little_endian};
 use crate::port::{CommitRequest, Committed, KeyValue, RangePage, RangeQuery, Snapshot, Store};
 
-/// What this transaction did to one key.
+/// This transaction's uncommitted change to one key.
 #[derive(Debug, Clone)]
-enum Local {
-    /// The value is known without the snapshot; `None` is a cleared key.
+enum LocalWrite {
+    /// A value that does not depend on the snapshot. `None` means that the key was cleared.
     Known(Option<Bytes>),
-    /// Deltas to apply to what the snapshot holds.
+    /// The sum of the deltas to add to the value in the snapshot.
     Added(i64),
 }
 
-/// Reads and writes that commit together or not at all.
+/// A set of reads and writes that commit atomically.
 pub struct Transaction {
     store: Arc<dyn Store>,
     snapshot: Arc<dyn Snapshot>,
     request: CommitRequest,
-    written: BTreeMap<Bytes, Local>,
+    written: BTreeMap<Bytes, LocalWrite>,
     cleared: Vec<KeyRange>,
 }
 
-/// Whether a read makes the transaction conflict with later writes of what it read.
+/// Whether a read adds a conflict range, so that later writes to the data cause a conflict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Isolation {
     Serializable,
@@ -38,16 +38,16 @@ enum Isolation {
 }
 
 impl Transaction {
-    /// Begins at the newest version.
+    /// Starts a transaction at the latest version.
     ///
     /// # Errors
-    /// As [`Store::begin`].
+    /// Returns the errors of [`Store::begin`].
     pub async fn begin(store: &Arc<dyn Store>) -> Result<Self, ReadError> {
         let snapshot = store.begin().await?;
         Ok(Self::at(store, snapshot))
     }
 
-    /// Begins at a snapshot that is already held; nothing is awaited.
+    /// Starts a transaction on an existing snapshot, without waiting.
     #[must_use]
     pub fn at(store: &Arc<dyn Store>, snapshot: Arc<dyn Snapshot>) -> Self {
         let request = CommitRequest { read_version: snapshot.version(), ..Default::default() };
@@ -60,41 +60,42 @@ impl Transaction {
         }
     }
 
-    /// The read version.
+    /// Returns the read version.
     #[must_use]
     pub fn read_version(&self) -> u64 {
         self.request.read_version
     }
 
-    /// Value of a key as this transaction sees it; conflicts with later writes of the key.
+    /// Returns the value of a key, including this transaction's own writes. Later writes to the key
+    /// cause a conflict.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns [`ReadError`] if the snapshot read fails.
     pub async fn get(&mut self, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.read_key(key, Isolation::Serializable).await
     }
 
-    /// As [`Transaction::get`], without a conflict.
+    /// Like [`Transaction::get`], but adds no read conflict range.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns [`ReadError`] if the snapshot read fails.
     pub async fn snapshot_get(&mut self, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.read_key(key, Isolation::Snapshot).await
     }
 
-    /// One page of a range as this transaction sees it; conflicts with later writes of the part
-    /// that was read, absent keys included.
+    /// Returns one page of a range, including this transaction's own writes. Later writes to the
+    /// part that was read, including inserts, cause a conflict.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns [`ReadError`] if the snapshot read fails.
     pub async fn get_range(&mut self, query: RangeQuery) -> Result<RangePage, ReadError> {
         self.read_range(query, Isolation::Serializable).await
     }
 
-    /// As [`Transaction::get_range`], without a conflict.
+    /// Like [`Transaction::get_range`], but adds no read conflict range.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns [`ReadError`] if the snapshot read fails.
     pub async fn snapshot_get_range(&mut self, query: RangeQuery) -> Result<RangePage, ReadError> {
         self.read_range(query, Isolation::Snapshot).await
     }
@@ -102,14 +103,14 @@ impl Transaction {
     /// Sets a key.
     pub fn set(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>) {
         let (key, value) = (key.into(), value.into());
-        self.written.insert(key.clone(), Local::Known(Some(value.clone())));
+        self.written.insert(key.clone(), LocalWrite::Known(Some(value.clone())));
         self.request.mutations.push(Mutation::Set { key, value });
     }
 
     /// Removes a key.
     pub fn clear(&mut self, key: impl Into<Bytes>) {
         let key = key.into();
-        self.written.insert(key.clone(), Local::Known(None));
+        self.written.insert(key.clone(), LocalWrite::Known(None));
         self.request.mutations.push(Mutation::Clear { key });
     }
 
@@ -124,18 +125,18 @@ impl Transaction {
     pub fn add(&mut self, key: impl Into<Bytes>, delta: i64) {
         let key = key.into();
         let local = match self.local(&key) {
-            None => Local::Added(delta),
-            Some(Local::Added(before)) => Local::Added(before.wrapping_add(delta)),
-            Some(Local::Known(value)) => {
+            None => LocalWrite::Added(delta),
+            Some(LocalWrite::Added(before)) => LocalWrite::Added(before.wrapping_add(delta)),
+            Some(LocalWrite::Known(value)) => {
                 let sum = add_little_endian(value.as_deref(), delta);
-                Local::Known(Some(Bytes::copy_from_slice(&sum)))
+                LocalWrite::Known(Some(Bytes::copy_from_slice(&sum)))
             }
         };
         self.written.insert(key.clone(), local);
         self.request.mutations.push(Mutation::Add { key, delta });
     }
 
-    /// Adds any change without making it visible to the reads of this transaction.
+    /// Adds a mutation without making it visible to this transaction's reads.
     pub fn push(&mut self, mutation: Mutation) {
         self.request.mutations.push(mutation);
     }
@@ -150,32 +151,32 @@ impl Transaction {
         self.request.write_conflicts.push(range);
     }
 
-    /// Bytes that count towards the size limit so far.
+    /// Returns the current size of the transaction in bytes, as checked against the size limit.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         self.request.size_bytes()
     }
 
-    /// The request as it stands, for a caller that commits by other means.
+    /// Converts the transaction into its commit request, for callers that submit it themselves.
     #[must_use]
     pub fn into_request(self) -> CommitRequest {
         self.request
     }
 
-    /// Commits; ends when the changes are durable.
+    /// Commits the transaction and waits until the changes are durable.
     ///
     /// # Errors
-    /// [`CommitError`].
+    /// Returns [`CommitError`] if the commit fails or its result is unknown.
     pub async fn commit(self) -> Result<Committed, CommitError> {
         self.store.commit(self.request).await
     }
 
-    fn local(&self, key: &[u8]) -> Option<Local> {
+    fn local(&self, key: &[u8]) -> Option<LocalWrite> {
         if let Some(local) = self.written.get(key) {
             return Some(local.clone());
         }
         let cleared = self.cleared.iter().any(|range| range.contains(key));
-        cleared.then_some(Local::Known(None))
+        cleared.then_some(LocalWrite::Known(None))
     }
 
     async fn read_key(
@@ -184,7 +185,7 @@ impl Transaction {
         isolation: Isolation,
     ) -> Result<Option<Bytes>, ReadError> {
         let local = self.local(key);
-        if let Some(Local::Known(value)) = local {
+        if let Some(LocalWrite::Known(value)) = local {
             return Ok(value);
         }
         let stored = self.snapshot.get(key).await?;
@@ -192,10 +193,10 @@ impl Transaction {
             self.request.read_conflicts.push(KeyRange::single(key));
         }
         Ok(match local {
-            Some(Local::Added(delta)) => {
+            Some(LocalWrite::Added(delta)) => {
                 Some(Bytes::copy_from_slice(&add_little_endian(stored.as_deref(), delta)))
             }
-            Some(Local::Known(_)) | None => stored,
+            Some(LocalWrite::Known(_)) | None => stored,
         })
     }
 
@@ -240,7 +241,7 @@ impl Transaction {
         Ok(RangePage { items, more })
     }
 
-    /// The stored items of one covered range with this transaction's own changes laid over.
+    /// Applies this transaction's own changes to the stored items of the range `covered`.
     fn overlay(&self, covered: &KeyRange, stored: Vec<KeyValue>, reverse: bool) -> Vec<KeyValue> {
         if self.written.is_empty() && self.cleared.is_empty() {
             return stored;
@@ -254,13 +255,13 @@ impl Transaction {
         let bounds = (Bound::Included(&covered.begin), Bound::Excluded(&covered.end));
         for (key, local) in self.written.range::<Bytes, _>(bounds) {
             match local {
-                Local::Known(Some(value)) => {
+                LocalWrite::Known(Some(value)) => {
                     merged.insert(key.clone(), value.clone());
                 }
-                Local::Known(None) => {
+                LocalWrite::Known(None) => {
                     merged.remove(key);
                 }
-                Local::Added(delta) => {
+                LocalWrite::Added(delta) => {
                     let before = merged.get(key).map(Bytes::as_ref);
                     let sum = add_little_endian(before, *delta);
                     merged.insert(key.clone(), Bytes::copy_from_slice(&sum));

@@ -1,11 +1,12 @@
-//! Order-preserving encoding of tuples, byte for byte FoundationDB's tuple layer for the types
-//! used here, so that its tools can read our keys. Nested tuples and floats are not here.
+//! Order-preserving tuple encoding. For the supported types it is byte-compatible with
+//! FoundationDB's tuple layer, so FoundationDB tools can read our keys. Nested tuples and floats
+//! are not supported.
 
 use bytes::Bytes;
 
-/// How a byte string begins.
+/// The type code of a byte string.
 pub const CODE_BYTES: u8 = 0x01;
-/// How a text begins.
+/// The type code of a UTF-8 string.
 pub const CODE_TEXT: u8 = 0x02;
 const CODE_ZERO: u8 = 0x14;
 const CODE_FALSE: u8 = 0x26;
@@ -13,20 +14,20 @@ const CODE_TRUE: u8 = 0x27;
 const ESCAPE: u8 = 0xFF;
 const INTEGER_BYTES_MAX: u8 = 8;
 
-/// Why bytes are not a tuple, or not the expected one.
+/// An error from decoding a tuple.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TupleError {
     /// The bytes end inside an element.
     #[error("tuple ends inside an element")]
     Truncated,
-    /// The next element has another type than was asked for, or its value does not fit.
+    /// The next element does not have the requested type, or its value is out of range.
     #[error("tuple element is not {expected}")]
     Unexpected {
-        /// What was asked for.
+        /// The requested type.
         expected: &'static str,
     },
-    /// Elements are left over.
-    #[error("tuple has further elements")]
+    /// Unread elements remain.
+    #[error("tuple has unexpected trailing elements")]
     Trailing,
 }
 
@@ -37,64 +38,64 @@ pub struct TupleWriter {
 }
 
 impl TupleWriter {
-    /// An empty tuple with room for `capacity` bytes.
+    /// Creates an empty tuple with a capacity of `capacity` bytes.
     #[must_use]
     pub fn with_capacity(capacity: usize) -> Self {
         Self { bytes: Vec::with_capacity(capacity) }
     }
 
-    /// Appends a text.
+    /// Appends a string.
     #[must_use]
     pub fn text(mut self, text: &str) -> Self {
-        self.escaped(CODE_TEXT, text.as_bytes());
+        self.write_escaped(CODE_TEXT, text.as_bytes());
         self
     }
 
     /// Appends a byte string.
     #[must_use]
     pub fn bytes(mut self, bytes: &[u8]) -> Self {
-        self.escaped(CODE_BYTES, bytes);
+        self.write_escaped(CODE_BYTES, bytes);
         self
     }
 
     /// Appends an unsigned integer.
     #[must_use]
     pub fn unsigned(mut self, number: u64) -> Self {
-        let (count, skipped) = significant(number);
+        let (count, skipped) = significant_bytes(number);
         self.bytes.push(CODE_ZERO + count);
         self.bytes.extend_from_slice(&number.to_be_bytes()[skipped..]);
         self
     }
 
-    /// Appends a signed integer; encodes like the unsigned one of the same value.
+    /// Appends a signed integer. Non-negative values have the same encoding as unsigned integers.
     #[must_use]
     pub fn signed(mut self, number: i64) -> Self {
         if number >= 0 {
             return self.unsigned(number.unsigned_abs());
         }
         let magnitude = number.unsigned_abs();
-        let (count, skipped) = significant(magnitude);
+        let (count, skipped) = significant_bytes(magnitude);
         self.bytes.push(CODE_ZERO - count);
         self.bytes.extend_from_slice(&(!magnitude).to_be_bytes()[skipped..]);
         self
     }
 
-    /// Appends a truth value; false sorts before true.
+    /// Appends a boolean. False sorts before true.
     #[must_use]
-    pub fn truth(mut self, truth: bool) -> Self {
+    pub fn boolean(mut self, truth: bool) -> Self {
         self.bytes.push(if truth { CODE_TRUE } else { CODE_FALSE });
         self
     }
 
-    /// The encoded tuple.
+    /// Returns the encoded tuple.
     #[must_use]
     pub fn finish(self) -> Bytes {
         Bytes::from(self.bytes)
     }
 
-    fn escaped(&mut self, code: u8, bytes: &[u8]) {
+    fn write_escaped(&mut self, code: u8, bytes: &[u8]) {
         self.bytes.push(code);
-        // Without an early end, so that many bytes are looked at in one step.
+        // The fold does not short-circuit, so the compiler can vectorise it.
         if bytes.iter().fold(true, |is_plain, byte| is_plain & (*byte != 0)) {
             self.bytes.extend_from_slice(bytes);
             self.bytes.push(0);
@@ -110,8 +111,8 @@ impl TupleWriter {
     }
 }
 
-/// How many low bytes of the number matter, and how many leading ones do not.
-fn significant(number: u64) -> (u8, usize) {
+/// Returns the number of significant bytes and the number of leading zero bytes.
+fn significant_bytes(number: u64) -> (u8, usize) {
     let skipped = number.leading_zeros() / 8;
     let count = u8::try_from(8 - skipped).unwrap_or(INTEGER_BYTES_MAX);
     (count, usize::from(INTEGER_BYTES_MAX - count))
@@ -124,70 +125,70 @@ pub struct TupleReader<'a> {
 }
 
 impl<'a> TupleReader<'a> {
-    /// A reader at the first element.
+    /// Creates a reader positioned at the first element.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes }
     }
 
-    /// Whether no element is left.
+    /// Returns whether all elements have been read.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rest.is_empty()
     }
 
-    /// Next element, a text.
+    /// Reads the next element as a string.
     ///
     /// # Errors
-    /// [`TupleError`].
+    /// Returns [`TupleError`] if the element is truncated or is not a UTF-8 string.
     pub fn text(&mut self) -> Result<String, TupleError> {
-        let bytes = self.escaped(CODE_TEXT, "a text")?;
-        String::from_utf8(bytes).map_err(|_| TupleError::Unexpected { expected: "a text" })
+        let bytes = self.read_escaped(CODE_TEXT, "a string")?;
+        String::from_utf8(bytes).map_err(|_| TupleError::Unexpected { expected: "a string" })
     }
 
-    /// Next element, a byte string.
+    /// Reads the next element as a byte string.
     ///
     /// # Errors
-    /// [`TupleError`].
+    /// Returns [`TupleError`] if the element is truncated or has another type.
     pub fn bytes(&mut self) -> Result<Vec<u8>, TupleError> {
-        self.escaped(CODE_BYTES, "a byte string")
+        self.read_escaped(CODE_BYTES, "a byte string")
     }
 
-    /// Next element, an unsigned integer.
+    /// Reads the next element as an unsigned integer.
     ///
     /// # Errors
-    /// [`TupleError`].
+    /// Returns [`TupleError`] if the element is truncated, has another type or is out of range.
     pub fn unsigned(&mut self) -> Result<u64, TupleError> {
         let number = self.integer()?;
         u64::try_from(number)
             .map_err(|_| TupleError::Unexpected { expected: "an unsigned integer" })
     }
 
-    /// Next element, a signed integer.
+    /// Reads the next element as a signed integer.
     ///
     /// # Errors
-    /// [`TupleError`].
+    /// Returns [`TupleError`] if the element is truncated, has another type or is out of range.
     pub fn signed(&mut self) -> Result<i64, TupleError> {
         let number = self.integer()?;
         i64::try_from(number).map_err(|_| TupleError::Unexpected { expected: "a signed integer" })
     }
 
-    /// Next element, a truth value.
+    /// Reads the next element as a boolean.
     ///
     /// # Errors
-    /// [`TupleError`].
-    pub fn truth(&mut self) -> Result<bool, TupleError> {
+    /// Returns [`TupleError`] if the element is missing or has another type.
+    pub fn boolean(&mut self) -> Result<bool, TupleError> {
         match self.code()? {
             CODE_FALSE => Ok(false),
             CODE_TRUE => Ok(true),
-            _other => Err(TupleError::Unexpected { expected: "a truth value" }),
+            _other => Err(TupleError::Unexpected { expected: "a boolean" }),
         }
     }
 
-    /// Ends the reading.
+    /// Checks that all elements have been read.
     ///
     /// # Errors
-    /// [`TupleError::Trailing`] when elements are left.
+    /// Returns [`TupleError::Trailing`] if unread elements remain.
     pub fn finish(self) -> Result<(), TupleError> {
         if self.rest.is_empty() { Ok(()) } else { Err(TupleError::Trailing) }
     }
@@ -221,7 +222,7 @@ impl<'a> TupleReader<'a> {
         Ok(magnitude - ((1_i128 << (8 * u32::from(count))) - 1))
     }
 
-    fn escaped(&mut self, code: u8, expected: &'static str) -> Result<Vec<u8>, TupleError> {
+    fn read_escaped(&mut self, code: u8, expected: &'static str) -> Result<Vec<u8>, TupleError> {
         let found = self.code()?;
         if found != code {
             return Err(TupleError::Unexpected { expected });
@@ -241,26 +242,27 @@ impl<'a> TupleReader<'a> {
     }
 }
 
-/// What stands at a place in an encoded tuple, for who looks at it without taking it apart.
+/// The type and extent of an element in an encoded tuple, for inspecting a tuple without decoding
+/// it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Element {
-    /// A text or byte string.
+    /// A string or byte string.
     Chars {
-        /// Where the next element begins.
+        /// The offset of the next element.
         end: usize,
     },
     /// An integer.
     Number {
-        /// Where the next element begins.
+        /// The offset of the next element.
         end: usize,
-        /// Its value, of one below zero the complement.
+        /// The value or, for a negative number, the one's complement of its magnitude.
         value: u64,
     },
-    /// Not a whole one of these: what makes a key the end of a range.
+    /// An incomplete or unrecognised element, as found at the end of a key that is a range bound.
     Part,
 }
 
-/// The element that begins at `at`, which must lie inside the tuple.
+/// Returns the element that starts at offset `at`, which must be within the tuple.
 #[must_use]
 pub fn element(tuple: &[u8], at: usize) -> Element {
     let code = tuple[at];
@@ -303,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn encodes_as_the_published_examples_of_the_tuple_layer() {
+    fn encoding_matches_published_tuple_layer_examples() {
         assert_eq!(signed(-5_551_212).as_ref(), b"\x11\xab\x4b\x93");
         assert_eq!(unsigned(0).as_ref(), b"\x14");
         assert_eq!(unsigned(42).as_ref(), b"\x15\x2a");
@@ -315,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn integers_keep_their_order_and_come_back() {
+    fn integers_preserve_order_and_round_trip() {
         let numbers =
             [i64::MIN, i64::MIN + 1, -65_536, -65_535, -256, -255, -1, 0, 1, 255, 256, i64::MAX];
         for pair in numbers.windows(2) {
@@ -331,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_keep_their_order_and_come_back() {
+    fn strings_preserve_order_and_round_trip() {
         let texts = ["", "\0", "\0\0", "\0a", "a", "a\0", "a\0b", "aa", "b"];
         for pair in texts.windows(2) {
             assert!(text(pair[0]) < text(pair[1]), "{pair:?}");
@@ -342,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_bytes_are_errors() {
+    fn malformed_bytes_are_rejected() {
         let mut reader = TupleReader::new(b"\x02ab");
         assert_eq!(reader.text(), Err(TupleError::Truncated));
         let mut reader = TupleReader::new(b"\x1c\x01");
@@ -355,10 +357,10 @@ mod tests {
     }
 
     #[test]
-    fn truth_comes_back() {
-        let bytes = TupleWriter::default().truth(true).truth(false).finish();
+    fn booleans_round_trip() {
+        let bytes = TupleWriter::default().boolean(true).boolean(false).finish();
         let mut reader = TupleReader::new(&bytes);
-        assert_eq!((reader.truth(), reader.truth()), (Ok(true), Ok(false)));
+        assert_eq!((reader.boolean(), reader.boolean()), (Ok(true), Ok(false)));
         assert_eq!(reader.finish(), Ok(()));
     }
 }

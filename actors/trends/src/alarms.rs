@@ -1,5 +1,6 @@
-//! Alarms: when more comes than expected. Each method says for every step what it expected and
-//! from which count on it calls; the alarms are those steps where that was exceeded.
+//! Outbreak detection: alarms for counts that are higher than expected. For every time step, each
+//! method computes an expected count and a threshold. A step whose count exceeds the threshold is
+//! an alarm.
 
 mod cusum;
 mod ears;
@@ -11,42 +12,44 @@ use thiserror::Error;
 
 use crate::series::{Series, Step};
 
-/// How an alarm comes about.
+/// An outbreak detection algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Method {
-    /// EARS C1: far above the mean of the 7 steps before. Finds sudden rises.
+    /// EARS C1: the count is far above the mean of the previous 7 steps. Detects sudden increases.
     C1,
-    /// EARS C2: the same, leaving out the last 2 steps, so that a rise over days does not hide
-    /// itself.
+    /// EARS C2: like C1, but the baseline excludes the last 2 steps, so that an increase over
+    /// several days does not mask itself.
     C2,
-    /// EARS C3 as the sum of the last three C2 scores, today's among them (Hutwagner 2003).
-    /// Finds slow rises, and calls a few days longer.
+    /// EARS C3: the sum of the last three C2 scores, including the current one (Hutwagner 2003).
+    /// Detects gradual increases, and its alarms last a few days longer.
     C3,
-    /// EARS C3 as in the R package `surveillance`: the scores of the two steps before decide, so
-    /// it calls a step later than [`Method::C3`].
+    /// EARS C3 as implemented in the R package `surveillance`. It uses the scores of the two
+    /// previous steps, so it signals one step later than [`Method::C3`].
     C3AsInSurveillance,
-    /// The sum of errors of a forecast that knows the season: finds rises that are small each day.
+    /// The cumulative sum (CUSUM) of the errors of a seasonal forecast. Detects small, sustained
+    /// increases.
     Cusum,
-    /// Farrington 1996, for weeks: the same season of the last five years.
+    /// Farrington (1996), for weekly counts. The baseline is the same season in each of the last
+    /// five years.
     Farrington,
-    /// Farrington flexible (Noufaily 2013), for weeks: all of the last five years, with a trend
-    /// and ten parts of the year.
+    /// Farrington flexible (Noufaily 2013), for weekly counts. The baseline is all of the last five
+    /// years, modelled with a trend and ten seasonal periods.
     FarringtonFlexible,
 }
 
-/// How easily the methods call.
+/// Sensitivity settings of the detection methods.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Settings {
-    /// For EARS: the smallest standard deviation of the steps before, in cases. With 0 the first
-    /// case after a week without any is an alarm.
+    /// For EARS: the lower bound on the baseline's standard deviation, in cases. With 0, the first
+    /// case after a week without cases raises an alarm.
     pub deviation_min: f64,
-    /// For CUSUM: what each error is lowered by, in standard deviations.
+    /// For CUSUM: the allowance subtracted from each error, in standard deviations.
     pub cusum_slack: f64,
-    /// For CUSUM: the sum that is an alarm, in standard deviations.
+    /// For CUSUM: the cumulative sum above which an alarm is raised, in standard deviations.
     pub cusum_sum_max: f64,
-    /// For Farrington: the share of ordinary weeks that may be an alarm. For the method of 1996 it
-    /// counts both sides, as there: half of it is above.
+    /// For Farrington: the accepted false alarm rate per week. For the 1996 method it is two-sided,
+    /// as in the paper, so half of it applies to the upper threshold.
     pub false_alarms: f64,
 }
 
@@ -56,28 +59,28 @@ impl Default for Settings {
     }
 }
 
-/// One step as a method saw it.
+/// The result of evaluating one time step.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub struct Checked {
-    /// Place in the series.
+pub struct CheckedStep {
+    /// The index in the series.
     pub at_index: usize,
-    /// What was counted.
+    /// The observed count.
     pub observed: f64,
-    /// What the method counted on.
+    /// The expected count.
     pub expected: f64,
-    /// More than this is an alarm.
+    /// The count above which an alarm is raised.
     pub threshold: f64,
 }
 
-impl Checked {
-    /// Whether this step is an alarm.
+impl CheckedStep {
+    /// Returns whether the observed count exceeds the threshold.
     #[must_use]
     pub fn is_alarm(&self) -> bool {
         self.observed > self.threshold
     }
 }
 
-/// What rose, when, and how far.
+/// An alarm: the series, time and size of an unexpected increase.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Alarm {
     /// The name of the series.
@@ -85,17 +88,17 @@ pub struct Alarm {
     /// The start of the hour, day, week or month.
     #[serde(serialize_with = "as_text")]
     pub when: NaiveDateTime,
-    /// Place in the series.
+    /// The index in the series.
     pub at_index: usize,
-    /// What was counted.
+    /// The observed count.
     pub observed: f64,
-    /// What the method counted on.
+    /// The expected count.
     pub expected: f64,
-    /// More than this is an alarm.
+    /// The count above which an alarm is raised.
     pub threshold: f64,
-    /// How many times what was expected; `None` if nothing was.
+    /// The ratio of the observed to the expected count, or `None` if no cases were expected.
     pub times_expected: Option<f64>,
-    /// How it was found.
+    /// The method that raised the alarm.
     pub method: Method,
 }
 
@@ -103,38 +106,43 @@ fn as_text<S: serde::Serializer>(time: &NaiveDateTime, to: S) -> Result<S::Ok, S
     to.collect_str(&time.format("%Y-%m-%dT%H:%M:%S"))
 }
 
-/// Why a method cannot watch a series.
+/// The reason why a method cannot be applied to a series.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AlarmError {
-    /// Farrington's methods know years of weeks only.
-    #[error("this method is for weekly counts")]
+    /// The Farrington methods only support weekly counts.
+    #[error("this method requires weekly counts")]
     OnlyWeeks,
-    /// No step has enough before it.
-    #[error("this method needs more than {needed} steps, and there are {have}")]
+    /// No step has enough history.
+    #[error("this method needs more than {needed} steps, but the series has {have}")]
     TooShort {
-        /// Steps of the series.
+        /// The number of steps in the series.
         have: usize,
-        /// Steps that the method needs before it can begin.
+        /// The number of steps of history that the method requires.
         needed: usize,
     },
 }
 
 impl Method {
-    /// The methods that suit a series, the surest first: Farrington where weeks go back far
-    /// enough, else the sum of errors and EARS.
+    /// Returns the methods that suit a series, most reliable first: Farrington for weekly series
+    /// with enough history, otherwise CUSUM and EARS.
     #[must_use]
-    pub fn suitable(series: &Series) -> Vec<Self> {
-        if series.step() == Step::Week && series.values().len() > farrington::WEEKS_BEFORE_MIN {
+    pub fn suitable_for(series: &Series) -> Vec<Self> {
+        if series.step() == Step::Week && series.values().len() > farrington::HISTORY_WEEKS_MIN {
             return vec![Self::FarringtonFlexible, Self::Farrington];
         }
         vec![Self::Cusum, Self::C2, Self::C1, Self::C3]
     }
 
-    /// Looks at every step that has enough before it. Gaps are left out.
+    /// Evaluates every step that has enough history. Missing values are skipped.
     ///
     /// # Errors
-    /// [`AlarmError`] when the series is too short, or not of weeks where that matters.
-    pub fn check(self, series: &Series, settings: &Settings) -> Result<Vec<Checked>, AlarmError> {
+    /// Returns [`AlarmError`] if the series is too short, or if the method requires weekly counts
+    /// and the series is not weekly.
+    pub fn check(
+        self,
+        series: &Series,
+        settings: &Settings,
+    ) -> Result<Vec<CheckedStep>, AlarmError> {
         match self {
             Self::C1 => ears::c1(series.values(), settings.deviation_min),
             Self::C2 => ears::c2(series.values(), settings.deviation_min),
@@ -143,21 +151,23 @@ impl Method {
                 ears::c3_as_in_surveillance(series.values(), settings.deviation_min)
             }
             Self::Cusum => cusum::check(series, settings),
-            Self::Farrington => farrington::check(series, settings, farrington::Form::Of1996),
+            Self::Farrington => {
+                farrington::check(series, settings, farrington::FarringtonVariant::Of1996)
+            }
             Self::FarringtonFlexible => {
-                farrington::check(series, settings, farrington::Form::Flexible)
+                farrington::check(series, settings, farrington::FarringtonVariant::Flexible)
             }
         }
     }
 
-    /// The alarms of [`Method::check`], with what a person needs to judge them.
+    /// Returns the alarms found by [`Method::check`], with the details needed to review them.
     ///
     /// # Errors
-    /// As [`Method::check`].
+    /// Returns the errors of [`Method::check`].
     pub fn alarms(self, series: &Series, settings: &Settings) -> Result<Vec<Alarm>, AlarmError> {
         let checked = self.check(series, settings)?;
-        let alarms = checked.into_iter().filter(Checked::is_alarm).map(|checked| {
-            let Checked { at_index, observed, expected, threshold } = checked;
+        let alarms = checked.into_iter().filter(CheckedStep::is_alarm).map(|checked| {
+            let CheckedStep { at_index, observed, expected, threshold } = checked;
             Alarm {
                 what: series.name().to_owned(),
                 when: series.time_of(at_index),

@@ -1,40 +1,41 @@
-//! How full a ward will be, and what if it had fewer beds or more arrivals: by who lies there now,
-//! how long people stay, and how many come at each hour of the week. Worked out, not simulated.
+//! Bed occupancy forecasts for a ward, including what-if scenarios with fewer beds or more
+//! arrivals. They are computed analytically, without simulation, from the current patients, the
+//! length-of-stay distribution and the arrival rate for each hour of the week.
 
 mod arrivals;
-mod chances;
-mod lengths;
+mod length_of_stay;
+mod occupancy;
 
 use thiserror::Error;
 
 use self::arrivals::Arrivals;
-use self::chances::Chances;
-use self::lengths::Lengths;
+use self::length_of_stay::LengthOfStay;
+use self::occupancy::OccupancyDistribution;
 use crate::limits::{BEDS_HOURS_MAX, STAYS_ENDED_MIN, STAYS_HOURS_MIN, STAYS_MAX};
 
-/// Hours of a week.
+/// Hours per week.
 const WEEK: i64 = 168;
-/// Hours of a day.
+/// Hours per day.
 const DAY: i64 = 24;
-/// History that says how many come, hours: a season.
+/// The length of the history used to estimate arrival rates, in hours (one quarter).
 const PAST_HOURS: i64 = 13 * WEEK;
-/// Past days on which a ward is tried.
-const DAYS_TRIED: i64 = 28;
-/// The share of hours that lie within the interval.
-const WITHIN: f64 = 0.8;
+/// The number of past days used for backtesting.
+const BACKTEST_DAYS: i64 = 28;
+/// The coverage probability of the prediction interval.
+const INTERVAL_COVERAGE: f64 = 0.8;
 
-/// The time of a patient in a ward, in whole hours since the begin of a Monday.
+/// A patient's time in a ward, in whole hours since an epoch at 00:00 on a Monday.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stay {
-    /// The hour in which it began.
+    /// The hour in which the patient arrived.
     pub from: i64,
-    /// The hour in which it ended; `None`: the patient is still there.
+    /// The hour in which the patient left, or `None` if the patient is still in the ward.
     pub until: Option<i64>,
 }
 
 impl Stay {
-    /// The stay as it was known at an hour; `None`: it had not begun.
-    fn known_at(self, hour: i64) -> Option<Self> {
+    /// Returns the stay as of the given hour, or `None` if it had not yet started.
+    fn as_of(self, hour: i64) -> Option<Self> {
         let until = self.until.filter(|until| *until <= hour);
         (self.from <= hour).then_some(Self { until, ..self })
     }
@@ -44,15 +45,18 @@ impl Stay {
     }
 }
 
-/// Why nothing can be said of a ward.
+/// The reason why a ward cannot be forecast.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum BedsError {
-    /// Too few stays.
-    #[error("{ended} stays have ended in {hours} hours; it takes {STAYS_ENDED_MIN} in a week")]
+    /// Too few completed stays, or too short a history.
+    #[error(
+        "{ended} stays have ended in {hours} hours; a forecast needs at least {STAYS_ENDED_MIN} \
+         and one week of history"
+    )]
     TooFew {
-        /// Stays that ended.
+        /// The number of completed stays.
         ended: usize,
-        /// Hours since the first one began.
+        /// Hours since the start of the first stay.
         hours: i64,
     },
     /// Too many stays.
@@ -60,63 +64,63 @@ pub enum BedsError {
     TooMany,
 }
 
-/// What is asked of a ward.
+/// The scenario for which a ward is forecast.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct WhatIf {
-    /// Its beds.
+    /// The number of beds.
     pub beds: u32,
-    /// Arrivals, as a share of those that are usual: 1.2 is a fifth more.
+    /// A multiplier for the baseline arrival rate: 1.2 means 20% more arrivals.
     pub arrivals: f64,
-    /// Hours to look ahead.
+    /// The forecast horizon in hours.
     pub hours: usize,
 }
 
-/// A ward at an hour to come.
+/// The occupancy forecast for one future hour.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct HourAhead {
-    /// The hour, as those of the stays.
+    /// The hour, on the same time scale as the stays.
     pub hour: i64,
-    /// Patients that need a bed, on average.
+    /// The expected number of patients who need a bed.
     pub patients: f64,
-    /// Eight times of ten they are at least so many
+    /// The lower bound of the 80% prediction interval.
     pub low: u32,
-    /// and at most so many.
+    /// The upper bound of the 80% prediction interval.
     pub high: u32,
-    /// How likely more need a bed than there are.
+    /// The probability that there are more patients than beds.
     pub chance_of_waiting: f64,
-    /// Patients without a bed, on average.
+    /// The expected number of patients without a bed.
     pub waiting: f64,
 }
 
-/// How forecasts of a day ahead were right in the past.
+/// The result of backtesting the day-ahead forecast.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Trial {
-    /// Days on which it was tried.
+pub struct BedsBacktest {
+    /// The number of days tested.
     pub days: u32,
-    /// Days on which as many patients lay there as the interval said.
+    /// The number of days on which the actual occupancy was within the prediction interval.
     pub within: u32,
 }
 
-/// What is known of a ward.
+/// The occupancy model of a ward.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Ward {
     now: i64,
-    lengths: Lengths,
+    lengths: LengthOfStay,
     arrivals: Arrivals,
-    /// Hours that each patient has been there.
+    /// The length of stay so far of each current patient, in hours.
     present: Vec<usize>,
 }
 
 impl Ward {
-    /// Learns from the stays that are known at an hour.
+    /// Fits the model to the stays as of the hour `now`.
     ///
     /// # Errors
-    /// [`BedsError`].
+    /// Returns [`BedsError`] if there are too few or too many stays.
     pub fn learn(stays: &[Stay], now: i64) -> Result<Self, BedsError> {
         if stays.len() > STAYS_MAX {
             return Err(BedsError::TooMany);
         }
-        let known: Vec<Stay> = stays.iter().filter_map(|stay| stay.known_at(now)).collect();
+        let known: Vec<Stay> = stays.iter().filter_map(|stay| stay.as_of(now)).collect();
         let first = known.iter().map(|stay| stay.from).min().unwrap_or(now);
         let (hours, ended) =
             (now - first, known.iter().filter(|stay| stay.until.is_some()).count());
@@ -128,21 +132,21 @@ impl Ward {
         let present = known.iter().filter(|stay| stay.until.is_none());
         Ok(Self {
             now,
-            lengths: Lengths::learn(&known, now),
-            arrivals: Arrivals::learn(begun, (since, now)),
+            lengths: LengthOfStay::learn(&known, now),
+            arrivals: Arrivals::learn(begun, since, now),
             present: present.map(|stay| hours_between(stay.from, now)).collect(),
         })
     }
 
-    /// Patients who are there.
+    /// Returns the current number of patients.
     #[must_use]
     pub fn patients(&self) -> usize {
         self.present.len()
     }
 
-    /// The hours to come.
+    /// Forecasts each hour of the scenario's horizon.
     #[must_use]
-    pub fn ahead(&self, what_if: &WhatIf) -> Vec<HourAhead> {
+    pub fn forecast_hours(&self, what_if: &WhatIf) -> Vec<HourAhead> {
         let hours = what_if.hours.min(BEDS_HOURS_MAX);
         let coming: Vec<f64> = (self.now + 1..)
             .take(hours)
@@ -152,31 +156,35 @@ impl Ward {
     }
 
     fn hour(&self, ahead: usize, coming: &[f64], beds: u32) -> HourAhead {
-        // Those who come in an hour and are still there count as a Poisson number of their own.
-        let is_left = |(since, arrivals): (usize, &f64)| arrivals * self.lengths.left(since);
+        // The number of new arrivals who are still in the ward is a Poisson variable that is
+        // independent of the current patients.
+        let is_left = |(since, arrivals): (usize, &f64)| arrivals * self.lengths.survival(since);
         let newcomers: f64 = coming.iter().take(ahead).rev().enumerate().map(is_left).sum();
-        let staying = self.present.iter().map(|been| self.lengths.left_after(*been, ahead));
-        let chances = Chances::of(staying, newcomers);
-        let (low, high) = chances.interval(WITHIN);
+        let staying =
+            self.present.iter().map(|been| self.lengths.conditional_survival(*been, ahead));
+        let chances = OccupancyDistribution::of(staying, newcomers);
+        let (low, high) = chances.interval(INTERVAL_COVERAGE);
         HourAhead {
             hour: self.now.saturating_add(i64::try_from(ahead).unwrap_or(i64::MAX)),
             patients: chances.mean(),
             low,
             high,
-            chance_of_waiting: chances.above(beds),
-            waiting: chances.beyond(beds),
+            chance_of_waiting: chances.probability_above(beds),
+            waiting: chances.expected_excess(beds),
         }
     }
 
-    /// What would have been said on each of the last four weeks' days, beside what came.
+    /// Backtests the day-ahead forecast against the actual occupancy on each day of the last four
+    /// weeks.
     #[must_use]
-    pub fn tried(stays: &[Stay], now: i64) -> Trial {
-        let mut trial = Trial::default();
-        for back in 1..=DAYS_TRIED {
+    pub fn run_backtest(stays: &[Stay], now: i64) -> BedsBacktest {
+        let mut trial = BedsBacktest::default();
+        for back in 1..=BACKTEST_DAYS {
             let then = now - back * DAY;
             let Ok(ward) = Self::learn(stays, then) else { break };
             let day = usize::try_from(DAY).unwrap_or(0);
-            let Some(said) = ward.ahead(&WhatIf { beds: 0, arrivals: 1.0, hours: day }).pop()
+            let Some(said) =
+                ward.forecast_hours(&WhatIf { beds: 0, arrivals: 1.0, hours: day }).pop()
             else {
                 break;
             };

@@ -1,14 +1,15 @@
-//! What counts over time say: forecasts with intervals, and alarms when more comes than expected.
+//! Time series analysis of counts: forecasts with prediction intervals, and outbreak detection.
 //!
-//! A pure crate: no clock, no files, no threads, no chance. Equal values give equal answers.
+//! This crate is deterministic and uses no clock, files, threads or randomness. Equal inputs give
+//! equal results.
 
 pub mod alarms;
 pub mod beds;
 mod distributions;
-mod figures;
 pub mod forecast;
 pub mod limits;
 mod series;
+mod statistics;
 pub mod table;
 
 pub use series::{Series, SeriesError, Step};

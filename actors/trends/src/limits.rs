@@ -1,37 +1,39 @@
 //! Limits of this crate (LIM-1).
 
-/// Values of one series: eleven years of hours.
+/// Maximum number of values in a series (eleven years of hourly values).
 pub const VALUES_MAX: usize = 100_000;
 
-/// Newest values that a forecast learns from: five years of days. Older ones say little about the
-/// next weeks, and cost time.
+/// Maximum number of recent values used to fit a forecast (five years of daily values). Older
+/// values cost time and add little information about the next weeks.
 pub const VALUES_LEARNED_MAX: usize = 2_000;
 
-/// Known values without which there is no forecast: fewer say nothing about chance.
+/// Minimum number of non-missing values for a forecast. With fewer, the random variation cannot be
+/// estimated.
 pub const VALUES_KNOWN_MIN: usize = 8;
 
-/// Steps of one forecast: a year of days.
+/// Maximum forecast horizon in steps (one year of daily values).
 pub const HORIZON_MAX: usize = 366;
 
-/// Steps of all trial forecasts of one method together, which bounds the time of a long horizon.
-pub(crate) const TRIAL_STEPS_MAX: usize = 5_200;
+/// Maximum total number of steps in the backtest forecasts of one method. Bounds the running time
+/// for long horizons.
+pub(crate) const BACKTEST_STEPS_MAX: usize = 5_200;
 
-/// Stays of one ward: ten years of a busy one.
+/// Maximum number of stays for one ward (ten years of a busy ward).
 pub const STAYS_MAX: usize = 200_000;
 
-/// Stays that have to have ended in a ward before anything is said of it.
+/// Minimum number of completed stays required to forecast a ward.
 pub const STAYS_ENDED_MIN: usize = 20;
 
-/// Hours of stays without which nothing is said of a ward: a week.
+/// Minimum history required to forecast a ward, in hours (one week).
 pub const STAYS_HOURS_MIN: i64 = 168;
 
-/// Hours for which beds are looked ahead: eight weeks.
+/// Maximum horizon of a bed forecast, in hours (eight weeks).
 pub const BEDS_HOURS_MAX: usize = 1_344;
 
-/// Bytes of a file with counts.
+/// Maximum size of an input file, in bytes.
 pub const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Areas in one file.
+/// Maximum number of areas, and therefore series, in one file.
 pub const SERIES_MAX: usize = 10_000;
 
 const _: () = assert!(VALUES_LEARNED_MAX <= VALUES_MAX);

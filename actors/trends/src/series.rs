@@ -1,4 +1,4 @@
-//! Equally spaced values with gaps, and when each was.
+//! Regularly spaced time series with missing values.
 
 use chrono::{Days, Months, NaiveDateTime, TimeDelta};
 use serde::Serialize;
@@ -6,22 +6,22 @@ use thiserror::Error;
 
 use crate::limits::VALUES_MAX;
 
-/// The time between two values, and with it the cycle in which they repeat.
+/// The interval between two values, which also determines the seasonal period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Step {
-    /// 24 to the day.
+    /// Hourly values, with a period of one day (24 steps).
     Hour,
-    /// 7 to the week.
+    /// Daily values, with a period of one week (7 steps).
     Day,
-    /// 52 to the year.
+    /// Weekly values, with a period of one year (52 steps).
     Week,
-    /// 12 to the year.
+    /// Monthly values, with a period of one year (12 steps).
     Month,
 }
 
 impl Step {
-    /// Steps until the season comes again.
+    /// Returns the length of the seasonal cycle in steps.
     #[must_use]
     pub const fn period(self) -> usize {
         match self {
@@ -32,7 +32,8 @@ impl Step {
         }
     }
 
-    /// The time so many steps after another; `None` beyond the calendar.
+    /// Returns the time `steps` steps after `start`, or `None` if it is outside the supported date
+    /// range.
     #[must_use]
     pub fn after(self, start: NaiveDateTime, steps: usize) -> Option<NaiveDateTime> {
         let count = u32::try_from(steps).ok()?;
@@ -45,30 +46,30 @@ impl Step {
     }
 }
 
-/// Why values are no series.
+/// The reason why values do not form a valid series.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SeriesError {
-    /// Nothing to look at.
+    /// There are no values.
     #[error("the series has no values")]
     Empty,
-    /// More than [`VALUES_MAX`].
-    #[error("the series has {have} values, and {VALUES_MAX} is the most")]
+    /// There are more than [`VALUES_MAX`] values.
+    #[error("the series has {have} values; the maximum is {VALUES_MAX}")]
     TooLong {
-        /// Values given.
+        /// The number of values supplied.
         have: usize,
     },
-    /// Infinite, or no number.
-    #[error("value {at_index} of the series is no finite number")]
+    /// A value is infinite or NaN.
+    #[error("value {at_index} of the series is not a finite number")]
     NotFinite {
-        /// Its place, from 0.
+        /// The zero-based index of the value.
         at_index: usize,
     },
-    /// The last value would lie beyond the calendar.
-    #[error("the series goes beyond the calendar")]
+    /// The time of the last value is outside the supported date range.
+    #[error("the series extends beyond the supported date range")]
     BeyondCalendar,
 }
 
-/// Counts or measures, one for each hour, day, week or month. Gaps are `None`, not 0.
+/// Counts or measurements, one per hour, day, week or month. Missing values are `None`, not 0.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Series {
     name: String,
@@ -80,10 +81,12 @@ pub struct Series {
 }
 
 impl Series {
-    /// Counts: nothing below 0 is ever forecast. `start` is the time of the first value.
+    /// Creates a series of counts, whose forecasts are never negative. `start` is the time of the
+    /// first value.
     ///
     /// # Errors
-    /// [`SeriesError`] when there are no values, too many, or one that is not finite.
+    /// Returns [`SeriesError`] if there are no values, too many values, or a value that is not
+    /// finite.
     pub fn counts(
         name: impl Into<String>,
         start: NaiveDateTime,
@@ -105,44 +108,46 @@ impl Series {
         Ok(Self { name: name.into(), start, step, values, lowest: Some(0.0), highest: None })
     }
 
-    /// Measures that can be below 0, such as a balance of admissions and discharges.
+    /// Allows negative forecasts, for measures such as admissions minus discharges.
     #[must_use]
     pub fn with_negatives(self) -> Self {
         Self { lowest: None, ..self }
     }
 
-    /// What cannot be exceeded, such as the beds of a ward. Not finite is without effect.
+    /// Sets an upper bound for forecasts, such as the number of beds in a ward. A non-finite
+    /// capacity means no bound.
     #[must_use]
     pub fn with_capacity(self, capacity: f64) -> Self {
         Self { highest: capacity.is_finite().then_some(capacity), ..self }
     }
 
-    /// What is counted.
+    /// Returns the name of the series.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The time between two values.
+    /// Returns the interval between two values.
     #[must_use]
     pub const fn step(&self) -> Step {
         self.step
     }
 
-    /// The values, oldest first.
+    /// Returns the values, oldest first.
     #[must_use]
     pub fn values(&self) -> &[Option<f64>] {
         &self.values
     }
 
-    /// When the value at a place was or will be. Beyond the calendar it is the start.
+    /// Returns the time of the past or future value at an index, or the start time if that is
+    /// outside the supported date range.
     #[must_use]
     pub fn time_of(&self, at_index: usize) -> NaiveDateTime {
         self.step.after(self.start, at_index).unwrap_or(self.start)
     }
 
-    /// Puts a forecast where it can be.
-    pub(crate) fn within(&self, value: f64) -> f64 {
+    /// Clamps a forecast to the bounds of the series.
+    pub(crate) fn clamp_to_bounds(&self, value: f64) -> f64 {
         let value = self.highest.map_or(value, |highest| value.min(highest));
         self.lowest.map_or(value, |lowest| value.max(lowest))
     }

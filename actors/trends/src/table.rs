@@ -1,9 +1,10 @@
-//! Files of counts as people keep them (CSV, TSV), as series: a column of dates, a column of
-//! counts, and where there are several areas a column of those.
+//! Reads time series from CSV and TSV files with a date column, a count column and an optional area
+//! column.
 //!
-//! Nothing is dropped in silence: what cannot be read is refused with its row and column. Days
-//! that are not in the file are gaps. A day that comes twice is refused, because it can be a
-//! mistake as well as two groups; [`Choice::doubled`] adds such rows up.
+//! Nothing is silently dropped: unreadable input is rejected with its row and column. Dates that
+//! are absent from the file become missing values. A duplicate date is rejected, because it could
+//! be either a mistake or a second group; set `TableOptions::doubled` to `DuplicateRows::AddUp` to
+//! sum such rows instead.
 
 mod cell;
 mod columns;
@@ -17,49 +18,51 @@ use crate::series::Series;
 pub use date::DayOrder;
 pub use error::TableError;
 
-/// What becomes of two rows for the same time and area.
+/// How to handle two rows with the same time and area.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Doubled {
-    /// The file is refused, with both rows.
+pub enum DuplicateRows {
+    /// Reject the file, reporting both rows.
     #[default]
     Refuse,
-    /// Their counts are added.
+    /// Sum their counts.
     AddUp,
 }
 
-/// What becomes of times that have no row.
+/// How to handle times that have no row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Absent {
-    /// Not known.
+    /// Treat the value as missing.
     #[default]
     Gap,
-    /// No cases: for files that only list days with cases.
+    /// Treat the value as zero, for files that only list days with cases.
     Zero,
 }
 
-/// What to read. Columns are named as in the first row, in any case; those that are not named are
-/// found by their usual names or by what is in them.
+/// Options for reading a file. Column names are matched case-insensitively against the header row.
+/// Unspecified columns are detected by common names or by their contents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Choice<'a> {
+pub struct TableOptions<'a> {
     /// The column of dates.
     pub date: Option<&'a str>,
     /// The column of counts.
     pub count: Option<&'a str>,
-    /// The column of areas, wards or groups; each becomes a series. Without it there is one.
+    /// The column of areas, wards or groups, each of which becomes a series. Without it, the file
+    /// is a single series.
     pub area: Option<&'a str>,
-    /// How `02/03/2026` is meant, where the file itself does not show it.
+    /// How to interpret a date such as `02/03/2026` if the order cannot be inferred from the file.
     pub day_order: DayOrder,
-    /// What becomes of two rows for the same time and area.
-    pub doubled: Doubled,
-    /// What becomes of times that have no row.
+    /// How to handle two rows with the same time and area.
+    pub doubled: DuplicateRows,
+    /// How to handle times that have no row.
     pub absent: Absent,
 }
 
-/// Reads the series of a file, in the order of their names.
+/// Reads all series from a file, sorted by name.
 ///
 /// # Errors
-/// [`TableError`], with the row as a spreadsheet numbers it and the column.
-pub fn read(bytes: &[u8], choice: &Choice<'_>) -> Result<Vec<Series>, TableError> {
+/// Returns [`TableError`] if the file is invalid. The error names the column and the row, numbered
+/// as in a spreadsheet.
+pub fn read(bytes: &[u8], choice: &TableOptions<'_>) -> Result<Vec<Series>, TableError> {
     let grid = grid::Grid::open(bytes)?;
     let columns = columns::Columns::find(&grid, choice)?;
     series::series(&grid, &columns, choice)

@@ -1,4 +1,4 @@
-//! Several nodes as processes over one store.
+//! A cluster of node processes that share one store.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -14,11 +14,11 @@ use crate::store::StoreProcess;
 
 const READY_SECONDS_MAX: u64 = 60;
 
-/// The store's process and the nodes, named `n1`, `n2` and so on.
+/// The store process and the node processes, which are named `n1`, `n2` and so on.
 pub(crate) struct Cluster {
     pub(crate) nodes: Vec<NodeProcess>,
     pub(crate) store: StoreProcess,
-    /// Where each node listens for the others.
+    /// The peer and Raft addresses of each node.
     pub(crate) inner: Vec<[SocketAddr; 2]>,
     folder: tempfile::TempDir,
 }
@@ -29,15 +29,16 @@ impl Cluster {
         let folder = tempfile::tempdir()?;
         let path = folder.path().to_path_buf();
         let certificates = is_tls.then(|| Certificates::make(binary, &path, count)).transpose()?;
-        let options = certificates.iter().flat_map(Certificates::options_of_store).collect();
-        let store = StoreProcess::served(binary, &path.join("store"), &path, options)?;
-        let mut cluster = Self::over(store, folder);
+        let options = certificates.iter().flat_map(Certificates::store_tls_options).collect();
+        let store = StoreProcess::start_medulla_store(binary, &path.join("store"), &path, options)?;
+        let mut cluster = Self::with_store(store, folder);
         for _ in 0..count {
             cluster.add(binary, &path)?;
         }
         for (at, node) in cluster.nodes.iter_mut().enumerate() {
             if let Some(certificates) = &certificates {
-                // A certificate is for one id, and the cluster gives them; the first node has 1.
+                // Each certificate is for one node id, and the cluster assigns the ids. The first
+                // node has id 1.
                 let id = if at == 0 { 1 } else { node.join()? };
                 node.add_option(format!("--config={}", certificates.config(id)?));
             }
@@ -46,16 +47,16 @@ impl Cluster {
                 node.wait_ready()?;
             }
         }
-        cluster.settle()?;
+        cluster.wait_until_balanced()?;
         Ok(cluster)
     }
 
-    /// A cluster without nodes; `folder` is for logs.
-    pub(crate) const fn over(store: StoreProcess, folder: tempfile::TempDir) -> Self {
+    /// Creates a cluster without nodes. Logs are written to `folder`.
+    pub(crate) const fn with_store(store: StoreProcess, folder: tempfile::TempDir) -> Self {
         Self { nodes: Vec::new(), store, inner: Vec::new(), folder }
     }
 
-    /// A further node that does not run yet, with its data directory in a folder.
+    /// Adds a node with its data directory in `folder`, without starting it.
     pub(crate) fn add(&mut self, binary: &Path, folder: &Path) -> Result<()> {
         let name = format!("n{}", self.nodes.len() + 1);
         let [peer, raft] = [free_address()?, free_address()?];
@@ -71,27 +72,34 @@ impl Cluster {
         });
         let node = NodeProcess::new(binary.to_path_buf(), &folder.join(&name), Vec::new())?;
         let log = self.folder.path().join(format!("{name}.log"));
-        self.nodes.push(node.with_options(options).logging_to(log));
+        self.nodes.push(node.with_options(options).with_log_file(log));
         self.inner.push([peer, raft]);
         Ok(())
     }
 
-    /// Drains a node, ends it and starts it again, as the runbook of upgrades has it.
+    /// Drains, stops and restarts a node, following the upgrade runbook.
     pub(crate) fn restart(&mut self, at: usize) -> Result<()> {
         let (node, name) = (&mut self.nodes[at], format!("n{}", at + 1));
-        node.ask(&["node", "drain", &name, "--to", &format!("http://{}", node.http), "--json"])?;
-        ensure!(node.terminate()?.success(), "{name} did not end cleanly");
+        node.run_json_command(&[
+            "node",
+            "drain",
+            &name,
+            "--to",
+            &format!("http://{}", node.http),
+            "--json",
+        ])?;
+        ensure!(node.terminate()?.success(), "{name} did not exit cleanly");
         node.start()?;
-        self.settle()
+        self.wait_until_balanced()
     }
 
-    /// Waits until every node is ready and owns its share, and no shard is on its way: a fault of a
-    /// node that owns next to nothing would show nothing.
-    pub(crate) fn settle(&mut self) -> Result<()> {
+    /// Waits until every node is ready and owns its share of the shards, and no shard is moving. A
+    /// fault on a node with almost no shards would prove nothing.
+    pub(crate) fn wait_until_balanced(&mut self) -> Result<()> {
         for node in &mut self.nodes {
             node.wait_ready()?;
         }
-        self.until("the shards were not spread over the nodes", |cluster| {
+        self.wait_until("the shards were not balanced across the nodes", |cluster| {
             let nodes = cluster.list("nodes")?;
             let up = nodes.iter().filter(|node| node["state"] == "up");
             let owned: Vec<u64> = up.filter_map(|node| node["shards"].as_u64()).collect();
@@ -104,8 +112,12 @@ impl Cluster {
         })
     }
 
-    /// Waits until something is so.
-    pub(crate) fn until(&self, what: &str, is_so: impl Fn(&Self) -> Result<bool>) -> Result<()> {
+    /// Polls until a condition is true. On timeout, fails with `what` as the message.
+    pub(crate) fn wait_until(
+        &self,
+        what: &str,
+        is_so: impl Fn(&Self) -> Result<bool>,
+    ) -> Result<()> {
         let begin = now();
         while begin.elapsed() < Duration::from_secs(READY_SECONDS_MAX) {
             if is_so(self).unwrap_or(false) {
@@ -116,8 +128,8 @@ impl Cluster {
         bail!("{what} within {READY_SECONDS_MAX} s")
     }
 
-    /// The first node that answers.
-    fn ask(&self, path: &str) -> Result<Value> {
+    /// Sends a GET request to each node in turn and returns the first successful response.
+    fn get_from_any_node(&self, path: &str) -> Result<Value> {
         for node in &self.nodes {
             if let Ok(response) = http::get(node.http, path)
                 && response.status == 200
@@ -125,16 +137,19 @@ impl Cluster {
                 return response.json();
             }
         }
-        bail!("no node answers {path}")
+        bail!("no node responded successfully to {path}")
     }
 
-    /// `nodes` or `shards`.
+    /// Lists the `nodes` or `shards` of the cluster.
     pub(crate) fn list(&self, what: &str) -> Result<Vec<Value>> {
-        let body = self.ask(&format!("/api/v1/{what}"))?;
-        body[what].as_array().cloned().with_context(|| format!("no list of {what}"))
+        let body = self.get_from_any_node(&format!("/api/v1/{what}"))?;
+        body[what]
+            .as_array()
+            .cloned()
+            .with_context(|| format!("the response has no list of {what}"))
     }
 
-    /// Asks a node for a change of the cluster.
+    /// Posts a cluster change request to the node at index `at`.
     pub(crate) fn change(&self, at: usize, path: &str, body: &Value) -> Result<Value> {
         let body = body.to_string();
         let path = format!("/api/v1/{path}");
@@ -144,25 +159,26 @@ impl Cluster {
         Ok(answer)
     }
 
-    /// Gives a shard to a node.
+    /// Moves a shard to another node.
     pub(crate) fn move_shard(&self, at: usize, shard: u64, to: &str) -> Result<()> {
         self.change(at, &format!("shards/{shard}/move"), &json!({ "to": to })).map(|_| ())
     }
 
-    /// Where MLLP clients go.
+    /// Returns the MLLP addresses of all nodes.
     pub(crate) fn mllp(&self) -> Vec<SocketAddr> {
         self.nodes.iter().map(|node| node.mllp).collect()
     }
 
-    /// Whether the audit logs of all shards verify, by a node (AUD-2).
+    /// Verifies the audit logs of all shards through a running node (AUD-2).
     pub(crate) fn audit_ok(&self) -> Result<bool> {
         let url = format!("http://{}", self.nodes[0].http);
-        let verdict = self.nodes[0].ask(&["audit", "verify", "--to", &url, "--json"])?;
+        let verdict =
+            self.nodes[0].run_json_command(&["audit", "verify", "--to", &url, "--json"])?;
         Ok(verdict["ok"] == true)
     }
 }
 
-/// The files of a development authority.
+/// The directory of a development CA and its certificates.
 struct Certificates(PathBuf);
 
 impl Certificates {
@@ -172,17 +188,17 @@ impl Certificates {
         command.args(["cert", "dev", "--nodes", &nodes.to_string(), "--out"]).arg(&out);
         let output = command.output()?;
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        ensure!(output.status.success(), "no certificates: {said}");
+        ensure!(output.status.success(), "could not generate certificates: {said}");
         Ok(Self(out))
     }
 
-    /// Paths of the authority, of a certificate and of its key.
+    /// Returns the paths of the CA certificate and of the named certificate and its private key.
     fn files(&self, name: &str) -> [String; 3] {
         let file = |name: String| self.0.join(name).display().to_string();
         [file("authority.pem".to_owned()), file(format!("{name}.pem")), file(format!("{name}.key"))]
     }
 
-    fn options_of_store(&self) -> Vec<String> {
+    fn store_tls_options(&self) -> Vec<String> {
         let options = ["authorities", "certificate", "private-key"].into_iter();
         options
             .zip(self.files("store"))
@@ -190,7 +206,7 @@ impl Certificates {
             .collect()
     }
 
-    /// A configuration file for the node with this id.
+    /// Writes a configuration file for the node with this id and returns its path.
     fn config(&self, id: u64) -> Result<String> {
         let [authorities, certificate, key] = self.files(&format!("node-{id}"));
         let text = format!(

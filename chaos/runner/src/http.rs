@@ -1,4 +1,4 @@
-//! A minimal HTTP/1.1 client of our own: one request, one connection.
+//! A minimal HTTP/1.1 client that opens one connection per request.
 
 use std::fmt::Write as _;
 use std::io::{Read, Write};
@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-/// What the node answered.
+/// An HTTP response from a node.
 pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
@@ -31,16 +31,17 @@ pub(crate) fn request(
     headers: &[(&str, &str)],
     body: Option<&str>,
 ) -> Result<Response> {
-    let mut stream = send(address, (method, path), headers, body)?;
+    let mut stream = send(address, method, path, headers, body)?;
     let mut reply = Vec::new();
     stream.read_to_end(&mut reply)?;
     parse(&reply)
 }
 
-/// Sends a request; the answer is the caller's to read.
+/// Sends a request and returns the stream, from which the caller reads the response.
 pub(crate) fn send(
     address: SocketAddr,
-    (method, path): (&str, &str),
+    method: &str,
+    path: &str,
     headers: &[(&str, &str)],
     body: Option<&str>,
 ) -> Result<TcpStream> {
@@ -62,7 +63,7 @@ pub(crate) fn send(
 
 fn parse(reply: &[u8]) -> Result<Response> {
     let split = reply.windows(4).position(|window| window == b"\r\n\r\n");
-    let split = split.context("response without a head")?;
+    let split = split.context("response without a header section")?;
     let head = String::from_utf8_lossy(&reply[..split]).into_owned();
     let status = head.split(' ').nth(1).and_then(|code| code.parse().ok());
     let status = status.context("response without a status")?;
@@ -84,7 +85,7 @@ fn unchunk(mut rest: &[u8]) -> Result<Vec<u8>> {
             return Ok(body);
         }
         if rest.len() < length + 2 {
-            bail!("cut chunk");
+            bail!("truncated chunk");
         }
         body.extend_from_slice(&rest[..length]);
         rest = &rest[length + 2..];

@@ -1,11 +1,15 @@
-//! Chaos: real processes, real sockets, real faults, then the checkers. It knows the node only as
-//! its users do: the binary, MLLP, HTTP and the command line.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool reports")]
+//! Chaos tests: inject faults into real processes on real sockets, then verify the invariants.
+//! Nodes are only accessed through their public interfaces: the binary, MLLP, HTTP and the command
+//! line.
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a command-line tool prints its results"
+)]
 
+mod alert_latency;
 mod arguments;
-mod bedside;
 mod cluster;
-mod foundationdb;
 mod http;
 mod mllp;
 mod process;
@@ -18,14 +22,15 @@ mod workload;
 
 use std::process::ExitCode;
 
-use arguments::{Command, Run};
+use arguments::Command;
 use clap::Parser;
+use scenario::Run;
 
-/// Does what the command line says.
+/// Parses the command line and runs the subcommand.
 #[must_use]
 pub fn main() -> ExitCode {
     match arguments::Arguments::parse().command {
-        Command::Run(run) => scenarios(&run),
+        Command::Run(run) => run_scenarios(&run),
         Command::Report(wanted) => report::run(&wanted).unwrap_or_else(|error| {
             eprintln!("error: {error:#}");
             ExitCode::from(2)
@@ -33,8 +38,8 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn scenarios(run: &Run) -> ExitCode {
-    let names = match scenario::named(run) {
+fn run_scenarios(run: &Run) -> ExitCode {
+    let names = match scenario::select_scenarios(run) {
         Ok(names) => names,
         Err(error) => {
             eprintln!("{error}");
@@ -43,15 +48,15 @@ fn scenarios(run: &Run) -> ExitCode {
     };
     let mut is_ok = true;
     for name in names {
-        is_ok &= tell(run, name);
+        is_ok &= run_and_print_scenario(run, name);
     }
     if is_ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn tell(run: &Run, name: scenario::Name) -> bool {
+fn run_and_print_scenario(run: &Run, name: scenario::Name) -> bool {
     eprintln!(
-        "scenario {} seed {}; again with: cargo run --release -p chaos-runner -- run --scenario {} \
-         --seconds {} --seed {}",
+        "scenario {} seed {}; reproduce with: cargo run --release -p chaos-runner -- run \
+         --scenario {} --seconds {} --seed {}",
         name.label(),
         run.seed,
         name.label(),

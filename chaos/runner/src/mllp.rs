@@ -1,4 +1,4 @@
-//! A minimal MLLP client of our own, so that the node's codec is not its own judge.
+//! A minimal, independent MLLP client, so that the node's codec is not tested against itself.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -8,33 +8,33 @@ use anyhow::{Context, Result, bail};
 
 const START_BLOCK: u8 = 0x0B;
 const END_BLOCK: [u8; 2] = [0x1C, 0x0D];
-const ANSWER_SECONDS_MAX: u64 = 20;
+const ACK_TIMEOUT_SECONDS: u64 = 20;
 
 pub(crate) struct MllpClient {
     stream: TcpStream,
 }
 
-/// What the node answered.
-pub(crate) struct Answer {
-    /// MSA-1.
+/// An HL7 ACK from the node.
+pub(crate) struct MllpAck {
+    /// The acknowledgement code (MSA-1).
     pub(crate) code: String,
-    /// MSA-2.
+    /// The control id of the acknowledged message (MSA-2).
     pub(crate) control_id: String,
-    /// The whole acknowledgement.
+    /// The full text of the ACK.
     pub(crate) text: String,
 }
 
 impl MllpClient {
     pub(crate) fn connect(address: SocketAddr) -> Result<Self> {
-        Self::connect_patiently(address, None)
+        Self::connect_with_timeout(address, None)
     }
 
-    /// The same for a client that waits another time for each answer.
-    pub(crate) fn connect_patiently(
+    /// Connects with a custom timeout for each ACK.
+    pub(crate) fn connect_with_timeout(
         address: SocketAddr,
         patience: Option<Duration>,
     ) -> Result<Self> {
-        let patience = patience.unwrap_or(Duration::from_secs(ANSWER_SECONDS_MAX));
+        let patience = patience.unwrap_or(Duration::from_secs(ACK_TIMEOUT_SECONDS));
         let stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(patience))?;
@@ -42,7 +42,7 @@ impl MllpClient {
         Ok(Self { stream })
     }
 
-    /// Whether the other side still holds the connection open, as far as this one has heard.
+    /// Returns whether the connection is still open, as far as this side can detect.
     pub(crate) fn is_open(&self) -> bool {
         let mut one = [0];
         let looked = self
@@ -55,7 +55,7 @@ impl MllpClient {
     }
 
     /// Sends one message and waits for its acknowledgement.
-    pub(crate) fn exchange(&mut self, message: &str) -> Result<Answer> {
+    pub(crate) fn exchange(&mut self, message: &str) -> Result<MllpAck> {
         let mut frame = vec![START_BLOCK];
         frame.extend_from_slice(message.as_bytes());
         frame.extend_from_slice(&END_BLOCK);
@@ -64,7 +64,7 @@ impl MllpClient {
         let mut buffer = [0; 4096];
         while !reply.ends_with(&END_BLOCK) {
             let read = match self.stream.read(&mut buffer) {
-                // A node that ends signals its parent, which interrupts whoever reads here.
+                // An exiting node process signals its parent, which can interrupt this read.
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 read => read?,
             };
@@ -77,7 +77,7 @@ impl MllpClient {
     }
 }
 
-fn parse(reply: &[u8]) -> Result<Answer> {
+fn parse(reply: &[u8]) -> Result<MllpAck> {
     let text = String::from_utf8_lossy(reply).into_owned();
     let answer = text
         .split('\r')
@@ -86,5 +86,5 @@ fn parse(reply: &[u8]) -> Result<Answer> {
     let mut fields = answer.split('|').skip(1).map(str::to_owned);
     let code = fields.next().unwrap_or_default();
     let control_id = fields.next().unwrap_or_default();
-    Ok(Answer { code, control_id, text })
+    Ok(MllpAck { code, control_id, text })
 }

@@ -1,4 +1,4 @@
-//! A node as a process: started, killed, started again on the same data and ports.
+//! Runs a node as a child process that can be killed and restarted with the same data and ports.
 
 use std::fs::OpenOptions;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -16,16 +16,16 @@ use crate::http;
 
 const READY_SECONDS_MAX: u64 = 60;
 
-/// A node that can be killed and started again.
+/// A node process that can be killed and restarted.
 pub(crate) struct NodeProcess {
-    /// What its next start runs.
+    /// The binary to run at the next start.
     pub(crate) binary: PathBuf,
     wrapper: Vec<String>,
-    /// Further options of `serve`.
+    /// Extra options for `serve`.
     options: Vec<String>,
-    /// Variables of its environment.
+    /// Environment variables for the process.
     pub(crate) variables: Vec<(&'static str, String)>,
-    /// The group as which it runs: a firewall can tell its packets by that.
+    /// The group id of the process, which lets firewall rules identify its packets.
     pub(crate) group: Option<u32>,
     pub(crate) data: PathBuf,
     log: PathBuf,
@@ -34,7 +34,7 @@ pub(crate) struct NodeProcess {
     child: Option<Child>,
 }
 
-/// The binary under test: given, or beside this one.
+/// Returns the binary under test: the given path, or `medulla` in this program's directory.
 pub(crate) fn binary(given: Option<&Path>) -> Result<PathBuf> {
     let path = match given {
         Some(path) => path.to_path_buf(),
@@ -46,8 +46,8 @@ pub(crate) fn binary(given: Option<&Path>) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// A port that nobody listens on, below those that the system gives to connections: one of these
-/// could be gone when a node wants it.
+/// Returns a loopback address with a free port below the ephemeral range. An ephemeral port could
+/// be assigned to a connection before the node binds it.
 pub(crate) fn free_address() -> Result<SocketAddr> {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % 9_000)?;
@@ -60,49 +60,52 @@ pub(crate) fn free_address() -> Result<SocketAddr> {
     bail!("no free port")
 }
 
-#[expect(clippy::disallowed_methods, reason = "chaos measures real processes in real time")]
+#[expect(clippy::disallowed_methods, reason = "chaos tests measure real processes in real time")]
 pub(crate) fn now() -> Instant {
     Instant::now()
 }
 
-#[expect(clippy::disallowed_methods, reason = "chaos waits for real processes")]
+#[expect(clippy::disallowed_methods, reason = "chaos tests wait for real processes")]
 pub(crate) fn pause(duration: Duration) {
     std::thread::sleep(duration);
 }
 
-#[expect(clippy::disallowed_methods, reason = "real nodes judge samples by the real time")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "real nodes evaluate samples against wall-clock time"
+)]
 pub(crate) fn wall_time() -> DateTime<Utc> {
     Utc::now()
 }
 
-#[expect(clippy::disallowed_methods, reason = "chaos runs real clients in real threads")]
+#[expect(clippy::disallowed_methods, reason = "chaos tests run real clients in real threads")]
 pub(crate) fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     std::thread::spawn(body)
 }
 
-/// Has a process say everything at the end of a file.
+/// Appends the command's stdout and stderr to a file.
 pub(crate) fn log_to(command: &mut Command, path: &Path) -> Result<()> {
     let log = OpenOptions::new().create(true).append(true).open(path)?;
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
     Ok(())
 }
 
-/// Runs a tool of the system to its end.
+/// Runs a system tool to completion.
 pub(crate) fn tool(name: &str, arguments: &[&str]) -> Result<()> {
     tool_output(name, arguments).map(drop)
 }
 
-/// The same; gives what it printed.
+/// Runs a system tool to completion and returns its standard output.
 pub(crate) fn tool_output(name: &str, arguments: &[&str]) -> Result<String> {
     let output = Command::new(name).args(arguments).stdin(Stdio::null()).output();
-    let output = output.with_context(|| format!("{name} cannot be run"))?;
+    let output = output.with_context(|| format!("could not run {name}"))?;
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{name} {}: {}", arguments.join(" "), said.trim());
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 impl NodeProcess {
-    /// A node that does not run yet. `wrapper` is put before the binary (`strace ...`).
+    /// Creates a node without starting it. `wrapper` is a command prefix, such as `strace ...`.
     pub(crate) fn new(binary: PathBuf, data: &Path, wrapper: Vec<String>) -> Result<Self> {
         let (log, variables, group) = (data.with_extension("log"), Vec::new(), None);
         let (mllp, http) = (free_address()?, free_address()?);
@@ -110,24 +113,24 @@ impl NodeProcess {
         Ok(Self { binary, wrapper, options, variables, group, data, log, mllp, http, child })
     }
 
-    /// The same node with its log elsewhere than beside its data.
-    pub(crate) fn logging_to(mut self, log: PathBuf) -> Self {
+    /// Sets the log file, which by default is next to the data directory.
+    pub(crate) fn with_log_file(mut self, log: PathBuf) -> Self {
         self.log = log;
         self
     }
 
-    /// The same node with further options.
+    /// Adds options for `serve`.
     pub(crate) fn with_options(mut self, options: Vec<String>) -> Self {
         self.options.extend(options);
         self
     }
 
-    /// A further option from the next start on.
+    /// Adds an option that takes effect at the next start.
     pub(crate) fn add_option(&mut self, option: String) {
         self.options.push(option);
     }
 
-    /// Starts the node; does not wait.
+    /// Starts the node without waiting for it to become ready.
     pub(crate) fn start(&mut self) -> Result<()> {
         let mut words = self.wrapper.clone();
         words.push(self.binary.display().to_string());
@@ -142,7 +145,7 @@ impl NodeProcess {
         Ok(())
     }
 
-    /// What `serve` and `node join` are told.
+    /// Returns the arguments for `serve` and `node join`.
     fn arguments(&self) -> Vec<String> {
         let mut arguments = vec![
             "--insecure-dev".to_owned(),
@@ -154,15 +157,17 @@ impl NodeProcess {
         arguments
     }
 
-    /// Enters the node's data directory into its cluster; gives the node's id.
+    /// Registers the node's data directory with its cluster and returns the node id.
     pub(crate) fn join(&self) -> Result<u64> {
         let mut words = vec!["node".to_owned(), "join".to_owned(), "--json".to_owned()];
         words.extend(self.arguments());
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        self.ask(&words)?["id"].as_u64().context("the node was not let in")
+        self.run_json_command(&words)?["id"]
+            .as_u64()
+            .context("the node was not admitted to the cluster")
     }
 
-    /// Waits until the node says that it is ready; gives the time that took.
+    /// Waits until the node reports that it is ready, and returns the elapsed time.
     pub(crate) fn wait_ready(&mut self) -> Result<Duration> {
         let begin = now();
         while begin.elapsed() < Duration::from_secs(READY_SECONDS_MAX) {
@@ -173,21 +178,21 @@ impl NodeProcess {
                 && let Some(status) = child.try_wait()?
             {
                 let said = self.last_line();
-                bail!("the node ended while it started: {status}: {said}");
+                bail!("the node exited during startup: {status}: {said}");
             }
             pause(Duration::from_millis(5));
         }
         bail!("the node was not ready within {READY_SECONDS_MAX} s")
     }
 
-    /// What the node said last.
+    /// Returns the last line of the node's log.
     fn last_line(&self) -> String {
         let text = std::fs::read_to_string(&self.log);
         let said = text.ok().and_then(|text| text.lines().last().map(str::to_owned));
-        said.unwrap_or_else(|| "it said nothing".to_owned())
+        said.unwrap_or_else(|| "the log is empty".to_owned())
     }
 
-    /// kill -9.
+    /// Kills the node with SIGKILL, if it is running.
     pub(crate) fn kill(&mut self) -> Result<()> {
         if let Some(mut child) = self.child.take() {
             child.kill()?;
@@ -198,22 +203,22 @@ impl NodeProcess {
 
     /// Sends a signal, for example `STOP`.
     pub(crate) fn signal(&self, name: &str) -> Result<()> {
-        let child = self.child.as_ref().context("the node does not run")?;
-        let target = child_of(child.id(), !self.wrapper.is_empty()).to_string();
+        let child = self.child.as_ref().context("the node is not running")?;
+        let target = node_process_id(child.id(), !self.wrapper.is_empty()).to_string();
         Command::new("kill").args([&format!("-{name}"), &target]).status()?;
         Ok(())
     }
 
-    /// SIGTERM, and the exit status.
+    /// Sends SIGTERM, waits for the node to exit and returns its exit status.
     pub(crate) fn terminate(&mut self) -> Result<ExitStatus> {
         self.signal("TERM")?;
-        let child = self.child.as_mut().context("the node does not run")?;
+        let child = self.child.as_mut().context("the node is not running")?;
         let status = child.wait()?;
         self.child = None;
         Ok(status)
     }
 
-    /// Whether the process is still there.
+    /// Returns whether the process is still running.
     pub(crate) fn is_running(&mut self) -> Result<bool> {
         match &mut self.child {
             Some(child) => Ok(child.try_wait()?.is_none()),
@@ -221,8 +226,8 @@ impl NodeProcess {
         }
     }
 
-    /// Runs another command of the binary and gives its last line of output as JSON.
-    pub(crate) fn ask(&self, arguments: &[&str]) -> Result<serde_json::Value> {
+    /// Runs a subcommand of the binary and parses the last line of its output as JSON.
+    pub(crate) fn run_json_command(&self, arguments: &[&str]) -> Result<serde_json::Value> {
         let output = Command::new(&self.binary).args(arguments).output()?;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         let last = text.lines().last().context("no output")?;
@@ -230,8 +235,8 @@ impl NodeProcess {
     }
 }
 
-/// With a wrapper the node is the wrapper's only child.
-fn child_of(process: u32, is_wrapped: bool) -> u32 {
+/// Returns the node's process id. With a wrapper, the node is the wrapper's only child.
+fn node_process_id(process: u32, is_wrapped: bool) -> u32 {
     if !is_wrapped {
         return process;
     }
@@ -243,7 +248,7 @@ fn child_of(process: u32, is_wrapped: bool) -> u32 {
 impl Drop for NodeProcess {
     fn drop(&mut self) {
         if self.kill().is_err() {
-            eprintln!("a node process could not be ended");
+            eprintln!("a node process could not be killed");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A small seeded generator (SplitMix64), so that a run's fault times can be repeated.
+//! A small seeded random number generator (SplitMix64), which makes fault timing reproducible.
 
 pub(crate) struct Random(u64);
 
@@ -15,7 +15,7 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `bound`.
+    /// Returns a random number less than `bound`.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound.max(1)
     }

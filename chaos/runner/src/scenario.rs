@@ -1,4 +1,4 @@
-//! The scenarios and what each reports.
+//! The chaos scenarios and their results.
 
 mod cluster_load;
 pub(crate) mod disk_full;
@@ -11,32 +11,34 @@ mod rolling;
 mod upgrade;
 mod zombie;
 
+use std::path::PathBuf;
+
 use anyhow::{Result, bail};
-use serde_json::{Value, json};
+use clap::Args;
 
-use crate::arguments::Run;
-use crate::foundationdb;
+use crate::store::foundationdb;
+use crate::workload::Outcome;
 
-/// A scenario.
+/// The name of a scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Name {
-    /// kill -9 at random moments under load.
+    /// Runs `kill -9` at random times under load.
     Kill9,
-    /// No acknowledgement leaves before the sync that it depends on, by the kernel's account.
+    /// Uses a system call trace to check that no ACK is sent before the sync that it depends on.
     FsyncOrder,
-    /// The disk fills up under load and gets space again.
+    /// Fills the disk under load, then frees the space.
     DiskFull,
-    /// kill -9 of one node after the other of a cluster.
+    /// Runs `kill -9` on the nodes of a cluster, one at a time.
     Failover,
-    /// A node of a cluster stands still and goes on.
+    /// Suspends and resumes a node of a cluster.
     Zombie,
-    /// Every node of a cluster is drained and restarted.
+    /// Drains and restarts every node of a cluster.
     Rolling,
-    /// A hundred shards move.
+    /// Moves a hundred shards.
     Moves,
-    /// A cluster of an earlier release is upgraded, taken back, and upgraded for good.
+    /// Upgrades a cluster from an earlier release, rolls it back, then upgrades it permanently.
     Upgrade,
-    /// Each data centre of a FoundationDB in two regions is lost in turn.
+    /// Fails each data centre of a two-region FoundationDB cluster in turn.
     Regions,
 }
 
@@ -68,13 +70,13 @@ impl Name {
     }
 }
 
-/// The scenarios that are asked for.
-pub(crate) fn named(run: &Run) -> Result<Vec<Name>> {
+/// Returns the scenarios selected on the command line.
+pub(crate) fn select_scenarios(run: &Run) -> Result<Vec<Name>> {
     let word = &run.scenario[..];
     if word == "all" {
         let can_run = |name: &Name| match name {
             Name::Upgrade => run.previous.is_some(),
-            Name::Regions => !run.tls && foundationdb::is_at_hand(),
+            Name::Regions => !run.tls && foundationdb::is_available(),
             Name::Kill9
             | Name::FsyncOrder
             | Name::DiskFull
@@ -89,49 +91,8 @@ pub(crate) fn named(run: &Run) -> Result<Vec<Name>> {
         Some(name) => Ok(vec![name]),
         None => {
             let known = ALL.map(Name::label).join(", ");
-            bail!("there is no scenario {word:?}; there are {known} and all")
+            bail!("unknown scenario {word:?}; expected one of {known} or all")
         }
-    }
-}
-
-/// What a scenario found.
-#[derive(Debug, Default)]
-pub(crate) struct Outcome {
-    pub(crate) scenario: &'static str,
-    pub(crate) faults: u64,
-    pub(crate) acknowledged: u64,
-    pub(crate) lost: u64,
-    pub(crate) duplicated: u64,
-    pub(crate) failed_calls: u64,
-    /// Longest time from a kill to readiness, milliseconds.
-    pub(crate) rto_ms: u128,
-    /// Audit log verified offline, where the scenario checks it.
-    pub(crate) audit_ok: bool,
-    /// Further findings; any makes the scenario fail.
-    pub(crate) violations: Vec<String>,
-    /// Figures for people.
-    pub(crate) notes: Value,
-}
-
-impl Outcome {
-    pub(crate) fn is_ok(&self) -> bool {
-        self.lost == 0 && self.duplicated == 0 && self.audit_ok && self.violations.is_empty()
-    }
-
-    pub(crate) fn to_json(&self) -> Value {
-        json!({
-            "scenario": self.scenario,
-            "faults": self.faults,
-            "acknowledged": self.acknowledged,
-            "lost": self.lost,
-            "duplicated": self.duplicated,
-            "failed_calls": self.failed_calls,
-            "rto_ms": self.rto_ms,
-            "audit_ok": self.audit_ok,
-            "violations": self.violations,
-            "notes": self.notes,
-            "ok": self.is_ok(),
-        })
     }
 }
 
@@ -156,11 +117,46 @@ pub(crate) fn verify_audit(
     data: &std::path::Path,
     outcome: &mut Outcome,
 ) -> Result<()> {
-    let verdict =
-        node.ask(&["audit", "verify", "--data", &data.display().to_string(), "--json"])?;
+    let verdict = node.run_json_command(&[
+        "audit",
+        "verify",
+        "--data",
+        &data.display().to_string(),
+        "--json",
+    ])?;
     outcome.audit_ok = verdict["ok"] == true;
     if !outcome.audit_ok {
-        outcome.violations.push(format!("audit log does not verify (AUD-2): {verdict}"));
+        outcome.violations.push(format!("audit log failed verification (AUD-2): {verdict}"));
     }
     Ok(())
+}
+
+/// Arguments of the `run` subcommand.
+#[derive(Debug, Args)]
+pub(crate) struct Run {
+    /// `kill9`, `fsync-order` or `disk-full`; on three nodes, `failover`, `zombie`, `rolling`,
+    /// `moves`, `upgrade` or `regions` (requires FoundationDB); or `all`.
+    #[arg(long)]
+    pub(crate) scenario: String,
+    /// Duration of fault injection, in seconds.
+    #[arg(long, default_value_t = 20)]
+    pub(crate) seconds: u64,
+    /// Stop after this many kills even if time is left.
+    #[arg(long, default_value_t = u32::MAX)]
+    pub(crate) kills: u32,
+    /// Number of concurrent client connections.
+    #[arg(long, default_value_t = 8)]
+    pub(crate) clients: usize,
+    /// Random seed for fault timing and message contents.
+    #[arg(long, default_value_t = 1)]
+    pub(crate) seed: u64,
+    /// Use mutual TLS between the nodes and their store, in scenarios that use `medulla store`.
+    #[arg(long)]
+    pub(crate) tls: bool,
+    /// The binary of an earlier release, for `upgrade`.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) previous: Option<PathBuf>,
+    /// The binary under test; default: `medulla` in the same directory as this program.
+    #[arg(long)]
+    pub(crate) binary: Option<PathBuf>,
 }

@@ -1,4 +1,6 @@
-//! The store of a cluster as a process: `medulla store`, or a server of FoundationDB.
+//! Runs a cluster's store as a child process: either `medulla store` or a FoundationDB server.
+
+pub(crate) mod foundationdb;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -6,24 +8,24 @@ use std::process::{Child, Command};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::foundationdb::{self, Database};
 use crate::process::{free_address, log_to, tool};
+use crate::store::foundationdb::Database;
 
-/// A store that can be killed and started again.
+/// A store process that can be killed and restarted.
 pub(crate) struct StoreProcess {
-    /// What its next start runs.
+    /// The binary to run at the next start.
     pub(crate) binary: PathBuf,
     arguments: Vec<String>,
     log: PathBuf,
     pub(crate) address: SocketAddr,
-    /// What `medulla serve` is told of it.
+    /// The options that `medulla serve` needs to connect to this store.
     pub(crate) options: Vec<String>,
     child: Option<Child>,
 }
 
 impl StoreProcess {
-    /// Starts `medulla store`. `folder` is for what no fault is to reach.
-    pub(crate) fn served(
+    /// Starts `medulla store`. `folder` contains files that faults must not affect.
+    pub(crate) fn start_medulla_store(
         binary: &Path,
         data: &Path,
         folder: &Path,
@@ -37,10 +39,10 @@ impl StoreProcess {
         ];
         let arguments = own.into_iter().chain(more).collect();
         let options = vec![format!("--store=tcp://{address}")];
-        Self::started(binary, arguments, folder, (address, options))
+        Self::start_program(binary, arguments, folder, address, options)
     }
 
-    /// Starts a FoundationDB of one server.
+    /// Starts a single-server FoundationDB.
     pub(crate) fn foundationdb(data: &Path, folder: &Path) -> Result<Self> {
         let address = free_address()?;
         let database = Database::new(&[address], folder)?;
@@ -49,12 +51,13 @@ impl StoreProcess {
         Ok(server)
     }
 
-    /// Starts a program that listens at an address, which nodes reach with these options.
-    pub(crate) fn started(
+    /// Starts a store program that listens on `address`. Nodes connect to it using `options`.
+    pub(crate) fn start_program(
         binary: &Path,
         arguments: Vec<String>,
         folder: &Path,
-        (address, options): (SocketAddr, Vec<String>),
+        address: SocketAddr,
+        options: Vec<String>,
     ) -> Result<Self> {
         let (binary, log) = (binary.to_path_buf(), folder.join("store.log"));
         let mut store = Self { binary, arguments, log, address, options, child: None };
@@ -62,7 +65,7 @@ impl StoreProcess {
         Ok(store)
     }
 
-    /// Starts it; does not wait.
+    /// Starts the process without waiting for it to become ready.
     pub(crate) fn start(&mut self) -> Result<()> {
         let mut command = Command::new(&self.binary);
         log_to(command.args(&self.arguments), &self.log)?;
@@ -70,8 +73,8 @@ impl StoreProcess {
         Ok(())
     }
 
-    /// `medulla store` goes on by itself. `fdbserver` gives up its roles or ends at the first write
-    /// that fails, and is started again.
+    /// Restarts `fdbserver`, which gives up its roles or exits after the first failed write.
+    /// `medulla store` recovers without a restart.
     pub(crate) fn recover_from_full_disk(&mut self) -> Result<()> {
         if self.binary != Path::new(foundationdb::SERVER) {
             return Ok(());
@@ -80,7 +83,7 @@ impl StoreProcess {
         self.start()
     }
 
-    /// kill -9.
+    /// Kills the store with SIGKILL, if it is running.
     pub(crate) fn kill(&mut self) -> Result<()> {
         if let Some(mut child) = self.child.take() {
             child.kill()?;
@@ -89,11 +92,11 @@ impl StoreProcess {
         Ok(())
     }
 
-    /// SIGTERM.
+    /// Sends SIGTERM and waits for a clean exit.
     pub(crate) fn terminate(&mut self) -> Result<()> {
-        let mut child = self.child.take().context("the store does not run")?;
+        let mut child = self.child.take().context("the store is not running")?;
         tool("kill", &["-TERM", &child.id().to_string()])?;
-        ensure!(child.wait()?.success(), "the store did not end cleanly");
+        ensure!(child.wait()?.success(), "the store did not exit cleanly");
         Ok(())
     }
 }
@@ -101,7 +104,7 @@ impl StoreProcess {
 impl Drop for StoreProcess {
     fn drop(&mut self) {
         if self.kill().is_err() {
-            eprintln!("the store process could not be ended");
+            eprintln!("the store process could not be killed");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! A client that does what a ward and its applications do, beyond vital signs: admits, reports what
-//! a laboratory found, writes and reads FHIR, joins records. Each call goes to the next node, and
-//! is tried once: one that a node takes and does not answer rightly has failed.
+//! A client that simulates a ward's traffic other than vital signs: admissions, laboratory results,
+//! FHIR writes and reads, and patient merges. Calls rotate across the nodes and are not retried. A
+//! call fails if a node accepts it but does not respond correctly.
 
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -15,33 +15,33 @@ use crate::http;
 use crate::mllp::MllpClient;
 use crate::process::{NodeProcess, pause, spawn, wall_time};
 
-const REST: Duration = Duration::from_millis(100);
+const VISIT_DELAY: Duration = Duration::from_millis(100);
 const FHIR: [(&str, &str); 1] = [("Content-Type", "application/fhir+json")];
 
-/// The client while it runs.
+/// A running ward client.
 pub(crate) struct Ward {
     is_over: Arc<AtomicBool>,
     thread: JoinHandle<Visits>,
 }
 
-/// What it did.
+/// The results of a ward client.
 #[derive(Debug, Default)]
 pub(crate) struct Visits {
-    /// The numbers of the patients for whom everything was acknowledged.
+    /// The numbers of the patients for whom every call succeeded.
     pub(crate) whole: Vec<u64>,
     pub(crate) failures: Vec<String>,
-    /// The first number that was not used.
+    /// The first unused patient number.
     pub(crate) next: u64,
 }
 
-/// MLLP and HTTP of each node, and whose turn it is.
+/// The MLLP and HTTP addresses of the nodes, and the round-robin position.
 struct Nodes {
     addresses: Vec<[SocketAddr; 2]>,
     next: usize,
 }
 
 impl Ward {
-    /// Its patients are numbered from `first` on.
+    /// Starts the client, numbering its patients from `first`.
     pub(crate) fn start(nodes: &[NodeProcess], first: u64) -> Self {
         let addresses = nodes.iter().map(|node| [node.mllp, node.http]).collect();
         let (mut nodes, is_over) = (Nodes { addresses, next: 0 }, Arc::<AtomicBool>::default());
@@ -54,7 +54,7 @@ impl Ward {
                     Ok(()) => visits.whole.push(number),
                     Err(error) => visits.failures.push(format!("patient {number}: {error:#}")),
                 }
-                pause(REST);
+                pause(VISIT_DELAY);
             }
             visits
         });
@@ -68,8 +68,8 @@ impl Ward {
 }
 
 impl Nodes {
-    /// The next node that says it is ready, as a load balancer finds it.
-    fn ready(&mut self) -> [SocketAddr; 2] {
+    /// Returns the next node that reports ready, as a load balancer would.
+    fn next_ready_node(&mut self) -> [SocketAddr; 2] {
         for _ in 0..600 {
             self.next += 1;
             let node = self.addresses[self.next % self.addresses.len()];
@@ -87,17 +87,17 @@ impl Nodes {
         let segments = segments.replace("NOW", &at);
         let message =
             format!("MSH|^~\\&|WARD|CHAOS|MEDULLA|H|{at}||{kind}|{id}|P|2.5.1\r{segments}");
-        let answer = MllpClient::connect(self.ready()[0])?.exchange(&message)?;
+        let answer = MllpClient::connect(self.next_ready_node()[0])?.exchange(&message)?;
         ensure!(answer.code == "AA", "{kind}: {}", answer.text.replace('\r', " / "));
         Ok(())
     }
 
-    fn ask(&mut self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
-        ask(self.ready()[1], method, path, body)
+    fn request_json(&mut self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
+        request_json(self.next_ready_node()[1], method, path, body)
     }
 
     fn visit(&mut self, number: u64) -> Result<()> {
-        // So that each kind of call meets each node.
+        // Vary the starting node so that every kind of call reaches every node.
         self.next = usize::try_from(number)?;
         let person = format!("PID|1||W{number}^^^CHAOS^MR||{}^Ada||19600101|F\r", family(number));
         let stay = format!("PV1|1|I|W1^R{number}^1^CHAOS||||||||||||||||V{number}\r");
@@ -119,20 +119,27 @@ impl Nodes {
             "subject": { "reference": format!("Patient/{patient}") },
             "code": { "coding": [{ "system": "urn:chaos", "code": format!("c{number}") }] },
         });
-        self.ask("PUT", &path, Some(&condition))?;
-        ensure!(self.ask("GET", &path, None)?["code"] == condition["code"], "{path} is another");
-        let found = self.ask("GET", &format!("/fhir/Condition?patient={patient}"), None)?;
-        ensure!(found["entry"][0]["resource"]["id"] == condition["id"], "{path} is not found");
-        self.ask("GET", &format!("/api/v1/patients/{patient}"), None).map(drop)
+        self.request_json("PUT", &path, Some(&condition))?;
+        ensure!(
+            self.request_json("GET", &path, None)?["code"] == condition["code"],
+            "{path} differs from what was written"
+        );
+        let found =
+            self.request_json("GET", &format!("/fhir/Condition?patient={patient}"), None)?;
+        ensure!(
+            found["entry"][0]["resource"]["id"] == condition["id"],
+            "{path} was not found by search"
+        );
+        self.request_json("GET", &format!("/api/v1/patients/{patient}"), None).map(drop)
     }
 }
 
-/// A name of letters that begins no other.
+/// Returns an alphabetic family name that is not a prefix of any other generated name.
 fn family(number: u64) -> String {
     format!("{number:05}").bytes().map(|digit| char::from(digit - b'0' + b'b')).collect()
 }
 
-fn ask(node: SocketAddr, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
+fn request_json(node: SocketAddr, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
     let body = body.map(Value::to_string);
     let answer = http::request(node, method, path, &FHIR, body.as_deref());
     let answer = answer.with_context(|| format!("{method} {path}"))?;
@@ -141,19 +148,22 @@ fn ask(node: SocketAddr, method: &str, path: &str, body: Option<&Value>) -> Resu
     answer.json()
 }
 
-/// Checks that a node of any release reads all of a visit, and rightly.
+/// Checks that a node of any release returns the data of one simulated patient visit completely and
+/// correctly.
 pub(crate) fn check_read(node: SocketAddr, number: u64) -> Result<()> {
-    let shown = ask(node, "GET", &format!("/api/v1/patients/CHAOS.W{number}"), None)?.to_string();
-    ensure!(shown.contains(&format!("R{number}")), "patient {number} is in no bed");
+    let shown =
+        request_json(node, "GET", &format!("/api/v1/patients/CHAOS.W{number}"), None)?.to_string();
+    ensure!(shown.contains(&format!("R{number}")), "patient {number} has no bed");
     let path = format!("/fhir/Observation?patient=CHAOS.W{number}&code=1988-5");
-    let bounded = &ask(node, "GET", &path, None)?["entry"][0]["resource"];
+    let bounded = &request_json(node, "GET", &path, None)?["entry"][0]["resource"];
     let is_text = bounded["valueString"].as_str().is_some_and(|text| text.starts_with('<'));
     let is_right = is_text || bounded["valueQuantity"]["comparator"] == "<";
     ensure!(is_right, "the result <5 of patient {number} is {bounded}");
     Ok(())
 }
 
-/// Checks that searches over all patients find a visit, whichever release stored it.
+/// Checks that searches across all patients find the data of one simulated patient visit,
+/// regardless of which release stored it.
 pub(crate) fn check_found(node: SocketAddr, number: u64) -> Result<()> {
     let searches = [
         format!("Condition?code=urn:chaos%7Cc{number}"),
@@ -161,7 +171,7 @@ pub(crate) fn check_found(node: SocketAddr, number: u64) -> Result<()> {
         format!("Encounter?patient=CHAOS.W{number}&class=IMP"),
     ];
     for search in searches {
-        let found = ask(node, "GET", &format!("/fhir/{search}"), None)?;
+        let found = request_json(node, "GET", &format!("/fhir/{search}"), None)?;
         ensure!(found["entry"].as_array().is_some_and(|it| it.len() == 1), "{search}: {found}");
     }
     Ok(())

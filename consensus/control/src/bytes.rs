@@ -1,17 +1,18 @@
-//! Opaque bytes in commands and state: stored in hexadecimal, shown by length or not at all.
+//! Opaque bytes in commands and state. They are serialised as hexadecimal, and debug output shows
+//! only their length or a short prefix.
 
 use std::fmt;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Only what was written here: lower-case digits.
+/// Decodes hexadecimal. Accepts only lower-case digits, as written by this module.
 fn from_hex(text: &str) -> Option<Vec<u8>> {
     let is_lower = !text.bytes().any(|byte| byte.is_ascii_uppercase());
     hex::decode(text).ok().filter(|_| is_lower)
 }
 
-/// Bytes that the control plane keeps and does not read.
+/// Bytes that the control plane stores without interpreting them.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Blob(pub Vec<u8>);
 
@@ -34,12 +35,12 @@ impl<'de> Deserialize<'de> for Blob {
     }
 }
 
-/// A fixed number of bytes: a digest, a root, a key that somebody drew at random.
+/// A fixed-size byte array, such as a digest, a Merkle root or a random key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fixed<const BYTES: usize>(pub [u8; BYTES]);
 
 impl<const BYTES: usize> Fixed<BYTES> {
-    /// These bytes.
+    /// Wraps a byte array.
     #[must_use]
     pub const fn new(bytes: [u8; BYTES]) -> Self {
         Self(bytes)
@@ -52,7 +53,7 @@ pub type Digest32 = Fixed<32>;
 /// A public key that verifies signatures.
 pub type PublicKey = Fixed<32>;
 
-/// A random key that names one request to join, so that its repetition gives the same node.
+/// A random idempotency key for a join request, so that a retry yields the same node id.
 pub type JoinKey = Fixed<16>;
 
 impl<const BYTES: usize> Default for Fixed<BYTES> {
@@ -77,7 +78,7 @@ impl<'de, const BYTES: usize> Deserialize<'de> for Fixed<BYTES> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         let bytes = from_hex(&text).and_then(|bytes| <[u8; BYTES]>::try_from(bytes).ok());
-        bytes.map(Self).ok_or_else(|| D::Error::custom("not hexadecimal of this length"))
+        bytes.map(Self).ok_or_else(|| D::Error::custom("not hexadecimal of the expected length"))
     }
 }
 
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_read_back_and_damage_is_refused() {
+    fn bytes_round_trip_and_corrupt_input_is_rejected() {
         let blob = Blob((0..=255).collect());
         let text = serde_json::to_string(&blob).unwrap();
         assert_eq!(serde_json::from_str::<Blob>(&text).unwrap(), blob);

@@ -1,6 +1,6 @@
-//! The bytes of proposals, outcomes and state: JSON, because it says what each value is called,
-//! so that a format can grow without a second description of it. A proposal names the feature
-//! that it belongs to, so that older software can refuse what it cannot read.
+//! Serialisation of proposals, outcomes and state. JSON is used because it is self-describing, so
+//! the format can evolve without a separate schema. Each proposal names its feature, so that
+//! earlier releases can reject what they cannot read.
 
 use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -14,31 +14,32 @@ use crate::refusal::Refusal;
 use crate::state::{ControlState, StoredState};
 use crate::stored;
 
-/// The form of what is stored. Grows only when the frame around commands or state changes.
-const FORM: u16 = 1;
+/// The storage format version. It only increases when the envelope around commands or state
+/// changes.
+const FORMAT_VERSION: u16 = 1;
 
-/// Why stored bytes cannot be used.
+/// An error from decoding stored bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum DecodeError {
-    /// The bytes are damaged, or were never such a value.
-    #[error("stored bytes of the control plane are damaged: {reason}")]
+    /// The bytes are corrupt or do not encode a value of this type.
+    #[error("stored control plane data is corrupt: {reason}")]
     Damaged {
-        /// What does not fit.
+        /// A description of the fault.
         reason: String,
     },
-    /// Newer software wrote them.
-    #[error("stored by newer software: {feature} is missing here")]
+    /// The bytes were written by a later release.
+    #[error("stored by newer software: this release does not support {feature}")]
     SoftwareTooOld {
-        /// The feature that is missing here.
+        /// The feature that this release does not support.
         feature: Feature,
     },
 }
 
-/// A value could not be written. Does not happen to values of this crate.
+/// An error from encoding a value. It cannot occur for the types in this crate.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("a value of the control plane could not be written: {reason}")]
+#[error("could not encode a control plane value: {reason}")]
 pub struct EncodeError {
-    /// What went wrong.
+    /// The serialiser's error message.
     pub reason: String,
 }
 
@@ -46,7 +47,7 @@ fn encode(value: &impl Serialize) -> Result<Vec<u8>, EncodeError> {
     serde_json::to_vec(value).map_err(|error| EncodeError { reason: error.to_string() })
 }
 
-/// What every version of the software can read of a proposal.
+/// The part of a proposal that every release can read.
 #[derive(Deserialize)]
 struct FeatureHeader {
     feature: Feature,
@@ -70,11 +71,11 @@ struct ProposalIn {
     command: Command,
 }
 
-/// Why a proposal cannot be applied.
+/// The reason why a proposal cannot be decoded.
 enum UnreadableProposal {
-    /// No version of the software can read it.
+    /// No release can read the proposal.
     Malformed,
-    /// It belongs to a feature, and this software cannot read it.
+    /// The proposal names this feature, but this release cannot read it.
     OfFeature(Feature),
 }
 
@@ -83,7 +84,7 @@ fn read_proposal(bytes: &[u8]) -> Result<Proposal, UnreadableProposal> {
         return Err(UnreadableProposal::Malformed);
     }
     let read: Result<ProposalIn, _> = serde_json::from_slice(bytes);
-    if let Ok(ProposalIn { form: FORM, feature, at, command }) = read
+    if let Ok(ProposalIn { form: FORMAT_VERSION, feature, at, command }) = read
         && feature == command.feature()
     {
         return Ok(Proposal { at, command });
@@ -94,19 +95,19 @@ fn read_proposal(bytes: &[u8]) -> Result<Proposal, UnreadableProposal> {
 }
 
 impl Proposal {
-    /// The bytes for the log.
+    /// Encodes the proposal for the Raft log.
     ///
     /// # Errors
-    /// Does not happen to values of this crate.
+    /// Never fails for the types in this crate.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         let feature = self.command.feature();
-        encode(&ProposalOut { form: FORM, feature, at: self.at, command: &self.command })
+        encode(&ProposalOut { form: FORMAT_VERSION, feature, at: self.at, command: &self.command })
     }
 
-    /// Reads what [`Self::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     ///
     /// # Errors
-    /// The bytes are no proposal, or one of newer software.
+    /// Fails if the bytes are not a proposal or were written by a later release.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         read_proposal(bytes).map_err(|unread| match unread {
             UnreadableProposal::OfFeature(feature) if !feature.is_supported() => {
@@ -120,25 +121,25 @@ impl Proposal {
 }
 
 impl Outcome {
-    /// The bytes for who proposed.
+    /// Encodes the outcome for the proposer.
     ///
     /// # Errors
-    /// Does not happen to values of this crate.
+    /// Never fails for the types in this crate.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
         encode(self)
     }
 
-    /// Reads what [`Self::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     ///
     /// # Errors
-    /// The bytes are no outcome.
+    /// Fails if the bytes are not an outcome.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        serde_json::from_slice(bytes).map_err(damaged)
+        serde_json::from_slice(bytes).map_err(to_decode_error)
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "the form that map_err takes")]
-fn damaged(error: serde_json::Error) -> DecodeError {
+#[expect(clippy::needless_pass_by_value, reason = "matches the signature that map_err expects")]
+fn to_decode_error(error: serde_json::Error) -> DecodeError {
     DecodeError::Damaged { reason: error.to_string() }
 }
 
@@ -165,9 +166,9 @@ struct SnapshotIn {
 }
 
 impl ControlState {
-    /// Applies a proposal as it stands in the log. What this software cannot read is refused as
-    /// every other version refuses it, unless its feature is active: then the outcome is
-    /// [`Outcome::MustStop`].
+    /// Applies an encoded proposal from the log. An unreadable proposal is rejected in the same way
+    /// as by every other release, unless its feature is active but unsupported here, in which case
+    /// the outcome is [`Outcome::MustStop`].
     pub fn apply_bytes(&mut self, bytes: &[u8]) -> Outcome {
         match read_proposal(bytes) {
             Ok(proposal) => self.apply(&proposal),
@@ -182,28 +183,28 @@ impl ControlState {
         }
     }
 
-    /// The bytes for a snapshot: the same for the same commands, on every node.
+    /// Encodes the state for a snapshot. The same commands produce identical bytes on every node.
     ///
     /// # Errors
-    /// Does not happen to values of this crate.
+    /// Never fails for the types in this crate.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
-        encode(&SnapshotOut { form: FORM, state: StoredState::of(self) })
+        encode(&SnapshotOut { form: FORMAT_VERSION, state: StoredState::from_state(self) })
     }
 
-    /// Reads what [`Self::encode`] wrote, builds the indexes and checks the whole.
+    /// Decodes the output of [`Self::encode`], rebuilds the indexes and validates the state.
     ///
     /// # Errors
-    /// The bytes are damaged, break an invariant, or were written by newer software.
+    /// Fails if the bytes are corrupt, violate an invariant or were written by a later release.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let header: SnapshotHeader = serde_json::from_slice(bytes).map_err(damaged)?;
+        let header: SnapshotHeader = serde_json::from_slice(bytes).map_err(to_decode_error)?;
         let missing = header.state.features.into_iter().find(|feature| !feature.is_supported());
         if let Some(feature) = missing {
             return Err(DecodeError::SoftwareTooOld { feature });
         }
-        if header.form != FORM {
-            return Err(DecodeError::Damaged { reason: "an unknown form".to_owned() });
+        if header.form != FORMAT_VERSION {
+            return Err(DecodeError::Damaged { reason: "unknown format version".to_owned() });
         }
-        let snapshot: SnapshotIn = serde_json::from_slice(bytes).map_err(damaged)?;
+        let snapshot: SnapshotIn = serde_json::from_slice(bytes).map_err(to_decode_error)?;
         let state = snapshot.state.into_state();
         state.validate().map_err(|reason| DecodeError::Damaged { reason })?;
         Ok(state)

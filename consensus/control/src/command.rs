@@ -1,5 +1,5 @@
-//! What can be asked of the control plane. A command names what it assumes (an epoch, a revision,
-//! an incarnation), so that a late or repeated one is told apart when it is applied.
+//! Control plane commands. Each command states its precondition (an epoch, a revision or an
+//! incarnation), so that stale and duplicate commands are detected when they are applied.
 
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::{ShardCount, ShardId, TenantId};
@@ -8,59 +8,60 @@ use serde::{Deserialize, Serialize};
 
 use crate::bytes::{Blob, Digest32, JoinKey};
 use crate::feature::Feature;
-use crate::limits::OBSERVER_RENEWALS_WANTED;
+use crate::limits::OBSERVER_RENEWALS_TO_REPORT;
 use crate::node::{Drain, Node, NodeLifecycle, NodeSpec};
-use crate::registry::TenantStanding;
-use crate::shard::{Holding, Step};
-use crate::state::Timeouts;
+use crate::registry::TenantServiceStatus;
+use crate::shard::{ShardEpoch, Step};
 use crate::stored;
+use crate::timeouts::Timeouts;
 
-/// A command and when it was proposed, by the proposer's clock. That time is shown to people; no
-/// decision rests on it (TIME-1).
+/// A command and the time at which it was proposed, by the proposer's clock. The time is for
+/// display only and never affects a decision (TIME-1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposal {
-    /// When it was proposed.
+    /// The time at which the command was proposed.
     pub at: Timestamp,
-    /// What is asked.
+    /// The proposed command.
     pub command: Command,
 }
 
-/// What forms a cluster.
+/// The parameters for forming a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Formation {
-    /// Names this request.
+    /// The idempotency key of this request.
     pub join_key: JoinKey,
-    /// The first node; it gets id 1 and still has to start.
+    /// The first node. It is assigned id 1 and must still be started.
     pub first: NodeSpec,
-    /// Equal shards to begin with.
+    /// The initial number of equal-sized shards.
     pub shards: u16,
-    /// Above every epoch that the store may hold already; 0 for an empty store.
+    /// An epoch higher than any already in the store, or 0 for an empty store.
     #[serde(with = "stored")]
     pub epoch_floor: Epoch,
-    /// How long to wait for whom.
+    /// The cluster's timeouts.
     pub timeouts: Timeouts,
-    /// What the store has in place of equal shards, when the plan that split or merged them is
-    /// lost.
-    #[serde(default, skip_serializing_if = "TakenOver::is_nothing")]
-    pub taken_over: TakenOver,
+    /// The store's existing shard layout, used when shards were split or merged and the plan that
+    /// recorded this has been lost.
+    #[serde(default, skip_serializing_if = "ExistingShardLayout::is_nothing")]
+    pub taken_over: ExistingShardLayout,
 }
 
-/// How the shards of a store that was in use differ from equal ones.
+/// The differences between the shard layout of an existing store and the initial layout of
+/// equal-sized shards.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TakenOver {
-    /// The first hash of each shard that begins elsewhere or came by a split; each reaches to where
-    /// the next one begins.
+pub struct ExistingShardLayout {
+    /// The id and first hash of each shard whose start has moved or that was created by a split.
+    /// Each shard extends to the start of the next.
     pub begins: Vec<(u16, u64)>,
-    /// Equal shards that were merged into others.
+    /// The initial shards that were merged into others.
     pub gone: Vec<u16>,
-    /// Above every id that was ever given out.
+    /// A shard id higher than any assigned so far.
     pub next_id: u32,
 }
 
-impl TakenOver {
-    /// Of shards in the order of their hashes, with the id that follows all that were given out.
+impl ExistingShardLayout {
+    /// Builds the layout from shards in hash order and the next unassigned shard id.
     #[must_use]
-    pub fn of(ranges: &[(ShardId, HashRange)], count: ShardCount, next_id: u32) -> Self {
+    pub fn from_ranges(ranges: &[(ShardId, HashRange)], count: ShardCount, next_id: u32) -> Self {
         let first = |shard| HashRange::equal(count, shard).map(HashRange::first);
         let differs = |(shard, range): &&(ShardId, HashRange)| first(*shard) != Some(range.first());
         let begins = ranges.iter().filter(differs).map(|(shard, range)| (shard.0, range.first()));
@@ -76,13 +77,14 @@ impl TakenOver {
         if is_as_at_first { Self::default() } else { taken_over }
     }
 
-    /// Whether the shards are equal ones.
+    /// Returns whether the layout is the initial one of equal-sized shards.
     #[must_use]
     pub const fn is_nothing(&self) -> bool {
         self.next_id == 0
     }
 
-    /// The shards with their hashes; nothing when hashes would be in none or in two.
+    /// Returns the shards with their hash ranges, or `None` if the ranges would have gaps or
+    /// overlap.
     #[must_use]
     pub fn ranges(&self, count: ShardCount) -> Option<Vec<(ShardId, HashRange)>> {
         let equal = (0..count.0).map(ShardId).filter(|shard| {
@@ -95,58 +97,63 @@ impl TakenOver {
     }
 }
 
-/// A start of a node's process.
+/// A report that a node's process has started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStart {
-    /// Who.
+    /// The node that started.
     #[serde(with = "stored")]
     pub node: NodeId,
-    /// The run of the process: above every earlier one. The lease row in the store holds it and
-    /// is written by compare-and-set, so that an earlier run can renew no longer.
+    /// The incarnation (run number) of the process, higher than all earlier ones. It is written to
+    /// the lease row in the store by compare-and-set, so an earlier incarnation can no longer renew
+    /// the lease.
     pub incarnation: u64,
-    /// The lease counter that this run wrote before it asked; above every earlier one.
+    /// The lease counter that this incarnation wrote before sending the command, higher than all
+    /// earlier ones.
     pub lease_counter: u64,
-    /// What the node says about itself now.
+    /// The node's current description of itself.
     pub spec: NodeSpec,
 }
 
-/// What an observer saw of a node's lease row in the store.
+/// An observation of a node's lease row in the store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseObservation {
-    /// Whose lease.
+    /// The node that owns the lease.
     #[serde(with = "stored")]
     pub node: NodeId,
-    /// The run of the process in the row.
+    /// The incarnation recorded in the row.
     pub incarnation: u64,
-    /// The counter in the row; each renewal is a commit that raises it.
+    /// The counter in the row. Each renewal is a commit that increments it.
     pub counter: u64,
-    /// Between the first and the last successful reading of this very counter, by the observer's
-    /// monotonic clock, in milliseconds.
+    /// The time between the first and last successful reads of this counter value, in milliseconds
+    /// on the observer's monotonic clock.
     pub unchanged_ms: u64,
-    /// Renewals of the observer's own lease that the store took in that time.
+    /// The number of renewals of the observer's own lease that the store accepted during that time.
     pub observer_renewals: u32,
 }
 
 impl LeaseObservation {
-    /// Whether the lease is to be called over. Stricter than what the log takes, which stays what
-    /// it was for nodes of all versions (DET-1).
+    /// Returns whether the lease should be declared expired. This is stricter than the rule used
+    /// when the log entry is applied, because that rule must remain the same across releases
+    /// (DET-1).
     #[must_use]
     pub const fn is_over(&self, lease_ms: u64) -> bool {
-        self.unchanged_ms >= lease_ms && self.observer_renewals >= OBSERVER_RENEWALS_WANTED
+        self.unchanged_ms >= lease_ms && self.observer_renewals >= OBSERVER_RENEWALS_TO_REPORT
     }
 
-    /// What the leader proposes when it sees this of a node: each only if the one before was taken.
+    /// Returns the commands that the leader should propose for this observation. Each is only
+    /// proposed if the previous one was accepted.
     #[must_use]
-    pub fn news(self, known: &Node, lease_ms: u64) -> Vec<Command> {
+    pub fn commands_to_propose(self, known: &Node, lease_ms: u64) -> Vec<Command> {
         let (is_over, is_news) = (self.is_over(lease_ms), self.counter > known.lease_counter);
         let observed = Command::ObserveLease(self);
         match known.life {
-            // A later run took the lease and died before it was heard of. The one that is known
-            // has lost the lease to it, and with that has ended.
+            // A later incarnation acquired the lease and died before reporting its start. The
+            // recorded incarnation lost the lease to that later one and has therefore ended.
             NodeLifecycle::Up if is_over && self.incarnation > known.incarnation => {
                 vec![Command::StopNode { node: self.node, incarnation: known.incarnation }]
             }
-            // The counter that stands still has to be known before it can be found standing.
+            // The first observation records the new counter value, so that the second can show that
+            // it has not changed.
             NodeLifecycle::Up if is_over && is_news => vec![observed.clone(), observed],
             NodeLifecycle::Up if is_over => vec![observed],
             NodeLifecycle::Down if is_news && self.incarnation == known.incarnation => {
@@ -161,169 +168,172 @@ impl LeaseObservation {
     }
 }
 
-/// A report that a step of a hand-off is done.
+/// A report that a hand-off step has been completed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepReport {
-    /// Who did it.
+    /// The node that completed the step.
     #[serde(with = "stored")]
     pub node: NodeId,
-    /// For which shard.
+    /// The shard being handed off.
     #[serde(with = "stored")]
     pub shard: ShardId,
-    /// In which epoch of the plan: the one of the action that was due.
+    /// The plan epoch of the step that was due.
     #[serde(with = "stored")]
     pub epoch: Epoch,
-    /// Which step.
+    /// The completed step.
     pub step: Step,
 }
 
-/// A tenant as it is to be.
+/// The desired state of a tenant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TenantChange {
-    /// Which tenant.
+    /// The tenant's id.
     #[serde(with = "stored")]
     pub tenant: TenantId,
-    /// One more than its current revision; 1 for a new tenant.
+    /// The current revision plus one, or 1 for a new tenant.
     pub revision: u64,
-    /// Whether it is served.
-    pub standing: TenantStanding,
-    /// Settings that the control plane does not read.
+    /// Whether the tenant is served.
+    pub standing: TenantServiceStatus,
+    /// Settings that are opaque to the control plane.
     pub settings: Blob,
 }
 
-/// A policy as it is to be.
+/// The desired state of a policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PolicyChange {
-    /// Which policy.
+    /// The policy's name.
     pub name: String,
-    /// One more than its current version; 1 for a new policy.
+    /// The current version plus one, or 1 for a new policy.
     pub version: u64,
     /// SHA-256 of the content.
     pub digest: Digest32,
-    /// The policy. An empty one withdraws it; its versions go on.
+    /// The policy content. Empty content withdraws the policy without resetting its version.
     pub content: Blob,
 }
 
-/// The newest signed head of a shard's audit log (AUD-2).
+/// The latest signed head of a shard's audit log (AUD-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditHeadChange {
-    /// Who anchors it.
+    /// The node that anchors the head.
     #[serde(with = "stored")]
     pub node: NodeId,
-    /// Whose log, and the epoch in which the node owns it. For a shard that was merged into
-    /// another the epoch is not looked at: any node that is up may anchor its last head.
-    pub holding: Holding,
-    /// Records in the log.
+    /// The log's shard and the epoch in which the node owns it. If the shard was merged into
+    /// another, the epoch is ignored and any node that is up may anchor its final head.
+    pub holding: ShardEpoch,
+    /// The number of records in the log.
     pub size: u64,
-    /// Root of the Merkle tree over them.
+    /// The root of the Merkle tree over the records.
     pub root: Digest32,
-    /// The signed head as the store holds it.
+    /// The signed head, exactly as stored.
     pub signed: Blob,
 }
 
-/// Everything that can be asked. A new command, or a new field that changes what an old one does,
-/// belongs to a new [`Feature`].
+/// A control plane command. Any new command, or new field that changes the behaviour of an existing
+/// command, requires a new [`Feature`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Forms the cluster: once.
+    /// Forms the cluster. This happens only once.
     FormCluster(Formation),
-    /// Changes how long to wait for whom.
+    /// Changes the cluster's timeouts.
     SetTimeouts(Timeouts),
-    /// Activates a feature that all nodes have.
+    /// Activates a feature that all nodes support.
     ActivateFeature(Feature),
-    /// Gives a new node its id.
+    /// Adds a node and assigns its id.
     JoinNode {
-        /// Names this request.
+        /// The idempotency key of this request.
         join_key: JoinKey,
-        /// What the node says about itself.
+        /// The node's description of itself.
         spec: NodeSpec,
     },
-    /// A node's process started. What it owned it claims again in new epochs.
+    /// Reports that a node's process has started. The node reclaims its shards in new epochs.
     StartNode(NodeStart),
-    /// A node's process is about to end.
+    /// Reports that a node's process is about to exit.
     StopNode {
-        /// Who.
+        /// The node that started.
         #[serde(with = "stored")]
         node: NodeId,
-        /// Which run of it.
+        /// The incarnation that is stopping.
         incarnation: u64,
     },
-    /// An observer tells what it saw of a node's lease.
+    /// Reports an observation of a node's lease.
     ObserveLease(LeaseObservation),
-    /// A node is to lose all its shards.
+    /// Requests that all shards be moved off a node.
     DrainNode {
-        /// Who.
+        /// The node to drain.
         #[serde(with = "stored")]
         node: NodeId,
-        /// What for.
+        /// The purpose of the drain.
         drain: Drain,
-        /// The run of the node that asks for it, when it does so itself: a later one is not meant.
+        /// The requesting incarnation, if the node drains itself. The command then does not apply
+        /// to a later incarnation.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         incarnation: Option<u64>,
     },
-    /// A node may have shards again.
+    /// Ends a drain, so that the node can be assigned shards again.
     ResumeNode {
-        /// Who.
+        /// The node to resume.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// A node leaves for ever: one without shards, or one that is down.
+    /// Permanently removes a node that has no shards or is down.
     RemoveNode {
-        /// Who.
+        /// The node to remove.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// A shard gets an owner in a new epoch, whether it is open, moving or has none.
+    /// Assigns a shard to an owner in a new epoch, whether the shard is open, moving or unowned.
     MoveShard {
-        /// Which shard, in which epoch it is assumed to be.
-        holding: Holding,
+        /// The shard and its expected epoch.
+        holding: ShardEpoch,
         /// The new owner.
         #[serde(with = "stored")]
         to: NodeId,
     },
-    /// A shard that its source has not let go of goes back there.
-    CancelMove(Holding),
-    /// A shard's source is not waited for any longer; the claim fences it (OWN-1).
-    SkipSource(Holding),
-    /// A shard is taken from an owner that does not get on, or given up by it.
-    ReleaseShard(Holding),
-    /// A step is done.
+    /// Returns a moving shard to its previous owner, provided that the previous owner has not yet
+    /// released it.
+    CancelMove(ShardEpoch),
+    /// Stops waiting for a shard's previous owner. The new owner's claim fences it off (OWN-1).
+    SkipSource(ShardEpoch),
+    /// Removes a shard's owner, because the owner is making no progress or is giving the shard up.
+    ReleaseShard(ShardEpoch),
+    /// Reports a completed hand-off step.
     ReportStep(StepReport),
-    /// A claim found a higher epoch in the store than it was to write.
+    /// Reports that a claim found a higher epoch in the store than the one it was going to write.
     RaiseEpoch {
-        /// Who claims.
+        /// The claiming node.
         #[serde(with = "stored")]
         node: NodeId,
-        /// Which shard, in which epoch of the plan.
-        holding: Holding,
-        /// The epoch that the store holds.
+        /// The shard and its epoch in the plan.
+        holding: ShardEpoch,
+        /// The epoch found in the store.
         #[serde(with = "stored")]
         stored: Epoch,
     },
-    /// An open shard becomes two.
+    /// Splits an open shard in two.
     SplitShard {
-        /// Which shard, in which epoch it is assumed to be.
-        holding: Holding,
-        /// The first hash of the upper one, which gets a new id.
+        /// The shard and its expected epoch.
+        holding: ShardEpoch,
+        /// The first hash of the upper shard, which gets a new id.
         at: u64,
     },
-    /// Two open neighbours of one owner become one, which keeps the id of the lower.
+    /// Merges two adjacent open shards that have the same owner. The result keeps the id of the
+    /// lower shard.
     MergeShards {
-        /// The one with the smaller hashes.
-        lower: Holding,
-        /// The one that follows it.
-        upper: Holding,
+        /// The shard with the lower hash range.
+        lower: ShardEpoch,
+        /// The adjacent shard with the higher hash range.
+        upper: ShardEpoch,
     },
     /// Adds or changes a tenant.
     PutTenant(TenantChange),
     /// Adds, changes or withdraws a policy.
     PutPolicy(PolicyChange),
-    /// Anchors the newest signed head of a shard's audit log.
+    /// Anchors the latest signed head of a shard's audit log.
     AnchorAuditHead(AuditHeadChange),
 }
 
 impl Command {
-    /// The feature that must be active before anybody may ask for this.
+    /// Returns the feature that must be active for this command to be accepted.
     #[must_use]
     pub const fn feature(&self) -> Feature {
         match self {
@@ -353,7 +363,7 @@ impl Command {
         }
     }
 
-    /// The stable name, for logs and labels.
+    /// Returns the command's stable name, for logs and metric labels.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {

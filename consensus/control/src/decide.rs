@@ -1,6 +1,6 @@
-//! Decisions: one command into what happens, or into a reason why nothing does. Pure; each concern
-//! has its file. Nothing here reads the time of the proposal to decide (TIME-1): it is only
-//! written down.
+//! Evaluates a command into either events or a reason why it has no effect. The functions are pure
+//! and grouped into one submodule per topic. The proposal's time is recorded but never affects a
+//! decision (TIME-1).
 
 mod cluster;
 mod node;
@@ -13,21 +13,21 @@ use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
 
 use crate::command::{Command, Proposal};
-use crate::event::{Answer, Event, NodeChange, ShardChange};
+use crate::event::{CommandReply, Event, NodeChange, Outcome, ShardChange};
 use crate::feature::Feature;
 use crate::node::{Node, NodeLifecycle};
 use crate::refusal::{Ignored, Refusal};
-use crate::shard::{Holding, Shard};
-use crate::state::{Cluster, ControlState};
+use crate::shard::{Shard, ShardEpoch};
+use crate::state::{Cluster, ControlState, changes_ranges};
 
-/// What a command does.
+/// The effect of an accepted command: its reply and its events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Decision {
-    pub(crate) answer: Answer,
+    pub(crate) answer: CommandReply,
     pub(crate) events: Vec<Event>,
 }
 
-/// Why a command does nothing.
+/// The reason why a command has no effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Declined {
     Ignored(Ignored),
@@ -46,18 +46,18 @@ impl From<Refusal> for Declined {
     }
 }
 
-pub(crate) type Decided = Result<Decision, Declined>;
+pub(crate) type DecisionResult = Result<Decision, Declined>;
 
-fn done(answer: Answer, events: Vec<Event>) -> Decided {
+fn done(answer: CommandReply, events: Vec<Event>) -> DecisionResult {
     Ok(Decision { answer, events })
 }
 
-fn happened(event: Event) -> Decided {
-    done(Answer::Done, vec![event])
+fn accept_with_event(event: Event) -> DecisionResult {
+    done(CommandReply::Done, vec![event])
 }
 
-/// What the proposal does to the state. The state itself is not changed.
-pub(crate) fn decide(state: &ControlState, proposal: &Proposal) -> Decided {
+/// Computes the effect of a proposal without modifying the state.
+pub(crate) fn decide(state: &ControlState, proposal: &Proposal) -> DecisionResult {
     let Proposal { at, command } = proposal;
     if let Command::FormCluster(formation) = command {
         return cluster::form(state, formation, *at);
@@ -83,7 +83,7 @@ pub(crate) fn decide(state: &ControlState, proposal: &Proposal) -> Decided {
         }
         Command::ResumeNode { node } => node::drain(scene, *node, None, None),
         Command::RemoveNode { node } => node::remove(scene, *node),
-        Command::MoveShard { holding, to } => shard::give(scene, *holding, *to),
+        Command::MoveShard { holding, to } => shard::assign_owner(scene, *holding, *to),
         Command::CancelMove(holding) => shard::cancel(scene, *holding),
         Command::SkipSource(holding) => shard::skip_source(scene, *holding),
         Command::ReleaseShard(holding) => shard::release(scene, *holding),
@@ -107,17 +107,17 @@ pub(crate) struct DecisionContext<'a> {
 }
 
 impl<'a> DecisionContext<'a> {
-    /// A node that has not left.
+    /// Looks up a node that has not left the cluster.
     fn node(self, node: NodeId) -> Result<&'a Node, Refusal> {
         match self.state.nodes.get(&node) {
-            None if self.was_given_out(node) => Err(Refusal::NodeLeft { node }),
+            None if self.was_id_assigned(node) => Err(Refusal::NodeLeft { node }),
             None => Err(Refusal::NodeUnknown { node }),
             Some(record) if record.life == NodeLifecycle::Left => Err(Refusal::NodeLeft { node }),
             Some(record) => Ok(record),
         }
     }
 
-    fn was_given_out(self, node: NodeId) -> bool {
+    fn was_id_assigned(self, node: NodeId) -> bool {
         self.cluster().is_ok_and(|cluster| (1..cluster.node_next).contains(&node.0))
     }
 
@@ -129,9 +129,9 @@ impl<'a> DecisionContext<'a> {
         self.state.nodes.get(&node).is_some_and(Node::is_alive)
     }
 
-    /// A shard that is in the epoch that the command assumes.
-    fn shard(self, holding: Holding) -> Result<&'a Shard, Refusal> {
-        let Holding { shard, epoch } = holding;
+    /// Looks up a shard and checks that it is in the epoch that the command expects.
+    fn shard(self, holding: ShardEpoch) -> Result<&'a Shard, Refusal> {
+        let ShardEpoch { shard, epoch } = holding;
         let record = self.state.shards.get(shard).ok_or(Refusal::ShardUnknown { shard })?;
         if record.epoch != epoch {
             return Err(Refusal::EpochMoved { shard, current: record.epoch });
@@ -139,8 +139,8 @@ impl<'a> DecisionContext<'a> {
         Ok(record)
     }
 
-    /// The same, and open.
-    fn open_shard(self, holding: Holding) -> Result<&'a Shard, Refusal> {
+    /// Looks up a shard and checks that it is open and in the expected epoch.
+    fn open_shard(self, holding: ShardEpoch) -> Result<&'a Shard, Refusal> {
         let record = self.shard(holding)?;
         match &record.hand_off {
             None => Ok(record),
@@ -159,12 +159,32 @@ fn shard_changed(shard: ShardId, change: ShardChange, record: Shard) -> Event {
     Event::ShardChanged { shard, change, record: Box::new(record) }
 }
 
-/// The nodes that keep a feature from being active: all that may come to work with the others
-/// without asking first. One that is down asks when it starts.
-fn without_feature(state: &ControlState, feature: Feature) -> Vec<NodeId> {
+/// Returns the joining or running nodes that lack a feature and so block its activation. Nodes that
+/// are down or stopped are excluded, because they are checked when they start.
+fn nodes_lacking_feature(state: &ControlState, feature: Feature) -> Vec<NodeId> {
     let lacking = state.nodes.iter().filter(|(_, node)| match node.life {
         NodeLifecycle::Joining | NodeLifecycle::Up => !node.spec.features.contains(&feature),
         NodeLifecycle::Down | NodeLifecycle::Stopped | NodeLifecycle::Left => false,
     });
     lacking.map(|(node, _)| *node).collect()
+}
+
+impl ControlState {
+    /// Applies one proposal from the log: validates it again, regardless of the proposer's checks,
+    /// and applies the resulting events. Never fails, because a rejection is also an outcome. Costs
+    /// a few tree operations, except for node commands, whose cost is proportional to the node's
+    /// shard count.
+    pub fn apply(&mut self, proposal: &Proposal) -> Outcome {
+        match decide(self, proposal) {
+            Ok(Decision { answer, events }) => {
+                for event in &events {
+                    self.evolve(event);
+                }
+                debug_assert!(!changes_ranges(&events) || self.validate().is_ok());
+                Outcome::Done { answer, events }
+            }
+            Err(Declined::Ignored(reason)) => Outcome::Ignored(reason),
+            Err(Declined::Refused(refusal)) => Outcome::Refused(*refusal),
+        }
+    }
 }

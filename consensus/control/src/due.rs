@@ -1,43 +1,44 @@
-//! The pending work, derived from the state alone, so that a restarted node or a newly elected
-//! leader finds it again: the next steps of nodes, and shards that are not open.
+//! Pending work: the next steps of each node, and the shards that are not open. It is derived from
+//! the state alone, so a restarted node or a newly elected leader can resume it.
 
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
 
 use crate::command::{Command, StepReport};
-use crate::shard::{HandOff, HandOffCause, Holding, Shard, Step};
+use crate::shard::{HandOff, HandOffCause, Shard, ShardEpoch, Step};
 use crate::state::ControlState;
 
-/// One step of one hand-off, for the node whose turn it is. Safe to do again.
+/// A hand-off step that a node must perform next. Steps are idempotent.
 ///
-/// - `Fence`, `Drain`: for each of `closes`, take no new work, then end the work that there is.
-/// - `Claim`: in one transaction write `(epoch, node)` to `own/{shard}`, and to `own/{retires}`
-///   when there is one, if each row holds a lower epoch or none; a row that holds exactly that is
-///   done already. A row with a higher epoch, or with this one and another node, is answered by
-///   [`Command::RaiseEpoch`].
-/// - `Load`: read what the shard needs before it can serve.
-/// - `Open`: serve.
+/// - `Fence`, `Drain`: for each shard in `closes`, stop accepting new work, then finish the work in
+///   progress.
+/// - `Claim`: in one transaction, write `(epoch, node)` to `own/{shard}` and, if set, to
+///   `own/{retires}`, provided that each row is absent or has a lower epoch. A row that already has
+///   exactly this value needs no change. If a row has a higher epoch, or the same epoch and another
+///   node, propose [`Command::RaiseEpoch`].
+/// - `Load`: read the data that the shard needs before it can serve requests.
+/// - `Open`: start serving requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueStep {
-    /// What to do.
+    /// The step to perform.
     pub step: Step,
-    /// For which shard.
+    /// The shard being handed off.
     pub shard: ShardId,
-    /// The epoch of the plan; the report names it.
+    /// The plan epoch, which the step report must include.
     pub epoch: Epoch,
-    /// The hashes of the shard.
+    /// The shard's hash range.
     pub range: HashRange,
-    /// What to let go of, in the epochs in which the node holds it; for `Fence` and `Drain`.
-    pub closes: Vec<Holding>,
-    /// The shard that was merged into this one; for `Claim`.
+    /// For `Fence` and `Drain`: the shards to release, with the epochs in which the node owns them.
+    pub closes: Vec<ShardEpoch>,
+    /// For `Claim`: the shard that was merged into this one.
     pub retires: Option<ShardId>,
-    /// The shard to which some of the hashes belonged before; for `Claim`.
+    /// For `Claim`: the shard that previously covered part of the hash range.
     pub inherits: Option<ShardId>,
 }
 
 impl DueStep {
-    /// The report that it is done.
+    /// Returns the command that reports this step as completed by `node`.
     #[must_use]
     pub fn done_by(&self, node: NodeId) -> Command {
         let Self { shard, epoch, step, .. } = *self;
@@ -45,42 +46,42 @@ impl DueStep {
     }
 }
 
-/// What a shard that is not open waits for.
+/// The condition that a shard is waiting for before it can open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WaitsFor {
-    /// A node to do a step.
+    /// A node must perform a step.
     Node {
-        /// Who.
+        /// The responsible node.
         node: NodeId,
-        /// What.
+        /// The step to perform.
         step: Step,
     },
-    /// The planner to give it to a node.
+    /// The planner must assign the shard to a node.
     Owner,
-    /// Another shard to be claimed.
+    /// Another shard must be claimed first.
     Shard(ShardId),
 }
 
-/// A shard that is not open, for the operator.
+/// The status of a shard that is not open, as shown to operators.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WaitingShard {
-    /// Which shard, in which epoch.
-    pub holding: Holding,
-    /// Why it is not open.
+    /// The shard and its epoch.
+    pub holding: ShardEpoch,
+    /// The cause of the hand-off.
     pub why: HandOffCause,
-    /// What it waits for.
+    /// The condition that the shard is waiting for.
     pub waits_for: WaitsFor,
-    /// Since when it is not open.
+    /// The time since which the shard has not been open.
     pub since: Timestamp,
-    /// Since when it waits for that.
+    /// The time since which the shard has been waiting for the current condition.
     pub step_since: Timestamp,
-    /// Owners that were tried and did not open it.
+    /// The number of assigned owners that failed to open the shard.
     pub failures: u32,
 }
 
 fn waits_for(record: &Shard, hand_off: &HandOff) -> WaitsFor {
     let step = hand_off.step;
-    match (record.turn(), hand_off.waits_for) {
+    match (record.responsible_node(), hand_off.waits_for) {
         (None, _) => WaitsFor::Owner,
         (Some(_), Some(shard)) => WaitsFor::Shard(shard),
         (Some(node), None) => WaitsFor::Node { node, step },
@@ -88,10 +89,11 @@ fn waits_for(record: &Shard, hand_off: &HandOff) -> WaitsFor {
 }
 
 impl ControlState {
-    /// What `node` should be doing now. Looks at the shards only at which it is its turn.
+    /// Returns the steps that `node` should perform now. Only examines shards whose next step is
+    /// this node's responsibility.
     #[must_use]
     pub fn due_actions(&self, node: NodeId) -> Vec<DueStep> {
-        let due = self.shards.turns_of(node).filter_map(|shard| {
+        let due = self.shards.awaiting_step_by(node).filter_map(|shard| {
             let record = self.shards.get(shard)?;
             let hand_off = record.hand_off.as_ref()?;
             if hand_off.waits_for.is_some() {
@@ -111,11 +113,12 @@ impl ControlState {
         due.collect()
     }
 
-    /// Whether a node that holds a shard in an epoch may go on doing so: it owns it, or it is to
-    /// let go of it and has not been asked to yet or is at it. When not, it drops the shard and
-    /// sends callers on; the store refuses its commits from the next claim on anyway (OWN-1).
+    /// Returns whether a node may keep a shard in the given epoch: either it owns the shard, or it
+    /// is the previous owner and has not finished releasing it. Otherwise the node drops the shard
+    /// and redirects callers. In any case, the store rejects its commits after the next claim
+    /// (OWN-1).
     #[must_use]
-    pub fn may_hold(&self, node: NodeId, holding: Holding) -> bool {
+    pub fn may_hold(&self, node: NodeId, holding: ShardEpoch) -> bool {
         let is_owner = self
             .shards
             .get(holding.shard)
@@ -127,13 +130,13 @@ impl ControlState {
             })
     }
 
-    /// Every shard that is not open, with the reason.
-    pub fn paused(&self) -> impl Iterator<Item = WaitingShard> {
+    /// Returns every shard that is not open, with the reason.
+    pub fn waiting_shards(&self) -> impl Iterator<Item = WaitingShard> {
         self.shards.not_open().iter().filter_map(|shard| {
             let record = self.shards.get(*shard)?;
             let hand_off = record.hand_off.as_ref()?;
             Some(WaitingShard {
-                holding: Holding { shard: *shard, epoch: record.epoch },
+                holding: ShardEpoch { shard: *shard, epoch: record.epoch },
                 why: hand_off.why,
                 waits_for: waits_for(record, hand_off),
                 since: hand_off.since,

@@ -1,5 +1,5 @@
-//! Events of the control plane. Each carries the whole new record, so that applying it is one
-//! insertion, and names in one word what changed, for logs and the console.
+//! Control plane events. Each contains the complete new record, so applying it is a single insert,
+//! and a short description of the change for logs and the console.
 
 use schema_types::cluster::NodeId;
 use schema_types::ids::{ShardId, TenantId};
@@ -10,127 +10,127 @@ use crate::feature::Feature;
 use crate::node::Node;
 use crate::refusal::{Ignored, Refusal};
 use crate::registry::{AuditHead, Policy, Tenant};
-use crate::shard::{Holding, Shard, Step};
-use crate::state::Timeouts;
+use crate::shard::{Shard, ShardEpoch, Step};
 use crate::stored;
+use crate::timeouts::Timeouts;
 
-/// What changed about a node.
+/// The kind of change to a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeChange {
-    /// It got its id.
+    /// The node was assigned its id.
     Joined,
-    /// Its process started.
+    /// The node's process started.
     Started,
-    /// Its process said that it ends.
+    /// The node's process reported that it is exiting.
     Stopped,
-    /// Its lease was seen to be renewed.
+    /// A renewal of the node's lease was observed.
     LeaseRenewed,
-    /// Its lease is over.
+    /// The node's lease expired.
     WentDown,
-    /// Its lease was renewed after it was over.
+    /// The node renewed its lease after it had expired.
     CameBack,
-    /// It is to lose its shards.
+    /// The node started draining its shards.
     DrainBegun,
-    /// It may have shards again.
+    /// The node can be assigned shards again.
     DrainEnded,
-    /// It was removed.
+    /// The node was removed from the cluster.
     Left,
 }
 
-/// What changed about a shard.
+/// The kind of change to a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShardChange {
-    /// It came to be, with the cluster or by a split.
+    /// The shard was created, at cluster formation or by a split.
     Created,
-    /// It has another owner, or the same one in a new epoch.
+    /// The shard was assigned to a new owner, or to the same owner in a new epoch.
     Given,
-    /// It has no owner.
+    /// The shard no longer has an owner.
     Released,
-    /// Its source is not waited for.
+    /// The hand-off no longer waits for the previous owner.
     SourceSkipped,
-    /// A step is done.
+    /// A hand-off step was completed.
     Stepped(Step),
-    /// Its owner serves.
+    /// The owner started serving the shard.
     Opened,
-    /// The shard that it waited for is claimed.
+    /// The shard that this one was waiting for has been claimed.
     Freed,
-    /// It is the lower half of what it was.
+    /// The shard was split and now covers the lower part of its former range.
     Split,
-    /// It took in its neighbour.
+    /// The shard absorbed its neighbour.
     Merged,
 }
 
-/// What happened.
+/// A change to the control plane state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Event {
-    /// The cluster came to be.
+    /// The cluster was formed.
     ClusterFormed {
-        /// Names the request that formed it.
+        /// The idempotency key of the formation request.
         join_key: JoinKey,
-        /// Equal shards at the beginning.
+        /// The initial number of equal-sized shards.
         shards: u16,
-        /// How long to wait for whom.
+        /// The cluster's timeouts.
         timeouts: Timeouts,
-        /// Above every id of a shard that an earlier cluster gave out.
+        /// A shard id higher than any assigned by an earlier cluster.
         shard_next: u32,
     },
-    /// It is waited for another time.
+    /// The timeouts were changed.
     TimeoutsSet(Timeouts),
-    /// Commands of a feature may be asked for.
+    /// A feature was activated, so its commands are now accepted.
     FeatureActivated(Feature),
-    /// A node's record is new.
+    /// A node's record was created or updated.
     NodeChanged {
-        /// Which node.
+        /// The node's id.
         #[serde(with = "stored")]
         node: NodeId,
-        /// What changed.
+        /// The kind of change.
         change: NodeChange,
-        /// The record.
+        /// The new record.
         record: Box<Node>,
     },
-    /// A node that left is listed no longer.
+    /// The record of a node that had left was deleted.
     NodeForgotten {
-        /// Which node.
+        /// The node's id.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// A shard's record is new.
+    /// A shard's record was created or updated.
     ShardChanged {
-        /// Which shard.
+        /// The shard's id.
         #[serde(with = "stored")]
         shard: ShardId,
-        /// What changed.
+        /// The kind of change.
         change: ShardChange,
-        /// The record.
+        /// The new record.
         record: Box<Shard>,
     },
-    /// A shard is part of another from now on.
+    /// A shard was merged into another and no longer exists.
     ShardRetired {
-        /// Which shard.
+        /// The retired shard.
         #[serde(with = "stored")]
         shard: ShardId,
-        /// The shard that holds its range.
+        /// The shard that now covers its range.
         #[serde(with = "stored")]
         into: ShardId,
     },
-    /// A tenant's record is new.
+    /// A tenant's record was created or updated.
     TenantChanged {
-        /// Which tenant.
+        /// The tenant's id.
         #[serde(with = "stored")]
         tenant: TenantId,
-        /// The record.
+        /// The new record.
         record: Tenant,
     },
-    /// A policy's record is new.
+    /// A policy's record was created or updated.
     PolicyChanged {
-        /// Which policy.
+        /// The policy's name.
         name: String,
-        /// The record.
+        /// The new record.
         record: Policy,
     },
-    /// A newer head of an audit log is known.
+    /// A newer audit log head was anchored.
     AuditHeadAnchored {
-        /// Whose log.
+        /// The shard that the log belongs to.
         #[serde(with = "stored")]
         shard: ShardId,
         /// The head.
@@ -138,49 +138,50 @@ pub enum Event {
     },
 }
 
-/// What a command gives to who asked.
+/// The value that a successful command returns to its proposer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
-    /// Nothing but that it is done.
+pub enum CommandReply {
+    /// Success, with no value.
     Done,
     /// A node's id.
     Node(#[serde(with = "stored")] NodeId),
     /// A shard and its epoch.
-    Shard(Holding),
+    Shard(ShardEpoch),
 }
 
-/// The outcome of a proposal. The same on every node that applies the same log.
+/// The outcome of a proposal, which is identical on every node that applies the same log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// It was done.
+    /// The command was applied.
     Done {
-        /// For who asked.
-        answer: Answer,
-        /// What happened, in order; empty when it was done before. For the node that applies:
-        /// there may be as many as a node has shards, so they are not part of the encoded form.
+        /// The value returned to the proposer.
+        answer: CommandReply,
+        /// The resulting events in order, or none if the command had already been applied. They are
+        /// only used by the applying node and are not serialised, because there can be one for each
+        /// of a node's shards.
         #[serde(skip)]
         events: Vec<Event>,
     },
-    /// It is late or repeated, and nobody has to do anything about it.
+    /// The command was stale or a duplicate. No action is needed.
     Ignored(Ignored),
-    /// It must not be done.
+    /// The command was rejected.
     Refused(Refusal),
-    /// The cluster uses a feature that this software does not have. Nothing was applied, and the
-    /// process must stop before its state differs from the others'.
+    /// The cluster uses a feature that this release does not support. Nothing was applied, and the
+    /// process must stop before its state diverges from that of the other nodes.
     MustStop {
-        /// Which one.
+        /// The unsupported feature.
         feature: Feature,
     },
 }
 
 impl Outcome {
-    /// Whether the command took effect, now or before.
+    /// Returns whether the command took effect, now or earlier.
     #[must_use]
     pub const fn is_done(&self) -> bool {
         matches!(self, Self::Done { .. } | Self::Ignored(Ignored::AlreadyDone))
     }
 
-    /// What happened.
+    /// Returns the events that the command produced.
     #[must_use]
     pub fn events(&self) -> &[Event] {
         match self {
@@ -189,7 +190,7 @@ impl Outcome {
         }
     }
 
-    /// The stable text of the outcome or of its reason, for labels and the command line.
+    /// Returns a stable code for the outcome or its reason, for metric labels and the command line.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {

@@ -1,36 +1,36 @@
-//! Feature barriers: a capability can be used only once all nodes support it, so that a cluster of
-//! mixed versions never applies one command in two ways.
+//! Feature gates for rolling upgrades. A feature can only be used once all nodes support it, so a
+//! mixed-version cluster never applies the same command in two different ways.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A capability of the software by its stable number. A command, or a field of a command that
-/// changes what it does, that came after the first release belongs to one.
+/// A capability of the software, identified by a stable number. Every command or behaviour-changing
+/// command field added after the first release belongs to a feature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Default)]
 pub struct Feature(pub u16);
 
 impl Feature {
-    /// What every node can do; always active.
+    /// The functionality that every node supports. Always active.
     pub const BASE: Self = Self(0);
-    /// Shards split and merge online.
+    /// Online splitting and merging of shards.
     pub const SPLIT_AND_MERGE: Self = Self(1);
 
-    /// A cluster is formed over a store whose shards another one split or merged.
+    /// Forming a cluster on a store whose shards were split or merged by an earlier cluster.
     pub const SHARDS_TAKEN_OVER: Self = Self(2);
-    /// Records of patients say that alerts were muted and who was called: the stored form of that
-    /// cannot be read without it.
+    /// Patient records include muted alerts and who was notified. Releases without this feature
+    /// cannot read that format.
     pub const ALERTS_HANDLED: Self = Self(3);
-    /// Records of patients hold plans for monitoring at home, and whoever stores a resource writes
-    /// the rows that find it.
+    /// Patient records include remote monitoring plans, and search index entries are written when a
+    /// resource is stored.
     pub const RECORDS_FOUND: Self = Self(4);
-    /// Patient and device records hold former names, corrections and association periods.
+    /// Patient and device records include former names, corrections and association periods.
     pub const IDENTITY_CHECKED: Self = Self(5);
     /// Audit records list the disclosed patients, and linked resources belong to their patients.
     pub const DISCLOSURES_LISTED: Self = Self(6);
 
-    /// What this software can do beyond the base.
+    /// The features that this release supports in addition to the base.
     pub const SUPPORTED: [Self; 6] = [
         Self::SPLIT_AND_MERGE,
         Self::SHARDS_TAKEN_OVER,
@@ -40,13 +40,13 @@ impl Feature {
         Self::DISCLOSURES_LISTED,
     ];
 
-    /// What this software can do, as a node says it when it joins.
+    /// Returns the features of this release, as reported by a node when it joins.
     #[must_use]
     pub fn supported() -> BTreeSet<Self> {
         Self::SUPPORTED.into_iter().collect()
     }
 
-    /// Whether this software can do it.
+    /// Returns whether this release supports the feature.
     #[must_use]
     pub fn is_supported(self) -> bool {
         self == Self::BASE || Self::SUPPORTED.contains(&self)

@@ -1,13 +1,15 @@
-//! The control plane as a pure state machine: who is in the cluster, which node should own which
-//! range of the hash space in which epoch, and how a shard gets from one node to the next. No
-//! clock, no randomness, no I/O, no patient data; Raft replicates its commands, nodes act on it.
+//! The control plane as a pure state machine. It tracks cluster membership, which node should own
+//! each range of the hash space in which epoch, and shard hand-offs between nodes. It uses no
+//! clock, randomness, I/O or patient data. Raft replicates its commands, and nodes act on its
+//! state.
 //!
-//! - [`ControlState::apply_bytes`] applies one proposal of the log; [`ControlState::encode`] and
-//!   [`ControlState::decode`] are its snapshot.
-//! - [`ControlState::due_actions`] tells a node what to do now; [`DueStep::done_by`] is its report.
-//! - [`Watchdog::look`] tells what takes too long, and what to propose then.
+//! - [`ControlState::apply_bytes`] applies one proposal from the log. [`ControlState::encode`] and
+//!   [`ControlState::decode`] write and read snapshots.
+//! - [`ControlState::due_actions`] returns a node's next steps, and [`DueStep::done_by`] builds the
+//!   report for a completed step.
+//! - [`Watchdog::find_overdue`] finds overdue hand-offs and the commands that unblock them.
 //!
-//! The plan, not the truth: what the store holds under `own/{shard}` decides (OWN-1).
+//! This state is only a plan. The `own/{shard}` rows in the store are authoritative (OWN-1).
 
 pub mod bytes;
 pub mod codec;
@@ -24,16 +26,18 @@ pub mod shard;
 pub mod state;
 mod stored;
 mod table;
+mod timeouts;
 pub mod watchdog;
 
 pub use bytes::{Blob, Digest32, JoinKey, PublicKey};
 pub use codec::{DecodeError, EncodeError};
-pub use command::{Command, Proposal, TakenOver};
+pub use command::{Command, ExistingShardLayout, Proposal};
 pub use due::{DueStep, WaitingShard, WaitsFor};
-pub use event::{Answer, Event, Outcome};
+pub use event::{CommandReply, Event, Outcome};
 pub use feature::Feature;
 pub use node::{Drain, Node, NodeLifecycle, NodeSpec, NodeState};
 pub use refusal::{Ignored, Refusal};
-pub use shard::{HandOff, HandOffCause, Holding, ReleasingOwner, Shard, Step};
-pub use state::{ControlState, Timeouts};
+pub use shard::{HandOff, HandOffCause, ReleasingOwner, Shard, ShardEpoch, Step};
+pub use state::ControlState;
+pub use timeouts::Timeouts;
 pub use watchdog::{Overdue, Watchdog};

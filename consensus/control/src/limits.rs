@@ -1,63 +1,67 @@
 //! The limits of the control plane, with their units (LIM-1).
 
-/// Most nodes that have not left.
+/// Maximum number of nodes that have not left.
 pub const NODES_MAX: usize = 128;
-/// Most nodes that left and are still listed; older ones are forgotten, their ids stay used.
+/// Maximum number of removed nodes that remain listed. Older records are deleted, but their ids are
+/// never reused.
 pub const NODES_LEFT_MAX: usize = 256;
-/// Most shards at one time.
+/// Maximum number of shards at any one time.
 pub const SHARDS_MAX: usize = 16_384;
-/// Most shard ids over the life of a cluster: one for each number of the id.
+/// Maximum number of shard ids over the lifetime of a cluster (the full range of the id type).
 pub const SHARD_IDS_MAX: u32 = 65_536;
-/// Shards of an earlier cluster that differ from equal ones, at most: they are in one proposal.
+/// Maximum number of shards of an earlier cluster that differ from the initial layout. They must
+/// fit in one proposal.
 pub const SHARDS_TAKEN_OVER_MAX: usize = 1_536;
-/// Most features that a node may name.
+/// Maximum number of features that a node can report.
 pub const FEATURES_MAX: usize = 256;
-/// Most tenants.
+/// Maximum number of tenants.
 pub const TENANTS_MAX: usize = 10_000;
-/// Most policies.
+/// Maximum number of policies.
 pub const POLICIES_MAX: usize = 1_024;
-/// Largest policy, in bytes.
+/// Maximum size of a policy, in bytes.
 pub const POLICY_BYTES_MAX: usize = 24_576;
-/// All policies together, in bytes.
+/// Maximum total size of all policies, in bytes.
 pub const POLICIES_BYTES_MAX: usize = 16 << 20;
-/// Longest settings of a tenant, in bytes.
+/// Maximum size of a tenant's settings, in bytes.
 pub const TENANT_SETTINGS_BYTES_MAX: usize = 1_024;
-/// Longest name of a node, zone, version, tenant or policy, in bytes.
+/// Maximum length of the name of a node, zone, version, tenant or policy, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
-/// Longest address, in bytes.
+/// Maximum length of an address, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 256;
-/// Longest signed audit head, in bytes.
+/// Maximum size of a signed audit head, in bytes.
 pub const AUDIT_HEAD_BYTES_MAX: usize = 1_024;
-/// Largest encoded proposal, in bytes: the largest policy in hexadecimal and what is around it.
+/// Maximum size of an encoded proposal, in bytes: the largest policy in hexadecimal, plus the
+/// envelope.
 pub const PROPOSAL_BYTES_MAX: usize = 2 * POLICY_BYTES_MAX + 12_288;
-/// Most nodes that one refusal names.
+/// Maximum number of nodes listed in one rejection.
 pub const NODES_NAMED_MAX: usize = 8;
-/// Shortest lease, in milliseconds.
+/// Minimum lease duration, in milliseconds.
 pub const LEASE_MS_MIN: u64 = 200;
-/// Longest lease, in milliseconds.
+/// Maximum lease duration, in milliseconds.
 pub const LEASE_MS_MAX: u64 = 600_000;
-/// Shortest time before a step counts as overdue, in milliseconds.
-pub const STEP_PATIENCE_MS_MIN: u64 = 200;
-/// Longest time before a step counts as overdue, in milliseconds.
-pub const STEP_PATIENCE_MS_MAX: u64 = 600_000;
-/// Fewest leases that an observer must have renewed itself, in the time that it watched another
-/// node's lease stand still, before its word counts.
+/// Minimum timeout of a hand-off step, in milliseconds.
+pub const STEP_TIMEOUT_MS_MIN: u64 = 200;
+/// Maximum timeout of a hand-off step, in milliseconds.
+pub const STEP_TIMEOUT_MS_MAX: u64 = 600_000;
+/// Minimum number of times that an observer must have renewed its own lease, while another node's
+/// lease was unchanged, for its observation to be accepted.
 pub const OBSERVER_RENEWALS_MIN: u32 = 2;
-/// How many it has renewed before it says a word: one before the store stood still, one when it
-/// went on, and one more when all others have had their turn too.
-pub const OBSERVER_RENEWALS_WANTED: u32 = 3;
-/// The highest epoch that a cluster starts from or that is taken over from the store: commits
-/// number their generations in the upper half of 64 bits.
+/// Number of its own renewals that an observer waits for before reporting an expired lease: one
+/// before a possible store stall, one when the store resumes, and one more so that all other nodes
+/// have had time to renew.
+pub const OBSERVER_RENEWALS_TO_REPORT: u32 = 3;
+/// Maximum epoch that a cluster can start from or adopt from the store. The limit exists because
+/// commit generation numbers use the upper half of a 64-bit value.
 pub const EPOCH_TAKEN_OVER_MAX: u64 = 1 << 31;
 
-/// The log takes commands up to this size, in bytes (`consensus/raft`).
+/// Maximum size of a command in the Raft log, in bytes (`consensus/raft`).
 const LOG_COMMAND_BYTES_MAX: usize = 64 << 10;
 
 const _: () = assert!(PROPOSAL_BYTES_MAX <= LOG_COMMAND_BYTES_MAX);
 const _: () = assert!(SHARDS_MAX <= SHARD_IDS_MAX as usize);
 const _: () = assert!(POLICY_BYTES_MAX <= POLICIES_BYTES_MAX);
-const _: () = assert!(OBSERVER_RENEWALS_MIN <= OBSERVER_RENEWALS_WANTED);
-const _: () = assert!(LEASE_MS_MIN < LEASE_MS_MAX && STEP_PATIENCE_MS_MIN < STEP_PATIENCE_MS_MAX);
-/// Bytes of a shard that is taken over, in a proposal, at most.
+const _: () = assert!(OBSERVER_RENEWALS_MIN <= OBSERVER_RENEWALS_TO_REPORT);
+const _: () = assert!(LEASE_MS_MIN < LEASE_MS_MAX && STEP_TIMEOUT_MS_MIN < STEP_TIMEOUT_MS_MAX);
+/// Maximum encoded size of one adopted shard in a proposal, in bytes.
 const TAKEN_OVER_BYTES_MAX: usize = 30;
 const _: () = assert!(SHARDS_TAKEN_OVER_MAX * TAKEN_OVER_BYTES_MAX + 8_192 <= PROPOSAL_BYTES_MAX);

@@ -1,4 +1,4 @@
-//! One node of the cluster as the control plane knows it.
+//! The control plane's record of a cluster node.
 
 use std::collections::BTreeSet;
 
@@ -10,32 +10,32 @@ use crate::feature::Feature;
 use crate::limits::{ADDRESS_BYTES_MAX, FEATURES_MAX, NAME_BYTES_MAX};
 use crate::stored;
 
-/// What a node says about itself when it joins and each time it starts.
+/// The description that a node reports when it joins and each time it starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeSpec {
-    /// The operator's name for it, unique among nodes that have not left.
+    /// The name chosen by the operator, unique among nodes that have not left.
     pub name: String,
-    /// Where clients reach its RPC, `host:port`.
+    /// The `host:port` of its RPC listener for clients.
     pub rpc_address: String,
-    /// Where other nodes reach its entities, `host:port`.
+    /// The `host:port` at which other nodes reach its entities.
     pub internal_address: String,
-    /// Where other nodes reach its Raft log, `host:port`.
+    /// The `host:port` of its Raft listener.
     pub raft_address: String,
-    /// Where its HTTP listeners are, `host:port`.
+    /// The `host:port` of its HTTP listener.
     pub http_address: String,
-    /// What may fail together: a rack, a room, a site.
+    /// The node's failure domain, such as a rack, a room or a site.
     pub zone: String,
-    /// The version of its software, for people.
+    /// The software version, for display only.
     pub version: String,
-    /// What its software can do.
+    /// The features that its software supports.
     pub features: BTreeSet<Feature>,
-    /// The public key of its signatures under audit heads: the next owner of its shards verifies
-    /// with it (AUD-2).
+    /// The public key for the node's signatures on audit heads. The next owner of its shards uses
+    /// it to verify them (AUD-2).
     pub audit_key: PublicKey,
 }
 
 impl NodeSpec {
-    /// Whether each part is within its limit and none that must be there is empty.
+    /// Returns whether every field is within its size limit and no required field is empty.
     pub(crate) fn is_within_limits(&self) -> bool {
         let names = [&self.name, &self.zone, &self.version];
         let addresses =
@@ -47,47 +47,47 @@ impl NodeSpec {
     }
 }
 
-/// Why a node is being drained.
+/// The purpose of a drain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Drain {
-    /// It is to restart: its next start ends the drain.
+    /// The node is going to restart, and its next start ends the drain.
     ForRestart,
-    /// It is to leave: only an operator ends the drain.
+    /// The node is going to leave, and only an operator can end the drain.
     ForGood,
 }
 
-/// How a node lives.
+/// The lifecycle state of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeLifecycle {
-    /// It has an id and has not started yet.
+    /// The node has an id but has not started yet.
     Joining,
-    /// It renews its lease.
+    /// The node is renewing its lease.
     Up,
-    /// Its lease is over. A renewal or a start brings it back.
+    /// The node's lease has expired. A renewal or a restart brings it back up.
     Down,
-    /// It said that it stops. Only a start brings it back.
+    /// The node reported that it was stopping. Only a restart brings it back up.
     Stopped,
-    /// It was removed, for ever.
+    /// The node was permanently removed.
     Left,
 }
 
-/// The state of a node in one word.
+/// A summary of a node's lifecycle and drain state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum NodeState {
-    /// Has an id, has not started.
+    /// The node has an id but has not started yet.
     Joining,
-    /// Lives and may own shards.
+    /// The node is running and can own shards.
     Up,
-    /// Lives and is to lose all its shards.
+    /// The node is running and its shards are being moved away.
     Draining,
-    /// Its lease is over, or it stopped.
+    /// The node has stopped or its lease has expired.
     Down,
-    /// Removed.
+    /// The node was removed.
     Left,
 }
 
 impl NodeState {
-    /// The lower-case name, for tables and labels.
+    /// Returns the lower-case name, for tables and metric labels.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -103,28 +103,30 @@ impl NodeState {
 /// A node's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
-    /// Names the request that made it.
+    /// The idempotency key of the join request that created this record.
     pub join_key: JoinKey,
-    /// What it last said about itself.
+    /// The node's latest description of itself.
     pub spec: NodeSpec,
-    /// Which run of its process is known; 0 before the first. Grows with each start.
+    /// The latest recorded run number of the node's process. It is 0 before the first start and
+    /// increases with each start.
     pub incarnation: u64,
-    /// How it lives.
+    /// The lifecycle state.
     pub life: NodeLifecycle,
-    /// Whether and why it is being drained.
+    /// The purpose of the drain, if the node is being drained.
     pub drain: Option<Drain>,
-    /// The newest lease counter that anybody saw in the store; only grows.
+    /// The highest lease counter observed in the store. It never decreases.
     pub lease_counter: u64,
-    /// When that was told, by the clock of who told it. For people, never for safety (TIME-1).
+    /// When that counter was reported, by the reporter's clock. For display only, never for safety
+    /// decisions (TIME-1).
     #[serde(with = "stored")]
     pub lease_at: Timestamp,
-    /// Since when its state is what it is, by the clock of who told it.
+    /// When the node entered its current state, by the reporter's clock.
     #[serde(with = "stored")]
     pub since: Timestamp,
 }
 
 impl Node {
-    /// The state in one word.
+    /// Returns the node's summarised state.
     #[must_use]
     pub fn state(&self) -> NodeState {
         match self.life {
@@ -136,13 +138,13 @@ impl Node {
         }
     }
 
-    /// Whether it lives, draining or not.
+    /// Returns whether the node is up, even if it is draining.
     #[must_use]
     pub fn is_alive(&self) -> bool {
         self.life == NodeLifecycle::Up
     }
 
-    /// Whether shards may be given to it.
+    /// Returns whether shards can be assigned to the node.
     #[must_use]
     pub fn may_get_shards(&self) -> bool {
         self.state() == NodeState::Up

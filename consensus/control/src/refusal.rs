@@ -1,5 +1,5 @@
-//! Why a command changes nothing: refused, because it must not be done, or ignored, because it is
-//! late or was done before. Each reason has a stable text for the command line.
+//! The reasons why a command has no effect: it is rejected as invalid, or ignored as stale or
+//! duplicate. Each reason has a stable code for the command line.
 
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::ids::ShardId;
@@ -10,145 +10,145 @@ use crate::feature::Feature;
 use crate::shard::Step;
 use crate::stored;
 
-/// Why a command is refused. The proposer has to do something else.
+/// The reason why a command was rejected. The proposer must take a different action.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Error)]
 pub enum Refusal {
     /// The cluster has not been formed.
     #[error("the cluster has not been formed")]
     NotFormed,
-    /// The cluster was formed by somebody else.
-    #[error("the cluster was formed already")]
+    /// The cluster has already been formed by a different request.
+    #[error("the cluster has already been formed")]
     AlreadyFormed,
     /// The proposal cannot be read.
     #[error("the proposal cannot be read")]
     Malformed,
-    /// The named part is longer than its limit, or empty where it must not be.
-    #[error("{part} is empty or past its limit")]
+    /// A field exceeds its limit, or is required but empty.
+    #[error("{part} is empty or exceeds its limit")]
     PartLimit {
-        /// Which part.
+        /// The name of the field.
         part: String,
     },
-    /// There is no room for another of these.
-    #[error("there are {max} {what} already")]
+    /// The maximum number of such items has been reached.
+    #[error("the limit of {max} {what} has been reached")]
     TooMany {
-        /// Of what.
+        /// The kind of item.
         what: String,
         /// The limit.
         max: u64,
     },
     /// The feature is not active.
-    #[error("{feature} is not active: not all nodes are known to have it")]
+    #[error("{feature} is not active: not all nodes are known to support it")]
     FeatureInactive {
-        /// Which one.
+        /// The inactive feature.
         feature: Feature,
     },
-    /// Some nodes do not have the feature.
+    /// Some nodes do not support the feature.
     #[error("{feature} is missing on {} or more nodes, among them {}", nodes.len(), list(nodes))]
     FeatureMissing {
-        /// Which one.
+        /// The unsupported feature.
         feature: Feature,
-        /// The first few of them.
+        /// The first few nodes that lack the feature.
         #[serde(with = "stored")]
         nodes: Vec<NodeId>,
     },
     /// The node's software lacks a feature that is active.
     #[error("the software of the node is too old: {feature} is active")]
     SoftwareTooOld {
-        /// Which one.
+        /// The active feature that the node lacks.
         feature: Feature,
     },
     /// There is no such node.
     #[error("there is no node {node}")]
     NodeUnknown {
-        /// Which one.
+        /// The unknown node id.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// The node was removed; its id does not return.
+    /// The node was removed, and its id is never reused.
     #[error("node {node} has left; it must join again with an empty disk")]
     NodeLeft {
-        /// Which one.
+        /// The removed node.
         #[serde(with = "stored")]
         node: NodeId,
     },
     /// The name belongs to another node.
-    #[error("the name belongs to node {node}; remove that one first")]
+    #[error("the name belongs to node {node}; remove that node first")]
     NameTaken {
-        /// Whose name it is.
+        /// The node that has the name.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// The node may not get shards: it is not up, or it is draining.
-    #[error("node {node} may not get shards: it is not up, or it is draining")]
+    /// Shards cannot be assigned to the node, because it is not up or is draining.
+    #[error("shards cannot be assigned to node {node}: it is not up, or it is draining")]
     NodeNotUp {
-        /// Which one.
+        /// The node's id.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// The node still owns shards or has not let go of some.
+    /// The node still owns shards or has not finished releasing them.
     #[error("node {node} still has {shards} shards; drain it first")]
     NodeHasShards {
-        /// Which one.
+        /// The node's id.
         #[serde(with = "stored")]
         node: NodeId,
-        /// How many.
+        /// The number of remaining shards.
         shards: u64,
     },
-    /// A newer run of the node's process is known.
-    #[error("a newer run of node {node} is known")]
+    /// A later incarnation of the node's process has already been recorded.
+    #[error("a later incarnation of node {node} has already started")]
     IncarnationBehind {
-        /// Which one.
+        /// The node's id.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// The lease has not been seen to stand still for long enough.
-    #[error("the lease of node {node} is not over")]
+    /// The lease counter has not been unchanged for long enough.
+    #[error("the lease of node {node} has not expired")]
     LeaseNotOver {
-        /// Which one.
+        /// The node that owns the lease.
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// The observer could not renew its own lease meanwhile, so the store may be what stands
-    /// still.
-    #[error("the observer renewed no lease of its own meanwhile")]
+    /// The observer did not renew its own lease often enough during the observation, so the store
+    /// may have stalled.
+    #[error("the observer could not renew its own lease during the observation")]
     ObserverStalled,
     /// There is no such shard.
     #[error("there is no shard {}", shard.0)]
     ShardUnknown {
-        /// Which one.
+        /// The unknown shard id.
         #[serde(with = "stored")]
         shard: ShardId,
     },
-    /// The shard is in another epoch than the command assumes.
+    /// The shard is not in the epoch that the command expects.
     #[error("shard {} is in {current}", shard.0)]
     EpochMoved {
-        /// Which one.
+        /// The shard's id.
         #[serde(with = "stored")]
         shard: ShardId,
-        /// Its epoch.
+        /// The shard's current epoch.
         #[serde(with = "stored")]
         current: Epoch,
     },
     /// The shard is not open.
     #[error("shard {} is moving (step {})", shard.0, step.name())]
     ShardMoving {
-        /// Which one.
+        /// The shard's id.
         #[serde(with = "stored")]
         shard: ShardId,
         /// The step that is due.
         step: Step,
     },
-    /// The shard is there already, or there is nothing to call off.
-    #[error("shard {} is as the command wants it", shard.0)]
+    /// The shard is already in the requested state, or there is no move to cancel.
+    #[error("shard {} is already in the requested state", shard.0)]
     NoChange {
-        /// Which one.
+        /// The shard's id.
         #[serde(with = "stored")]
         shard: ShardId,
     },
     /// The hand-off is past the step at which this can be done.
     #[error("shard {} is at step {}: too late", shard.0, step.name())]
     StepPassed {
-        /// Which one.
+        /// The shard's id.
         #[serde(with = "stored")]
         shard: ShardId,
         /// The step that is due.
@@ -157,53 +157,55 @@ pub enum Refusal {
     /// The hand-off is not yet at the step at which this can be done.
     #[error("shard {} is at step {}: too early", shard.0, step.name())]
     StepAhead {
-        /// Which one.
+        /// The shard's id.
         #[serde(with = "stored")]
         shard: ShardId,
         /// The step that is due.
         step: Step,
     },
-    /// The point does not divide the range of the shard.
-    #[error("the point does not divide the range of shard {}", shard.0)]
+    /// The split point does not divide the shard's range.
+    #[error("the split point does not divide the range of shard {}", shard.0)]
     SplitPoint {
-        /// Which one.
+        /// The shard's id.
         #[serde(with = "stored")]
         shard: ShardId,
     },
-    /// The shards do not lie side by side in this order.
-    #[error("the shards do not lie side by side in this order")]
+    /// The shards are not adjacent in the given order.
+    #[error("the shards are not adjacent in the given order")]
     NotNeighbours,
     /// The shards have different owners; move one of them first.
     #[error("the shards have different owners; move one of them first")]
     OwnersDiffer,
-    /// The epoch is higher than any that a healthy store could hold.
-    #[error("the epoch is higher than any that a healthy store could hold")]
+    /// The epoch is higher than any that a healthy store could contain.
+    #[error("the epoch is higher than any that a healthy store could contain")]
     EpochImplausible,
-    /// The revision is not the one after the current.
+    /// The revision does not immediately follow the current revision.
     #[error("the current revision is {current}")]
     RevisionMoved {
-        /// The current one; 0 when there is none.
+        /// The current revision, or 0 if there is none.
         current: u64,
     },
-    /// The content does not have the digest.
-    #[error("the content does not have the digest")]
+    /// The content does not match its digest.
+    #[error("the content does not match its digest")]
     DigestDiffers,
-    /// A larger head of this shard's audit log is known.
-    #[error("a head of size {size} is known: the log was cut or the head is old")]
+    /// A larger head of this shard's audit log is already anchored.
+    #[error(
+        "a head of size {size} is already anchored: the log was truncated or this head is stale"
+    )]
     AuditHeadBehind {
-        /// The size of the known head, in records.
+        /// The size of the anchored head, in records.
         size: u64,
     },
-    /// A head of the same size with another root is known.
-    #[error("another head of size {size} is known: the log was forked")]
+    /// A head with the same size but a different root is already anchored.
+    #[error("a different head of size {size} is already anchored: the log was forked")]
     AuditHeadForked {
-        /// That size, in records.
+        /// The size of both heads, in records.
         size: u64,
     },
 }
 
 impl Refusal {
-    /// The stable text of the reason.
+    /// Returns a stable code for the reason.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -245,34 +247,35 @@ fn list(nodes: &[NodeId]) -> String {
     nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// Why a command is ignored. The proposer has nothing to do; a node looks at what is due now.
+/// The reason why a command was ignored. The proposer need not react; a node continues with the
+/// steps that are now due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Error)]
 pub enum Ignored {
-    /// It was done before.
-    #[error("it was done before")]
+    /// The command has already been applied.
+    #[error("the command has already been applied")]
     AlreadyDone,
-    /// The report is about an earlier epoch, or about a shard that is not in the map any longer.
-    #[error("it is about an earlier epoch")]
+    /// The report refers to an earlier epoch, or to a shard that no longer exists.
+    #[error("the report refers to an earlier epoch")]
     EpochPassed,
-    /// The report is about an epoch that was never given out.
-    #[error("it is about an epoch that was never given out")]
+    /// The report refers to an epoch that was never assigned.
+    #[error("the report refers to an epoch that was never assigned")]
     EpochUnknown,
-    /// Earlier steps are still due.
-    #[error("earlier steps are still due")]
+    /// Earlier steps have not been completed.
+    #[error("earlier steps have not been completed")]
     StepAhead,
-    /// It is another node's turn.
-    #[error("it is another node's turn")]
+    /// Another node is responsible for the step.
+    #[error("another node is responsible for the step")]
     NotItsTurn,
-    /// The observation is older than what is known.
-    #[error("the observation is older than what is known")]
+    /// The observation is older than the recorded lease counter.
+    #[error("the observation is older than the recorded lease counter")]
     LeasePassed,
-    /// The observation is about an earlier run of the process, or one that stopped.
-    #[error("the observation is about another run of the process")]
+    /// The observation refers to an earlier or stopped incarnation of the process.
+    #[error("the observation refers to another incarnation of the process")]
     RunPassed,
 }
 
 impl Ignored {
-    /// The stable text of the reason.
+    /// Returns a stable code for the reason.
     #[must_use]
     pub const fn code(self) -> &'static str {
         match self {

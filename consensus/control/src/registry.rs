@@ -1,50 +1,50 @@
-//! What the control plane stores for others without interpreting it: tenants, policies, audit
-//! heads.
+//! Data that the control plane stores for other components without interpreting it: tenants,
+//! policies and audit heads.
 
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::{Blob, Digest32};
 
-/// Whether a tenant is served.
+/// The service status of a tenant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TenantStanding {
-    /// Served.
+pub enum TenantServiceStatus {
+    /// The tenant is served.
     Active,
-    /// Not served for now.
+    /// The tenant is temporarily not served.
     Suspended,
-    /// Not served any longer; its data may be destroyed.
+    /// The tenant is no longer served, and its data may be destroyed.
     Closed,
 }
 
 /// A tenant's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tenant {
-    /// Counts its changes, from 1.
+    /// The revision number, starting at 1 and incremented by each change.
     pub revision: u64,
-    /// Whether it is served.
-    pub standing: TenantStanding,
-    /// Settings that the control plane does not read.
+    /// Whether the tenant is served.
+    pub standing: TenantServiceStatus,
+    /// Settings that are opaque to the control plane.
     pub settings: Blob,
 }
 
 /// A policy's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
-    /// Counts its changes, from 1.
+    /// The version number, starting at 1 and incremented by each change.
     pub version: u64,
     /// SHA-256 of the content.
     pub digest: Digest32,
-    /// The policy; empty when it is withdrawn.
+    /// The policy content, which is empty if the policy has been withdrawn.
     pub content: Blob,
 }
 
-/// The newest known head of a shard's audit log (AUD-2).
+/// The latest anchored head of a shard's audit log (AUD-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditHead {
-    /// Records in the log.
+    /// The number of records in the log.
     pub size: u64,
-    /// Root of the Merkle tree over them.
+    /// The root of the Merkle tree over the records.
     pub root: Digest32,
-    /// The signed head as the store holds it.
+    /// The signed head, exactly as stored.
     pub signed: Blob,
 }

@@ -1,9 +1,10 @@
-//! One shard's record and the changes that a hand-off makes to it, each a pure function from one
-//! record to the next. Who may ask for a change is `decide`'s business.
+//! The shard record and its hand-off transitions, each a pure function from one record to the next.
+//! `decide` checks whether a transition is allowed.
 //!
-//! A shard is open, or it has a hand-off that says which step is due and whose turn it is:
-//! fence and drain are the source's, claim, load and open the new owner's. Each new owner has an
-//! epoch of its own, so a late report can be told from a current one.
+//! A shard is either open or in a hand-off, which records the next step and the node responsible
+//! for it. The source (the previous owner) performs fence and drain; the new owner performs claim,
+//! load and open. Each new owner gets its own epoch, so stale reports can be distinguished from
+//! current ones.
 
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::ShardId;
@@ -12,18 +13,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::stored;
 
-/// A step of a hand-off, in the order in which they are done.
+/// A step of a hand-off. The variants are in execution order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Step {
-    /// The source takes no new work for the shard; callers wait at the edge.
+    /// The source stops accepting new work for the shard. Callers wait at the node that received
+    /// their request.
     Fence,
-    /// The source ends the work that it has: commits are decided, answers are out, actors stopped.
+    /// The source finishes its work in progress: commits complete, responses are sent and actors
+    /// stop.
     Drain,
     /// The new owner writes its epoch to `own/{shard}` by compare-and-set (OWN-1).
     Claim,
-    /// The new owner reads what the shard needs before it can serve.
+    /// The new owner reads the data that the shard needs before it can serve requests.
     Load,
-    /// The new owner takes work.
+    /// The new owner starts accepting work.
     Open,
 }
 
@@ -31,7 +34,7 @@ impl Step {
     /// Every step in order.
     pub const ALL: [Self; 5] = [Self::Fence, Self::Drain, Self::Claim, Self::Load, Self::Open];
 
-    /// The lower-case name, for tables and labels.
+    /// Returns the lower-case name, for tables and metric labels.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -43,38 +46,38 @@ impl Step {
         }
     }
 
-    /// Whether the step is the source's turn.
+    /// Returns whether the source performs this step.
     #[must_use]
     pub const fn is_source_side(self) -> bool {
         matches!(self, Self::Fence | Self::Drain)
     }
 }
 
-/// Why a shard is not open.
+/// The reason why a shard is not open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum HandOffCause {
     /// The cluster was just formed.
     Formed,
-    /// It moves to another node.
+    /// The shard is moving to another node.
     Moved,
-    /// The move was called off; it goes back to where it was.
+    /// The move was cancelled, and the shard is returning to its previous owner.
     MoveCancelled,
-    /// It is one half of a shard that was split.
+    /// The shard is one half of a split.
     Split,
-    /// It is two shards that were merged.
+    /// The shard is the result of a merge.
     Merged,
-    /// The lease of its owner is over, or its owner stopped.
+    /// The owner has stopped or its lease has expired.
     OwnerDown,
-    /// Its owner restarted and must claim it again.
+    /// The owner restarted and must claim the shard again.
     OwnerRestarted,
-    /// It was taken from an owner that did not get on, or that gave it up.
+    /// The owner made no progress and was removed, or gave the shard up.
     Released,
-    /// The store knew a higher epoch than the plan.
+    /// The store contained a higher epoch than the plan.
     EpochRaised,
 }
 
 impl HandOffCause {
-    /// The stable text, for tables and labels.
+    /// Returns a stable code, for tables and metric labels.
     #[must_use]
     pub const fn code(self) -> &'static str {
         match self {
@@ -91,61 +94,63 @@ impl HandOffCause {
     }
 }
 
-/// A shard in one epoch, as a node holds it.
+/// A shard together with an ownership epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Holding {
-    /// Which shard.
+pub struct ShardEpoch {
+    /// The shard's id.
     #[serde(with = "stored")]
     pub shard: ShardId,
-    /// In which epoch.
+    /// The ownership epoch.
     #[serde(with = "stored")]
     pub epoch: Epoch,
 }
 
-/// Who has to let go, and of what.
+/// The previous owner in a hand-off, and the shards that it must release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReleasingOwner {
-    /// The node that served.
+    /// The node that has been serving the shards.
     #[serde(with = "stored")]
     pub node: NodeId,
-    /// What it served: one shard, or the two that are merged.
-    pub closes: Vec<Holding>,
+    /// The shards to release: one, or two for a merge.
+    pub closes: Vec<ShardEpoch>,
 }
 
-/// A shard on its way to being open.
+/// The progress of a shard towards being open.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HandOff {
     /// The step that is due.
     pub step: Step,
-    /// Who fences and drains. There at those steps only; gone when the source died.
+    /// The previous owner, which performs fence and drain. Only set during those steps, and cleared
+    /// if that node fails.
     pub source: Option<ReleasingOwner>,
-    /// The shard that was merged into this one: the claim writes the new epoch to its owner row
-    /// too, so that whoever owned it is refused from then on.
+    /// The shard that was merged into this one. The claim also writes the new epoch to its owner
+    /// row, so that the store rejects its previous owner from then on.
     #[serde(with = "stored")]
     pub retires: Option<ShardId>,
-    /// The shard that this one was split from, until that one is claimed: only then is the old
-    /// owner of this range refused by the store, and this one may be claimed.
+    /// The shard that this one was split from, set until that shard is claimed. Only that claim
+    /// makes the store reject the old owner of this range, so this shard cannot be claimed before
+    /// it.
     #[serde(with = "stored")]
     pub waits_for: Option<ShardId>,
     /// The shard that waits for this one to be claimed.
     #[serde(with = "stored")]
     pub frees: Option<ShardId>,
-    /// The shard to which some of its hashes belonged before a split or a merge, until it is
-    /// claimed: what is kept by shard and not by hash, such as timers, comes along.
+    /// The shard that covered part of this range before a split or merge, set until this shard is
+    /// claimed. Data keyed by shard rather than by hash, such as timers, is transferred from it.
     #[serde(with = "stored")]
     pub inherits: Option<ShardId>,
-    /// The owner that it was last taken from, for the planner to avoid.
+    /// The owner that the shard was last removed from, which the planner should avoid.
     #[serde(with = "stored")]
     pub taken_from: Option<NodeId>,
-    /// Owners that were tried and did not open it.
+    /// The number of assigned owners that failed to open the shard.
     pub failures: u32,
-    /// Why it is not open.
+    /// The cause of the hand-off.
     pub why: HandOffCause,
-    /// Since when it is not open, by the clock of who proposed that. For people, and to tell one
-    /// wait from the next, never for a decision (TIME-1).
+    /// When the hand-off started, by the proposer's clock. Used for display and to distinguish
+    /// successive waits, never for decisions (TIME-1).
     #[serde(with = "stored")]
     pub since: Timestamp,
-    /// Since when the step is due, by the clock of who proposed that.
+    /// When the current step became due, by the proposer's clock.
     #[serde(with = "stored")]
     pub step_since: Timestamp,
 }
@@ -153,16 +158,16 @@ pub struct HandOff {
 /// A shard's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
-    /// The hashes in it.
+    /// The shard's hash range.
     #[serde(with = "stored")]
     pub range: HashRange,
-    /// The newest epoch that was given out.
+    /// The latest assigned epoch.
     #[serde(with = "stored")]
     pub epoch: Epoch,
     /// The owner in that epoch; `None` while no node is available.
     #[serde(with = "stored")]
     pub owner: Option<NodeId>,
-    /// What is still to be done before it is open; nothing when it is open.
+    /// The hand-off in progress, or `None` if the shard is open.
     pub hand_off: Option<HandOff>,
 }
 
@@ -185,21 +190,21 @@ impl HandOff {
 }
 
 impl Shard {
-    /// A shard that nobody owns yet.
+    /// Creates a shard that has no owner yet.
     pub(crate) fn unowned(range: HashRange, epoch: Epoch, at: Timestamp) -> Self {
         let hand_off = Some(HandOff::begin(Step::Claim, HandOffCause::Formed, at));
         Self { range, epoch, owner: None, hand_off }
     }
 
-    /// Whether its owner serves.
+    /// Returns whether the owner is serving the shard.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.hand_off.is_none()
     }
 
-    /// The node whose turn it is.
+    /// Returns the node responsible for the next hand-off step.
     #[must_use]
-    pub fn turn(&self) -> Option<NodeId> {
+    pub fn responsible_node(&self) -> Option<NodeId> {
         let hand_off = self.hand_off.as_ref()?;
         match &hand_off.source {
             Some(source) => Some(source.node),
@@ -207,19 +212,25 @@ impl Shard {
         }
     }
 
-    /// The node that still serves, or lets go of, what came before.
+    /// Returns the previous owner, if it is still serving or releasing the shard.
     #[must_use]
     pub fn source(&self) -> Option<&ReleasingOwner> {
         self.hand_off.as_ref()?.source.as_ref()
     }
 
-    /// Its hand-off, or one that begins with the fence of its owner.
-    fn moving(&self, shard: ShardId, why: HandOffCause, at: Timestamp) -> HandOff {
+    /// Returns the current hand-off with an updated cause, or a new hand-off that starts by fencing
+    /// the owner.
+    fn continue_or_start_hand_off(
+        &self,
+        shard: ShardId,
+        why: HandOffCause,
+        at: Timestamp,
+    ) -> HandOff {
         if let Some(hand_off) = &self.hand_off {
             return HandOff { why, step_since: at, ..hand_off.clone() };
         }
         let mut hand_off = HandOff::begin(Step::Fence, why, at);
-        let closes = vec![Holding { shard, epoch: self.epoch }];
+        let closes = vec![ShardEpoch { shard, epoch: self.epoch }];
         hand_off.source = self.owner.map(|node| ReleasingOwner { node, closes });
         if hand_off.source.is_none() {
             hand_off.step = Step::Claim;
@@ -227,22 +238,24 @@ impl Shard {
         hand_off
     }
 
-    /// The shard with a new owner in a new epoch. A source that has not let go yet still does.
-    pub(crate) fn given_to(
+    /// Returns the record with a new owner in a new epoch. A source that has not yet released the
+    /// shard must still do so.
+    pub(crate) fn with_new_owner(
         &self,
         node: NodeId,
         shard: ShardId,
         why: HandOffCause,
         at: Timestamp,
     ) -> Self {
-        let mut hand_off = self.moving(shard, why, at);
+        let mut hand_off = self.continue_or_start_hand_off(shard, why, at);
         hand_off.step = hand_off.step.min(Step::Claim);
         let epoch = self.epoch.next();
         Self { range: self.range, epoch, owner: Some(node), hand_off: Some(hand_off) }
     }
 
-    /// The shard without an owner. Only for one whose source has let go or is gone.
-    pub(crate) fn released(&self, why: HandOffCause, at: Timestamp) -> Self {
+    /// Returns the record without an owner. Only valid if the source has released the shard or has
+    /// failed.
+    pub(crate) fn without_owner(&self, why: HandOffCause, at: Timestamp) -> Self {
         let begun = HandOff::begin(Step::Claim, why, at);
         let mut hand_off = self.hand_off.clone().unwrap_or(begun);
         if self.owner.is_some() {
@@ -253,7 +266,8 @@ impl Shard {
         Self { range: self.range, epoch: self.epoch, owner: None, hand_off: Some(hand_off) }
     }
 
-    /// The shard when its source is not waited for any longer: the claim fences it.
+    /// Returns the record with the source's remaining steps skipped. The claim fences the source
+    /// instead.
     pub(crate) fn without_source(&self, at: Timestamp) -> Self {
         let mut shard = self.clone();
         if let Some(hand_off) = &mut shard.hand_off
@@ -266,8 +280,8 @@ impl Shard {
         shard
     }
 
-    /// The shard after the step that was due.
-    pub(crate) fn stepped(&self, at: Timestamp) -> Self {
+    /// Returns the record after the current step has been completed.
+    pub(crate) fn with_step_completed(&self, at: Timestamp) -> Self {
         let mut shard = self.clone();
         let Some(hand_off) = &mut shard.hand_off else { return shard };
         hand_off.step_since = at;
@@ -289,8 +303,8 @@ impl Shard {
         shard
     }
 
-    /// The shard when the one that it was split from is claimed.
-    pub(crate) fn freed(&self, at: Timestamp) -> Self {
+    /// Returns the record after the shard that it was split from has been claimed.
+    pub(crate) fn with_wait_cleared(&self, at: Timestamp) -> Self {
         let mut shard = self.clone();
         if let Some(hand_off) = &mut shard.hand_off {
             hand_off.waits_for = None;
@@ -299,21 +313,21 @@ impl Shard {
         shard
     }
 
-    /// What is wrong with the record by itself, if anything.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
+    /// Checks the record's internal invariants and describes the first violation, if any.
+    pub(crate) fn invariant_violation(&self) -> Option<&'static str> {
         let Some(hand_off) = &self.hand_off else {
             return self.owner.is_none().then_some("open without an owner");
         };
         let before_claim = hand_off.step <= Step::Claim;
         let binds = [hand_off.retires, hand_off.waits_for, hand_off.frees, hand_off.inherits];
         if hand_off.source.is_some() != hand_off.step.is_source_side() {
-            return Some("a source belongs to fence and drain, and only to them");
+            return Some("a source must be set during fence and drain, and only then");
         }
         if self.owner.is_none() && hand_off.step != Step::Claim {
-            return Some("a step is due and nobody owns the shard");
+            return Some("a step is due but the shard has no owner");
         }
         if !before_claim && binds.iter().any(Option::is_some) {
-            return Some("claimed, and still tied to another shard");
+            return Some("claimed but still linked to another shard");
         }
         None
     }

@@ -1,5 +1,5 @@
-//! The state of the control plane: the fold of its events (DET-1), with `BTreeMap`s only, so that
-//! the same commands give the same bytes everywhere.
+//! The control plane state, built by applying events in order (DET-1). It uses only ordered
+//! collections, so the same commands produce the same bytes on every node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,55 +8,30 @@ use schema_types::ids::{ShardId, TenantId};
 use serde::{Deserialize, Serialize};
 
 use crate::bytes::JoinKey;
-use crate::decide::{self, Decision, Declined};
-use crate::event::{Event, Outcome, ShardChange};
+use crate::event::{Event, ShardChange};
 use crate::feature::Feature;
-use crate::limits::{
-    LEASE_MS_MAX, LEASE_MS_MIN, NODES_LEFT_MAX, NODES_MAX, SHARD_IDS_MAX, SHARDS_MAX,
-    STEP_PATIENCE_MS_MAX, STEP_PATIENCE_MS_MIN,
-};
+use crate::limits::{NODES_LEFT_MAX, NODES_MAX, SHARD_IDS_MAX, SHARDS_MAX};
 use crate::node::{Node, NodeLifecycle, NodeSpec};
 use crate::registry::{AuditHead, Policy, Tenant};
 use crate::shard::Shard;
+use crate::stored;
 use crate::table::ShardTable;
-use crate::{Proposal, stored};
+use crate::timeouts::Timeouts;
 
-/// How long to wait for whom.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Timeouts {
-    /// How long a lease must be seen to stand still before it is over, in milliseconds.
-    pub lease_ms: u64,
-    /// After how long a step of a hand-off is overdue, in milliseconds.
-    pub step_patience_ms: u64,
-}
-
-impl Timeouts {
-    pub(crate) fn is_within_limits(self) -> bool {
-        (LEASE_MS_MIN..=LEASE_MS_MAX).contains(&self.lease_ms)
-            && (STEP_PATIENCE_MS_MIN..=STEP_PATIENCE_MS_MAX).contains(&self.step_patience_ms)
-    }
-}
-
-impl Default for Timeouts {
-    fn default() -> Self {
-        Self { lease_ms: 1_500, step_patience_ms: 5_000 }
-    }
-}
-
-/// What was fixed when the cluster was formed, and what holds for all of it.
+/// The formation parameters and cluster-wide settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cluster {
-    /// Names the request that formed it.
+    /// The idempotency key of the formation request.
     pub join_key: JoinKey,
-    /// Equal shards at the beginning.
+    /// The initial number of equal-sized shards.
     pub shards_at_first: u16,
-    /// How long to wait for whom.
+    /// The cluster's timeouts.
     pub timeouts: Timeouts,
-    /// Counts the changes of the shard map.
+    /// The revision of the shard map, incremented by each change.
     pub map_revision: u64,
     /// The id of the next node.
     pub(crate) node_next: u64,
-    /// The id of the next shard; past the last number when there is none left.
+    /// The id of the next shard. It exceeds the largest valid id once all ids are used.
     pub(crate) shard_next: u32,
 }
 
@@ -72,7 +47,7 @@ pub struct ControlState {
     pub(crate) audit_heads: BTreeMap<ShardId, AuditHead>,
 }
 
-/// The stored form of the state: everything but the indexes.
+/// The serialised state, which omits the indexes.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StoredState {
     cluster: Option<Cluster>,
@@ -89,7 +64,7 @@ pub(crate) struct StoredState {
 }
 
 impl StoredState {
-    pub(crate) fn of(state: &ControlState) -> Self {
+    pub(crate) fn from_state(state: &ControlState) -> Self {
         Self {
             cluster: state.cluster.clone(),
             features: state.features.clone(),
@@ -115,31 +90,14 @@ impl StoredState {
 }
 
 impl ControlState {
-    /// The state before the cluster is formed.
+    /// Creates the state of a cluster that has not been formed yet.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Applies one proposal of the log: decides again, whatever the proposer checked, and folds
-    /// what happened. Never fails; what must not be done is an outcome too. Costs a few tree
-    /// operations, but for commands about a node, which cost as many as it has shards.
-    pub fn apply(&mut self, proposal: &Proposal) -> Outcome {
-        match decide::decide(self, proposal) {
-            Ok(Decision { answer, events }) => {
-                for event in &events {
-                    self.evolve(event);
-                }
-                debug_assert!(!changes_ranges(&events) || self.validate().is_ok());
-                Outcome::Done { answer, events }
-            }
-            Err(Declined::Ignored(reason)) => Outcome::Ignored(reason),
-            Err(Declined::Refused(refusal)) => Outcome::Refused(*refusal),
-        }
-    }
-
-    /// Folds one event.
-    fn evolve(&mut self, event: &Event) {
+    /// Applies one event.
+    pub(crate) fn evolve(&mut self, event: &Event) {
         match event {
             Event::ClusterFormed { join_key, shards, timeouts, shard_next } => {
                 self.cluster = Some(Cluster {
@@ -187,13 +145,13 @@ impl ControlState {
     }
 
     fn evolve_shard(&mut self, shard: ShardId, record: &Shard) {
-        debug_assert!(record.fault().is_none(), "{:?}", record.fault());
+        debug_assert!(record.invariant_violation().is_none(), "{:?}", record.invariant_violation());
         let before = self.shards.get(shard);
         debug_assert!(
             before.is_none_or(|before| before.epoch < record.epoch
                 || (before.epoch == record.epoch
                     && (before.owner == record.owner || record.owner.is_none()))),
-            "an epoch has one owner, and epochs grow (OWN-1)"
+            "each epoch has one owner, and epochs increase (OWN-1)"
         );
         let next = u32::from(shard.0) + 1;
         self.shards.put(shard, record.clone());
@@ -203,111 +161,113 @@ impl ControlState {
         });
     }
 
-    /// What was fixed when the cluster was formed; nothing before.
+    /// Returns the cluster-wide settings, or `None` before the cluster is formed.
     #[must_use]
     pub fn cluster(&self) -> Option<&Cluster> {
         self.cluster.as_ref()
     }
 
-    /// How long to wait for whom.
+    /// Returns the cluster's timeouts.
     #[must_use]
     pub fn timeouts(&self) -> Timeouts {
         self.cluster.as_ref().map_or_else(Timeouts::default, |cluster| cluster.timeouts)
     }
 
-    /// Whether commands of the feature may be asked for.
+    /// Returns whether the feature is active, so that its commands are accepted.
     #[must_use]
     pub fn is_active(&self, feature: Feature) -> bool {
         feature == Feature::BASE || self.features.contains(&feature)
     }
 
-    /// The active features beyond the base.
+    /// Returns the active features, excluding the base.
     #[must_use]
     pub fn features(&self) -> &BTreeSet<Feature> {
         &self.features
     }
 
-    /// An active feature that a node's software lacks: it cannot take part.
+    /// Returns an active feature that the node does not support, if any. Such a node cannot take
+    /// part in the cluster.
     #[must_use]
-    pub fn lacking(&self, spec: &NodeSpec) -> Option<Feature> {
+    pub fn first_missing_feature(&self, spec: &NodeSpec) -> Option<Feature> {
         self.features.iter().find(|feature| !spec.features.contains(feature)).copied()
     }
 
-    /// Every node that is listed, those that left among them.
+    /// Returns all listed nodes, including those that have left.
     #[must_use]
     pub fn nodes(&self) -> &BTreeMap<NodeId, Node> {
         &self.nodes
     }
 
-    /// Every shard by id.
+    /// Returns all shards by id.
     #[must_use]
     pub fn shards(&self) -> &BTreeMap<ShardId, Shard> {
         self.shards.records()
     }
 
-    /// Every shard in the order of the ranges.
+    /// Returns all shards in hash order.
     pub fn shards_in_order(&self) -> impl Iterator<Item = (ShardId, &Shard)> {
         self.shards.in_order()
     }
 
-    /// The shard that holds the hash; nothing before the cluster is formed.
+    /// Returns the shard that contains the hash, or `None` before the cluster is formed.
     #[must_use]
     pub fn shard_at(&self, hash: u64) -> Option<ShardId> {
         self.shards.at(hash)
     }
 
-    /// The shards that a node owns, open or not, without looking at any other.
+    /// Returns the shards that a node owns, open or not, without scanning other shards.
     pub fn owned_by(&self, node: NodeId) -> impl Iterator<Item = ShardId> {
         self.shards.owned_by(node)
     }
 
-    /// The shards that are not open.
+    /// Returns the shards that are not open.
     #[must_use]
     pub fn not_open(&self) -> &BTreeSet<ShardId> {
         self.shards.not_open()
     }
 
-    /// The plan as a value for routing; nothing before the cluster is formed. Costs a pass over
-    /// all shards: ask when [`Self::map_revision`] has grown.
+    /// Builds the shard map for routing, or returns `None` before the cluster is formed. This scans
+    /// all shards, so only call it when [`Self::map_revision`] has changed.
     #[must_use]
     pub fn shard_map(&self) -> Option<ShardMap> {
         self.shards.to_map(self.map_revision())
     }
 
-    /// Grows with each change of the shard map.
+    /// Returns the revision of the shard map, which increases with each change.
     #[must_use]
     pub fn map_revision(&self) -> u64 {
         self.cluster.as_ref().map_or(0, |cluster| cluster.map_revision)
     }
 
-    /// The tenants.
+    /// Returns the tenants.
     #[must_use]
     pub fn tenants(&self) -> &BTreeMap<TenantId, Tenant> {
         &self.tenants
     }
 
-    /// The policies by name, withdrawn ones among them.
+    /// Returns the policies by name, including withdrawn ones.
     #[must_use]
     pub fn policies(&self) -> &BTreeMap<String, Policy> {
         &self.policies
     }
 
-    /// The newest known head of each audit log, also of shards that were merged away.
+    /// Returns the latest anchored head of each audit log, including those of shards retired by a
+    /// merge.
     #[must_use]
     pub fn audit_heads(&self) -> &BTreeMap<ShardId, AuditHead> {
         &self.audit_heads
     }
 
-    /// Checks everything that must hold between commands: a scan of all of it, for tests, for
-    /// loading and for the planner's lint.
+    /// Checks all invariants by scanning the entire state. Used by tests, when loading a snapshot
+    /// and by the planner's checks.
     ///
     /// # Errors
-    /// The first fault that was found.
+    /// Returns a description of the first violation found.
     pub fn validate(&self) -> Result<(), String> {
         if self.cluster.is_none() && (!self.nodes.is_empty() || self.shards.len() > 0) {
-            return Err("there are nodes or shards, and no cluster was formed".to_owned());
+            return Err("there are nodes or shards, but no cluster was formed".to_owned());
         }
-        if let Some(fault) = self.shards.fault() {
+        if let Some(fault) = self.shards.invariant_violation() {
             return Err(fault);
         }
         for (shard, record) in self.shards.records() {
@@ -331,13 +291,13 @@ impl ControlState {
         let last_shard = self.shards.records().keys().next_back().map_or(0, |shard| shard.0);
         let is_past = cluster.node_next > last_node && cluster.shard_next > u32::from(last_shard);
         if shards == 0 || !is_past || cluster.shard_next > SHARD_IDS_MAX {
-            return Err("an id could be given out twice".to_owned());
+            return Err("an id could be assigned twice".to_owned());
         }
         Ok(())
     }
 }
 
-fn changes_ranges(events: &[Event]) -> bool {
+pub(crate) fn changes_ranges(events: &[Event]) -> bool {
     use ShardChange::{Merged, Split};
     events.iter().any(|event| {
         matches!(

@@ -1,5 +1,5 @@
-//! How values of other crates are stored in the Raft log and in snapshots: `schema-types` knows no
-//! format, so each field of such a type names this module (`#[serde(with = "stored")]`).
+//! Serialisation of other crates' types for the Raft log and snapshots. `schema-types` defines no
+//! storage format, so fields of those types use `#[serde(with = "stored")]`.
 
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::{ShardId, TenantId};
@@ -7,13 +7,13 @@ use schema_types::time::Timestamp;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A value with a stored form.
+/// A value that can be converted to and from a serialisable representation.
 pub(crate) trait Stored: Sized {
     type Form: Serialize + for<'de> Deserialize<'de>;
 
     fn form(&self) -> Self::Form;
 
-    /// Nothing when the form holds no such value.
+    /// Converts the representation back to a value, or returns `None` if it is invalid.
     fn restore(form: Self::Form) -> Option<Self>;
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn deserialize<'de, T: Stored, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
     let form = T::Form::deserialize(deserializer)?;
-    T::restore(form).ok_or_else(|| D::Error::custom("not a value of its type"))
+    T::restore(form).ok_or_else(|| D::Error::custom("invalid value for its type"))
 }
 
 macro_rules! stored_number {
@@ -114,7 +114,7 @@ impl<T: Stored> Stored for Vec<T> {
     }
 }
 
-/// Maps with such keys: a list of pairs in the order of the keys.
+/// Serialises maps whose keys implement `Stored` as a list of pairs in key order.
 pub(crate) mod rows {
     use std::collections::BTreeMap;
 
@@ -142,7 +142,7 @@ pub(crate) mod rows {
         let rows: Option<BTreeMap<K, V>> = pairs.collect();
         match rows {
             Some(rows) if rows.len() == count => Ok(rows),
-            Some(_) | None => Err(D::Error::custom("keys are wrong or repeated")),
+            Some(_) | None => Err(D::Error::custom("keys are invalid or duplicated")),
         }
     }
 }

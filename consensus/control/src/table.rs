@@ -1,5 +1,5 @@
-//! All shards, with the indexes that keep each question about one shard or one node cheap. The
-//! indexes are never stored; they are built again from the records.
+//! The shard table, with indexes for efficient lookups by shard and by node. The indexes are not
+//! stored; they are rebuilt from the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +14,13 @@ type ByNode = BTreeMap<NodeId, BTreeSet<ShardId>>;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ShardTable {
     records: BTreeMap<ShardId, Shard>,
-    /// By the first hash of the range.
+    /// The shards by the first hash of their range.
     by_first: BTreeMap<u64, ShardId>,
     /// The shards that a node owns, open or not.
     owned: ByNode,
-    /// The shards at which it is a node's turn.
+    /// The shards whose next step each node is responsible for.
     turns: ByNode,
-    /// The shards that a node has not let go of yet.
+    /// The shards that each node has not yet released.
     sources: ByNode,
     not_open: BTreeSet<ShardId>,
 }
@@ -41,7 +41,7 @@ fn remove(index: &mut ByNode, node: Option<NodeId>, shard: ShardId) {
     }
 }
 
-fn of_node(index: &ByNode, node: NodeId) -> impl Iterator<Item = ShardId> {
+fn shards_of_node(index: &ByNode, node: NodeId) -> impl Iterator<Item = ShardId> {
     index.get(&node).into_iter().flatten().copied()
 }
 
@@ -67,19 +67,19 @@ impl ShardTable {
     }
 
     pub(crate) fn owned_by(&self, node: NodeId) -> impl Iterator<Item = ShardId> {
-        of_node(&self.owned, node)
+        shards_of_node(&self.owned, node)
     }
 
-    pub(crate) fn turns_of(&self, node: NodeId) -> impl Iterator<Item = ShardId> {
-        of_node(&self.turns, node)
+    pub(crate) fn awaiting_step_by(&self, node: NodeId) -> impl Iterator<Item = ShardId> {
+        shards_of_node(&self.turns, node)
     }
 
     pub(crate) fn sources_of(&self, node: NodeId) -> impl Iterator<Item = ShardId> {
-        of_node(&self.sources, node)
+        shards_of_node(&self.sources, node)
     }
 
-    /// The shards that a node owns or has not let go of, each once.
-    pub(crate) fn concern(&self, node: NodeId) -> BTreeSet<ShardId> {
+    /// Returns the shards that a node owns or has not yet released, without duplicates.
+    pub(crate) fn shards_involving(&self, node: NodeId) -> BTreeSet<ShardId> {
         self.owned_by(node).chain(self.sources_of(node)).collect()
     }
 
@@ -91,18 +91,18 @@ impl ShardTable {
         self.by_first.range(..=hash).next_back().map(|(_, shard)| *shard)
     }
 
-    /// In the order of the ranges.
+    /// Returns the shards in hash order.
     pub(crate) fn in_order(&self) -> impl Iterator<Item = (ShardId, &Shard)> {
         let ids = self.by_first.values();
         ids.filter_map(|shard| self.records.get(shard).map(|record| (*shard, record)))
     }
 
-    /// Adds or replaces a record: a few tree operations, however many shards there are.
+    /// Adds or replaces a record, using a constant number of tree operations.
     pub(crate) fn put(&mut self, shard: ShardId, record: Shard) {
         self.unindex(shard);
         self.by_first.insert(record.range.first(), shard);
         insert(&mut self.owned, record.owner, shard);
-        insert(&mut self.turns, record.turn(), shard);
+        insert(&mut self.turns, record.responsible_node(), shard);
         insert(&mut self.sources, record.source().map(|source| source.node), shard);
         if !record.is_open() {
             self.not_open.insert(shard);
@@ -117,12 +117,13 @@ impl ShardTable {
 
     fn unindex(&mut self, shard: ShardId) {
         let Some(old) = self.records.get(&shard) else { return };
-        // A neighbour may have taken the place already: a merge writes the larger range first.
+        // A neighbour may already have replaced this entry, because a merge writes the larger range
+        // first.
         if self.by_first.get(&old.range.first()) == Some(&shard) {
             self.by_first.remove(&old.range.first());
         }
         remove(&mut self.owned, old.owner, shard);
-        remove(&mut self.turns, old.turn(), shard);
+        remove(&mut self.turns, old.responsible_node(), shard);
         remove(&mut self.sources, old.source().map(|source| source.node), shard);
         self.not_open.remove(&shard);
     }
@@ -138,13 +139,13 @@ impl ShardTable {
         ShardMap::new(revision, self.in_order().map(place).collect())
     }
 
-    /// What is wrong with the table, if anything: a scan of all of it.
-    pub(crate) fn fault(&self) -> Option<String> {
+    /// Scans the entire table and describes the first invariant violation, if any.
+    pub(crate) fn invariant_violation(&self) -> Option<String> {
         for (shard, record) in &self.records {
-            if let Some(fault) = record.fault() {
+            if let Some(fault) = record.invariant_violation() {
                 return Some(format!("shard {}: {fault}", shard.0));
             }
-            if let Some(fault) = self.tie_fault(*shard, record) {
+            if let Some(fault) = self.link_violation(*shard, record) {
                 return Some(format!("shard {}: {fault}", shard.0));
             }
         }
@@ -160,13 +161,13 @@ impl ShardTable {
             covered = Some(joined);
         }
         if !self.records.is_empty() && covered != Some(HashRange::WHOLE) {
-            return Some("the end of the space is not covered".to_owned());
+            return Some("the end of the hash space is not covered".to_owned());
         }
         let is_same = Self::new(self.records.clone()) == *self;
         (!is_same).then(|| "the indexes do not agree with the records".to_owned())
     }
 
-    fn tie_fault(&self, shard: ShardId, record: &Shard) -> Option<&'static str> {
+    fn link_violation(&self, shard: ShardId, record: &Shard) -> Option<&'static str> {
         let hand_off = record.hand_off.as_ref()?;
         let tied = |other: ShardId| self.get(other).and_then(|other| other.hand_off.as_ref());
         if let Some(other) = hand_off.waits_for

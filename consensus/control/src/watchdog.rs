@@ -1,6 +1,6 @@
-//! Finds hand-offs that take too long: since when one leader has seen each shard not open, by its
-//! own monotonic clock. Timestamps of the plan come from other machines, and a clock that is off by
-//! more than the timeout would make every hand-off late at once, or none ever (TIME-1, LIVE-1).
+//! Detects overdue hand-offs. The leader measures how long each shard has been waiting on its own
+//! monotonic clock. Timestamps in the plan come from other machines, and clock skew larger than the
+//! timeout would make hand-offs overdue either immediately or never (TIME-1, LIVE-1).
 
 use std::collections::BTreeMap;
 
@@ -10,32 +10,32 @@ use crate::command::Command;
 use crate::due::{WaitingShard, WaitsFor};
 use crate::state::ControlState;
 
-/// A shard that waits for longer than the patience of the cluster.
+/// A shard that has been waiting for longer than the cluster's step timeout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Overdue {
-    /// What waits.
+    /// The waiting shard.
     pub paused: WaitingShard,
-    /// For how long it was seen to, in milliseconds.
+    /// How long the shard has been observed waiting, in milliseconds.
     pub waited_ms: u64,
-    /// What to propose; nothing when another shard or the planner has to move first.
+    /// The command to propose, or `None` if another shard or the planner must act first.
     pub remedy: Option<Command>,
 }
 
-/// What was seen to wait, and since when. At most one entry for each shard that is not open. A new
-/// leader starts with none, and waits the full time again.
+/// Tracks when each waiting shard was first observed, with at most one entry per shard that is not
+/// open. A new leader starts with no entries and waits for the full timeout again.
 #[derive(Debug, Clone, Default)]
 pub struct Watchdog {
     seen: BTreeMap<ShardId, (WaitingShard, u64)>,
 }
 
 impl Watchdog {
-    /// Looks at `now_ms` of a monotonic clock, always the same one: what has waited unchanged for
-    /// longer than the cluster's patience, and what to propose then.
-    pub fn look(&mut self, state: &ControlState, now_ms: u64) -> Vec<Overdue> {
+    /// Returns the shards that have waited unchanged for longer than the step timeout, with their
+    /// remedies. `now_ms` must always come from the same monotonic clock.
+    pub fn find_overdue(&mut self, state: &ControlState, now_ms: u64) -> Vec<Overdue> {
         let patience_ms = state.timeouts().step_patience_ms;
         let before = std::mem::take(&mut self.seen);
         let mut overdue = Vec::new();
-        for paused in state.paused() {
+        for paused in state.waiting_shards() {
             let shard = paused.holding.shard;
             let known = before.get(&shard).filter(|(seen, _)| *seen == paused);
             let since_ms = known.map_or(now_ms, |(_, since_ms)| *since_ms);

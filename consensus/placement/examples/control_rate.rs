@@ -1,15 +1,15 @@
-//! Prints what the control plane and its planner cost with 4,096 shards on 5 nodes. Run with
-//! `cargo run --release -p consensus-placement --example control_rate`.
-#![expect(clippy::print_stdout, reason = "the figures are the output")]
+//! Benchmarks the control plane and its planner with 4,096 shards on 5 nodes. Run with `cargo run
+//! --release -p consensus-placement --example control_rate`.
+#![expect(clippy::print_stdout, reason = "the benchmark prints its results")]
 #![expect(clippy::disallowed_methods, reason = "a measurement needs the real clock")]
-#![expect(clippy::unwrap_used, reason = "a measurement ends at the first failure")]
+#![expect(clippy::unwrap_used, reason = "the benchmark aborts on the first failure")]
 
 use std::time::{Duration, Instant};
 
 use consensus_control::bytes::Fixed;
-use consensus_control::command::{Formation, LeaseObservation, NodeStart, TakenOver};
+use consensus_control::command::{ExistingShardLayout, Formation, LeaseObservation, NodeStart};
 use consensus_control::{Command, ControlState, Feature, NodeSpec, Proposal, Timeouts};
-use consensus_placement::{Figures, Observed, Rules, plan};
+use consensus_placement::{PlacementMetrics, PlannerInput, Rules, plan};
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::time::Timestamp;
 
@@ -45,7 +45,7 @@ fn start(state: &mut ControlState, node: u64, incarnation: u64) {
     apply(state, Command::StartNode(start));
 }
 
-fn formed() -> ControlState {
+fn form_cluster() -> ControlState {
     let mut state = ControlState::new();
     apply(
         &mut state,
@@ -55,7 +55,7 @@ fn formed() -> ControlState {
             shards: SHARDS,
             epoch_floor: Epoch(0),
             timeouts: Timeouts::default(),
-            taken_over: TakenOver::default(),
+            taken_over: ExistingShardLayout::default(),
         }),
     );
     for node in 2..=NODES {
@@ -66,27 +66,27 @@ fn formed() -> ControlState {
     state
 }
 
-fn figure(name: &str, count: usize, took: Duration) {
+fn print_timing(name: &str, count: usize, took: Duration) {
     let each = took.as_secs_f64() * 1e6 / f64::from(u32::try_from(count.max(1)).unwrap());
     println!("{name:<58} {count:>7} x {each:>10.2} us");
 }
 
-/// Does `work` once and prints what one of its `count` parts took.
+/// Runs `work` once and prints the mean time for each of its `count` operations.
 fn measure<T>(name: &str, count: usize, work: impl FnOnce() -> T) -> T {
     let begin = Instant::now();
     let result = work();
-    figure(name, count, begin.elapsed());
+    print_timing(name, count, begin.elapsed());
     result
 }
 
-fn planned(state: &ControlState) -> Vec<Command> {
-    let figures = Figures::default();
-    let observed = Observed { state, figures: &figures, has_quorum: true };
+fn plan_commands(state: &ControlState) -> Vec<Command> {
+    let figures = PlacementMetrics::default();
+    let observed = PlannerInput { state, figures: &figures, has_quorum: true };
     plan(observed, &Rules::default()).commands.into_iter().map(|it| it.command).collect()
 }
 
-/// Every report that is due on any node.
-fn due(state: &ControlState) -> Vec<Command> {
+/// Returns a report for every step that is due on any node.
+fn due_reports(state: &ControlState) -> Vec<Command> {
     let nodes = (1..=NODES).map(NodeId);
     let due = nodes.flat_map(|node| {
         state.due_actions(node).into_iter().map(move |action| action.done_by(node))
@@ -96,7 +96,8 @@ fn due(state: &ControlState) -> Vec<Command> {
 
 fn open_all(state: &mut ControlState) {
     loop {
-        let commands: Vec<Command> = planned(state).into_iter().chain(due(state)).collect();
+        let commands: Vec<Command> =
+            plan_commands(state).into_iter().chain(due_reports(state)).collect();
         if commands.is_empty() {
             return;
         }
@@ -107,13 +108,13 @@ fn open_all(state: &mut ControlState) {
 }
 
 fn main() {
-    let mut state = formed();
+    let mut state = form_cluster();
     println!("{SHARDS} shards, {NODES} nodes");
     open_all(&mut state);
-    measure("plan, nothing to do", 1, || planned(&state));
+    measure("plan, nothing to do", 1, || plan_commands(&state));
     measure("due_actions of a node, nothing due", 1, || state.due_actions(NodeId(1)));
     let orphans = state.owned_by(NodeId(1)).count();
-    measure("a node goes down, per shard of it", orphans, || {
+    measure("a node goes down, per owned shard", orphans, || {
         apply(
             &mut state,
             Command::ObserveLease(LeaseObservation {
@@ -125,14 +126,14 @@ fn main() {
             }),
         );
     });
-    let moves = measure("plan, per shard without an owner", orphans, || planned(&state));
+    let moves = measure("plan, per shard without an owner", orphans, || plan_commands(&state));
     measure("apply MoveShard", moves.len(), || {
         moves.into_iter().for_each(|command| apply(&mut state, command));
     });
     measure("due_actions of a node, per action", orphans / 4, || state.due_actions(NodeId(2)));
-    reports(&mut state);
+    measure_reports(&mut state);
     let owned = state.owned_by(NodeId(2)).count();
-    measure("a node restarts, per shard of it", owned, || start(&mut state, 2, 2));
+    measure("a node restarts, per owned shard", owned, || start(&mut state, 2, 2));
     open_all(&mut state);
     let bytes = measure("snapshot: encode", 1, || state.encode().unwrap());
     measure("snapshot: decode and check", 1, || ControlState::decode(&bytes).unwrap());
@@ -140,14 +141,14 @@ fn main() {
     measure("shard_map", 1, || state.shard_map());
 }
 
-/// Reports as values, then as bytes of the log.
-fn reports(state: &mut ControlState) {
-    let first = due(state);
+/// Measures applying step reports, first as values and then as encoded log entries.
+fn measure_reports(state: &mut ControlState) {
+    let first = due_reports(state);
     measure("apply ReportStep", first.len(), || {
         first.into_iter().for_each(|command| apply(state, command));
     });
     let encoded: Vec<Vec<u8>> =
-        due(state).into_iter().map(|command| proposal(command).encode().unwrap()).collect();
+        due_reports(state).into_iter().map(|command| proposal(command).encode().unwrap()).collect();
     measure("apply_bytes ReportStep", encoded.len(), || {
         encoded.iter().for_each(|bytes| assert!(state.apply_bytes(bytes).is_done()));
     });

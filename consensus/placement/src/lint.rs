@@ -1,5 +1,5 @@
-//! Checks a plan before it is proposed: it is applied to a copy of the state, and a plan that would
-//! break an invariant is refused as a whole.
+//! Validates a plan before it is proposed by applying it to a copy of the state. If it would
+//! violate an invariant, the entire plan is rejected.
 
 use std::collections::BTreeSet;
 
@@ -9,68 +9,67 @@ use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
 use thiserror::Error;
 
-/// What is wrong with a plan.
+/// A fault in a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum PlanFault {
-    /// It names a node that is not in the cluster.
+    /// A command refers to a node that is not in the cluster.
     #[error("command {place} names node {node}, which is not in the cluster")]
     UnknownNode {
-        /// Which command, counted from 0.
+        /// The zero-based index of the command.
         place: usize,
-        /// Which node.
+        /// The unknown node.
         node: NodeId,
     },
-    /// It gives a shard to a node that may not get any.
-    #[error("command {place} gives a shard to node {node}, which may not get any")]
+    /// A command assigns a shard to a node that cannot receive shards.
+    #[error("command {place} assigns a shard to node {node}, which cannot receive shards")]
     OwnerNotUp {
-        /// Which command, counted from 0.
+        /// The zero-based index of the command.
         place: usize,
-        /// Which node.
+        /// The target node.
         node: NodeId,
     },
-    /// It touches a shard twice.
-    #[error("command {place} touches shard {} again", shard.0)]
+    /// Two commands affect the same shard.
+    #[error("command {place} affects shard {} a second time", shard.0)]
     TouchedTwice {
-        /// Which command, counted from 0.
+        /// The zero-based index of the second command.
         place: usize,
-        /// Which shard.
+        /// The affected shard.
         shard: ShardId,
     },
-    /// It holds a command that is no planner's business.
-    #[error("command {place} ({name}) is not for a planner to propose")]
+    /// The plan contains a command that the planner must not propose.
+    #[error("command {place} ({name}) must not be proposed by the planner")]
     NotForPlanner {
-        /// Which command, counted from 0.
+        /// The zero-based index of the command.
         place: usize,
-        /// Its name.
+        /// The command's name.
         name: &'static str,
     },
-    /// The control plane would refuse a command.
-    #[error("command {place} would be refused: {refusal}")]
+    /// The control plane would reject a command.
+    #[error("command {place} would be rejected: {refusal}")]
     Refused {
-        /// Which command, counted from 0.
+        /// The zero-based index of the command.
         place: usize,
-        /// Why.
+        /// The reason for the rejection.
         refusal: Refusal,
     },
     /// The control plane would ignore a command.
-    #[error("command {place} would do nothing")]
+    #[error("command {place} would have no effect")]
     NoEffect {
-        /// Which command, counted from 0.
+        /// The zero-based index of the command.
         place: usize,
     },
-    /// The state afterwards is not whole: ranges uncovered or overlapping, or an owner that is
-    /// not up.
-    #[error("the plan breaks the state: {reason}")]
+    /// The resulting state is invalid: ranges have gaps or overlap, or an owner is not up.
+    #[error("the plan results in an invalid state: {reason}")]
     Broken {
-        /// What is wrong.
+        /// A description of the violation.
         reason: String,
     },
 }
 
-/// Tries a plan on a copy of the state.
+/// Validates a plan by applying it to a copy of the state.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Returns all faults found in the plan.
 pub fn lint<'a>(
     state: &ControlState,
     commands: impl IntoIterator<Item = &'a Command>,
@@ -119,7 +118,7 @@ impl PlanTrial {
     }
 }
 
-/// The shards that a command of a planner touches.
+/// Returns the shards that a planner command affects.
 fn shards_of(place: usize, command: &Command) -> Result<Vec<ShardId>, PlanFault> {
     if let Command::MoveShard { holding, .. } | Command::SplitShard { holding, .. } = command {
         return Ok(vec![holding.shard]);

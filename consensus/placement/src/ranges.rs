@@ -1,17 +1,17 @@
-//! Splitting hot shards and merging cold neighbours.
+//! Splits hot shards and merges adjacent cold shards.
 //!
-//! Why this comes to an end while loads stay as they are: two neighbours are merged only when
-//! they are far colder together than a shard that is split, so no merged shard is split and no
-//! half of a split shard is merged with the other. Hot ranges get narrower down to a limit, then
-//! merges make the shards fewer down to theirs. A cold shard that goes to its neighbour's owner is
-//! not moved for another sake until it is merged.
+//! Planning terminates under constant loads. Two neighbours are only merged if their combined load
+//! is far below the split threshold, so a merged shard is never split and the halves of a split are
+//! never merged again. Hot ranges narrow down to a minimum width, and merges reduce the shard count
+//! down to a minimum. A cold shard that moves to its neighbour's owner is not moved for any other
+//! purpose until it is merged.
 
 use consensus_control::limits::SHARDS_MAX;
 use consensus_control::{Command, Feature, Shard};
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardId;
 
-use crate::picture::ProjectedCluster;
+use crate::cluster_view::ProjectedCluster;
 use crate::reason::{MovePurpose, NotSplit, WaitReason};
 
 /// Splits open shards that are hot.
@@ -25,20 +25,20 @@ pub(crate) fn split_hot(picture: &mut ProjectedCluster<'_>) {
         .collect();
     let mut count = picture.state.shards().len();
     for shard in hot {
-        let Some(owner) = picture.is_movable(shard) else { continue };
+        let Some(owner) = picture.owner_if_movable(shard) else { continue };
         let (Some(record), Some(holding)) =
             (picture.state.shards().get(&shard), picture.holding(shard))
         else {
             continue;
         };
         match split_point(picture, shard, record, count) {
-            Err(why) => picture.say(WaitReason::HotNotSplit { shard, why }),
+            Err(why) => picture.add_reason(WaitReason::HotNotSplit { shard, why }),
             Ok(at) => {
                 if !picture.may_move() {
                     return;
                 }
                 count += 1;
-                picture.forget(shard, owner);
+                picture.mark_unmovable(shard, owner);
                 picture.reshape(Command::SplitShard { holding, at }, MovePurpose::SplitHot);
             }
         }
@@ -65,28 +65,28 @@ fn split_point(
     known.or_else(|| record.range.middle()).ok_or(NotSplit::TooNarrow)
 }
 
-/// Two cold neighbours.
+/// Two adjacent cold shards and their owners.
 struct ColdNeighbours {
     lower: (ShardId, NodeId),
     upper: (ShardId, NodeId),
 }
 
-/// Merges cold neighbours, or brings them together first.
+/// Merges adjacent cold shards, first moving them to the same node if necessary.
 pub(crate) fn merge_cold(picture: &mut ProjectedCluster<'_>) {
     if !picture.state.is_active(Feature::SPLIT_AND_MERGE) {
         return;
     }
     for ColdNeighbours { lower, upper } in cold_pairs(picture) {
         let is_together = lower.1 == upper.1;
-        // Until they are one, nothing else moves them.
+        // Prevent other moves of these shards until they are merged.
         if is_together {
-            picture.forget(lower.0, lower.1);
-            picture.forget(upper.0, upper.1);
+            picture.mark_unmovable(lower.0, lower.1);
+            picture.mark_unmovable(upper.0, upper.1);
         }
         if is_together {
             merge(picture, lower.0, upper.0);
         } else {
-            gather(picture, lower, upper);
+            colocate_pair(picture, lower, upper);
         }
     }
 }
@@ -99,19 +99,24 @@ fn merge(picture: &mut ProjectedCluster<'_>, lower: ShardId, upper: ShardId) {
     }
 }
 
-fn gather(picture: &mut ProjectedCluster<'_>, lower: (ShardId, NodeId), upper: (ShardId, NodeId)) {
+fn colocate_pair(
+    picture: &mut ProjectedCluster<'_>,
+    lower: (ShardId, NodeId),
+    upper: (ShardId, NodeId),
+) {
     let cost = picture.cost(upper.0);
     let (from, to) = (picture.nodes.get(&upper.1), picture.nodes.get(&lower.1));
     let (Some(from), Some(to)) = (from, to) else { return };
-    if !picture.may_take(from, to, cost) || !picture.may_move_freely(cost) {
+    if !picture.can_transfer(from, to, cost) || !picture.may_make_optional_move(cost) {
         return;
     }
     picture.spend(cost);
-    picture.forget(lower.0, lower.1);
-    picture.give(upper.0, lower.1, MovePurpose::Gather);
+    picture.mark_unmovable(lower.0, lower.1);
+    picture.plan_move(upper.0, lower.1, MovePurpose::Gather);
 }
 
-/// Pairs in the order of the ranges, none sharing a shard, as many as there are shards to spare.
+/// Returns disjoint pairs of adjacent cold shards in hash order, limited so that merging them
+/// respects the minimum shard count.
 fn cold_pairs(picture: &ProjectedCluster<'_>) -> Vec<ColdNeighbours> {
     let at_first = picture.state.cluster().map_or(0, |it| usize::from(it.shards_at_first));
     let least = picture.rules.shards_min.unwrap_or(at_first);
@@ -119,7 +124,7 @@ fn cold_pairs(picture: &ProjectedCluster<'_>) -> Vec<ColdNeighbours> {
     let mut pairs = Vec::new();
     let mut before: Option<(ShardId, NodeId)> = None;
     for (shard, _) in picture.state.shards_in_order() {
-        let current = picture.is_movable(shard).map(|owner| (shard, owner));
+        let current = picture.owner_if_movable(shard).map(|owner| (shard, owner));
         let is_cold = |lower: (ShardId, NodeId)| {
             let load = picture.figures.load(lower.0).saturating_add(picture.figures.load(shard));
             load <= picture.rules.cold_load_max

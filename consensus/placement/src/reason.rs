@@ -1,32 +1,32 @@
-//! What a plan consists of: commands, each with what it is for, and the reasons why nothing else
-//! moves, as data that an operator can read.
+//! The contents of a plan: commands with their purposes, and operator-readable reasons why no other
+//! shards move.
 
 use consensus_control::{Command, Step};
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardId;
 use thiserror::Error;
 
-/// What a command of a plan is for.
+/// The purpose of a planned command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MovePurpose {
-    /// A shard without an owner gets one.
+    /// Assigns an owner to an unowned shard.
     GiveOwner,
-    /// A draining node loses a shard.
+    /// Moves a shard off a draining node.
     Drain,
-    /// A zone loses a shard because it holds too much of the whole.
+    /// Moves a shard out of a zone that has too large a share of the load.
     SpreadZones,
-    /// A node loses a shard because it has more to do than others.
+    /// Moves a shard off a node that is busier than others.
     Balance,
-    /// A hot shard is halved.
+    /// Splits a hot shard.
     SplitHot,
-    /// A cold shard goes to the owner of its neighbour, to be merged with it.
+    /// Moves a cold shard to its neighbour's owner, so that they can be merged.
     Gather,
-    /// Two cold neighbours become one.
+    /// Merges two adjacent cold shards.
     MergeCold,
 }
 
 impl MovePurpose {
-    /// The stable text, for tables and labels.
+    /// Returns a stable code, for tables and metric labels.
     #[must_use]
     pub const fn code(self) -> &'static str {
         match self {
@@ -41,120 +41,123 @@ impl MovePurpose {
     }
 }
 
-/// Why a hot shard is not split.
+/// The reason why a hot shard is not split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Error)]
 pub enum NotSplit {
-    /// Its range is too narrow: single keys are hot.
-    #[error("its range is too narrow, single keys are hot")]
+    /// The range is too narrow to split, because individual keys are hot.
+    #[error("its range is too narrow, individual keys are hot")]
     TooNarrow,
-    /// There are as many shards as there may be.
-    #[error("there are as many shards as there may be")]
+    /// The maximum number of shards has been reached.
+    #[error("the maximum number of shards has been reached")]
     ShardLimit,
-    /// Not all nodes can.
+    /// The split feature has not been activated for the cluster.
     #[error("the feature is not active")]
     FeatureInactive,
 }
 
-/// Why something does not move, or what is being waited for.
+/// The reason why shards are not moving, or what the planner is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Error)]
 pub enum WaitReason {
-    /// The control plane has no quorum: nothing can be decided.
+    /// The control plane has no quorum and cannot commit proposals.
     #[error("the control plane has no quorum")]
     NoQuorum,
     /// The cluster has not been formed.
     #[error("the cluster has not been formed")]
     NotFormed,
-    /// The rules contradict themselves.
-    #[error("the rules of placement cannot be used")]
+    /// The placement rules are invalid.
+    #[error("the placement rules are invalid")]
     RulesUnusable,
-    /// No node may get shards.
-    #[error("no node is up that may get shards; {shards} shards wait")]
+    /// No node can receive shards.
+    #[error("no node that can receive shards is up; {shards} shards are waiting")]
     NoNodeUp {
-        /// Shards that wait for one.
+        /// The number of shards waiting for an owner.
         shards: usize,
     },
-    /// As many shards are on their way as may be.
-    #[error("{moving} shards are on their way, {max} may be")]
+    /// The limit on concurrent moves has been reached.
+    #[error("{moving} shards are moving; the limit is {max}")]
     BudgetUsed {
-        /// On their way, those of this plan among them.
+        /// The number of moving shards, including those in this plan.
         moving: usize,
-        /// As many may be.
+        /// The limit on concurrent moves.
         max: usize,
     },
-    /// As much load is set moving as one round may.
+    /// The limit on the load moved per round has been reached.
     #[error("this round moves {percent}% of the load, {max_percent}% is allowed")]
     ShareUsed {
-        /// Set moving by this plan, in percent of the whole.
+        /// The load moved by this plan, in percent of the total.
         percent: u64,
-        /// As much may be.
+        /// The limit, in percent of the total load.
         max_percent: u64,
     },
-    /// The plan is full; the rest comes in the next round.
+    /// The plan is full, and further commands are deferred to the next round.
     #[error("the plan is full at {max} commands")]
     PlanFull {
-        /// As many commands may be in a plan.
+        /// The maximum number of commands in a plan.
         max: usize,
     },
-    /// A shard is on its way.
+    /// A shard is already moving.
     #[error("shard {} is moving (step {})", shard.0, step.name())]
     ShardMoving {
-        /// Which one.
+        /// The moving shard.
         shard: ShardId,
         /// The step that is due.
         step: Step,
     },
-    /// A node is losing its shards.
+    /// A node is being drained.
     #[error("node {node} is draining, {shards_left} shards are left")]
     NodeDraining {
-        /// Which one.
+        /// The draining node.
         node: NodeId,
-        /// Shards that it still owns after this plan.
+        /// The number of shards that the node still owns after this plan.
         shards_left: usize,
     },
-    /// A draining node keeps a shard because no other node has room.
-    #[error("node {node} keeps shard {}: no other node has room for it", shard.0)]
+    /// A draining node keeps a shard because no other node has spare capacity.
+    #[error("node {node} keeps shard {}: no other node has capacity for it", shard.0)]
     NoRoom {
-        /// Who keeps it.
+        /// The draining node.
         node: NodeId,
-        /// The first such shard.
+        /// The first shard that cannot be moved.
         shard: ShardId,
     },
-    /// A node got a shard beyond its room, because the shard had no owner.
-    #[error("node {node} is filled past its room, because shards had no owner")]
+    /// A node was filled beyond its capacity, because a shard had no owner.
+    #[error("node {node} is over capacity because it was assigned unowned shards")]
     Overfull {
-        /// Which one.
+        /// The overloaded node.
         node: NodeId,
     },
-    /// A zone holds too much, and no shard of it can go elsewhere.
-    #[error("zone {zone} holds {percent}% of the load and nothing can take it over")]
+    /// A zone exceeds its share of the load, and none of its shards can be moved elsewhere.
+    #[error("zone {zone} has {percent}% of the load and no other zone can accept its shards")]
     ZoneFull {
-        /// Which one.
+        /// The zone's name.
         zone: String,
-        /// Of the whole.
+        /// The zone's share of the total load, in percent.
         percent: u64,
     },
-    /// The busiest node has no shard with which another node would be enough better off.
-    #[error("node {node} is busiest; the best move gains {gain_percent}%, {needed_percent}% count")]
+    /// No move from the busiest node achieves the minimum gain.
+    #[error(
+        "node {node} is busiest; the best move gains {gain_percent}%, but {needed_percent}% is \
+         required"
+    )]
     NoBetterTarget {
         /// The busiest node.
         node: NodeId,
-        /// The best gain, in percent of the mean; 0 when there is no other node.
+        /// The best available gain, in percent of the mean load, or 0 if there is no other node.
         gain_percent: u64,
-        /// The least gain that counts.
+        /// The minimum gain required, in percent of the mean load.
         needed_percent: u64,
     },
     /// A hot shard is not split.
     #[error("shard {} is hot and not split: {why}", shard.0)]
     HotNotSplit {
-        /// Which one.
+        /// The hot shard.
         shard: ShardId,
-        /// Why.
+        /// The reason why it is not split.
         why: NotSplit,
     },
 }
 
 impl WaitReason {
-    /// The stable text of the reason.
+    /// Returns a stable code for the reason.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -176,20 +179,20 @@ impl WaitReason {
     }
 }
 
-/// A command to propose, and what it is for.
+/// A command to propose, with its purpose.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedCommand {
-    /// What to propose.
+    /// The command to propose.
     pub command: Command,
-    /// What it is for.
+    /// The purpose of the command.
     pub purpose: MovePurpose,
 }
 
-/// What to propose in this round, in order, and why nothing else moves.
+/// The commands to propose in this round, in order, and the reasons why no other shards move.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Plan {
-    /// What to propose.
+    /// The commands to propose.
     pub commands: Vec<PlannedCommand>,
-    /// Why nothing else moves, most general first.
+    /// The reasons why no other shards move, most general first.
     pub reasons: Vec<WaitReason>,
 }

@@ -1,4 +1,5 @@
-//! The planner's inputs beside the state: load figures, and rules that an operator may set.
+//! The planner's inputs other than the state: load metrics, and placement rules that an operator
+//! can configure.
 
 use std::collections::BTreeMap;
 
@@ -8,41 +9,42 @@ use thiserror::Error;
 
 use crate::limits::{HOT_TO_COLD_MIN, LOAD_MAX, WEIGHT_DEFAULT, WEIGHT_MAX};
 
-/// The load of a shard. Who measures smooths it (a mean over a minute or more): the planner
-/// remembers nothing between rounds.
+/// The load of a shard. The caller must smooth it (a mean over a minute or more), because the
+/// planner keeps no state between rounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct ShardFigure {
-    /// Work per time, in a unit that is the same for all shards, for example commands per second.
+pub struct ShardLoadMetrics {
+    /// The work rate, in a unit common to all shards, such as commands per second.
     pub load: u64,
-    /// The hash that halves the load, when it is known.
+    /// The hash that divides the load in half, if known.
     pub split_at: Option<u64>,
 }
 
-/// What a node can bear.
+/// The capacity of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct NodeFigure {
-    /// Its share of the work compared to other nodes, at least 1; 100 for an ordinary node.
+pub struct NodeCapacityMetrics {
+    /// The node's share of the work relative to other nodes. At least 1; the default is 100.
     pub weight: u32,
-    /// The most work per time that it was seen to bear, in the unit of the loads.
+    /// The highest work rate that the node has been observed to sustain, in the unit of the loads.
     pub capacity: Option<u64>,
 }
 
-impl Default for NodeFigure {
+impl Default for NodeCapacityMetrics {
     fn default() -> Self {
         Self { weight: WEIGHT_DEFAULT, capacity: None }
     }
 }
 
-/// The figures of one round. What is missing counts as idle, or as an ordinary node.
+/// The metrics for one round. A missing shard is treated as idle, and a missing node gets the
+/// defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Figures {
-    /// By shard.
-    pub shards: BTreeMap<ShardId, ShardFigure>,
-    /// By node.
-    pub nodes: BTreeMap<NodeId, NodeFigure>,
+pub struct PlacementMetrics {
+    /// The load of each shard.
+    pub shards: BTreeMap<ShardId, ShardLoadMetrics>,
+    /// The capacity of each node.
+    pub nodes: BTreeMap<NodeId, NodeCapacityMetrics>,
 }
 
-impl Figures {
+impl PlacementMetrics {
     pub(crate) fn load(&self, shard: ShardId) -> u64 {
         self.shards.get(&shard).map_or(0, |figure| figure.load.min(LOAD_MAX))
     }
@@ -53,34 +55,34 @@ impl Figures {
     }
 }
 
-/// The rules of placement.
+/// The placement rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rules {
-    /// Shards on their way at once, at most; shards without an owner are given one all the same.
+    /// Maximum number of concurrent moves. Unowned shards are assigned regardless of this limit.
     pub moves_at_once_max: usize,
-    /// Part of the whole load that a round may set moving to balance it, in percent. One shard
-    /// may always move.
+    /// Maximum share of the total load that one round may move for balancing, in percent. One shard
+    /// can always move.
     pub moved_share_percent_max: u64,
-    /// By how much a node must be better off than the one that it takes a shard from, with that
-    /// shard, in percent of the mean: what keeps shards from going back and forth.
+    /// Minimum gain of a balancing move, in percent of the mean load. The gain is the source's load
+    /// before the move minus the target's load after it. This minimum prevents shards from
+    /// oscillating.
     pub gain_percent_min: u64,
-    /// Part of the whole load in one zone, at most, in percent; more where there are too few
-    /// zones for it.
+    /// Maximum share of the total load in one zone, in percent. The limit is raised if there are
+    /// too few zones to meet it.
     pub zone_percent_max: u64,
-    /// How far a node may be filled for the sake of drains, zones and balance, in percent of its
-    /// capacity.
+    /// Maximum load on the target of a drain, zone or balancing move, in percent of its capacity.
     pub fill_percent_max: u64,
-    /// How far above the mean a node may get for the sake of zones, in percent of the mean.
+    /// Maximum load on the target of a zone move, in percent of the mean.
     pub strain_percent_max: u64,
-    /// What a shard costs beside its load, in the unit of the loads; at least 1.
+    /// The fixed cost of a shard in addition to its load, in the unit of the loads. At least 1.
     pub shard_cost: u64,
-    /// The load from which on a shard is split.
+    /// The load at or above which a shard is split.
     pub hot_load_min: u64,
-    /// The load up to which two neighbours together are merged.
+    /// The combined load at or below which two adjacent shards are merged.
     pub cold_load_max: u64,
-    /// A shard of fewer hashes is not split.
+    /// The minimum width of a shard that can be split, in hashes.
     pub split_hashes_min: u128,
-    /// Shards are not merged below this number; nothing stands for the number at the beginning.
+    /// The shard count below which shards are not merged. `None` means the initial shard count.
     pub shards_min: Option<usize>,
 }
 
@@ -102,22 +104,22 @@ impl Default for Rules {
     }
 }
 
-/// Why rules cannot be used.
+/// The reason why placement rules are invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum RulesError {
-    /// Something would never move.
+    /// A limit or cost is 0, which would prevent moves.
     #[error("nothing could ever move: a limit or a cost is 0")]
     Zero,
-    /// What is merged would be split again.
+    /// The split and merge thresholds are so close that merged shards would be split again.
     #[error("the load of a hot shard must be at least {HOT_TO_COLD_MIN} times that of cold ones")]
     HotNearCold,
 }
 
 impl Rules {
-    /// Checks that the rules lead somewhere.
+    /// Validates the rules.
     ///
     /// # Errors
-    /// A limit is 0, or hot and cold are too close to each other.
+    /// Fails if a limit is 0 or the hot and cold thresholds are too close.
     pub fn check(&self) -> Result<(), RulesError> {
         let at_least_one = [self.gain_percent_min, self.shard_cost, self.hot_load_min];
         if self.moves_at_once_max == 0 || at_least_one.contains(&0) {

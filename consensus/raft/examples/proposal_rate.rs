@@ -1,7 +1,8 @@
-//! Measures the control plane on three nodes in one process, over loopback and real files:
-//! proposals per second with 1, 64 and 256 clients, entries and syncs per proposal, and the time
-//! without a leader when the leader ends. Run it with `--release`; it prints, no node runs it.
-#![expect(clippy::print_stdout, reason = "a measuring program reports on standard output")]
+//! Benchmarks the control plane with three nodes in one process, using loopback and real files. It
+//! measures proposals per second with 1, 64 and 256 clients, entries and syncs per proposal, and
+//! the time without a leader after the leader stops. Run it with `--release`. It is a standalone
+//! program that prints its results.
+#![expect(clippy::print_stdout, reason = "a benchmark prints its results to standard output")]
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,16 +13,16 @@ use consensus_raft::{
     ClusterId, Config, ControlPlane, Environment, Execution, Machine, Options, PlainTransport,
     RestoreError, Role,
 };
-use node_env::real::{RealDisk, RealRng, TcpNetwork, ThreadSpawner};
+use schema_env::real::{RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 use schema_types::cluster::NodeId;
 
 const CLIENT_COUNTS: [usize; 3] = [1, 64, 256];
 const SECONDS_PER_STEP: u64 = 4;
 const FAILOVERS: usize = 5;
-/// Bytes of a command besides its number.
+/// The size of a command in bytes, excluding its number.
 const COMMAND_BYTES: usize = 64;
 
-/// Counts commands.
+/// A state machine that counts commands.
 #[derive(Default)]
 struct Counter(u64);
 
@@ -101,7 +102,8 @@ impl Cluster {
     }
 }
 
-/// Proposes from so many clients at once for a while; answers the latencies in microseconds.
+/// Proposes from `clients` concurrent clients for a fixed time and returns the latencies in
+/// microseconds.
 async fn load(plane: &Plane, clients: usize) -> Result<Vec<u128>, Failure> {
     let until = now() + Duration::from_secs(SECONDS_PER_STEP);
     let mut tasks = tokio::task::JoinSet::new();
@@ -180,7 +182,7 @@ async fn measure_failover(cluster: &mut Cluster, directory: &Path) -> Result<(),
         cluster.planes.insert(leader, plane);
     }
     times.sort_unstable();
-    println!("from the end of the leader to the next committed proposal, ms: {times:?}");
+    println!("from leader shutdown to the next committed proposal, ms: {times:?}");
     Ok(())
 }
 

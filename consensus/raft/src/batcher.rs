@@ -1,13 +1,13 @@
-//! Groups proposals: those that arrive while an entry is being committed go into the next one
-//! together, because openraft 0.9 waits for a sync per entry. There is no timer: a lone command
-//! starts at once.
+//! Batches proposals, because openraft 0.9 waits for one sync per entry. Proposals that arrive
+//! while an entry is being committed are combined into the next entry. There is no timer, so a
+//! single command starts immediately.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use node_env::squeezed;
 use openraft::error::ClientWriteError;
+use schema_env::squeezed;
 use schema_types::cluster::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
@@ -16,20 +16,20 @@ use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX};
 use crate::net::message::{RequestRefusal, not_leader};
 use crate::raft_types::{Batch, Raft};
 
-/// A command that waits for its entry.
+/// A command waiting to be included in a log entry.
 pub(crate) struct PendingProposal {
     pub(crate) command: Vec<u8>,
     pub(crate) reply: oneshot::Sender<Result<Vec<u8>, RequestRefusal>>,
 }
 
 impl PendingProposal {
-    fn answer(self, answer: Result<Vec<u8>, RequestRefusal>) {
-        // A caller that has given up gets no answer.
+    fn send_reply(self, answer: Result<Vec<u8>, RequestRefusal>) {
+        // The send fails if the caller has already given up.
         let _gone = self.reply.send(answer);
     }
 }
 
-/// Turns what waits into entries, one after the other, until nobody can send any more.
+/// Commits pending proposals in batches, one entry at a time, until all senders are dropped.
 pub(crate) async fn run(
     raft: Raft,
     mut waiting: mpsc::Receiver<PendingProposal>,
@@ -44,16 +44,17 @@ pub(crate) async fn run(
                 None => return,
             },
         };
-        // One turn of the scheduler lets those in that are about to propose.
+        // Yield once, so that tasks that are about to propose can join this batch.
         tokio::task::yield_now().await;
-        let (batch, rest) = gather(first, &mut waiting);
+        let (batch, rest) = collect_batch(first, &mut waiting);
         held = rest;
         commit(&raft, batch, timeout).await;
     }
 }
 
-/// The commands of the next entry, and one that no longer fitted.
-fn gather(
+/// Collects the commands for the next entry. Also returns the first command that did not fit, if
+/// any.
+fn collect_batch(
     first: PendingProposal,
     waiting: &mut mpsc::Receiver<PendingProposal>,
 ) -> (Vec<PendingProposal>, Option<PendingProposal>) {
@@ -83,17 +84,17 @@ async fn commit(raft: &Raft, mut batch: Vec<PendingProposal>, timeout: Duration)
     match outcome {
         Ok(outcomes) if outcomes.len() == batch.len() => {
             for (waiting, outcome) in batch.into_iter().zip(outcomes) {
-                waiting.answer(Ok(outcome));
+                waiting.send_reply(Ok(outcome));
             }
         }
-        Ok(_wrong_count) => refuse(batch, RequestRefusal::OutcomeUnknown),
-        Err(refusal) => refuse(batch, refusal),
+        Ok(_wrong_count) => reject_batch(batch, RequestRefusal::OutcomeUnknown),
+        Err(refusal) => reject_batch(batch, refusal),
     }
 }
 
-fn refuse(batch: Vec<PendingProposal>, refusal: RequestRefusal) {
+fn reject_batch(batch: Vec<PendingProposal>, refusal: RequestRefusal) {
     for waiting in batch {
-        waiting.answer(Err(refusal));
+        waiting.send_reply(Err(refusal));
     }
 }
 
@@ -110,8 +111,9 @@ async fn propose(
     };
     match answer {
         Ok(response) => Ok(response.data.0),
-        // The same error is given for an entry that was never taken and for one that a later
-        // leader replaced in this log but that may live on in another.
+        // The entry was appended, so its outcome is unknown: a later leader may have overwritten it
+        // in this log while it survives in another node's log. openraft returns the same error for
+        // this case as for an entry that was never appended.
         Err(_) if logged.load(Ordering::Acquire) => Err(RequestRefusal::OutcomeUnknown),
         Err(ClientWriteError::ForwardToLeader(forward)) => {
             Err(not_leader(forward.leader_id.map(NodeId)))
@@ -132,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_bounded_in_count_and_bytes_and_skips_who_gave_up() {
+    fn batch_is_bounded_and_skips_cancelled_proposals() {
         let (sender, mut receiver) = mpsc::channel(BATCH_COMMANDS_MAX * 2);
         let mut answers = Vec::new();
         for _ in 0..BATCH_COMMANDS_MAX + 3 {
@@ -142,10 +144,10 @@ mod tests {
         }
         answers.remove(1);
         let first = receiver.try_recv().unwrap();
-        let (batch, rest) = gather(first, &mut receiver);
+        let (batch, rest) = collect_batch(first, &mut receiver);
         assert_eq!((batch.len(), rest.is_some()), (BATCH_COMMANDS_MAX, false));
         let (large, _answer) = waiting(BATCH_BYTES_MAX);
-        let (batch, rest) = gather(large, &mut receiver);
+        let (batch, rest) = collect_batch(large, &mut receiver);
         assert_eq!((batch.len(), rest.is_some()), (1, true));
     }
 }

@@ -1,22 +1,22 @@
-//! Values as bytes: one version byte, then postcard. Used on the wire, in log entries and in
-//! snapshots. Trailing bytes are refused, so that garbage is never half decoded.
+//! Binary encoding for network messages, log entries and snapshots: one version byte followed by
+//! postcard. Trailing bytes are rejected, so that garbage is never partially decoded.
 
 use std::fmt;
 
 use serde::de::{DeserializeOwned, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Version of every encoding in this crate; a reader refuses any other.
+/// The format version of every encoding in this crate. Readers reject any other version.
 pub(crate) const FORMAT_VERSION: u8 = 1;
 
-/// Why bytes are not the value that was asked for.
+/// An error from encoding or decoding a value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CodecError {
-    #[error("format version {found:?} is unknown, {FORMAT_VERSION} is known")]
+    #[error("unknown format version {found:?}, expected {FORMAT_VERSION}")]
     Version { found: Option<u8> },
-    #[error("bytes do not fit the format: {0}")]
+    #[error("invalid encoding: {0}")]
     Format(postcard::Error),
-    #[error("{0} bytes are left over")]
+    #[error("{0} unexpected trailing bytes")]
     LeftOver(usize),
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError>
     if rest.is_empty() { Ok(value) } else { Err(CodecError::LeftOver(rest.len())) }
 }
 
-/// Bytes that are copied as a whole instead of one by one.
+/// Bytes that are serialised as one block instead of as a sequence of elements.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Blob(pub(crate) Vec<u8>);
 
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_come_back() {
+    fn values_round_trip() {
         let value = (7_u64, Blob(vec![1, 2, 3]), Some("name".to_owned()));
         let bytes = encode(&value).unwrap();
         assert_eq!(bytes[0], FORMAT_VERSION);
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn other_versions_rests_and_stubs_are_refused() {
+    fn wrong_version_trailing_and_truncated_bytes_are_rejected() {
         let mut bytes = encode(&300_u64).unwrap();
         for length in 0..bytes.len() {
             assert!(decode::<u64>(&bytes[..length]).is_err(), "{length}");

@@ -1,39 +1,42 @@
-//! Settings that an operator may change, and where a node keeps its files.
+//! Operator-configurable settings, and the location of a node's files.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use node_env::{Disk, Rng, Spawner};
+use schema_env::{Disk, Rng, Spawner};
 use schema_types::cluster::NodeId;
 
 use crate::transport::Transport;
 
-/// Times and sizes of the control plane.
+/// The timeouts and size limits of the Raft control plane.
 ///
-/// The defaults let a new leader be elected in about 1.3 to 1.9 s: a follower waits for
-/// `election_timeout_ms_max` (the leader's lease) plus its own draw between minimum and maximum,
-/// and looks at its clock every 1.5 heartbeats. A leader may be silent for at least
-/// `election_timeout_ms_max + election_timeout_ms_min`, so that a slow fsync deposes nobody.
+/// With the defaults, a new leader is elected in about 1.3 to 1.9 s. A follower waits for
+/// `election_timeout_ms_max` (the leader's lease) plus a random time between the minimum and the
+/// maximum, and checks its timer every 1.5 heartbeats. A leader can be unresponsive for at least
+/// `election_timeout_ms_max + election_timeout_ms_min`, so a slow fsync does not trigger an
+/// election.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// Time between two heartbeats, and the time that a follower has to answer one, in
+    /// The heartbeat interval, which is also the time that a follower has to respond, in
     /// milliseconds. Default 150.
     pub heartbeat_ms: u64,
-    /// Shortest election timeout, in milliseconds. Default 500.
+    /// Minimum election timeout, in milliseconds. Default 500.
     pub election_timeout_ms_min: u64,
-    /// Longest election timeout and length of the leader's lease, in milliseconds. Default 800.
+    /// Maximum election timeout, which is also the duration of the leader's lease, in milliseconds.
+    /// Default 800.
     pub election_timeout_ms_max: u64,
-    /// Time after which a proposal or membership change answers, in milliseconds. Default 5,000.
+    /// The timeout for a proposal or membership change, in milliseconds. Default 5,000.
     pub propose_timeout_ms: u64,
-    /// Time after which a linearizable read gives up, in milliseconds. Default 3,000.
+    /// The timeout for a linearizable read, in milliseconds. Default 3,000.
     pub read_timeout_ms: u64,
-    /// Entries after which a snapshot is made. Default 4,096.
+    /// The number of log entries that triggers a snapshot. Default 4,096.
     pub snapshot_entries: u64,
-    /// Bytes of log after which a snapshot is made. Default 32 MiB.
+    /// The log size in bytes that triggers a snapshot. Default 32 MiB.
     pub snapshot_log_bytes: u64,
-    /// Entries that stay in the log behind a snapshot, for followers that lag. Default 1,024.
+    /// The number of entries that are retained in the log even though a snapshot covers them, so
+    /// that lagging followers can catch up. Default 1,024.
     pub log_entries_kept: u64,
-    /// Length of a log segment, in bytes. Default 4 MiB.
+    /// The size of a log segment, in bytes. Default 4 MiB.
     pub segment_bytes: u64,
 }
 
@@ -54,39 +57,39 @@ impl Default for Config {
 }
 
 impl Config {
-    /// What is wrong with these values, if anything.
+    /// Validates the settings.
     ///
     /// # Errors
-    /// A sentence that names the value.
+    /// Returns a message that names the invalid setting.
     pub fn check(&self) -> Result<(), &'static str> {
         let rules = [
-            (self.heartbeat_ms >= 10, "heartbeat_ms is at least 10"),
+            (self.heartbeat_ms >= 10, "heartbeat_ms must be at least 10"),
             (
                 self.election_timeout_ms_min >= self.heartbeat_ms * 3,
-                "election_timeout_ms_min is at least three heartbeats",
+                "election_timeout_ms_min must be at least three heartbeats",
             ),
             (
                 self.election_timeout_ms_max > self.election_timeout_ms_min,
-                "election_timeout_ms_max is greater than election_timeout_ms_min",
+                "election_timeout_ms_max must be greater than election_timeout_ms_min",
             ),
-            (self.propose_timeout_ms > 0, "propose_timeout_ms is positive"),
-            (self.read_timeout_ms > 0, "read_timeout_ms is positive"),
-            (self.snapshot_entries > 0, "snapshot_entries is positive"),
-            (self.snapshot_log_bytes > 0, "snapshot_log_bytes is positive"),
-            (self.segment_bytes >= 4_096, "segment_bytes is at least 4096"),
+            (self.propose_timeout_ms > 0, "propose_timeout_ms must be positive"),
+            (self.read_timeout_ms > 0, "read_timeout_ms must be positive"),
+            (self.snapshot_entries > 0, "snapshot_entries must be positive"),
+            (self.snapshot_log_bytes > 0, "snapshot_log_bytes must be positive"),
+            (self.segment_bytes >= 4_096, "segment_bytes must be at least 4096"),
         ];
         rules.iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, rule)| Err(*rule))
     }
 }
 
-/// Which cluster this is: 16 random bytes drawn when the cluster is made. A node of another
-/// cluster is refused.
+/// The identity of a cluster: 16 random bytes generated when it is created. Nodes of other clusters
+/// are rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClusterId(pub [u8; 16]);
 
-/// Which disk a node has: 16 random bytes drawn when its directory is made. A node id belongs
-/// to one incarnation for ever, because a vote or an entry that was lost with a disk must not be
-/// given twice.
+/// The identity of a node's disk: 16 random bytes generated when its directory is created. A node
+/// id is permanently bound to one incarnation, because a node that lost its disk could otherwise
+/// vote twice or contradict entries that it had acknowledged.
 #[derive(
     Debug,
     Clone,
@@ -107,39 +110,40 @@ impl std::fmt::Display for Incarnation {
     }
 }
 
-/// Where a node lives and what it is called.
+/// The identity, address, directory and settings of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
-    /// The cluster.
+    /// The cluster's id.
     pub cluster: ClusterId,
-    /// Id of the node; never used before with another disk.
+    /// The node's id, which must never have been used with another disk.
     pub node: NodeId,
-    /// Address at which the other nodes reach this one; used when it makes a new cluster.
+    /// The address at which other nodes reach this node. Used when it creates a new cluster.
     pub address: String,
-    /// Directory of its own.
+    /// A directory for the exclusive use of this node.
     pub directory: PathBuf,
-    /// Times and sizes.
+    /// The timeouts and size limits.
     pub config: Config,
 }
 
-/// Where the work of a node is done.
+/// The threading model of a node.
 #[derive(Clone)]
 pub enum Execution {
-    /// On threads of its own, one with a runtime for Raft and two for files, so that neither the
-    /// data path nor a slow sync delays a heartbeat.
+    /// Uses dedicated threads, one with a runtime for Raft and two for file I/O, so that neither
+    /// the data path nor a slow sync delays a heartbeat.
     Threads(Arc<dyn Spawner>),
-    /// On the runtime of the caller, files included: for simulation and tests.
+    /// Runs everything, including file I/O, on the caller's runtime. Intended for simulation and
+    /// tests.
     Inline,
 }
 
-/// The world around a node.
+/// The external dependencies of a node.
 #[derive(Clone)]
 pub struct Environment {
-    /// Files.
+    /// The file system.
     pub disk: Arc<dyn Disk>,
-    /// Randomness, for ids and for the spread of election timeouts.
+    /// The random number generator, for ids and for election timeout jitter.
     pub rng: Arc<dyn Rng>,
-    /// Where the work is done.
+    /// The threading model.
     pub execution: Execution,
     /// Connections to the other nodes.
     pub transport: Arc<dyn Transport>,
@@ -150,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_defaults_hold_and_nonsense_is_named() {
+    fn defaults_are_valid_and_invalid_settings_are_rejected() {
         assert_eq!(Config::default().check(), Ok(()));
         let nonsense = [
             Config { heartbeat_ms: 0, ..Config::default() },

@@ -1,16 +1,16 @@
-//! openraft's own suite for a log and a state machine, run against ours over a faked disk.
+//! Runs openraft's storage conformance suite against our log and state machine on a fake disk.
 
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::fake::FakeDisk;
-use node_env::{Disk, SpawnError};
 use openraft::entry::RaftEntry;
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::testing::{StoreBuilder, Suite};
 use openraft::{LogId, LogState, OptionalSend, RaftLogReader, StorageError, Vote};
+use schema_env::fake::FakeDisk;
+use schema_env::{Disk, SpawnError};
 use tokio::sync::watch;
 
 use crate::config::Execution;
@@ -42,14 +42,14 @@ impl Machine for Nothing {
     }
 }
 
-/// The suite begins some logs above index 0, which openraft itself never does and our log
-/// refuses, and leaves one hole. Here such a log is first purged up to its beginning, that purge
-/// is hidden, and the hole is filled.
+/// Adapts our log to the suite. The suite starts some logs above index 0, which openraft itself
+/// never does and our log rejects. It also leaves a gap between entries in one case. This wrapper
+/// purges such a log up to its first index, hides that purge from the suite, and fills the gap.
 #[derive(Clone)]
 struct BeginsAnywhere {
     store: LogStore,
     hidden: Option<LogId<u64>>,
-    /// What is shown of it once the suite purged so far itself.
+    /// The log id reported in place of the hidden purge, once the suite itself has purged that far.
     shown_as: Option<LogId<u64>>,
 }
 
@@ -152,7 +152,7 @@ fn build() -> Result<(BeginsAnywhere, StateMachine), SpawnError> {
     let log = Log::open(&disk, directory, 1, 16 << 10).unwrap();
     let stop = StopCell::new();
     let worker = DiskWorker::start("test", &Execution::Inline)?;
-    // The suite purges without a snapshot.
+    // The suite purges without taking a snapshot, so pretend that a snapshot covers every entry.
     let held = LogPosition { term: u64::MAX, leader: u64::MAX, index: u64::MAX };
     let snapshot = watch::Sender::new(Some(held)).subscribe();
     let store = LogStore::new(log, (vote, ballot), snapshot, worker.clone(), stop.clone());
@@ -176,7 +176,7 @@ impl StoreBuilder<TypeConfig, BeginsAnywhere, StateMachine> for Builder {
 
 type Ours = Suite<TypeConfig, BeginsAnywhere, StateMachine, Builder, ()>;
 
-/// Each test of the suite by name.
+/// Generates one test for each named case of the suite.
 macro_rules! suite {
     ($($name:ident),* $(,)?) => {
         $(
@@ -189,8 +189,8 @@ macro_rules! suite {
     };
 }
 
-// All but `get_initial_state_membership_from_log_and_sm`, which appends below a purged entry:
-// openraft never does, and our log refuses.
+// All cases except `get_initial_state_membership_from_log_and_sm`, which appends below a purged
+// entry. openraft never does this, and our log rejects it.
 suite!(
     last_membership_in_log_initial,
     last_membership_in_log,

@@ -1,4 +1,5 @@
-//! The handle of a running node: propose, read, watch, change the membership, stop.
+//! The handle of a running Raft node, used to propose commands, read and watch the state, change
+//! the membership and shut down.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -21,8 +22,8 @@ use crate::runtime::NodeRuntime;
 use crate::status::Status;
 use crate::stop::StopCell;
 
-/// One node of the control plane. Clones are the same node; it stops when the last one is
-/// dropped, when it is told to, and when it has to.
+/// A handle to one control plane node. Clones refer to the same node. The node stops when the last
+/// handle is dropped, on shutdown, or after a fatal error.
 pub struct ControlPlane<M: Machine> {
     machine: SharedMachine<M>,
     calls: mpsc::Sender<NodeCall>,
@@ -43,25 +44,25 @@ impl<M: Machine> Clone for ControlPlane<M> {
     }
 }
 
-/// Why a call did not come back.
+/// The reason why a call to the node returned no result.
 enum CallFailure {
     Overloaded,
-    /// It was never begun.
+    /// The node stopped before the call started.
     Stopped(StopReason),
-    /// It was begun.
+    /// The node stopped after the call was queued.
     Interrupted(StopReason),
 }
 
 impl<M: Machine> ControlPlane<M> {
-    /// Starts a node with what its directory holds, or as a new one. `machine` is the state
-    /// before the first command; a stored snapshot replaces it. A new node belongs to no cluster
-    /// until it makes one ([`ControlPlane::initialize`]) or is added to one.
+    /// Starts a node from the contents of its directory, or as a new node. `machine` is the initial
+    /// state, which is replaced by a stored snapshot if there is one. A new node belongs to no
+    /// cluster until it creates one ([`ControlPlane::initialize`]) or is added to one.
     ///
-    /// With [`Execution::Inline`] this has to be called inside a tokio runtime, which then runs
-    /// the node.
+    /// With [`Execution::Inline`], this must be called within a Tokio runtime, which then runs the
+    /// node.
     ///
     /// # Errors
-    /// [`StartError`]; what it names has to be mended first.
+    /// Returns [`StartError`] if the node cannot start. Fix the reported cause before retrying.
     pub async fn start(
         environment: Environment,
         options: Options,
@@ -98,14 +99,15 @@ impl<M: Machine> ControlPlane<M> {
         Ok(Self { machine, calls, stop, applied: applied_seen, ended: ended_seen })
     }
 
-    /// Proposes a command and answers its outcome when it is committed and applied at the
-    /// leader. On another node it is forwarded over the connection between the nodes. While no
-    /// leader is known it waits, up to `propose_timeout_ms` altogether.
+    /// Proposes a command and returns its outcome once the leader has committed and applied it.
+    /// Other nodes forward the command to the leader. If no leader is known, waits for one, up to a
+    /// total of `propose_timeout_ms`.
     ///
     /// # Errors
-    /// [`ProposeError`]. After [`ProposeError::OutcomeUnknown`] the command may still take
-    /// effect: commands that must not do so twice carry an id that the machine remembers
-    /// (ONCE-1). After any other error it never will.
+    /// Returns [`ProposeError`] if no outcome is available. After [`ProposeError::OutcomeUnknown`]
+    /// the command may still take effect, so commands that must not be applied twice need an id
+    /// that the state machine records (ONCE-1). After any other error, the command will never take
+    /// effect.
     pub async fn propose(&self, command: &M::Command) -> Result<M::Outcome, ProposeError> {
         let command = codec::encode(command).map_err(|_codec| ProposeError::NotUnderstood)?;
         if command.len() > COMMAND_BYTES_MAX {
@@ -124,7 +126,7 @@ impl<M: Machine> ControlPlane<M> {
                 return Err(ProposeError::OutcomeUnknown { reason: "the node stopped" });
             }
         };
-        let reason = "the outcome is not of this version";
+        let reason = "this release cannot decode the outcome";
         codec::decode(&outcome).map_err(|_codec| ProposeError::OutcomeUnknown { reason })
     }
 
@@ -137,9 +139,9 @@ impl<M: Machine> ControlPlane<M> {
             RequestRefusal::Overloaded => {
                 ProposeError::Overloaded { retry_after_ms: RETRY_AFTER_MS }
             }
-            RequestRefusal::OutcomeUnknown => {
-                ProposeError::OutcomeUnknown { reason: "no answer in time, or the leader changed" }
-            }
+            RequestRefusal::OutcomeUnknown => ProposeError::OutcomeUnknown {
+                reason: "the request timed out, or the leader changed",
+            },
             RequestRefusal::NotUnderstood => ProposeError::NotUnderstood,
             RequestRefusal::Stopped => match self.stop.reason() {
                 Some(reason) => ProposeError::Stopped { reason },
@@ -148,17 +150,17 @@ impl<M: Machine> ControlPlane<M> {
         }
     }
 
-    /// Looks at the state that this node has applied; it may lag behind the leader. The closure
-    /// holds up the applying of commands, so it has to be short.
+    /// Reads this node's applied state, which may lag behind the leader. The closure blocks the
+    /// application of commands, so it must be short.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.machine.lock())
     }
 
-    /// Looks at a state that holds everything that was committed before the call. Costs a round
-    /// to a majority.
+    /// Reads a state that includes every command committed before this call. Costs one round trip
+    /// to a majority of the voters.
     ///
     /// # Errors
-    /// [`ReadError`]; above all when no leader can prove that it still leads.
+    /// Returns [`ReadError`], most commonly because no leader could confirm its leadership.
     pub async fn read_linearizable<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, ReadError> {
         match self.call(|core| async move { core.confirm_read().await }).await {
             Ok(true) => Ok(self.read(look)),
@@ -172,16 +174,17 @@ impl<M: Machine> ControlPlane<M> {
         }
     }
 
-    /// Index of the last entry that this node has applied, to be watched; 0 before the first.
+    /// Returns a watch channel with the index of the last entry applied on this node, or 0 before
+    /// the first.
     #[must_use]
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.applied.clone()
     }
 
-    /// What this node knows about itself and the cluster.
+    /// Returns this node's view of itself and the cluster.
     ///
     /// # Errors
-    /// The reason for which the node has stopped, or that it is overloaded.
+    /// Fails if the node has stopped or is overloaded.
     pub async fn status(&self) -> Result<Status, ReadError> {
         match self.call(|core| async move { core.status() }).await {
             Ok(status) => Ok(status),
@@ -194,30 +197,32 @@ impl<M: Machine> ControlPlane<M> {
         }
     }
 
-    /// Makes a new cluster of this node alone. Once, on one node: two nodes that both do so make
-    /// two clusters with one name.
+    /// Creates a new cluster that consists of only this node. Call this once and on one node only;
+    /// otherwise there will be two clusters with the same id.
     ///
     /// # Errors
-    /// [`MembershipError::AlreadyInitialized`] when the node has been in a cluster.
+    /// Returns [`MembershipError::AlreadyInitialized`] if the node has already been part of a
+    /// cluster.
     pub async fn initialize(&self) -> Result<(), MembershipError> {
         self.change_by(|core| async move { core.initialize().await }).await
     }
 
-    /// Adds a running node as a learner, or tells the cluster its new address. The node is asked
-    /// for its disk first.
+    /// Adds a running node as a learner, or updates its address. The node is first contacted to
+    /// obtain its disk incarnation.
     ///
     /// # Errors
-    /// [`MembershipError`]; [`MembershipError::IdReused`] when the id had another disk before.
+    /// Returns [`MembershipError`] on failure, in particular [`MembershipError::IdReused`] if the
+    /// id was previously used with another disk.
     pub async fn add_learner(&self, node: NodeId, address: &str) -> Result<(), MembershipError> {
         let address = address.to_owned();
         self.change(MembershipChange::AddLearner { node: node.0, address }).await
     }
 
-    /// Chooses the voters among the members: 1, 3 or 5. Voters that are not chosen become
-    /// learners. Waits a while for learners that lag.
+    /// Selects 1, 3 or 5 members as the voters. Other voters become learners. Waits a limited time
+    /// for lagging learners to catch up.
     ///
     /// # Errors
-    /// [`MembershipError`].
+    /// Returns [`MembershipError`] if the change is rejected or its outcome is unknown.
     pub async fn set_voters(
         &self,
         voters: impl IntoIterator<Item = NodeId>,
@@ -226,18 +231,19 @@ impl<M: Machine> ControlPlane<M> {
         self.change(MembershipChange::SetVoters(voters)).await
     }
 
-    /// Removes a learner. Its id never comes back with another disk.
+    /// Removes a learner. Its id can never be reused with another disk.
     ///
     /// # Errors
-    /// [`MembershipError`]; [`MembershipError::IsVoter`] for a voter.
+    /// Returns [`MembershipError`] on failure, in particular [`MembershipError::IsVoter`] if the
+    /// node is a voter.
     pub async fn remove(&self, node: NodeId) -> Result<(), MembershipError> {
         self.change(MembershipChange::Remove { node: node.0 }).await
     }
 
-    /// Makes a snapshot soon and gives up the log behind it.
+    /// Schedules a snapshot, after which the log entries that it covers can be purged.
     ///
     /// # Errors
-    /// [`ReadError`] when the node has stopped.
+    /// Returns [`ReadError`] if the node has stopped or is overloaded.
     pub async fn trigger_snapshot(&self) -> Result<(), ReadError> {
         let triggered =
             self.call(|core| async move { core.raft.trigger().snapshot().await.is_ok() }).await;
@@ -253,18 +259,17 @@ impl<M: Machine> ControlPlane<M> {
         }
     }
 
-    /// Waits until the node has stopped, and answers why. After anything but
-    /// [`StopReason::Requested`] the process has to end: what is on the disk has to be read
-    /// again.
+    /// Waits until the node has stopped and returns the reason. For any reason other than
+    /// [`StopReason::Requested`], the process must exit so that the state is reloaded from disk.
     pub async fn stopped(&self) -> StopReason {
         self.stop.stopped().await
     }
 
-    /// Stops the node and waits until nothing of it is left.
+    /// Stops the node and waits until it has shut down completely.
     pub async fn shutdown(&self) {
         self.stop.stop(StopReason::Requested);
         let mut ended = self.ended.clone();
-        // A dropped sender means that nothing is left either.
+        // A dropped sender also means that the node has shut down.
         let _ended = ended.wait_for(|ended| *ended).await;
     }
 
@@ -289,7 +294,7 @@ impl<M: Machine> ControlPlane<M> {
         }
     }
 
-    /// Has something done inside the node.
+    /// Runs `work` on the node's runtime and returns its result.
     async fn call<T, F>(
         &self,
         work: impl FnOnce(Arc<Core>) -> F + Send + 'static,
@@ -305,7 +310,7 @@ impl<M: Machine> ControlPlane<M> {
         let call: NodeCall = Box::new(move |core| -> Pin<Box<dyn Future<Output = ()> + Send>> {
             let work = work(core);
             Box::pin(async move {
-                // A caller that has given up gets no answer.
+                // The send fails if the caller has already given up.
                 let _gone = reply.send(work.await);
             })
         });

@@ -1,5 +1,7 @@
-//! What a running node does: proposals and reads, handled here or at the leader. Membership changes
-//! are in `membership`, requests of other nodes in `handler`.
+//! Proposals and reads on a running node, handled locally or forwarded to the leader. Membership
+//! changes are in `membership`, and requests from other nodes are in `handler`.
+
+pub(crate) mod heartbeats;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use tokio::time::Instant;
 use crate::batcher::PendingProposal;
 use crate::codec::Blob;
 use crate::config::Options;
-use crate::heartbeats::UNHEARD_TIMEOUTS;
+use crate::core::heartbeats::QUORUM_LOSS_TIMEOUTS;
 use crate::limits::LEADER_RETRY_PAUSE_MS;
 use crate::log_store::LogStore;
 use crate::machine::ErasedMachine;
@@ -36,11 +38,11 @@ pub(crate) struct Core {
     pub(crate) stop: StopCell,
     pub(crate) batch: mpsc::Sender<PendingProposal>,
     pub(crate) applied: Arc<watch::Sender<u64>>,
-    /// Held while the membership changes.
+    /// Locked for the duration of a membership change.
     pub(crate) changing: tokio::sync::Mutex<()>,
 }
 
-/// Who leads, as seen from this node.
+/// The location of the leader, as seen from this node.
 pub(crate) enum LeaderLocation {
     Here,
     There(PeerAddress),
@@ -54,7 +56,7 @@ impl Core {
 
     pub(crate) fn status(&self) -> Status {
         let log = (self.log.bytes(), self.log.appends());
-        Status::of(&self.metrics(), self.me.incarnation, log)
+        Status::from_metrics(&self.metrics(), self.me.incarnation, log)
     }
 
     pub(crate) fn leader(&self) -> LeaderLocation {
@@ -77,25 +79,25 @@ impl Core {
         Instant::now() + Duration::from_millis(self.options.config.propose_timeout_ms)
     }
 
-    /// Proposes here or at the leader, and looks for the leader until the deadline as long as it
-    /// is certain that the command was not proposed.
+    /// Proposes a command locally or forwards it to the leader. Retries until the deadline, but
+    /// only while it is certain that the command has not been proposed.
     pub(crate) async fn propose(&self, command: Vec<u8>) -> Result<Vec<u8>, RequestRefusal> {
         let deadline = self.propose_deadline();
         loop {
             let answer = match self.leader() {
                 LeaderLocation::Here => self.propose_here(command.clone(), deadline).await,
-                LeaderLocation::There(to) => self.propose_there(&to, &command, deadline).await,
+                LeaderLocation::There(to) => self.forward_proposal(&to, &command, deadline).await,
                 LeaderLocation::Unknown => Err(not_leader(None)),
             };
             let retried =
                 matches!(&answer, Err(RequestRefusal::NotLeader { .. } | RequestRefusal::NoQuorum));
-            if !retried || !self.pause(deadline).await {
+            if !retried || !self.wait_before_retry(deadline).await {
                 return answer;
             }
         }
     }
 
-    /// Proposes here if this node leads.
+    /// Proposes a command if this node is the leader.
     pub(crate) async fn propose_here(
         &self,
         command: Vec<u8>,
@@ -104,7 +106,7 @@ impl Core {
         if !self.machine.understands(&command) {
             return Err(RequestRefusal::NotUnderstood);
         }
-        self.check_leads()?;
+        self.check_leadership()?;
         let (reply, answer) = oneshot::channel();
         let queued = self.batch.try_send(PendingProposal { command, reply });
         queued.map_err(|error| match error {
@@ -117,10 +119,11 @@ impl Core {
             .unwrap_or(Err(RequestRefusal::OutcomeUnknown))
     }
 
-    /// A leader that has not heard from a majority for two election timeouts, or not at all
-    /// since it started, takes nothing: openraft 0.9 would let it append for ever. One that lost
-    /// its vote is about to give up the lead.
-    fn check_leads(&self) -> Result<(), RequestRefusal> {
+    /// Checks that this node is a leader that may accept proposals. It must have heard from a
+    /// majority since it started and within the last two election timeouts. Without this check,
+    /// openraft 0.9 would keep appending entries forever on a leader that has lost its majority. It
+    /// must also be a voter, because a leader that is no longer a voter is about to step down.
+    fn check_leadership(&self) -> Result<(), RequestRefusal> {
         if !matches!(self.leader(), LeaderLocation::Here) {
             return Err(not_leader(self.leader_hint()));
         }
@@ -129,17 +132,21 @@ impl Core {
         if !voters.contains(&metrics.id) {
             return Err(not_leader(None));
         }
-        if self.is_heard(&metrics, &voters) { Ok(()) } else { Err(RequestRefusal::NoQuorum) }
+        if self.has_recent_quorum_ack(&metrics, &voters) {
+            Ok(())
+        } else {
+            Err(RequestRefusal::NoQuorum)
+        }
     }
 
-    /// Whether a majority answered this leader lately.
-    pub(crate) fn is_heard(&self, metrics: &Metrics, voters: &[u64]) -> bool {
-        let silent_ms_max = self.options.config.election_timeout_ms_max * UNHEARD_TIMEOUTS;
+    /// Returns whether a majority has recently acknowledged this leader.
+    pub(crate) fn has_recent_quorum_ack(&self, metrics: &Metrics, voters: &[u64]) -> bool {
+        let silent_ms_max = self.options.config.election_timeout_ms_max * QUORUM_LOSS_TIMEOUTS;
         let is_heard = metrics.millis_since_quorum_ack.is_some_and(|ms| ms <= silent_ms_max);
         is_heard || *voters == [metrics.id]
     }
 
-    async fn propose_there(
+    async fn forward_proposal(
         &self,
         to: &PeerAddress,
         command: &[u8],
@@ -157,27 +164,28 @@ impl Core {
         }
     }
 
-    /// Waits a moment; false when the deadline has passed.
-    pub(crate) async fn pause(&self, deadline: Instant) -> bool {
+    /// Waits briefly before a retry. Returns false if the deadline has passed.
+    pub(crate) async fn wait_before_retry(&self, deadline: Instant) -> bool {
         let until = Instant::now() + Duration::from_millis(LEADER_RETRY_PAUSE_MS);
         tokio::time::sleep_until(until.min(deadline)).await;
         Instant::now() < deadline
     }
 
-    /// Waits until this node has applied all that was committed when it was called (ReadIndex):
-    /// the leader asks a majority whether it still leads. False when nobody could confirm.
+    /// Waits until this node has applied everything that was committed at the time of the call.
+    /// Uses the ReadIndex protocol, in which the leader confirms its leadership with a majority.
+    /// Returns false if no leader could confirm in time.
     pub(crate) async fn confirm_read(&self) -> bool {
         let timeout = Duration::from_millis(self.options.config.read_timeout_ms);
         let deadline = Instant::now() + timeout;
         let index = loop {
             let index = match self.leader() {
                 LeaderLocation::Here => self.read_index_here(deadline).await,
-                LeaderLocation::There(to) => self.read_index_there(&to, deadline).await,
+                LeaderLocation::There(to) => self.read_index_from_leader(&to, deadline).await,
                 LeaderLocation::Unknown => None,
             };
             match index {
                 Some(index) => break index,
-                None if self.pause(deadline).await => {}
+                None if self.wait_before_retry(deadline).await => {}
                 None => return false,
             }
         };
@@ -187,16 +195,21 @@ impl Core {
         matches!(tokio::time::timeout_at(deadline, reached).await, Ok(Ok(_)))
     }
 
-    /// The read index if this node leads and a majority says so; inside, nothing while the log
-    /// is empty. It is the end of the log: a leader of openraft 0.9 that starts again leads on
-    /// without knowing what its earlier run committed, and would answer with less.
+    /// Returns the read index if a majority confirms that this node is the leader. The inner value
+    /// is `None` while the log is empty. The index is the end of the log: in openraft 0.9, a
+    /// restarted leader continues to lead without knowing what it committed earlier, and would
+    /// otherwise return an index that is too low.
     pub(crate) async fn read_index_here(&self, deadline: Instant) -> Option<Option<u64>> {
         let asked = tokio::time::timeout_at(deadline, self.raft.get_read_log_id()).await;
         let (read, _applied) = asked.ok()?.ok()?;
         Some(read.map(|id| id.index).max(self.metrics().last_log_index))
     }
 
-    async fn read_index_there(&self, to: &PeerAddress, deadline: Instant) -> Option<Option<u64>> {
+    async fn read_index_from_leader(
+        &self,
+        to: &PeerAddress,
+        deadline: Instant,
+    ) -> Option<Option<u64>> {
         let left = deadline.saturating_duration_since(Instant::now());
         match self.peers.call(to, &Request::ReadIndex, left).await {
             Ok(Response::ReadIndex(index)) => Some(index),

@@ -1,22 +1,22 @@
-//! Why a node does not start, why it stopped, and what callers are told. No text holds patient
-//! data; the control plane has none.
+//! Startup errors, stop reasons and the errors returned to callers. No message contains patient
+//! data, because the control plane has none.
 
 use std::path::PathBuf;
 
-use node_env::{DiskError, SpawnError};
+use schema_env::{DiskError, SpawnError};
 use schema_types::cluster::NodeId;
 use schema_types::error_code::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use crate::config::Incarnation;
 
-/// Why a node does not start.
+/// The reason why a node failed to start.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StartError {
-    /// A value of the configuration makes no sense.
-    #[error("configuration refused: {rule}")]
+    /// A configuration value is invalid.
+    #[error("invalid configuration: {rule}")]
     Config {
-        /// The rule that is broken.
+        /// The violated rule.
         rule: &'static str,
     },
     /// Another process uses the directory.
@@ -28,20 +28,20 @@ pub enum StartError {
     /// The directory belongs to another cluster or node.
     #[error("directory belongs to {found}, not to {wanted}")]
     WrongDirectory {
-        /// What the directory says.
+        /// The identity recorded in the directory.
         found: String,
-        /// What was configured.
+        /// The configured identity.
         wanted: String,
     },
-    /// A file that is part of what this node promised to remember is damaged or missing. The
-    /// node refuses to start: give it a new id and an empty directory.
-    #[error("{file} is damaged at offset {offset}: {what}")]
+    /// A file with the node's durable Raft state is corrupt or missing, so the node cannot start.
+    /// Give it a new id and an empty directory.
+    #[error("{file} is corrupt at offset {offset}: {what}")]
     Damaged {
         /// Name of the file in the directory.
         file: String,
         /// Offset in bytes.
         offset: u64,
-        /// What is wrong.
+        /// A description of the fault.
         what: &'static str,
     },
     /// The disk failed.
@@ -50,25 +50,25 @@ pub enum StartError {
     /// A thread or its runtime could not be started.
     #[error("thread could not be started: {reason}")]
     Thread {
-        /// What the operating system said.
+        /// The operating system's error message.
         reason: String,
     },
-    /// The stored snapshot is not one of this version of the machine.
+    /// This release of the state machine cannot read the stored snapshot.
     #[error("stored snapshot cannot be read: {reason}")]
     Snapshot {
-        /// What the machine said.
+        /// The state machine's error message.
         reason: String,
     },
-    /// The id belongs to another disk.
+    /// The node id is bound to another disk.
     #[error("{0}")]
     IdReused(IdReused),
-    /// Raft stopped while it started.
-    #[error("node stopped while it started: {0}")]
+    /// Raft stopped during startup.
+    #[error("node stopped during startup: {0}")]
     Stopped(StopReason),
 }
 
 impl StartError {
-    /// The stable code for operators.
+    /// Returns the stable error code shown to operators.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {
@@ -110,31 +110,32 @@ impl From<SpawnError> for StartError {
     }
 }
 
-/// A node id came back with another disk.
+/// A node id was reused with a different disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error(
-    "node id {node} belongs to disk {known} in this cluster, and the node that uses it now has \
-     disk {found}: what the old disk promised is lost, so the id must not come back; take a new id"
+    "node id {node} belongs to disk {known} in this cluster, but the node now using it has disk \
+     {found}: the Raft state of the old disk is lost, so the id cannot be reused; use a new id"
 )]
 pub struct IdReused {
-    /// The id.
+    /// The node id.
     pub node: u64,
-    /// The incarnation that the cluster knows.
+    /// The incarnation recorded by the cluster.
     pub known: Incarnation,
-    /// The incarnation that was met.
+    /// The incarnation that the node presented.
     pub found: Incarnation,
 }
 
-/// Why a node stopped. It does not come back by itself; the process has to end and start again.
+/// The reason why a node stopped. A node does not restart by itself; the process must exit and be
+/// started again.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StopReason {
-    /// It was asked to.
+    /// A shutdown was requested.
     #[error("shut down")]
     Requested,
-    /// The disk failed. What is durable is unknown until the files are read again.
+    /// The disk failed. The durable state is unknown until the files are read again.
     #[error("disk failed: {reason}")]
     Disk {
-        /// What failed.
+        /// A description of the failure.
         reason: String,
     },
     /// A committed command or snapshot that this version cannot read.
@@ -142,99 +143,99 @@ pub enum StopReason {
     Unreadable {
         /// Index of the entry or snapshot.
         index: u64,
-        /// What is wrong.
+        /// A description of the fault.
         what: String,
     },
-    /// Its id belongs to another disk.
+    /// The node's id is bound to another disk.
     #[error(transparent)]
     IdReused(IdReused),
-    /// Raft itself ended.
+    /// The Raft core terminated.
     #[error("raft ended: {reason}")]
     Raft {
-        /// What it said.
+        /// The error message from Raft.
         reason: String,
     },
 }
 
-/// Why a proposal has no outcome.
+/// An error from proposing a command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// No leader was found in time. The command was not proposed.
-    #[error("no leader takes the command")]
+    #[error("no leader is available to accept the command")]
     NotLeader {
-        /// Who may be the leader.
+        /// The presumed leader, if known.
         hint: Option<NodeId>,
     },
-    /// The leader has not heard from a majority for a while. The command was not proposed.
-    #[error("the leader does not reach a majority")]
+    /// The leader has not heard from a majority recently. The command was not proposed.
+    #[error("the leader cannot reach a majority")]
     NoQuorum,
-    /// The command was proposed, and nothing is known about it: it may still be committed.
+    /// The command was proposed, but its outcome is unknown. It may still be committed.
     #[error("outcome unknown: {reason}")]
     OutcomeUnknown {
-        /// Why.
+        /// The reason why the outcome is unknown.
         reason: &'static str,
     },
-    /// Too much is waiting. The command was not proposed.
+    /// Too many requests are queued. The command was not proposed.
     #[error("overloaded, retry after {retry_after_ms} ms")]
     Overloaded {
-        /// When to try again, in milliseconds.
+        /// The delay before retrying, in milliseconds.
         retry_after_ms: u64,
     },
     /// The command is larger than the limit.
-    #[error("command has {bytes} bytes, at most {bytes_max}")]
+    #[error("command has {bytes} bytes; the maximum is {bytes_max}")]
     TooLarge {
-        /// Its encoded length.
+        /// The encoded size of the command, in bytes.
         bytes: usize,
         /// The limit.
         bytes_max: usize,
     },
-    /// The leader runs a version that cannot read the command, or it cannot be encoded.
-    #[error("the leader's version does not know this command")]
+    /// The leader's release cannot decode the command, or the command cannot be encoded.
+    #[error("the leader's version does not support this command")]
     NotUnderstood,
     /// The node has stopped.
     #[error("node stopped: {reason}")]
     Stopped {
-        /// Why.
+        /// The reason why the node stopped.
         reason: StopReason,
     },
 }
 
-/// Why a linearizable read was refused.
+/// An error from a linearizable read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// No leader confirmed its leadership in time.
-    #[error("no leader could confirm that it leads")]
+    #[error("no leader could confirm its leadership")]
     NotConfirmed,
-    /// Too much is waiting.
+    /// Too many requests are queued.
     #[error("overloaded, retry after {retry_after_ms} ms")]
     Overloaded {
-        /// When to try again, in milliseconds.
+        /// The delay before retrying, in milliseconds.
         retry_after_ms: u64,
     },
     /// The node has stopped.
     #[error("node stopped: {reason}")]
     Stopped {
-        /// Why.
+        /// The reason why the node stopped.
         reason: StopReason,
     },
 }
 
-/// Why a change of the membership was refused.
+/// An error from a membership change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum MembershipError {
     /// No leader was found in time; nothing was changed.
-    #[error("no leader takes the change")]
+    #[error("no leader is available to accept the change")]
     NotLeader,
     /// The node is a member of a cluster already, or has a log.
     #[error("node has been initialized before")]
     AlreadyInitialized,
-    /// The node to add did not answer.
+    /// The node being added did not respond.
     #[error("node cannot be reached: {reason}")]
     Unreachable {
-        /// What the connection said.
+        /// The connection error.
         reason: String,
     },
-    /// The id belonged to another disk before.
+    /// The node id was previously used with another disk.
     #[error(transparent)]
     IdReused(#[from] IdReused),
     /// The node is not a member.
@@ -243,42 +244,42 @@ pub enum MembershipError {
         /// The node.
         node: u64,
     },
-    /// A cluster has 1, 3 or 5 voters.
-    #[error("{voters} voters are not possible: 1, 3 or 5 are")]
+    /// The number of voters would not be 1, 3 or 5.
+    #[error("a cluster cannot have {voters} voters; expected 1, 3 or 5")]
     VoterCount {
-        /// How many there would be.
+        /// The requested number of voters.
         voters: usize,
     },
-    /// A voter has to be replaced, not removed.
+    /// A voter must be replaced by another voter before it can be removed.
     #[error("node {node} is a voter: choose other voters first")]
     IsVoter {
         /// The node.
         node: u64,
     },
     /// The learner lags too far behind to vote.
-    #[error("node {node} lags {entries} entries behind, at most 64 to become a voter")]
+    #[error("node {node} lags {entries} entries behind; at most 64 are allowed to become a voter")]
     Lags {
         /// The node.
         node: u64,
-        /// How many entries.
+        /// The lag, in entries.
         entries: u64,
     },
-    /// The cluster has as many members, or remembers as many ids, as it may.
+    /// The cluster has reached its limit of members or of recorded node ids.
     #[error("the cluster has too many members")]
     TooMany,
-    /// Another change is under way.
-    #[error("another change of the membership is under way")]
+    /// Another membership change is in progress.
+    #[error("another membership change is in progress")]
     InProgress,
-    /// The change was begun and may still happen.
+    /// The change was started and may still take effect.
     #[error("outcome unknown")]
     OutcomeUnknown,
-    /// Too much is waiting.
+    /// Too many requests are queued.
     #[error("overloaded")]
     Overloaded,
     /// The node has stopped.
     #[error("node stopped: {reason}")]
     Stopped {
-        /// Why.
+        /// The reason why the node stopped.
         reason: String,
     },
 }

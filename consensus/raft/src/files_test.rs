@@ -1,7 +1,7 @@
-//! Each small file through crashes, rot and loss.
+//! Tests of the identity, vote and progress files under crashes, corruption and file loss.
 
-use node_env::DiskOperation;
-use node_env::fake::{FakeDisk, SeededRng};
+use schema_env::DiskOperation;
+use schema_env::fake::{FakeDisk, SeededRng};
 
 use super::*;
 use crate::config::Config;
@@ -23,7 +23,7 @@ fn open_vote(disk: &FakeDisk) -> Result<Ballot, StartError> {
 }
 
 #[test]
-fn an_identity_comes_back_and_a_flipped_bit_is_seen() {
+fn identity_round_trips_and_flipped_bit_is_detected() {
     let disk = disk();
     let options = Options {
         cluster: ClusterId([7; 16]),
@@ -32,7 +32,7 @@ fn an_identity_comes_back_and_a_flipped_bit_is_seen() {
         directory: DIRECTORY.into(),
         config: Config::default(),
     };
-    let identity = Identity::draw(&options, &SeededRng::new(1));
+    let identity = Identity::generate(&options, &SeededRng::new(1));
     assert_eq!(Identity::read(&disk, Path::new(DIRECTORY)), Ok(None));
     identity.write(&disk, Path::new(DIRECTORY)).unwrap();
     assert_eq!(Identity::read(&disk, Path::new(DIRECTORY)), Ok(Some(identity)));
@@ -41,7 +41,7 @@ fn an_identity_comes_back_and_a_flipped_bit_is_seen() {
 }
 
 #[test]
-fn a_vote_survives_damage_of_either_copy_but_not_of_both() {
+fn vote_survives_corruption_of_one_copy_but_not_both() {
     let disk = disk();
     let path = Path::new(DIRECTORY).join(VOTE_FILE);
     VoteFile::create(&disk, Path::new(DIRECTORY)).unwrap();
@@ -60,12 +60,12 @@ fn a_vote_survives_damage_of_either_copy_but_not_of_both() {
 }
 
 #[test]
-fn a_lost_vote_file_is_refused() {
+fn missing_vote_file_is_rejected() {
     assert!(matches!(open_vote(&disk()), Err(StartError::Damaged { .. })));
 }
 
 #[test]
-fn a_promised_vote_survives_a_crash_at_any_operation_of_the_next() {
+fn durable_vote_survives_a_crash_during_the_next_vote() {
     for cut in 1..=4 {
         for seed in 0..64 {
             let disk = FakeDisk::new(seed);
@@ -86,7 +86,7 @@ fn a_promised_vote_survives_a_crash_at_any_operation_of_the_next() {
 }
 
 #[test]
-fn a_note_comes_back_without_a_sync_and_rot_only_makes_it_older() {
+fn note_round_trips_unsynced_and_corruption_yields_the_older_copy() {
     let disk = disk();
     let (mut file, note) = ProgressFile::open(&disk, Path::new(DIRECTORY)).unwrap();
     assert_eq!(note, ProgressNote::default());
@@ -102,14 +102,14 @@ fn a_note_comes_back_without_a_sync_and_rot_only_makes_it_older() {
 }
 
 #[test]
-fn a_vote_that_a_restart_shows_after_a_failed_sync_is_durable_again() {
+fn vote_read_after_a_failed_sync_is_made_durable() {
     for seed in 0..100 {
         let disk = FakeDisk::new(seed);
         disk.create_dir(Path::new(DIRECTORY)).unwrap();
         VoteFile::create(&disk, Path::new(DIRECTORY)).unwrap();
         disk.sync_dir(Path::new(DIRECTORY)).unwrap();
         let (mut file, _) = VoteFile::open(&disk, Path::new(DIRECTORY)).unwrap();
-        disk.inject(DiskOperation::SyncData, 0, node_env::fake::Fault::Io);
+        disk.inject(DiskOperation::SyncData, 0, schema_env::fake::Fault::Io);
         file.write(ballot(8)).unwrap_err();
         disk.halt();
         disk.restart_process();

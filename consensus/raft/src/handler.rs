@@ -1,5 +1,5 @@
-//! Handles the requests of other nodes. A vote or an append is accepted only from the node that the
-//! connection proved.
+//! Handles requests from other nodes. A vote or append request is only accepted from the node that
+//! was authenticated on the connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::net::server::{Handler, ResponseFuture};
 use crate::raft_types::TypeConfig;
 use crate::records::{Ballot, LogPosition};
 
-/// The server's view of the node.
+/// The request handler that the server uses for this node.
 pub(crate) struct NodeHandler(pub(crate) Arc<Core>);
 
 impl Handler for NodeHandler {
@@ -30,14 +30,14 @@ impl Handler for NodeHandler {
         let core = Arc::clone(&self.0);
         Box::pin(async move {
             match request {
-                Request::Append(append) => take_append(&core, from, append).await,
-                Request::Vote { ballot, last } => take_vote(&core, from, ballot, last).await,
-                Request::Snapshot(piece) => take_piece(&core, from, piece).await,
+                Request::Append(append) => handle_append(&core, from, append).await,
+                Request::Vote { ballot, last } => handle_vote(&core, from, ballot, last).await,
+                Request::Snapshot(piece) => handle_snapshot_piece(&core, from, piece).await,
                 Request::Propose { command, timeout_ms } => {
-                    take_proposal(&core, command, timeout_ms).await
+                    handle_proposal(&core, command, timeout_ms).await
                 }
-                Request::ReadIndex => take_read(&core).await,
-                Request::Change(change) => take_change(&core, change).await,
+                Request::ReadIndex => handle_read_index(&core).await,
+                Request::Change(change) => handle_membership_change(&core, change).await,
             }
         })
     }
@@ -53,40 +53,41 @@ impl Handler for NodeHandler {
 
 const STOPPED: Response = Response::Refused(RequestRefusal::Stopped);
 
-/// A leader or candidate has to be the one who speaks.
-fn in_own_name(from: NodeId, ballot: Ballot) -> bool {
+/// Returns whether the leader or candidate named in the ballot is the node that sent the request.
+fn is_sent_by_ballot_owner(from: NodeId, ballot: Ballot) -> bool {
     let own = from.0 == ballot.node;
     if !own {
-        tracing::warn!(%from, claimed = ballot.node, "node speaks in the name of another");
+        tracing::warn!(%from, claimed = ballot.node, "node sent a request on behalf of another \
+            node");
     }
     own
 }
 
-async fn take_append(core: &Core, from: NodeId, append: Append) -> Response {
-    if !in_own_name(from, append.ballot()) {
+async fn handle_append(core: &Core, from: NodeId, append: Append) -> Response {
+    if !is_sent_by_ballot_owner(from, append.ballot()) {
         return STOPPED;
     }
     let answered = core.raft.append_entries(append.into()).await;
     answered.map_or(STOPPED, |answer| Response::Append(answer.into()))
 }
 
-async fn take_vote(
+async fn handle_vote(
     core: &Core,
     from: NodeId,
     ballot: Ballot,
     last: Option<LogPosition>,
 ) -> Response {
-    if !in_own_name(from, ballot) {
+    if !is_sent_by_ballot_owner(from, ballot) {
         return STOPPED;
     }
     let request = VoteRequest::new(Vote::from(ballot), last.map(LogId::from));
     core.raft.vote(request).await.map_or(STOPPED, Response::from)
 }
 
-async fn take_piece(core: &Core, from: NodeId, piece: SnapshotPiece) -> Response {
+async fn handle_snapshot_piece(core: &Core, from: NodeId, piece: SnapshotPiece) -> Response {
     let end = usize::try_from(piece.offset).ok().and_then(|at| at.checked_add(piece.data.0.len()));
     let bounded = end.is_some_and(|end| end <= SNAPSHOT_BYTES_MAX);
-    if !bounded || !in_own_name(from, piece.ballot()) {
+    if !bounded || !is_sent_by_ballot_owner(from, piece.ballot()) {
         return STOPPED;
     }
     let request = InstallSnapshotRequest::<TypeConfig>::from(piece);
@@ -97,7 +98,7 @@ async fn take_piece(core: &Core, from: NodeId, piece: SnapshotPiece) -> Response
     }
 }
 
-async fn take_proposal(core: &Core, command: Blob, timeout_ms: u64) -> Response {
+async fn handle_proposal(core: &Core, command: Blob, timeout_ms: u64) -> Response {
     let timeout = Duration::from_millis(timeout_ms.min(core.options.config.propose_timeout_ms));
     match core.propose_here(command.0, Instant::now() + timeout).await {
         Ok(outcome) => Response::Outcome(Blob(outcome)),
@@ -105,7 +106,7 @@ async fn take_proposal(core: &Core, command: Blob, timeout_ms: u64) -> Response 
     }
 }
 
-async fn take_read(core: &Core) -> Response {
+async fn handle_read_index(core: &Core) -> Response {
     let timeout = Duration::from_millis(core.options.config.read_timeout_ms);
     match core.read_index_here(Instant::now() + timeout).await {
         Some(index) => Response::ReadIndex(index),
@@ -113,6 +114,6 @@ async fn take_read(core: &Core) -> Response {
     }
 }
 
-async fn take_change(core: &Core, change: MembershipChange) -> Response {
+async fn handle_membership_change(core: &Core, change: MembershipChange) -> Response {
     Response::Changed(core.change_here(change).await)
 }

@@ -1,6 +1,7 @@
-//! The Raft glue of the control plane: a replicated [`Machine`] behind a narrow handle,
-//! [`ControlPlane`]. openraft is an implementation detail: no type of it is public, and nothing
-//! of it is on disk or on the wire. What is replicated is decided elsewhere (`consensus/control`).
+//! Raft replication for the control plane: a replicated [`Machine`] behind a small handle,
+//! [`ControlPlane`]. openraft is an implementation detail; its types appear neither in the public
+//! API nor in the disk and network formats. The replicated state machine is defined in
+//! `consensus/control`.
 
 mod batcher;
 mod codec;
@@ -12,7 +13,6 @@ mod core;
 mod error;
 mod files;
 mod handler;
-mod heartbeats;
 pub mod limits;
 mod log;
 mod log_store;

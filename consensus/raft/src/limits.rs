@@ -1,71 +1,74 @@
-//! Limits and sizes of the control plane's log, network and batching, and their relations
-//! (LIM-1). What an operator may change is in `config`.
+//! Limits and sizes of the control plane's log, network and batching, and the relations between
+//! them (LIM-1). Operator-configurable settings are in `config`.
 
-/// Bytes of one encoded command, at most; past it callers get `TooLarge`.
+/// Maximum size of an encoded command, in bytes. Larger commands fail with `TooLarge`.
 pub const COMMAND_BYTES_MAX: usize = 64 << 10;
-/// Commands in one Raft entry, at most.
+/// Maximum number of commands in one Raft entry.
 pub const BATCH_COMMANDS_MAX: usize = 1_024;
-/// Bytes of commands in one Raft entry, at most.
+/// Maximum total size of the commands in one Raft entry, in bytes.
 pub const BATCH_BYTES_MAX: usize = 512 << 10;
-/// Proposals that wait on one node, at most; past it callers get `Overloaded`.
+/// Maximum number of queued proposals on one node. Further proposals fail with `Overloaded`.
 pub const PROPOSALS_MAX: usize = 4_096;
-/// Calls (proposals, reads, questions) under way on one node, and as many more that wait, at
-/// most; past it `Overloaded`.
+/// Maximum number of calls (proposals, reads and queries) in progress on one node. An equal number
+/// of calls can wait in a queue; further calls fail with `Overloaded`.
 pub const CALLS_MAX: usize = 8_192;
-/// Delay that an overloaded caller is told to wait, in milliseconds.
+/// The retry delay returned with `Overloaded`, in milliseconds.
 pub const RETRY_AFTER_MS: u64 = 20;
-/// Pause before a proposal looks for the leader again, in milliseconds.
+/// The delay before a proposal retries to find the leader, in milliseconds.
 pub const LEADER_RETRY_PAUSE_MS: u64 = 25;
 
-/// Bytes of entries in one replication message, at most; one larger entry still goes alone.
+/// Maximum total size of the entries in one replication message, in bytes. A larger entry is sent
+/// on its own.
 pub const APPEND_BYTES_MAX: usize = 1 << 20;
-/// Entries in one replication message, at most.
+/// Maximum number of entries in one replication message.
 pub const APPEND_ENTRIES_MAX: u64 = 256;
-/// Bytes of one frame on the wire, at most; a longer one ends the connection.
+/// Maximum size of a network frame, in bytes. A larger frame closes the connection.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;
-/// Bytes of one piece of a snapshot on the wire.
+/// The size of a snapshot chunk on the network, in bytes.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 << 10;
-/// Bytes of a snapshot, at most; a machine has to bound its state below this.
+/// Maximum size of a snapshot, in bytes. A state machine must keep its state below this size.
 pub const SNAPSHOT_BYTES_MAX: usize = 256 << 20;
-/// Time to send and take in one piece of a snapshot, in milliseconds.
+/// The timeout for sending and processing one snapshot chunk, in milliseconds.
 pub const SNAPSHOT_CHUNK_TIMEOUT_MS: u64 = 10_000;
 
-/// Requests of one connection that are worked on at once, at most.
+/// Maximum number of requests processed concurrently per connection.
 pub const CONNECTION_REQUESTS_MAX: usize = 1_024;
-/// Requests that wait for a connection to a peer, at most.
+/// Maximum number of requests queued for the connection to a peer.
 pub const PEER_QUEUE_MAX: usize = 1_024;
-/// Requests sent to a peer and not answered yet, at most.
+/// Maximum number of requests sent to a peer that are awaiting a response.
 pub const PEER_PENDING_MAX: usize = 4_096;
-/// Connections accepted at once, at most.
+/// Maximum number of concurrent inbound connections.
 pub const CONNECTIONS_MAX: usize = 64;
-/// Time to connect and say hello, in milliseconds.
+/// The timeout for connecting and completing the handshake, in milliseconds.
 pub const HELLO_TIMEOUT_MS: u64 = 2_000;
-/// Pause after a failed connection, in milliseconds; doubles up to the maximum.
+/// The initial backoff after a failed connection attempt, in milliseconds. It doubles up to the
+/// maximum.
 pub const RECONNECT_PAUSE_MS: u64 = 50;
-/// Longest pause between two tries to connect, in milliseconds.
+/// Maximum backoff between connection attempts, in milliseconds.
 pub const RECONNECT_PAUSE_MS_MAX: u64 = 1_000;
-/// A connection with requests open and nothing heard for this long is closed, in milliseconds.
+/// A connection with outstanding requests is closed if it receives nothing for this many
+/// milliseconds.
 pub const SILENCE_MS_MAX: u64 = 2_000;
-/// Pause after the transport failed to accept, in milliseconds.
+/// The delay after the transport fails to accept a connection, in milliseconds.
 pub const ACCEPT_RETRY_PAUSE_MS: u64 = 100;
 
-/// Alignment of blocks in the log, in bytes: no write touches a page that holds an acknowledged
-/// block.
+/// The alignment of log blocks, in bytes, which ensures that no write touches a page containing an
+/// acknowledged block.
 pub const BLOCK_ALIGNMENT_BYTES: usize = 4_096;
-/// Bytes of entries kept in memory beside the log, at most.
+/// Maximum total size of the log entries cached in memory, in bytes.
 pub const LOG_CACHE_BYTES_MAX: usize = 16 << 20;
-/// Jobs that wait for a disk thread, at most.
+/// Maximum number of jobs queued for a disk thread.
 pub const DISK_JOBS_MAX: usize = 16;
-/// Ids of nodes that the cluster remembers for ever, at most.
+/// Maximum number of node ids that the cluster records permanently.
 pub const KNOWN_NODES_MAX: usize = 65_536;
-/// Voters, at most.
+/// Maximum number of voters.
 pub const VOTERS_MAX: usize = 5;
-/// Members (voters and learners), at most.
+/// Maximum number of members (voters and learners).
 pub const MEMBERS_MAX: usize = 128;
-/// Entries that a learner may lag behind when it becomes a voter, at most.
+/// Maximum lag, in entries, of a learner that is being promoted to voter.
 pub const PROMOTION_LAG_ENTRIES_MAX: u64 = 64;
-/// How often a node looks after unfinished membership changes and the size of its log, in
-/// milliseconds.
+/// The interval at which a node checks for unfinished membership changes and checks its log size,
+/// in milliseconds.
 pub const MAINTENANCE_INTERVAL_MS: u64 = 500;
 
 const _: () = assert!(COMMAND_BYTES_MAX < BATCH_BYTES_MAX);

@@ -1,6 +1,6 @@
-//! The log on disk: append-only segments of checked blocks. Truncations and purges are blocks
-//! too, so nothing that was acknowledged is ever overwritten. Votes are in `files`; what openraft
-//! wants of a log is in `log_store`.
+//! The on-disk Raft log: append-only segments of checksummed blocks. Truncations and purges are
+//! also written as blocks, so acknowledged data is never overwritten. Votes are in `files`, and the
+//! openraft storage traits are implemented in `log_store`.
 
 mod block;
 mod index;
@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use node_env::{Disk, DiskError, DiskFile, DiskOperation, OpenMode, always};
+use schema_env::{Disk, DiskError, DiskFile, DiskOperation, OpenMode, always};
 
-use self::block::{BlockBody, BlockDraft};
+use self::block::{BlockBody, PendingBlock};
 use self::index::{EntrySlot, Index};
 use self::writer::{BlockWriter, file_name};
 use crate::codec;
@@ -26,17 +26,17 @@ use crate::error::StartError;
 use crate::files::{ProgressFile, ProgressNote};
 use crate::records::{EntryRecord, LogPosition};
 
-pub(crate) use self::writer::number_of as segment_number;
+pub(crate) use self::writer::parse_segment_number as segment_number;
 
 /// Length of the only segment of an empty log, in bytes.
 pub(crate) const EMPTY_BYTES: u64 = crate::limits::BLOCK_ALIGNMENT_BYTES as u64;
 
-/// Makes an empty log.
+/// Creates an empty log.
 pub(crate) fn create(disk: &Arc<dyn Disk>, directory: &Path, log_id: u64) -> Result<(), DiskError> {
     BlockWriter::create(Arc::clone(disk), directory, log_id)
 }
 
-/// The log of one node. Every change is durable when its method returns.
+/// The log of one node. Every change is durable by the time its method returns.
 pub(crate) struct Log {
     directory: PathBuf,
     index: Index,
@@ -47,14 +47,14 @@ pub(crate) struct Log {
     lowest_segment: u64,
 }
 
-/// An entry to read: from memory, or from a file.
+/// The location of an entry to read: in memory or in a file.
 pub(crate) enum EntryRead {
     Bytes(Arc<[u8]>),
     Stored { file: Arc<dyn DiskFile>, slot: EntrySlot },
 }
 
 impl Log {
-    /// Opens the log of a directory.
+    /// Opens the log in a directory.
     pub(crate) fn open(
         disk: &Arc<dyn Disk>,
         directory: &Path,
@@ -90,12 +90,13 @@ impl Log {
         self.index.purged
     }
 
-    /// Bytes of all entries.
+    /// Returns the total size of all entries, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.index.bytes()
     }
 
-    /// Last entry that was noted as committed, if it is still what the log has there.
+    /// Returns the last entry recorded as committed, provided that the log still contains that
+    /// entry.
     pub(crate) fn committed(&self) -> Option<LogPosition> {
         self.committed.filter(|committed| {
             let present = self.index.get(committed.index);
@@ -103,16 +104,17 @@ impl Log {
         })
     }
 
-    /// Appends entries behind the last one.
+    /// Appends entries to the end of the log.
     pub(crate) fn append(&mut self, records: &[EntryRecord]) -> Result<(), DiskError> {
         if records.is_empty() {
             return Ok(());
         }
         let follows = (self.index.next..).zip(records).all(|(i, r)| r.position.index == i);
         if !follows {
-            return Err(self.refused(&"entries do not follow the log"));
+            return Err(self.invalid_write_error(&"entry indexes do not continue the log"));
         }
-        let (draft, stored) = BlockDraft::entries(records).map_err(|error| self.refused(&error))?;
+        let (draft, stored) =
+            PendingBlock::entries(records).map_err(|error| self.invalid_write_error(&error))?;
         self.put(&draft, &BlockBody::Entries(stored.clone()))?;
         for entry in stored {
             let bytes = &draft.payload[entry.offset..entry.offset + entry.length];
@@ -121,18 +123,19 @@ impl Log {
         Ok(())
     }
 
-    /// Voids the entries from this index on.
+    /// Discards the entries from index `from` onwards.
     pub(crate) fn truncate(&mut self, from: u64) -> Result<(), DiskError> {
         if self.purged().is_some_and(|purged| from <= purged.index) {
-            return Err(self.refused(&"purged entries are truncated"));
+            return Err(self.invalid_write_error(&"cannot truncate purged entries"));
         }
-        self.put(&BlockDraft::truncate(from), &BlockBody::Truncate { from })
+        self.put(&PendingBlock::truncate(from), &BlockBody::Truncate { from })
     }
 
-    /// Gives up the entries up to this one, which a snapshot holds, and removes segments that
-    /// hold nothing else. The log may end before it.
+    /// Discards the entries up to and including `through`, which a snapshot covers, and deletes
+    /// segments that contain no other entries. `through` may be beyond the end of the log.
     pub(crate) fn purge(&mut self, through: LogPosition) -> Result<(), DiskError> {
-        let draft = BlockDraft::purge(through).map_err(|error| self.refused(&error))?;
+        let draft =
+            PendingBlock::purge(through).map_err(|error| self.invalid_write_error(&error))?;
         self.put(&draft, &BlockBody::Purge { through })?;
         let lowest = self.index.lowest_segment().unwrap_or(self.writer.segment);
         self.writer.remove_below(lowest, self.lowest_segment)?;
@@ -141,9 +144,9 @@ impl Log {
         Ok(())
     }
 
-    /// Notes what is committed and how far the log is durable. Not synced: a note that is lost
-    /// costs nothing.
-    pub(crate) fn note_committed(
+    /// Records the committed position and the last durable block in the progress note. The note is
+    /// not synced, because losing it is harmless.
+    pub(crate) fn record_committed(
         &mut self,
         committed: Option<LogPosition>,
     ) -> Result<(), DiskError> {
@@ -151,8 +154,8 @@ impl Log {
         self.note.write(ProgressNote { sequence: self.writer.last_sequence(), committed })
     }
 
-    /// Entries from `start` to before `end`, until `bytes_max` are reached; at least one when
-    /// there is one.
+    /// Locates the entries in `start..end`, up to a total of `bytes_max`. Returns at least one
+    /// entry if any exists.
     pub(crate) fn find(&self, start: u64, end: u64, bytes_max: usize) -> Vec<EntryRead> {
         let mut found = Vec::new();
         let mut bytes = 0;
@@ -170,19 +173,19 @@ impl Log {
         found
     }
 
-    fn put(&mut self, draft: &BlockDraft, body: &BlockBody) -> Result<(), DiskError> {
+    fn put(&mut self, draft: &PendingBlock, body: &BlockBody) -> Result<(), DiskError> {
         let (purged, next) = (self.index.purged, self.index.next);
         let before = self.writer.segment;
         let written = self.writer.append(draft, purged, next)?;
         if written.segment != before || !self.files.contains_key(&written.segment) {
             self.files.insert(written.segment, self.writer.file());
         }
-        let followed = self.index.follow(body, written.segment, written.payload_at);
-        always!(followed.is_ok(), "DET-1", "a written block does not follow the log");
-        followed.map_err(|impossible| self.refused(&impossible.0))
+        let followed = self.index.apply_block(body, written.segment, written.payload_at);
+        always!(followed.is_ok(), "DET-1", "a written block does not continue the log");
+        followed.map_err(|impossible| self.invalid_write_error(&impossible.0))
     }
 
-    fn refused(&self, reason: &dyn std::fmt::Display) -> DiskError {
+    fn invalid_write_error(&self, reason: &dyn std::fmt::Display) -> DiskError {
         tracing::error!(%reason, "log entry cannot be written");
         DiskError::Io {
             operation: DiskOperation::Write,
@@ -193,7 +196,7 @@ impl Log {
 }
 
 impl EntryRead {
-    /// The entry, read and checked.
+    /// Reads and verifies the entry.
     pub(crate) fn read(&self) -> Result<EntryRecord, String> {
         match self {
             Self::Bytes(bytes) => codec::decode(bytes).map_err(|error| error.to_string()),

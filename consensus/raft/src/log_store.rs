@@ -1,6 +1,6 @@
-//! The log and the vote behind openraft's storage traits. Every write is done by the disk thread
-//! and is durable before it is reported; the first failure stops the node (a sync is never
-//! retried).
+//! Implements openraft's storage traits for the log and the vote. The disk thread performs every
+//! write and makes it durable before reporting completion. The first failure stops the node; a sync
+//! is never retried.
 
 use std::fmt::Debug;
 use std::io;
@@ -8,12 +8,12 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use node_env::DiskError;
 use openraft::entry::EntryPayload;
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{
     ErrorSubject, ErrorVerb, LogId, LogState, OptionalSend, RaftLogReader, StorageError, Vote,
 };
+use schema_env::DiskError;
 use tokio::sync::watch;
 
 use crate::error::StopReason;
@@ -26,17 +26,17 @@ use crate::stop::StopCell;
 use crate::storage::{SharedLog, SharedVote};
 use crate::worker::DiskWorker;
 
-/// Clones share the log.
+/// The log storage used by openraft. Clones share the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     log: SharedLog,
     vote: SharedVote,
     ballot: Arc<Mutex<Ballot>>,
-    /// How far the stored snapshot reaches.
+    /// The last log position covered by the stored snapshot.
     snapshot: watch::Receiver<Option<LogPosition>>,
     worker: DiskWorker,
     stop: StopCell,
-    /// Bytes of all entries, for those who decide on snapshots.
+    /// The total size of all entries in bytes, used to trigger snapshots.
     bytes: Arc<AtomicU64>,
     appended_blocks: Arc<AtomicU64>,
 }
@@ -62,12 +62,12 @@ impl LogStore {
         }
     }
 
-    /// Bytes of all entries in the log.
+    /// Returns the total size of all entries in the log, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// How often entries were appended since the node started: one sync each.
+    /// Returns the number of appends since the node started. Each append costs one sync.
     pub(crate) fn appends(&self) -> u64 {
         self.appended_blocks.load(Ordering::Relaxed)
     }
@@ -76,7 +76,7 @@ impl LogStore {
         lock(&self.log)
     }
 
-    /// Has the disk thread change the log.
+    /// Applies a change to the log on the disk thread.
     async fn change(
         &self,
         subject: ErrorSubject<u64>,
@@ -93,15 +93,18 @@ impl LogStore {
         });
         match done.await {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(error)) => Err(self.failed(subject, verb, &error.to_string())),
-            Err(gone) => Err(self.failed(subject, verb, &gone.to_string())),
+            Ok(Err(error)) => Err(self.stop_with_error(subject, verb, &error.to_string())),
+            Err(gone) => Err(self.stop_with_error(subject, verb, &gone.to_string())),
         }
     }
 
-    /// Waits until the stored snapshot holds the entries up to this one. openraft takes in a
-    /// snapshot and purges the log at the same time: a node whose power went between the two would
-    /// have neither, and never start again.
-    async fn held_by_snapshot(&self, through: LogPosition) -> Result<(), StorageError<u64>> {
+    /// Waits until the stored snapshot covers the entries up to `through`. openraft installs a
+    /// snapshot and purges the log concurrently. If the purge finished first and the power then
+    /// failed, the node would have neither the entries nor the snapshot and could never restart.
+    async fn wait_for_covering_snapshot(
+        &self,
+        through: LogPosition,
+    ) -> Result<(), StorageError<u64>> {
         let mut snapshot = self.snapshot.clone();
         let holds =
             |last: &Option<LogPosition>| last.is_some_and(|last| last.index >= through.index);
@@ -109,15 +112,15 @@ impl LogStore {
             held = snapshot.wait_for(holds) => held.is_ok(),
             _ = self.stop.stopped() => false,
         };
-        let reason = "no snapshot holds what is to be purged";
+        let reason = "no snapshot covers the entries to be purged";
         if is_held {
             Ok(())
         } else {
-            Err(self.failed(ErrorSubject::Logs, ErrorVerb::Delete, reason))
+            Err(self.stop_with_error(ErrorSubject::Logs, ErrorVerb::Delete, reason))
         }
     }
 
-    fn failed(
+    fn stop_with_error(
         &self,
         subject: ErrorSubject<u64>,
         verb: ErrorVerb,
@@ -127,7 +130,7 @@ impl LogStore {
         storage_error(subject, verb, reason)
     }
 
-    #[expect(clippy::result_large_err, reason = "the error is openraft's")]
+    #[expect(clippy::result_large_err, reason = "the error type is defined by openraft")]
     fn read(
         &self,
         start: u64,
@@ -138,7 +141,7 @@ impl LogStore {
         let records: Result<Vec<EntryRecord>, String> = found.iter().map(EntryRead::read).collect();
         match records {
             Ok(records) => Ok(records.into_iter().map(Entry::from).collect()),
-            Err(reason) => Err(self.failed(ErrorSubject::Logs, ErrorVerb::Read, &reason)),
+            Err(reason) => Err(self.stop_with_error(ErrorSubject::Logs, ErrorVerb::Read, &reason)),
         }
     }
 }
@@ -197,7 +200,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_vote(&mut self, vote: &Vote<u64>) -> Result<(), StorageError<u64>> {
         let ballot = Ballot::from(*vote);
         let file = Arc::clone(&self.vote);
-        let failed = |reason: String| self.failed(ErrorSubject::Vote, ErrorVerb::Write, &reason);
+        let failed =
+            |reason: String| self.stop_with_error(ErrorSubject::Vote, ErrorVerb::Write, &reason);
         let written = self.worker.run(move || lock(&file).write(ballot)).await;
         written.map_err(|gone| failed(gone.to_string()))?.map_err(|e| failed(e.to_string()))?;
         *lock(&self.ballot) = ballot;
@@ -214,8 +218,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         committed: Option<LogId<u64>>,
     ) -> Result<(), StorageError<u64>> {
         let committed = committed.map(LogPosition::from);
-        self.change(ErrorSubject::Logs, ErrorVerb::Write, move |log| log.note_committed(committed))
-            .await
+        self.change(ErrorSubject::Logs, ErrorVerb::Write, move |log| {
+            log.record_committed(committed)
+        })
+        .await
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId<u64>>, StorageError<u64>> {
@@ -261,7 +267,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn purge(&mut self, log_id: LogId<u64>) -> Result<(), StorageError<u64>> {
         let through = LogPosition::from(log_id);
-        self.held_by_snapshot(through).await?;
+        self.wait_for_covering_snapshot(through).await?;
         self.change(ErrorSubject::Logs, ErrorVerb::Delete, move |log| log.purge(through)).await
     }
 }
@@ -272,15 +278,15 @@ mod tests {
     use std::path::Path;
     use std::task::{Context, Poll, Waker};
 
-    use node_env::Disk;
-    use node_env::fake::FakeDisk;
+    use schema_env::Disk;
+    use schema_env::fake::FakeDisk;
 
     use super::*;
     use crate::config::Execution;
     use crate::log;
 
     #[test]
-    fn nothing_is_purged_before_a_stored_snapshot_holds_it() {
+    fn entries_are_not_purged_until_a_stored_snapshot_covers_them() {
         let fake = FakeDisk::new(1);
         let directory = Path::new("/raft");
         fake.create_dir(directory).unwrap();

@@ -1,5 +1,5 @@
-//! What is replicated: a pure state machine, seen through [`Machine`], and its type-erased form
-//! inside this crate. No Raft here.
+//! The [`Machine`] trait for the replicated state machine, and its type-erased form used within
+//! this crate. This module contains no Raft logic.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -8,50 +8,53 @@ use serde::de::DeserializeOwned;
 
 use crate::codec;
 
-/// Why the bytes of a snapshot are not a state of this machine.
+/// An error from restoring a state machine from a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("snapshot does not fit this machine: {reason}")]
+#[error("snapshot is not valid for this state machine: {reason}")]
 pub struct RestoreError {
-    /// What is wrong; no patient data.
+    /// A description of the fault. Contains no patient data.
     pub reason: String,
 }
 
-/// A deterministic state machine. `apply` reads no clock, does no I/O and draws no randomness:
-/// the same commands in the same order give the same state and outcomes on every node (DET-1,
-/// TIME-1). A command is validated again in `apply`, because what held when it was proposed may
-/// not hold when it is committed.
+/// A deterministic state machine. `apply` must not use a clock, I/O or randomness, so that the same
+/// commands in the same order produce the same state and outcomes on every node (DET-1, TIME-1).
+/// `apply` must validate each command again, because the state may have changed since it was
+/// proposed.
 pub trait Machine: Sized + Send + 'static {
-    /// What is proposed. Its encoded form is at most
+    /// The type of the proposed commands. An encoded command is limited to
     /// [`COMMAND_BYTES_MAX`](crate::limits::COMMAND_BYTES_MAX) bytes.
     type Command: Serialize + DeserializeOwned + Send + 'static;
-    /// What applying a command answers, refusals included.
+    /// The result of applying a command, including rejections.
     type Outcome: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Applies one committed command. Commands that shared an entry share its index and are
+    /// Applies one committed command. Commands in the same log entry share its index and are
     /// applied in order.
     fn apply(&mut self, index: u64, command: Self::Command) -> Self::Outcome;
 
-    /// The whole state as bytes, below [`SNAPSHOT_BYTES_MAX`](crate::limits::SNAPSHOT_BYTES_MAX).
+    /// Serialises the entire state. The result must be smaller than
+    /// [`SNAPSHOT_BYTES_MAX`](crate::limits::SNAPSHOT_BYTES_MAX).
     fn snapshot(&self) -> Vec<u8>;
 
-    /// The state that [`Machine::snapshot`] wrote.
+    /// Restores a state from the output of [`Machine::snapshot`].
     ///
     /// # Errors
-    /// [`RestoreError`] when the bytes are not such a state, for example of a newer version.
+    /// Returns [`RestoreError`] if the bytes are not a valid state, for example because a later
+    /// release wrote them.
     fn restore(bytes: &[u8]) -> Result<Self, RestoreError>;
 }
 
-/// A machine without its types: commands and outcomes are bytes.
+/// A type-erased state machine whose commands and outcomes are bytes.
 pub(crate) trait ErasedMachine: Send + Sync + 'static {
-    /// Applies an encoded command; nothing when this version cannot read it.
+    /// Applies an encoded command. Returns `None` if this release cannot decode it.
     fn apply(&self, index: u64, command: &[u8]) -> Option<Vec<u8>>;
-    /// Whether this version can read the command.
+    /// Returns whether this release can decode the command.
     fn understands(&self, command: &[u8]) -> bool;
     fn snapshot(&self) -> Vec<u8>;
     fn restore(&self, bytes: &[u8]) -> Result<(), RestoreError>;
 }
 
-/// The machine that the handle reads and the state machine task writes.
+/// The state machine, shared between the handle, which reads it, and the state machine task, which
+/// writes it.
 pub(crate) struct SharedMachine<M>(Arc<Mutex<M>>);
 
 impl<M> Clone for SharedMachine<M> {

@@ -1,6 +1,6 @@
-//! Who belongs to the cluster: learners are added, voters chosen among them, members removed. One
-//! change at a time; openraft 0.9 leaves a change half done when its leader falls, so whoever
-//! leads finishes it.
+//! Cluster membership changes: adding learners, selecting voters and removing members. Only one
+//! change runs at a time. openraft 0.9 leaves a change incomplete if the leader fails, so the
+//! current leader completes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ use crate::raft_types::{Member, Metrics};
 type WriteError = RaftError<u64, ClientWriteError<u64, Member>>;
 
 impl Core {
-    /// Makes a new cluster of this node alone.
+    /// Creates a new cluster that consists of only this node.
     pub(crate) async fn initialize(&self) -> Result<(), MembershipError> {
         let address = self.options.address.clone();
         let member = Member { address, incarnation: self.me.incarnation };
@@ -39,7 +39,7 @@ impl Core {
         }
     }
 
-    /// Changes the membership, here or at the leader.
+    /// Changes the membership locally, or forwards the change to the leader.
     pub(crate) async fn change(&self, change: MembershipChange) -> Result<(), MembershipError> {
         let deadline = self.propose_deadline();
         loop {
@@ -57,13 +57,14 @@ impl Core {
                 }
                 LeaderLocation::Unknown => Err(MembershipError::NotLeader),
             };
-            if changed != Err(MembershipError::NotLeader) || !self.pause(deadline).await {
+            if changed != Err(MembershipError::NotLeader) || !self.wait_before_retry(deadline).await
+            {
                 return changed;
             }
         }
     }
 
-    /// Changes the membership if this node leads.
+    /// Changes the membership if this node is the leader.
     pub(crate) async fn change_here(
         &self,
         change: MembershipChange,
@@ -87,13 +88,13 @@ impl Core {
         done.unwrap_or(Err(MembershipError::OutcomeUnknown))
     }
 
-    /// Finishes a change of the voters that was left half done, if this node leads.
-    pub(crate) async fn finish_left_change(&self) {
+    /// Completes an interrupted change of voters, if this node is the leader.
+    pub(crate) async fn finish_interrupted_change(&self) {
         let Ok(_alone) = self.changing.try_lock() else { return };
         let work = self.finish_change();
         let done = tokio::time::timeout_at(self.propose_deadline(), work).await;
         if let Ok(Err(error)) = done {
-            tracing::debug!(%error, "change of the voters stays unfinished for now");
+            tracing::debug!(%error, "could not complete the voter change yet");
         }
     }
 
@@ -108,16 +109,16 @@ impl Core {
 
     async fn write(&self, change: ChangeMembers<u64, Member>) -> Result<(), MembershipError> {
         let written = self.raft.change_membership(change, true).await;
-        written.map(|_response| ()).map_err(|error| refusal_of(&error))
+        written.map(|_response| ()).map_err(|error| to_membership_error(&error))
     }
 
     async fn add_learner(&self, node: u64, address: String) -> Result<(), MembershipError> {
-        let found = match self.peers.ask(NodeId(node), &address).await {
+        let found = match self.peers.fetch_incarnation(NodeId(node), &address).await {
             Ok(incarnation) => incarnation,
             Err(HelloError::IdReused(reused)) => return Err(reused.into()),
             Err(error) => return Err(MembershipError::Unreachable { reason: error.to_string() }),
         };
-        let known = self.state_machine.known();
+        let known = self.state_machine.known_incarnations();
         if let Some(&known) = known.get(&node).filter(|known| **known != found) {
             return Err(IdReused { node, known, found }.into());
         }
@@ -126,7 +127,8 @@ impl Core {
         let member = Member { address, incarnation: found };
         match membership.get_node(&node) {
             Some(present) if *present == member => Ok(()),
-            // The same disk at another address.
+            // The node is already a member with the same disk incarnation, so only update its
+            // address.
             Some(_moved) => {
                 self.write(ChangeMembers::SetNodes(BTreeMap::from([(node, member)]))).await
             }
@@ -154,19 +156,22 @@ impl Core {
         self.write(ChangeMembers::ReplaceAllVoters(voters)).await
     }
 
-    /// A voter that lags would hold up every commit that needs it.
+    /// Waits for the new voters to catch up, because a lagging voter would delay every commit that
+    /// needs it.
     async fn wait_for_learners(
         &self,
         voters: &BTreeSet<u64>,
         deadline: Instant,
     ) -> Result<(), MembershipError> {
-        // The change itself needs time too.
+        // Leave half of the remaining time for the change itself.
         let patience = deadline.saturating_duration_since(Instant::now()) / 2;
         let until = Instant::now() + patience;
         loop {
             let metrics = self.metrics();
-            let Some((node, entries)) = lagging(&metrics, voters) else { return Ok(()) };
-            if !self.pause(until).await {
+            let Some((node, entries)) = first_lagging_voter(&metrics, voters) else {
+                return Ok(());
+            };
+            if !self.wait_before_retry(until).await {
                 return Err(MembershipError::Lags { node, entries });
             }
         }
@@ -185,8 +190,8 @@ impl Core {
     }
 }
 
-/// The first of these nodes that lags too far behind, and by how many entries.
-fn lagging(metrics: &Metrics, voters: &BTreeSet<u64>) -> Option<(u64, u64)> {
+/// Returns the first of these nodes that lags too far behind, and its lag in entries.
+fn first_lagging_voter(metrics: &Metrics, voters: &BTreeSet<u64>) -> Option<(u64, u64)> {
     let replication = metrics.replication.as_ref()?;
     let next = metrics.last_log_index.map_or(0, |last| last + 1);
     voters.iter().filter(|&&node| node != metrics.id).find_map(|node| {
@@ -196,10 +201,11 @@ fn lagging(metrics: &Metrics, voters: &BTreeSet<u64>) -> Option<(u64, u64)> {
     })
 }
 
-fn refusal_of(error: &WriteError) -> MembershipError {
+fn to_membership_error(error: &WriteError) -> MembershipError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => {
-            // It may have been taken and replaced: openraft does not tell the two apart.
+            // The entry may have been appended and then overwritten. openraft does not distinguish
+            // this from a rejection.
             MembershipError::OutcomeUnknown
         }
         RaftError::APIError(ClientWriteError::ChangeMembershipError(refused)) => match refused {

@@ -1,5 +1,6 @@
-//! The wire between nodes: frames, hello, requests and answers, one connection per direction and
-//! pair. Streams come from `transport`; what requests do is decided by the handler of the server.
+//! The network protocol between nodes: frames, the handshake, requests and responses, with one
+//! connection per pair of nodes and direction. `transport` provides the streams, and the server's
+//! handler processes the requests.
 
 pub(crate) mod client;
 pub(crate) mod frame;

@@ -1,4 +1,4 @@
-//! Raft's messages over the connections of `net`, behind openraft's network traits.
+//! Implements openraft's network traits using the connections in `net`.
 
 use std::io;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ use crate::raft_types::{Member, TypeConfig};
 
 type Failure<E = openraft::error::Infallible> = RPCError<u64, Member, RaftError<u64, E>>;
 
-/// Makes the clients that openraft asks for; they share the connections.
+/// The factory for openraft's network clients, which share the connections.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) peers: Arc<Peers>,
 }
 
-/// The way to one node.
+/// The network client for one peer.
 pub(crate) struct PeerNetwork {
     peers: Arc<Peers>,
     to: PeerAddress,
@@ -67,8 +67,9 @@ impl PeerNetwork {
     }
 }
 
-fn unexpected<E: std::error::Error>() -> Failure<E> {
-    let error = io::Error::new(io::ErrorKind::InvalidData, "refused or unexpected answer");
+fn unexpected_response<E: std::error::Error>() -> Failure<E> {
+    let error =
+        io::Error::new(io::ErrorKind::InvalidData, "request rejected or unexpected response");
     RPCError::Network(NetworkError::new(&error))
 }
 
@@ -80,7 +81,7 @@ impl RaftNetwork<TypeConfig> for PeerNetwork {
     ) -> Result<AppendEntriesResponse<u64>, Failure> {
         let request = Request::Append(Append::from(rpc));
         let Response::Append(appended) = self.call(&request, option.hard_ttl()).await? else {
-            return Err(unexpected());
+            return Err(unexpected_response());
         };
         Ok(appended.into())
     }
@@ -99,7 +100,9 @@ impl RaftNetwork<TypeConfig> for PeerNetwork {
             let error = RaftError::APIError(mismatch.into());
             return Err(RPCError::RemoteError(RemoteError::new(self.to.node.0, error)));
         }
-        let Response::SnapshotTaken { ballot } = response else { return Err(unexpected()) };
+        let Response::SnapshotTaken { ballot } = response else {
+            return Err(unexpected_response());
+        };
         Ok(InstallSnapshotResponse { vote: ballot.into() })
     }
 
@@ -109,12 +112,15 @@ impl RaftNetwork<TypeConfig> for PeerNetwork {
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, Failure> {
         let response = self.call(&Request::from(rpc), option.hard_ttl()).await?;
-        let Response::Vote { ballot, granted, last } = response else { return Err(unexpected()) };
+        let Response::Vote { ballot, granted, last } = response else {
+            return Err(unexpected_response());
+        };
         let last_log_id = last.map(LogId::from);
         Ok(VoteResponse { vote: ballot.into(), vote_granted: granted, last_log_id })
     }
 
-    /// Short at first: a peer that restarts should not lose its leader for a whole lease.
+    /// Returns the reconnection delays. The first delay is short, so that a restarting peer does
+    /// not lose contact with its leader for an entire lease.
     fn backoff(&self) -> Backoff {
         let longest = Duration::from_millis(RECONNECT_PAUSE_MS_MAX / 5);
         let first = Duration::from_millis(50);

@@ -1,22 +1,21 @@
-//! Assembles a node from its parts and runs it until it is asked to stop or has to. The handle
-//! that callers hold is in `control_plane`.
+//! Assembles a node and runs it until shutdown or a fatal error. The handle used by callers is in
+//! `control_plane`.
 
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_env::DirectoryLock;
 use openraft::SnapshotPolicy;
+use schema_env::DirectoryLock;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
-use crate::batcher;
 use crate::config::{Environment, Options};
 use crate::core::Core;
+use crate::core::heartbeats::Heartbeats;
 use crate::error::{IdReused, StartError, StopReason};
 use crate::handler::NodeHandler;
-use crate::heartbeats::Heartbeats;
 use crate::limits::{
     APPEND_ENTRIES_MAX, CALLS_MAX, MAINTENANCE_INTERVAL_MS, PROPOSALS_MAX, SNAPSHOT_CHUNK_BYTES,
     SNAPSHOT_CHUNK_TIMEOUT_MS,
@@ -28,17 +27,17 @@ use crate::net::hello::LocalIdentity;
 use crate::net::server;
 use crate::network::Network;
 use crate::raft_types::Raft;
-use crate::runtime;
 use crate::state_machine::{self, StateMachine};
 use crate::stop::StopCell;
 use crate::storage::Storage;
 use crate::worker::DiskWorker;
+use crate::{batcher, runtime};
 
-/// Something that a caller wants done inside the node.
+/// Work that a caller submits to run on the node's runtime.
 pub(crate) type NodeCall =
     Box<dyn FnOnce(Arc<Core>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
 
-/// What a node is started with.
+/// The inputs for starting a node.
 pub(crate) struct NodeStart {
     pub(crate) environment: Environment,
     pub(crate) options: Options,
@@ -47,11 +46,11 @@ pub(crate) struct NodeStart {
     pub(crate) applied: Arc<watch::Sender<u64>>,
     pub(crate) calls: mpsc::Receiver<NodeCall>,
     pub(crate) ready: oneshot::Sender<Result<(), StartError>>,
-    /// Set when nothing of the node is left.
+    /// Set to true once the node has shut down completely.
     pub(crate) ended: watch::Sender<bool>,
 }
 
-/// Runs a node on a runtime of its own, on this thread.
+/// Runs a node on a dedicated runtime on the current thread.
 pub(crate) fn run_on_thread(start: NodeStart) {
     let ended = start.ended.clone();
     match tokio::runtime::Builder::new_current_thread().enable_all().build() {
@@ -61,14 +60,14 @@ pub(crate) fn run_on_thread(start: NodeStart) {
         }
         Err(error) => {
             let reason = error.to_string();
-            // The caller that started it may be gone.
+            // The send fails if the caller that started the node has gone away.
             let _gone = start.ready.send(Err(StartError::Thread { reason }));
         }
     }
     ended.send_replace(true);
 }
 
-/// Runs a node on the runtime of the caller.
+/// Runs a node on the caller's runtime.
 pub(crate) async fn run_inline(start: NodeStart) {
     let ended = start.ended.clone();
     run(start).await;
@@ -105,7 +104,8 @@ async fn run(start: NodeStart) {
             biased;
             _reason = stop.stopped() => break,
             Some(_done) = called.join_next() => {}
-            // Those that are not taken yet fill the channel, and then callers are refused.
+            // At the limit, calls stay in the channel. Once the channel is full, further calls are
+            // rejected.
             call = calls.recv(), if called.len() < CALLS_MAX => match call {
                 Some(call) => {
                     called.spawn(call(Arc::clone(&core)));
@@ -116,7 +116,7 @@ async fn run(start: NodeStart) {
     }
     called.shutdown().await;
     tasks.shutdown().await;
-    // It fails only when its task has ended already.
+    // This only fails if the Raft task has already ended.
     let _ended = core.raft.shutdown().await;
     drop(core);
     drop(lock);
@@ -154,7 +154,8 @@ async fn assemble_parts(parts: NodeParts) -> Result<Assembly, StartError> {
         incarnation: storage.identity.incarnation,
     };
     let log_worker = DiskWorker::start("raft-log", &execution)?;
-    let (vote, snapshot) = ((storage.vote, storage.ballot), storage.snapshot_file.reaches());
+    let (vote, snapshot) =
+        ((storage.vote, storage.ballot), storage.snapshot_file.watch_last_position());
     let log = LogStore::new(storage.log, vote, snapshot, log_worker, stop.clone());
     let state_machine = StateMachine::open(
         state_machine::StateMachineParts {
@@ -214,7 +215,8 @@ fn raft_config(options: &Options) -> openraft::Config {
         election_timeout_max: config.election_timeout_ms_max,
         install_snapshot_timeout: SNAPSHOT_CHUNK_TIMEOUT_MS,
         max_payload_entries: APPEND_ENTRIES_MAX,
-        // More than the distance between snapshots, or a snapshot would not help who lags.
+        // This must exceed the snapshot interval, or sending a snapshot would not help a lagging
+        // follower.
         replication_lag_threshold: config.snapshot_entries * 2 + config.log_entries_kept,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
         snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES as u64,
@@ -223,7 +225,7 @@ fn raft_config(options: &Options) -> openraft::Config {
     }
 }
 
-/// Ends the node when Raft ends, also when it panicked and says nothing.
+/// Stops the node when Raft terminates, including after a panic that reports no error.
 async fn watch_raft(raft: Raft, stop: StopCell) {
     let mut metrics = raft.metrics();
     loop {
@@ -233,14 +235,15 @@ async fn watch_raft(raft: Raft, stop: StopCell) {
             return;
         }
         if metrics.changed().await.is_err() {
-            stop.stop(StopReason::Raft { reason: "its task panicked".to_owned() });
+            stop.stop(StopReason::Raft { reason: "the Raft task panicked".to_owned() });
             return;
         }
     }
 }
 
-/// Handles what openraft 0.9 leaves to its user: unfinished changes of the voters, a leader that
-/// has lost its majority, and a log that grows in bytes rather than in entries.
+/// Performs the maintenance that openraft 0.9 leaves to the application: completing interrupted
+/// voter changes, handling a leader that has lost its majority, and limiting the log by size rather
+/// than only by entry count.
 async fn maintain(core: Arc<Core>) {
     let mut interval = tokio::time::interval(Duration::from_millis(MAINTENANCE_INTERVAL_MS));
     interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -252,9 +255,9 @@ async fn maintain(core: Arc<Core>) {
         core.peers.retain(|node| membership.get_node(&node.0).is_some());
         let leads = metrics.current_leader == Some(metrics.id);
         if leads && membership.get_joint_config().len() > 1 {
-            core.finish_left_change().await;
+            core.finish_interrupted_change().await;
         }
-        heartbeats.look(&core, &metrics).await;
+        heartbeats.update_sending(&core, &metrics).await;
         if core.log.bytes() > core.options.config.snapshot_log_bytes {
             shrink_log(&core, &metrics).await;
         }
@@ -270,6 +273,6 @@ async fn shrink_log(core: &Core, metrics: &crate::raft_types::Metrics) {
         Some(_) | None => core.raft.trigger().snapshot().await,
     };
     if let Err(fatal) = shrunk {
-        tracing::debug!(%fatal, "log is not shrunk");
+        tracing::debug!(%fatal, "could not shrink the log");
     }
 }

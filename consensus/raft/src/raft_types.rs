@@ -1,5 +1,5 @@
-//! The types that openraft is used with. Nothing here is public: openraft stays inside this
-//! crate.
+//! The type configuration for openraft. Nothing here is public, so that openraft remains internal
+//! to this crate.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -15,9 +15,9 @@ use crate::runtime::NodeRuntime;
 pub(crate) struct Batch {
     /// Encoded list of encoded commands.
     pub(crate) commands: Arc<[u8]>,
-    /// Set when the local log takes the entry in: from then on it may be committed, whatever
-    /// else is heard of it. openraft answers alike for an entry that it never took and for one
-    /// that a later leader replaced.
+    /// Set when the entry is appended to the local log. From then on it may be committed,
+    /// regardless of any error reported. openraft returns the same error for an entry that was
+    /// never appended and for one that a later leader overwrote.
     pub(crate) logged: Option<Arc<AtomicBool>>,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Batch {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Outcomes(pub(crate) Vec<Vec<u8>>);
 
-/// Where a member is and which disk it has.
+/// The address and disk incarnation of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Member {
     pub(crate) address: String,
@@ -33,7 +33,7 @@ pub(crate) struct Member {
 }
 
 openraft::declare_raft_types!(
-    /// Node ids are plain numbers inside.
+    /// The openraft type configuration. Node ids are plain integers internally.
     pub(crate) TypeConfig:
         D = Batch,
         R = Outcomes,
@@ -48,7 +48,7 @@ pub(crate) type Raft = openraft::Raft<TypeConfig>;
 pub(crate) type Entry = openraft::Entry<TypeConfig>;
 pub(crate) type Metrics = openraft::RaftMetrics<u64, Member>;
 
-/// An error of the log or the snapshots in openraft's words; it makes openraft stop for good.
+/// Converts a log or snapshot error to an openraft storage error, which stops openraft permanently.
 pub(crate) fn storage_error(
     subject: ErrorSubject<u64>,
     verb: ErrorVerb,

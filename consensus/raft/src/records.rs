@@ -1,5 +1,5 @@
-//! Raft's values in a form of our own, for the log and the wire: another version of openraft
-//! changes the conversions here and no byte on disk.
+//! This crate's own representations of Raft's types for the log and the network. Upgrading openraft
+//! only changes the conversions here, not the on-disk format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::codec::Blob;
 use crate::config::Incarnation;
 use crate::raft_types::{Batch, Entry, Member};
 
-/// Which entry: its index and the term and leader that made it.
+/// The identity of a log entry: its index, and the term and leader that created it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct LogPosition {
     pub(crate) term: u64,
@@ -32,7 +32,7 @@ impl From<LogPosition> for LogId<u64> {
     }
 }
 
-/// Whom a node voted for, and whether that one won.
+/// A node's vote: the term, the candidate, and whether that candidate was elected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Ballot {
     pub(crate) term: u64,
@@ -64,7 +64,7 @@ pub(crate) struct MemberRecord {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct MembersRecord {
-    /// One set of voters, or two while they change.
+    /// One set of voters, or two during a change (joint consensus).
     pub(crate) voters: Vec<BTreeSet<u64>>,
     pub(crate) nodes: BTreeMap<u64, MemberRecord>,
 }
@@ -132,7 +132,7 @@ impl From<EntryRecord> for Entry {
     }
 }
 
-/// What a snapshot holds, beside its data.
+/// The metadata of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct SnapshotRecord {
     pub(crate) last: Option<LogPosition>,

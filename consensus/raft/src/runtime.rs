@@ -1,5 +1,5 @@
-//! What openraft runs on: tokio, with random numbers that come from `node_env::Rng` through a
-//! seed per thread, so that a simulated node draws the same election timeouts again.
+//! The async runtime for openraft: Tokio, with a per-thread random number generator seeded from
+//! `schema_env::Rng`, so that election timeouts are reproducible in simulation.
 
 use std::cell::Cell;
 use std::future::Future;
@@ -12,12 +12,13 @@ thread_local! {
     static STATE: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Mixes a seed into the random numbers of this thread.
+/// Mixes a seed into this thread's random number generator.
 pub(crate) fn seed_thread(seed: u64) {
     STATE.with(|state| state.set(state.get().rotate_left(17) ^ seed));
 }
 
-/// SplitMix64 over the thread's state: spread of timeouts, no secret depends on it.
+/// A SplitMix64 generator with per-thread state. It is only used for timeout jitter, never for
+/// secrets.
 pub(crate) struct ThreadRng;
 
 impl rand::RngCore for ThreadRng {
@@ -118,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_seed_draws_the_same_numbers() {
+    fn same_seed_yields_same_numbers() {
         let draw = |seed| {
             STATE.with(|state| state.set(0));
             seed_thread(seed);

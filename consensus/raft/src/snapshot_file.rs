@@ -1,14 +1,14 @@
-//! The newest snapshot as one file under one checksum, replaced as a whole.
+//! Stores the latest snapshot in a single checksummed file, which is replaced atomically.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use node_env::{Disk, DiskError};
+use schema_env::{Disk, DiskError};
 use tokio::sync::watch;
 
 use crate::codec;
 use crate::error::StartError;
-use crate::files::{damaged, read_file, replace_file};
+use crate::files::{corrupt_file_error, read_file, replace_file};
 use crate::records::{LogPosition, SnapshotRecord};
 
 pub(crate) const SNAPSHOT_FILE: &str = "snapshot";
@@ -23,12 +23,13 @@ pub(crate) struct StoredSnapshot {
     pub(crate) data: Vec<u8>,
 }
 
-/// The place of the snapshot.
+/// A handle to the snapshot file.
 #[derive(Clone)]
 pub(crate) struct SnapshotFile {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
-    /// How far the stored one reaches. Clones share it; who has it may write.
+    /// The last log position covered by the stored snapshot. It is shared between clones, and its
+    /// lock also serialises writes.
     newest: Arc<Mutex<watch::Sender<Option<LogPosition>>>>,
 }
 
@@ -37,14 +38,15 @@ impl SnapshotFile {
         Self { disk, directory: directory.to_path_buf(), newest: Arc::default() }
     }
 
-    /// How far the stored snapshot reaches.
-    pub(crate) fn reaches(&self) -> watch::Receiver<Option<LogPosition>> {
+    /// Returns a watch channel with the last log position covered by the stored snapshot.
+    pub(crate) fn watch_last_position(&self) -> watch::Receiver<Option<LogPosition>> {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner).subscribe()
     }
 
-    /// Replaces the snapshot; the old one stays until the new one is durable. One that reaches
-    /// less far than what is stored is left out: the log behind the newer one may be purged. That
-    /// happens when a snapshot of the leader is taken in while one of our own is being made.
+    /// Replaces the snapshot, keeping the old one until the new one is durable. A snapshot older
+    /// than the stored one is skipped, because the log covered by the newer one may already be
+    /// purged. This happens when the leader's snapshot is installed while a local snapshot is being
+    /// built.
     pub(crate) fn write(&self, stored: &StoredSnapshot) -> Result<(), DiskError> {
         let newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
         if stored.record.last < *newest.borrow() {
@@ -70,14 +72,14 @@ impl SnapshotFile {
         replace_file(self.disk.as_ref(), &self.directory, SNAPSHOT_FILE, &bytes)
     }
 
-    /// The snapshot, if there is one.
+    /// Reads the snapshot, if there is one.
     pub(crate) fn read(&self) -> Result<Option<StoredSnapshot>, StartError> {
         let Some(bytes) = read_file(self.disk.as_ref(), &self.directory.join(SNAPSHOT_FILE))?
         else {
             return Ok(None);
         };
         let what = "the snapshot does not match its checksum";
-        let stored = parse(&bytes).ok_or_else(|| damaged(SNAPSHOT_FILE, what))?;
+        let stored = parse(&bytes).ok_or_else(|| corrupt_file_error(SNAPSHOT_FILE, what))?;
         let newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
         newest.send_modify(|newest| *newest = (*newest).max(stored.record.last));
         Ok(Some(stored))
@@ -98,7 +100,7 @@ fn parse(bytes: &[u8]) -> Option<StoredSnapshot> {
 
 #[cfg(test)]
 mod tests {
-    use node_env::fake::FakeDisk;
+    use schema_env::fake::FakeDisk;
 
     use super::*;
 
@@ -145,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flipped_bit_is_refused() {
+    fn flipped_bit_is_rejected() {
         let disk = FakeDisk::new(1);
         let directory = Path::new("/raft");
         disk.create_dir(directory).unwrap();

@@ -1,5 +1,5 @@
-//! The state machine behind openraft's trait: applies entries in order, builds, stores and installs
-//! snapshots. It also remembers which disk each node id ever had, from the membership entries.
+//! Implements openraft's state machine trait: applies entries in order, and builds, stores and
+//! installs snapshots. It also records each node id's disk incarnation from the membership entries.
 
 use std::collections::BTreeMap;
 use std::io::Cursor;
@@ -25,10 +25,10 @@ use crate::snapshot_file::{SnapshotFile, StoredSnapshot};
 use crate::stop::StopCell;
 use crate::worker::DiskWorker;
 
-/// Which disk each node id has had, for ever.
+/// The disk incarnation of every node id that has ever been a member.
 pub(crate) type NodeDisks = BTreeMap<u64, Incarnation>;
 
-/// The data of a snapshot; a checksum follows its encoding.
+/// The contents of a snapshot. The encoding is followed by a checksum.
 #[derive(Serialize, Deserialize)]
 struct SnapshotBody {
     known: NodeDisks,
@@ -41,7 +41,7 @@ impl SnapshotBody {
         let crc = crc32c::crc32c(&bytes);
         bytes.extend_from_slice(&crc.to_le_bytes());
         if bytes.len() > SNAPSHOT_BYTES_MAX {
-            return Err(format!("snapshot of {} bytes is over the limit", bytes.len()));
+            return Err(format!("snapshot of {} bytes exceeds the size limit", bytes.len()));
         }
         Ok(bytes)
     }
@@ -61,7 +61,7 @@ struct MachineState {
     known: NodeDisks,
 }
 
-/// Clones share the state.
+/// The state machine used by openraft. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct StateMachine {
     machine: Arc<dyn ErasedMachine>,
@@ -72,7 +72,7 @@ pub(crate) struct StateMachine {
     applied: Arc<watch::Sender<u64>>,
 }
 
-/// What a state machine is made of.
+/// The components of a `StateMachine`.
 pub(crate) struct StateMachineParts {
     pub(crate) machine: Arc<dyn ErasedMachine>,
     pub(crate) file: SnapshotFile,
@@ -82,7 +82,8 @@ pub(crate) struct StateMachineParts {
 }
 
 impl StateMachine {
-    /// The state of the stored snapshot, or of the machine as it was given.
+    /// Creates the state machine from the stored snapshot or, if there is none, from the given
+    /// initial state.
     pub(crate) fn open(
         parts: StateMachineParts,
         stored: Option<StoredSnapshot>,
@@ -97,17 +98,19 @@ impl StateMachine {
         let opened = Self { machine, state, file, worker, stop, applied };
         if let Some(StoredSnapshot { record, data }) = stored {
             let meta = SnapshotMeta::from(record);
-            opened.take_in(&meta, &data).map_err(|reason| StartError::Snapshot { reason })?;
+            opened
+                .restore_from_snapshot(&meta, &data)
+                .map_err(|reason| StartError::Snapshot { reason })?;
         }
         Ok(opened)
     }
 
-    /// Which disk each id has had.
-    pub(crate) fn known(&self) -> NodeDisks {
+    /// Returns the recorded disk incarnations of all node ids.
+    pub(crate) fn known_incarnations(&self) -> NodeDisks {
         self.state().known.clone()
     }
 
-    /// The disk that an id has had.
+    /// Returns the disk incarnation recorded for a node id.
     pub(crate) fn known_incarnation(&self, node: u64) -> Option<Incarnation> {
         self.state().known.get(&node).copied()
     }
@@ -116,11 +119,15 @@ impl StateMachine {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Replaces the machine by what a snapshot holds.
-    fn take_in(&self, meta: &SnapshotMeta<u64, Member>, data: &[u8]) -> Result<(), String> {
+    /// Replaces the state with the contents of a snapshot.
+    fn restore_from_snapshot(
+        &self,
+        meta: &SnapshotMeta<u64, Member>,
+        data: &[u8],
+    ) -> Result<(), String> {
         let body = SnapshotBody::decode(data)?;
-        // Before the machine changes: a snapshot that is being made must not name the entry of one
-        // state and hold the other.
+        // Lock before restoring, so that a concurrently built snapshot cannot combine the log
+        // position of one state with the data of another.
         let mut state = self.state();
         self.machine.restore(&body.machine.0).map_err(|error| error.reason)?;
         state.applied = meta.last_log_id;
@@ -131,7 +138,7 @@ impl StateMachine {
     }
 
     fn apply_entry(&self, entry: &Entry) -> Result<Outcomes, String> {
-        // Held throughout, so that no snapshot sees half an entry.
+        // Keep the lock throughout, so that no snapshot sees a partly applied entry.
         let mut state = self.state();
         let mut outcomes = Vec::new();
         match &entry.payload {
@@ -141,7 +148,7 @@ impl StateMachine {
                     codec::decode(&batch.commands).map_err(|error| error.to_string())?;
                 for command in commands {
                     let outcome = self.machine.apply(entry.log_id.index, &command.0);
-                    outcomes.push(outcome.ok_or("a command is unknown to this version")?);
+                    outcomes.push(outcome.ok_or("this release cannot decode a command")?);
                 }
             }
             EntryPayload::Membership(membership) => {
@@ -155,7 +162,7 @@ impl StateMachine {
         Ok(Outcomes(outcomes))
     }
 
-    fn unreadable(&self, index: u64, what: String) -> StorageError<u64> {
+    fn stop_as_unreadable(&self, index: u64, what: String) -> StorageError<u64> {
         self.stop.stop(StopReason::Unreadable { index, what: what.clone() });
         storage_error(ErrorSubject::StateMachine, ErrorVerb::Write, what)
     }
@@ -176,7 +183,8 @@ impl StateMachine {
 impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
     async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, StorageError<u64>> {
         let (meta, body) = {
-            // One lock over both: entries are not applied between the machine and its index.
+            // Read both under one lock, so that no entry is applied between reading the index and
+            // the state.
             let state = self.state();
             let index = state.applied.map_or(0, |id| id.index);
             let term = state.applied.map_or(0, |id| id.leader_id.term);
@@ -189,7 +197,7 @@ impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
             (meta, SnapshotBody { known: state.known.clone(), machine })
         };
         let index = meta.last_log_id.map_or(0, |id| id.index);
-        let data = body.encode().map_err(|what| self.unreadable(index, what))?;
+        let data = body.encode().map_err(|what| self.stop_as_unreadable(index, what))?;
         let record = SnapshotRecord::from(&meta);
         self.store(StoredSnapshot { record, data: data.clone() }).await?;
         Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(data)) })
@@ -216,7 +224,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         for entry in entries {
             let index = entry.log_id.index;
             let applied = self.apply_entry(&entry);
-            outcomes.push(applied.map_err(|what| self.unreadable(index, what))?);
+            outcomes.push(applied.map_err(|what| self.stop_as_unreadable(index, what))?);
             last = Some(index);
         }
         if let Some(index) = last {
@@ -242,8 +250,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     ) -> Result<(), StorageError<u64>> {
         let data = snapshot.into_inner();
         let index = meta.last_log_id.map_or(0, |id| id.index);
-        // Stored only when it can be read: a bad one must not meet the next start.
-        self.take_in(meta, &data).map_err(|what| self.unreadable(index, what))?;
+        // Only store the snapshot if it can be restored, so that an invalid one cannot break the
+        // next start.
+        self.restore_from_snapshot(meta, &data)
+            .map_err(|what| self.stop_as_unreadable(index, what))?;
         self.store(StoredSnapshot { record: SnapshotRecord::from(meta), data }).await
     }
 
@@ -273,13 +283,13 @@ mod tests {
     use std::sync::OnceLock;
     use std::sync::atomic::{AtomicBool, Ordering};
 
-    use node_env::fake::FakeDisk;
+    use schema_env::fake::FakeDisk;
 
     use super::*;
     use crate::config::Execution;
     use crate::machine::RestoreError;
 
-    /// Tells whether the state was held while the machine was replaced.
+    /// Records whether the state was locked while the machine was restored.
     #[derive(Default)]
     struct LockProbe {
         state: OnceLock<Arc<Mutex<MachineState>>>,
@@ -307,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn the_machine_and_its_place_in_the_log_change_together() {
+    fn machine_and_log_position_are_updated_atomically() {
         let probe = Arc::new(LockProbe::default());
         let machine: Arc<dyn ErasedMachine> = Arc::clone(&probe) as _;
         let parts = StateMachineParts {
@@ -320,7 +330,7 @@ mod tests {
         let opened = StateMachine::open(parts, None).unwrap();
         assert!(probe.state.set(Arc::clone(&opened.state)).is_ok());
         let body = SnapshotBody { known: NodeDisks::new(), machine: Blob(Vec::new()) };
-        opened.take_in(&SnapshotMeta::default(), &body.encode().unwrap()).unwrap();
+        opened.restore_from_snapshot(&SnapshotMeta::default(), &body.encode().unwrap()).unwrap();
         assert!(probe.was_held.load(Ordering::Relaxed));
     }
 }

@@ -1,4 +1,4 @@
-//! What a node knows about itself and the cluster, as data for operators and agents.
+//! A node's view of itself and the cluster, for operators and tools.
 
 use std::collections::BTreeMap;
 
@@ -8,52 +8,55 @@ use schema_types::cluster::NodeId;
 use crate::config::Incarnation;
 use crate::raft_types::Metrics;
 
-/// What a node is in its cluster.
+/// The Raft role of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// Follows the leader without a vote, or belongs to no cluster yet.
+    /// Replicates the log without voting, or does not belong to a cluster yet.
     Learner,
     /// Follows the leader and votes.
     Follower,
-    /// Asks for votes.
+    /// Is requesting votes in an election.
     Candidate,
-    /// Leads, as far as it knows.
+    /// Considers itself the leader.
     Leader,
     /// Has stopped.
     Stopped,
 }
 
-/// One member as this node knows it.
+/// This node's view of one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Where it is.
+    /// The member's address.
     pub address: String,
-    /// Which disk it has.
+    /// The member's disk incarnation.
     pub incarnation: Incarnation,
-    /// Whether it votes.
+    /// Whether the member is a voter.
     pub votes: bool,
-    /// Index up to which its log is known to agree; only the leader knows.
+    /// The index up to which the member's log is known to match the leader's. Only available on the
+    /// leader.
     pub matched_index: Option<u64>,
 }
 
-/// What a node knows at one moment. Indexes count entries from 0; nothing means none.
+/// The status of a node at one point in time. Entry indexes start at 0, and `None` means that there
+/// is no such entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
-    /// The node.
+    /// The node's id.
     pub node: NodeId,
-    /// Its disk.
+    /// The node's disk incarnation.
     pub incarnation: Incarnation,
-    /// What it is.
+    /// The node's role.
     pub role: Role,
-    /// Term of its vote.
+    /// The term of the node's current vote.
     pub term: u64,
-    /// Leader that it follows; may have lost the lead already.
+    /// The leader as known to this node, which may be out of date.
     pub leader: Option<NodeId>,
-    /// For a leader, milliseconds since a majority answered it; nothing before that.
+    /// On a leader, the milliseconds since a majority last acknowledged it, or `None` before the
+    /// first acknowledgement.
     pub quorum_heard_ms_ago: Option<u64>,
-    /// Members, voters and learners.
+    /// All members, both voters and learners.
     pub members: BTreeMap<NodeId, MemberStatus>,
-    /// Whether the voters are just changing.
+    /// Whether a change of voters is in progress.
     pub voters_change: bool,
     /// Last entry in its log.
     pub last_log_index: Option<u64>,
@@ -61,21 +64,25 @@ pub struct Status {
     pub applied_index: Option<u64>,
     /// Last entry in its snapshot.
     pub snapshot_index: Option<u64>,
-    /// Last entry that the log gave up.
+    /// Last entry purged from its log.
     pub purged_index: Option<u64>,
-    /// Bytes of the entries in its log.
+    /// Total size of the entries in its log, in bytes.
     pub log_bytes: u64,
-    /// Appends to its log since it started: one sync each.
+    /// The number of log appends since the node started. Each append costs one sync.
     pub log_appends: u64,
 }
 
 impl Status {
-    /// Ids of the voters.
+    /// Returns the ids of the voters.
     pub fn voters(&self) -> impl Iterator<Item = NodeId> {
         self.members.iter().filter(|(_, member)| member.votes).map(|(&node, _)| node)
     }
 
-    pub(crate) fn of(metrics: &Metrics, incarnation: Incarnation, log: (u64, u64)) -> Self {
+    pub(crate) fn from_metrics(
+        metrics: &Metrics,
+        incarnation: Incarnation,
+        log: (u64, u64),
+    ) -> Self {
         let membership = metrics.membership_config.membership();
         let voters: Vec<u64> = membership.voter_ids().collect();
         let matched = |node: &u64| {

@@ -1,5 +1,5 @@
-//! The first reason for which a node stopped, seen by everybody who waits for it. A node stops
-//! once; later reasons are consequences.
+//! Records the first reason why a node stopped and notifies all waiters. A node stops only once;
+//! later reasons are consequences of the first.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use crate::error::StopReason;
 
-/// Clones share the reason.
+/// A cell for a node's stop reason. Clones share the same reason.
 #[derive(Debug, Clone)]
 pub(crate) struct StopCell {
     reason: Arc<watch::Sender<Option<StopReason>>>,
@@ -18,7 +18,7 @@ impl StopCell {
         Self { reason: Arc::new(watch::Sender::new(None)) }
     }
 
-    /// Keeps the reason if it is the first, and tells everybody.
+    /// Records the reason and notifies all waiters, unless a reason has already been recorded.
     pub(crate) fn stop(&self, reason: StopReason) {
         self.reason.send_if_modified(|kept| {
             let first = kept.is_none();
@@ -33,12 +33,13 @@ impl StopCell {
         self.reason.borrow().clone()
     }
 
-    /// The reason, or that Raft ended without one.
+    /// Returns the recorded reason, or a generic reason if Raft ended without one.
     pub(crate) fn reason_or_ended(&self) -> StopReason {
-        self.reason().unwrap_or_else(|| StopReason::Raft { reason: "its tasks ended".to_owned() })
+        self.reason()
+            .unwrap_or_else(|| StopReason::Raft { reason: "the Raft tasks ended".to_owned() })
     }
 
-    /// Waits for the reason.
+    /// Waits until the node stops and returns the reason.
     pub(crate) async fn stopped(&self) -> StopReason {
         let mut reason = self.reason.subscribe();
         let stopped = reason.wait_for(Option::is_some).await.ok().and_then(|kept| kept.clone());
@@ -51,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_reason_stays() {
+    fn first_reason_is_kept() {
         let cell = StopCell::new();
         assert_eq!(cell.reason(), None);
         cell.stop(StopReason::Disk { reason: "sync".to_owned() });

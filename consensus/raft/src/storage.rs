@@ -1,19 +1,19 @@
-//! The directory of a node: opened once and locked while the node runs. It ties the files together;
-//! their contents are described in `files`, `log` and `snapshot_file`.
+//! A node's data directory, which is opened once and locked while the node runs. The individual
+//! files are described in `files`, `log` and `snapshot_file`.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-use node_env::{DirectoryLock, Disk, OpenMode, Rng};
+use schema_env::{DirectoryLock, Disk, OpenMode, Rng};
 
 use crate::config::Options;
 use crate::error::StartError;
-use crate::files::{Identity, VOTE_FILE, VoteFile, damaged};
+use crate::files::{Identity, VOTE_FILE, VoteFile, corrupt_file_error};
 use crate::log::{self, Log};
 use crate::records::Ballot;
 use crate::snapshot_file::{SnapshotFile, StoredSnapshot};
 
-/// Everything that the directory holds.
+/// The opened contents of a node's directory.
 pub(crate) struct Storage {
     pub(crate) identity: Identity,
     pub(crate) log: Log,
@@ -24,12 +24,12 @@ pub(crate) struct Storage {
     pub(crate) lock: Box<dyn DirectoryLock>,
 }
 
-/// Shared with the disk thread.
+/// The log, shared with the disk thread.
 pub(crate) type SharedLog = Arc<Mutex<Log>>;
 pub(crate) type SharedVote = Arc<Mutex<VoteFile>>;
 
 impl Storage {
-    /// Opens the directory, or makes it when it is new.
+    /// Opens the directory, initialising it if it is new.
     pub(crate) fn open(
         disk: &Arc<dyn Disk>,
         rng: &dyn Rng,
@@ -53,11 +53,11 @@ impl Storage {
     }
 }
 
-/// Opens the directory of a node that does not run, as its start would, and gives the index of the
-/// last entry in its log.
+/// Opens the directory of a stopped node in the same way as at startup, and returns the index of
+/// its last log entry.
 ///
 /// # Errors
-/// [`StartError`], as the start would say it.
+/// Returns the [`StartError`] that starting the node would return.
 pub fn inspect(
     disk: &Arc<dyn Disk>,
     rng: &dyn Rng,
@@ -67,12 +67,12 @@ pub fn inspect(
     Ok(storage.log.last().map(|last| last.index))
 }
 
-/// Creates the files of a new node; the identity last, so that its presence means that all are
-/// complete.
+/// Creates the files of a new node. The identity file is written last, so its presence means that
+/// all files are complete.
 fn create(disk: &Arc<dyn Disk>, rng: &dyn Rng, options: &Options) -> Result<Identity, StartError> {
     let directory = options.directory.as_path();
     check_unused(disk.as_ref(), directory)?;
-    let identity = Identity::draw(options, rng);
+    let identity = Identity::generate(options, rng);
     VoteFile::create(disk.as_ref(), directory)?;
     log::create(disk, directory, identity.log_id)?;
     disk.sync_dir(directory)?;
@@ -80,24 +80,24 @@ fn create(disk: &Arc<dyn Disk>, rng: &dyn Rng, options: &Options) -> Result<Iden
     Ok(identity)
 }
 
-/// A directory without identity may hold what an interrupted creation left behind, and nothing
-/// that was ever used.
+/// Checks that a directory without an identity file contains only the remains of an interrupted
+/// creation and has never been used.
 fn check_unused(disk: &dyn Disk, directory: &Path) -> Result<(), StartError> {
-    let used = "the identity of the directory is missing, but it has been in use";
+    let used = "the directory has been used, but its identity file is missing";
     for name in disk.list(directory)? {
         let path = directory.join(&name);
         let is_log = log::segment_number(&name).is_some();
         if name == crate::snapshot_file::SNAPSHOT_FILE || log::segment_number(&name) > Some(0) {
-            return Err(damaged(crate::files::IDENTITY_FILE, used));
+            return Err(corrupt_file_error(crate::files::IDENTITY_FILE, used));
         }
         let length = disk.open(&path, OpenMode::Read)?.length()?;
         if is_log && length > log::EMPTY_BYTES {
-            return Err(damaged(crate::files::IDENTITY_FILE, used));
+            return Err(corrupt_file_error(crate::files::IDENTITY_FILE, used));
         }
         let voted = name == VOTE_FILE
             && VoteFile::open(disk, directory).is_ok_and(|(_, vote)| vote != Ballot::default());
         if voted {
-            return Err(damaged(crate::files::IDENTITY_FILE, used));
+            return Err(corrupt_file_error(crate::files::IDENTITY_FILE, used));
         }
     }
     Ok(())
@@ -117,13 +117,13 @@ fn check_identity(identity: &Identity, options: &Options) -> Result<(), StartErr
     })
 }
 
-/// What was purged from the log has to be in the snapshot.
+/// Checks that the snapshot covers all entries purged from the log.
 fn check_covered(log: &Log, snapshot: Option<&StoredSnapshot>) -> Result<(), StartError> {
     let held = snapshot.and_then(|stored| stored.record.last).map(|last| last.index);
     let purged = log.purged().map(|purged| purged.index);
     if purged <= held {
         return Ok(());
     }
-    let what = "the snapshot lacks entries that the log gave up";
-    Err(damaged(crate::snapshot_file::SNAPSHOT_FILE, what))
+    let what = "the snapshot lacks entries that were purged from the log";
+    Err(corrupt_file_error(crate::snapshot_file::SNAPSHOT_FILE, what))
 }

@@ -1,7 +1,7 @@
-//! A thread that runs the file operations of one component in order, so that a sync does not block
-//! the runtime. Without threads they run in place.
+//! A thread that runs one component's file operations in order, so that a sync does not block the
+//! runtime. In inline mode, the operations run on the caller's task.
 
-use node_env::SpawnError;
+use schema_env::SpawnError;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::config::Execution;
@@ -9,7 +9,7 @@ use crate::limits::DISK_JOBS_MAX;
 
 type DiskJob = Box<dyn FnOnce() + Send>;
 
-/// The worker has ended, or its job panicked.
+/// The worker thread has exited, or the job panicked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("disk thread ended")]
 pub(crate) struct WorkerGone;
@@ -34,8 +34,8 @@ impl DiskWorker {
         Ok(Self { jobs: Some(sender) })
     }
 
-    /// Runs the job and answers what it answers. A job that was handed over is done even when
-    /// the caller no longer waits.
+    /// Runs a job and returns its result. Once submitted, the job runs even if the caller stops
+    /// waiting.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
@@ -43,7 +43,7 @@ impl DiskWorker {
         let Some(jobs) = &self.jobs else { return Ok(job()) };
         let (sender, receiver) = oneshot::channel();
         let boxed: DiskJob = Box::new(move || {
-            // Nobody waits any more: the result goes nowhere, the work is done.
+            // If the caller has stopped waiting, the job still runs and its result is discarded.
             let _unheard = sender.send(job());
         });
         jobs.send(boxed).await.map_err(|_closed| WorkerGone)?;

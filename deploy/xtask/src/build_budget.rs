@@ -1,6 +1,7 @@
-//! `cargo xtask build-budget`: what the first `cargo build --release` costs a newcomer, everything
-//! built anew in a folder of its own. What counts is processor time: it stays nearly the same when
-//! others use the machine. What a build may hold at all is a rule of `tidy`.
+//! `cargo xtask build-budget`: measures the cost of a newcomer's first `cargo build --release` by
+//! building from scratch in a separate directory. The budget is in CPU time, which is barely
+//! affected by other load on the machine. `tidy` separately limits the number of third-party crates
+//! and generated lines in the build.
 
 use std::fs;
 use std::path::Path;
@@ -8,17 +9,17 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-/// Processor time that the build may take, seconds.
-const PROCESSOR_SECONDS_MAX: u64 = 20 * 60;
-/// Relative to the root.
+/// The CPU time budget of the build, in seconds.
+const CPU_SECONDS_MAX: u64 = 20 * 60;
+/// The build directory, relative to the repository root.
 const FOLDER: &str = "target/build-budget";
-/// Linux counts processor time for programs in these units, whatever the processor.
-const TICKS_A_SECOND: u64 = 100;
+/// The unit in which Linux reports CPU time to user space, on every processor.
+const TICKS_PER_SECOND: u64 = 100;
 
-/// Builds and judges.
+/// Runs the build and compares its CPU time with the budget.
 ///
 /// # Errors
-/// A build that fails or takes more than it may.
+/// Fails if the build fails or exceeds the budget.
 pub(crate) fn check(root: &Path) -> Result<()> {
     let folder = root.join(FOLDER);
     remove(&folder)?;
@@ -30,17 +31,15 @@ pub(crate) fn check(root: &Path) -> Result<()> {
         .current_dir(root)
         .status()
         .context("cargo could not be started")?;
-    let seconds = (ticks_of_children()? - before) / TICKS_A_SECOND;
-    // What it was about is measured, and it takes gigabytes.
+    let seconds = (ticks_of_children()? - before) / TICKS_PER_SECOND;
+    // The measurement is complete, so delete the gigabytes of build output.
     remove(&folder.join("release"))?;
     if !status.success() {
         bail!("`cargo build --release` ended with {status}");
     }
-    println!("first build: {seconds} s of processor time, at most {PROCESSOR_SECONDS_MAX}");
-    if seconds > PROCESSOR_SECONDS_MAX {
-        bail!(
-            "over the budget; {FOLDER}/cargo-timings/cargo-timing.html shows what takes how long"
-        );
+    println!("first build: {seconds} s of CPU time; the budget is {CPU_SECONDS_MAX}");
+    if seconds > CPU_SECONDS_MAX {
+        bail!("over budget; see {FOLDER}/cargo-timings/cargo-timing.html for the time per crate");
     }
     Ok(())
 }
@@ -52,14 +51,15 @@ fn remove(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Processor time of all processes that this one started and that have ended, with theirs.
+/// Returns the CPU time of all terminated child processes, including their descendants, in ticks.
 fn ticks_of_children() -> Result<u64> {
-    let text = fs::read_to_string("/proc/self/stat").context("processor time is told by Linux")?;
-    ticks_in(&text).context("/proc/self/stat has another form")
+    let text =
+        fs::read_to_string("/proc/self/stat").context("measuring CPU time requires Linux")?;
+    parse_child_ticks(&text).context("/proc/self/stat has an unexpected format")
 }
 
-/// The fields 16 and 17 of proc_pid_stat(5); the second is a name in brackets.
-fn ticks_in(stat: &str) -> Option<u64> {
+/// Sums fields 16 and 17 of proc_pid_stat(5). Field 2 is the process name in parentheses.
+fn parse_child_ticks(stat: &str) -> Option<u64> {
     let (_, fields) = stat.rsplit_once(')')?;
     let mut fields = fields.split_whitespace().skip(13);
     let mut next = || fields.next()?.parse::<u64>().ok();
@@ -71,9 +71,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_of_children_is_read_whatever_the_name() {
+    fn child_cpu_time_is_parsed_for_any_process_name() {
         let stat = "7 (a) b) S 1 2 3 4 5 6 7 8 9 10 11 12 1300 45 20 0 1 0 99";
-        assert_eq!(ticks_in(stat), Some(1_345));
-        assert_eq!(ticks_in("7 (a) S 1"), None);
+        assert_eq!(parse_child_ticks(stat), Some(1_345));
+        assert_eq!(parse_child_ticks("7 (a) S 1"), None);
     }
 }

@@ -1,5 +1,5 @@
-//! Regenerates the committed Cap'n Proto Rust of `schema/wire`, or compares it with what the
-//! schemas give now. Builds never need the `capnp` tool; only this does.
+//! Regenerates the committed Cap'n Proto Rust code of `schema/wire`, or checks that it matches the
+//! current schemas. Only this task needs the `capnp` tool; builds never do.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,9 +11,9 @@ use anyhow::{Context, Result, bail};
 
 const SCHEMA_FOLDER: &str = "schema/wire/schema";
 const OUTPUT_FOLDER: &str = "schema/wire/src/gen";
-/// Where the generated modules sit below the root of `schema-wire`.
+/// The path of the generated modules' parent, relative to the root of `schema-wire`.
 const PARENT_MODULE: &[&str] = &[];
-/// Goes before each module: generated code keeps none of the rules for written code.
+/// The header of each generated module, which disables the lints that apply to hand-written code.
 const HEADER: &str = "\
 // Written by `cargo xtask gen` from the schema of the same name; do not edit.
 #![allow(
@@ -32,18 +32,18 @@ const HEADER: &str = "\
 const TOOL_VERSION_COMMENT: &str = "// capnp binary version";
 const EDITION: &str = "2024";
 
-/// File name to text of each generated module.
+/// The text of each generated module, by file name.
 type Generated = BTreeMap<String, String>;
 
-/// Writes the generated code; a file whose schema is gone is removed.
+/// Writes the generated code and removes files whose schema no longer exists.
 ///
 /// # Errors
-/// No `capnp` tool, a schema that it refuses, or a folder that cannot be written.
+/// Fails if `capnp` is missing or rejects a schema, or if the output directory cannot be written.
 pub(crate) fn write(root: &Path) -> Result<()> {
     let fresh = generate(root)?;
     let folder = root.join(OUTPUT_FOLDER);
     fs::create_dir_all(&folder).with_context(|| format!("creating {OUTPUT_FOLDER}"))?;
-    let committed = committed(root)?;
+    let committed = read_committed_modules(root)?;
     for name in committed.keys().filter(|name| !fresh.contains_key(*name)) {
         fs::remove_file(folder.join(name)).with_context(|| format!("removing {name}"))?;
         println!("removed {OUTPUT_FOLDER}/{name}");
@@ -58,19 +58,19 @@ pub(crate) fn write(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Compares the committed code with what the schemas give now; writes nothing in the repository.
+/// Checks that the committed code matches the current schemas, without writing to the repository.
 ///
 /// # Errors
-/// As `write`, and when anything differs; the message names each file.
+/// Fails in the same cases as `write`, or if any file differs. The message lists each such file.
 pub(crate) fn check(root: &Path) -> Result<()> {
     let fresh = generate(root)?;
-    let differences = differences(&committed(root)?, &fresh);
+    let differences = differences(&read_committed_modules(root)?, &fresh);
     if differences.is_empty() {
         println!("generated code is current: {} modules", fresh.len());
         return Ok(());
     }
     bail!(
-        "the generated code is not what the schemas give; run `cargo xtask gen` and commit:\n  {}",
+        "the generated code does not match the schemas; run `cargo xtask gen` and commit:\n  {}",
         differences.join("\n  ")
     )
 }
@@ -93,7 +93,7 @@ fn differences(committed: &Generated, fresh: &Generated) -> Vec<String> {
     found
 }
 
-fn committed(root: &Path) -> Result<Generated> {
+fn read_committed_modules(root: &Path) -> Result<Generated> {
     let folder = root.join(OUTPUT_FOLDER);
     if !folder.is_dir() {
         return Ok(Generated::new());
@@ -131,7 +131,7 @@ fn schemas(root: &Path) -> Result<Vec<PathBuf>> {
 }
 
 fn generate(root: &Path) -> Result<Generated> {
-    need_tool("capnp", "install the Debian package capnproto or the same of your system")?;
+    need_tool("capnp", "install the Debian package capnproto or your system's equivalent")?;
     need_tool("rustfmt", "run `rustup component add rustfmt`")?;
     let scratch = Scratch::new(root)?;
     let request = compile(root)?;
@@ -142,14 +142,14 @@ fn generate(root: &Path) -> Result<Generated> {
         .context("the Rust code could not be written")?;
     for (name, text) in read_modules(&scratch.0)? {
         let file = scratch.0.join(&name);
-        fs::write(&file, dressed(&text)).with_context(|| format!("writing {name}"))?;
+        fs::write(&file, postprocess_module(&text)).with_context(|| format!("writing {name}"))?;
         format_file(root, &file)?;
     }
     read_modules(&scratch.0)
 }
 
-/// With the header, and without the version of the tool, which differs between machines.
-fn dressed(text: &str) -> String {
+/// Adds the header and removes the tool version, which differs between machines.
+fn postprocess_module(text: &str) -> String {
     let kept = text.lines().filter(|line| !line.starts_with(TOOL_VERSION_COMMENT));
     let mut dressed = HEADER.to_owned();
     for line in kept {
@@ -159,8 +159,8 @@ fn dressed(text: &str) -> String {
     dressed
 }
 
-/// What `capnp` says about the schemas, as a plugin reads it. Paths are given relative to the
-/// root, because they end in the generated code.
+/// Runs `capnp` on the schemas and returns the code generator request that plugins read. Paths are
+/// relative to the root, because they appear in the generated code.
 fn compile(root: &Path) -> Result<Vec<u8>> {
     let mut command = Command::new("capnp");
     command.args(["compile", "--output=-", &format!("--src-prefix={SCHEMA_FOLDER}")]);
@@ -168,7 +168,7 @@ fn compile(root: &Path) -> Result<Vec<u8>> {
         let name = schema.file_name().context("a schema has a file name")?;
         command.arg(Path::new(SCHEMA_FOLDER).join(name));
     }
-    // capnp warns when PWD is not the folder where it runs.
+    // capnp warns if PWD differs from its working directory.
     let output = command
         .current_dir(root)
         .env_remove("PWD")
@@ -176,7 +176,7 @@ fn compile(root: &Path) -> Result<Vec<u8>> {
         .output()
         .context("capnp could not be started")?;
     if !output.status.success() {
-        bail!("capnp refused the schemas, see above");
+        bail!("capnp rejected the schemas, see above");
     }
     Ok(output.stdout)
 }
@@ -189,7 +189,7 @@ fn format_file(root: &Path, file: &Path) -> Result<()> {
         .status()
         .context("rustfmt could not be started")?;
     if !status.success() {
-        bail!("rustfmt refused {}", file.display());
+        bail!("rustfmt rejected {}", file.display());
     }
     Ok(())
 }
@@ -207,7 +207,7 @@ fn need_tool(tool: &str, remedy: &str) -> Result<()> {
     Ok(())
 }
 
-/// A folder of this process under the system's temporary folder, removed when dropped.
+/// A per-process directory in the system's temporary directory, removed when dropped.
 struct Scratch(PathBuf);
 
 impl Scratch {
@@ -217,7 +217,7 @@ impl Scratch {
         let name = format!("medulla-xtask-gen-{}-{count}", std::process::id());
         let folder = std::env::temp_dir().join(name);
         if folder.starts_with(root) {
-            bail!("the temporary folder lies in the repository; point TMPDIR elsewhere");
+            bail!("the temporary directory is inside the repository; point TMPDIR elsewhere");
         }
         fs::create_dir_all(&folder).with_context(|| format!("creating {}", folder.display()))?;
         Ok(Self(folder))
@@ -227,7 +227,7 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
-            eprintln!("warning: {} stays behind: {error}", self.0.display());
+            eprintln!("warning: could not remove {}: {error}", self.0.display());
         }
     }
 }
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_is_named() {
+    fn differences_are_reported() {
         let committed = modules(&[("a_capnp.rs", "x\ny\n"), ("old_capnp.rs", "")]);
         assert_eq!(differences(&committed, &committed), Vec::<String>::new());
         let fresh = modules(&[("a_capnp.rs", "x\nz\n"), ("new_capnp.rs", "")]);
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_tool_is_told_with_its_remedy() {
+    fn missing_tool_is_reported_with_its_remedy() {
         let message = need_tool("medulla-no-such-tool", "install it").unwrap_err().to_string();
         assert!(message.contains("medulla-no-such-tool") && message.contains("install it"));
     }
@@ -273,11 +273,11 @@ mod tests {
         assert!(check(&root).unwrap_err().to_string().contains("sample_capnp.rs is missing"));
         write(&root).unwrap();
         check(&root).unwrap();
-        let module = &committed(&root).unwrap()["sample_capnp.rs"];
+        let module = &read_committed_modules(&root).unwrap()["sample_capnp.rs"];
         assert!(module.starts_with(HEADER) && !module.contains(TOOL_VERSION_COMMENT));
         fs::write(&schema, text.replace("value", "other")).unwrap();
         assert!(check(&root).unwrap_err().to_string().contains("sample_capnp.rs differs"));
         fs::write(&schema, "struct").unwrap();
-        assert!(check(&root).unwrap_err().to_string().contains("capnp refused"));
+        assert!(check(&root).unwrap_err().to_string().contains("capnp rejected"));
     }
 }

@@ -1,9 +1,9 @@
-//! Writes the tables of `schema/r4` from the official definitions of FHIR R4, or compares them.
-//! The definitions are an npm package; builds never need it, only this does.
+//! Generates the tables of `schema/fhir-r4` from the official FHIR R4 definitions, or checks that
+//! they are current. The definitions are an npm package that only this task needs; builds never do.
 
 mod searches;
 mod structures;
-mod terms;
+mod terminology;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,18 +13,18 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-/// HL7, CC0. Holds every definition of the standard beside the examples.
+/// Published by HL7 under CC0. Contains all definitions of the standard as well as the examples.
 const PACKAGE: &str = "hl7.fhir.r4.examples@4.0.1";
-const TABLES: &str = "schema/r4/definitions";
+const TABLES: &str = "schema/fhir-r4/definitions";
 const DOWNLOADS: &str = "target/definitions";
 
-/// File name to text of each table.
+/// The text of each table, by file name.
 type Tables = BTreeMap<&'static str, String>;
 
 /// Writes the tables.
 ///
 /// # Errors
-/// When the package cannot be had or a table cannot be written.
+/// Fails if the package cannot be downloaded or a table cannot be written.
 pub(crate) fn write(root: &Path) -> Result<()> {
     for (name, text) in generate(root)? {
         let path = root.join(TABLES).join(name);
@@ -37,10 +37,10 @@ pub(crate) fn write(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Compares the committed tables with what the definitions give.
+/// Checks that the committed tables match the definitions.
 ///
 /// # Errors
-/// As `write`, and when anything differs.
+/// Fails in the same cases as `write`, or if any table differs.
 pub(crate) fn check(root: &Path) -> Result<()> {
     let fresh = generate(root)?;
     for (name, text) in &fresh {
@@ -48,7 +48,7 @@ pub(crate) fn check(root: &Path) -> Result<()> {
         if committed != *text {
             let line = committed.lines().zip(text.lines()).take_while(|(a, b)| a == b).count() + 1;
             bail!(
-                "{TABLES}/{name} is not what the definitions give, from line {line} on; run \
+                "{TABLES}/{name} does not match the definitions, starting at line {line}; run \
                  `cargo xtask gen` and commit"
             );
         }
@@ -58,20 +58,20 @@ pub(crate) fn check(root: &Path) -> Result<()> {
 }
 
 fn generate(root: &Path) -> Result<Tables> {
-    let definitions = Definitions::read(&unpacked(root)?)?;
+    let definitions = Definitions::read(&ensure_package_unpacked(root)?)?;
     Ok(Tables::from([
         ("structures.txt", structures::structures(&definitions)?),
         ("invariants.txt", structures::invariants(&definitions)?),
         ("search-parameters.txt", searches::parameters(&definitions)?),
         ("compartments.txt", searches::compartments(&definitions)?),
-        ("code-systems.ndjson", terms::code_systems(&definitions)),
-        ("value-sets.ndjson", terms::value_sets(&definitions)),
-        ("concept-maps.ndjson", terms::concept_maps(&definitions)),
+        ("code-systems.ndjson", terminology::code_systems(&definitions)),
+        ("value-sets.ndjson", terminology::value_sets(&definitions)),
+        ("concept-maps.ndjson", terminology::concept_maps(&definitions)),
     ]))
 }
 
-/// The folder of the package's files, fetched once.
-fn unpacked(root: &Path) -> Result<PathBuf> {
+/// Returns the directory of the unpacked package, downloading it on first use.
+fn ensure_package_unpacked(root: &Path) -> Result<PathBuf> {
     let downloads = root.join(DOWNLOADS);
     let package = downloads.join("package");
     if package.join("package.json").is_file() {
@@ -82,9 +82,12 @@ fn unpacked(root: &Path) -> Result<PathBuf> {
         .args(["pack", "--silent", PACKAGE])
         .current_dir(&downloads)
         .output()
-        .context("`npm` is needed for the definitions of FHIR R4 and is missing")?;
+        .context("`npm` is required to download the FHIR R4 definitions but is missing")?;
     if !output.status.success() {
-        bail!("npm did not give {PACKAGE}: {}", String::from_utf8_lossy(&output.stderr).trim());
+        bail!(
+            "npm could not download {PACKAGE}: {}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
     }
     let archive = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     let status = Command::new("tar").args(["xzf", &archive]).current_dir(&downloads).status();
@@ -94,14 +97,14 @@ fn unpacked(root: &Path) -> Result<PathBuf> {
     Ok(package)
 }
 
-/// The definitions by resource type, each type by URL.
+/// The definitions, indexed by resource type and then by URL.
 pub(crate) struct Definitions {
     by_type: BTreeMap<String, BTreeMap<String, Value>>,
 }
 
 impl Definitions {
     fn read(package: &Path) -> Result<Self> {
-        const WANTED: [&str; 6] = [
+        const DEFINITION_TYPES: [&str; 6] = [
             "CodeSystem",
             "CompartmentDefinition",
             "ConceptMap",
@@ -113,14 +116,16 @@ impl Definitions {
         for entry in fs::read_dir(package).context("reading the package")? {
             let path = entry?.path();
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-            let Some(kind) = WANTED.iter().find(|kind| name.starts_with(&format!("{kind}-")))
+            let Some(kind) =
+                DEFINITION_TYPES.iter().find(|kind| name.starts_with(&format!("{kind}-")))
             else {
                 continue;
             };
             let text = fs::read_to_string(&path).with_context(|| format!("reading {name}"))?;
             let parsed: Value = serde_json::from_str(&text).with_context(|| name.to_owned())?;
             let url = text_at(&parsed, "url").to_owned();
-            // Examples of the standard have other addresses.
+            // Keep only the official definitions. The example resources in the package have other
+            // URLs, or an id that starts with `example`.
             let is_official = ["http://hl7.org/fhir/", "http://terminology.hl7.org/"]
                 .iter()
                 .any(|base| url.starts_with(base));
@@ -138,17 +143,17 @@ impl Definitions {
     }
 }
 
-/// The text of a member; empty without one.
+/// Returns the string value of a JSON member, or an empty string if there is none.
 pub(crate) fn text_at<'a>(value: &'a Value, member: &str) -> &'a str {
     value.get(member).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// The items of a member; none without one.
+/// Returns the items of a JSON array member, or an empty slice if there is none.
 pub(crate) fn list_at<'a>(value: &'a Value, member: &str) -> &'a [Value] {
     value.get(member).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// A text on one line, so that it can stand in a column.
-pub(crate) fn in_column(text: &str) -> String {
+/// Collapses whitespace, so that the text fits in a column of a tab-separated line.
+pub(crate) fn collapse_whitespace(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

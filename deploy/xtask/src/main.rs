@@ -1,10 +1,10 @@
-//! The workspace's own tool: `verify` (never writes), `fix`, `gen` and `tidy`.
-//! It holds no rule of the product; the rules about the code's shape are in `tidy`, and they also
-//! run as tests of this crate, so `cargo test --workspace` is enough to meet them.
+//! The workspace's task runner: `verify` (read-only), `fix`, `gen` and `tidy`. It contains no
+//! product logic. The code structure rules are in `tidy` and also run as tests of this crate, so
+//! `cargo test --workspace` enforces them.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "a command-line tool talks on its standard streams"
+    reason = "a command-line tool prints to its standard streams"
 )]
 
 mod build_budget;
@@ -22,23 +22,22 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 
-const USAGE: &str = "\
-usage: cargo xtask <command>
+const USAGE: &str = "usage: cargo xtask <command>
 
-  verify [STEP...]   everything CI checks; writes nothing tracked
+  verify [STEP...]   run all CI checks without changing tracked files
                      steps: fmt tidy gen clippy test doc
-  fix                everything that can be fixed: generated code, clippy suggestions, formatting
-  gen [--check]      regenerate the Cap'n Proto Rust, the references of API and configuration, and
-                     the tables of FHIR R4; with --check only compare (needs `capnp` and `npm`)
-  gen definitions    the tables of FHIR R4 alone
-  tidy               the rules of the house alone
+  fix                apply all automatic fixes: generated code, clippy suggestions, formatting
+  gen [--check]      regenerate the Cap'n Proto code, the API and configuration references, and
+                     the FHIR R4 tables; with --check only compare (needs `capnp` and `npm`)
+  gen definitions    regenerate only the FHIR R4 tables
+  tidy               check only the repository conventions
   planted build [PROFILE]
-                     build a simulator that has the planted bugs, and say where it is
-  planted edit|save  change the planted bugs in a copy of the source; keep the changes as patches
-  build-budget       build a release from scratch, and fail when that takes more processor time
-                     than a newcomer's first build may (needs Linux)
-  sbom               what a release is made of, as CycloneDX JSON
-  walk NAME|PAGE     do what a page tells its reader, with the `medulla` on the PATH
+                     build a simulator with the planted bugs and print its path
+  planted edit|save  edit the planted bugs in a copy of the source; save the edits as patches
+  build-budget       build a release from scratch and fail if it exceeds the CPU time budget
+                     for a first build (needs Linux)
+  sbom               print the software bill of materials as CycloneDX JSON
+  walk NAME|PAGE     run the steps of a documentation page with the `medulla` on the PATH
                      names: first-patient secured-node tls-cluster restored-backup
                      development-cluster
 

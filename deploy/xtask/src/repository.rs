@@ -1,5 +1,5 @@
-//! What the checks look at: the files of the working tree, the packages of the workspace and the
-//! golden bytes of earlier commits. Reading is here; judging is in `tidy`.
+//! Loads the input of the `tidy` checks: the files of the working tree, the workspace packages and
+//! the golden files of the base commit.
 
 mod rust_lines;
 
@@ -13,26 +13,26 @@ use serde_json::Value;
 
 pub(crate) use rust_lines::{Line, rust_lines};
 
-/// Where the golden bytes of the wire formats are kept.
+/// The directory that contains the golden files of the wire formats.
 pub(crate) const GOLDEN_FOLDER: &str = "schema/wire/golden";
 const FOLDERS_SKIPPED: [&str; 4] = [".git", "target", "node_modules", "__pycache__"];
 
-/// The root of the repository that this tool was built from.
+/// Returns the root of the repository that this tool was built from.
 pub(crate) fn root() -> PathBuf {
     let own = Path::new(env!("CARGO_MANIFEST_DIR"));
     own.ancestors().nth(2).unwrap_or(own).to_path_buf()
 }
 
-/// Everything that a check may read.
+/// The repository data available to the checks.
 #[derive(Default)]
 pub(crate) struct Repository {
-    /// Path relative to the root, with `/`, to the bytes of the file.
+    /// File contents, keyed by `/`-separated path relative to the root.
     pub(crate) files: BTreeMap<String, Vec<u8>>,
     /// The hand-written Rust files, line by line.
     pub(crate) rust: BTreeMap<String, Vec<Line>>,
     /// The members of the workspace.
     pub(crate) packages: Vec<Package>,
-    /// Name and version of each crate from outside that is in `medulla` as it is built by default.
+    /// The name and version of each third-party crate in the default build of `medulla`.
     pub(crate) shipped: BTreeSet<String>,
     /// Golden files of the base commit; `None` when there is no base to compare with.
     pub(crate) golden_before: Option<BTreeMap<String, Vec<u8>>>,
@@ -47,31 +47,31 @@ pub(crate) struct Package {
     pub(crate) dependencies: Vec<Dependency>,
 }
 
-/// One line of a manifest's dependency tables.
+/// A dependency declared in a manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Dependency {
     pub(crate) name: String,
     /// True for `[dev-dependencies]`.
     pub(crate) is_dev: bool,
-    /// The features that the manifest asks for.
+    /// The features that the manifest enables.
     pub(crate) features: Vec<String>,
 }
 
 impl Repository {
-    /// Reads the working tree at `root`, asks cargo for the packages and git for the base.
+    /// Reads the working tree at `root`, the packages from cargo and the base commit from git.
     ///
     /// # Errors
-    /// An unreadable file, or a workspace that cargo refuses. A missing git is no error.
+    /// Fails if a file is unreadable or cargo rejects the workspace. Missing git is not an error.
     pub(crate) fn read(root: &Path) -> Result<Self> {
-        let mut repository = Self::of_files(files_of(root)?);
+        let mut repository = Self::from_files(read_all_files(root)?);
         repository.packages = packages(root)?;
-        repository.shipped = shipped(root)?;
-        repository.golden_before = golden_before(root);
+        repository.shipped = shipped_crates(root)?;
+        repository.golden_before = base_golden_files(root);
         Ok(repository)
     }
 
-    /// A repository that has only files.
-    pub(crate) fn of_files(files: BTreeMap<String, Vec<u8>>) -> Self {
+    /// Creates a repository from files alone, without package or git data.
+    pub(crate) fn from_files(files: BTreeMap<String, Vec<u8>>) -> Self {
         let rust = files
             .iter()
             .filter(|(path, _)| path.ends_with(".rs") && !is_generated(path))
@@ -83,19 +83,19 @@ impl Repository {
         Self { files, rust, ..Self::default() }
     }
 
-    /// The text of a file, if it exists and is UTF-8.
+    /// Returns the text of a file, if it exists and is UTF-8.
     pub(crate) fn text(&self, path: &str) -> Option<&str> {
         self.files.get(path).and_then(|bytes| std::str::from_utf8(bytes).ok())
     }
 
-    /// All UTF-8 files with their text.
+    /// Returns the path and text of every UTF-8 file.
     pub(crate) fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
         self.files.iter().filter_map(|(path, bytes)| {
             std::str::from_utf8(bytes).ok().map(|text| (path.as_str(), text))
         })
     }
 
-    /// True when a file lies below the folder.
+    /// Returns whether `folder` contains a file, at any depth.
     pub(crate) fn has_folder(&self, folder: &str) -> bool {
         let prefix = format!("{folder}/");
         self.files.range(prefix.clone()..).next().is_some_and(|(path, _)| path.starts_with(&prefix))
@@ -104,24 +104,24 @@ impl Repository {
 
 #[cfg(test)]
 impl Repository {
-    /// A repository in memory for the canaries.
+    /// Creates an in-memory repository for testing the checks.
     pub(crate) fn in_memory(files: &[(&str, &str)]) -> Self {
         let owned = files.iter().map(|(path, text)| ((*path).to_owned(), text.as_bytes().to_vec()));
-        Self::of_files(owned.collect())
+        Self::from_files(owned.collect())
     }
 }
 
-/// All files below a folder, without what is built or fetched.
+/// Reads all files under `folder`, excluding build output and downloaded dependencies.
 ///
 /// # Errors
-/// A file that cannot be read.
-pub(crate) fn files_of(folder: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
+/// Fails if a file cannot be read.
+pub(crate) fn read_all_files(folder: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     let mut files = BTreeMap::new();
     collect(folder, folder, &mut files)?;
     Ok(files)
 }
 
-/// Generated code keeps none of the rules for written code.
+/// Returns whether `path` is generated code, which is exempt from the rules for hand-written code.
 pub(crate) fn is_generated(path: &str) -> bool {
     path.contains("/src/gen/")
 }
@@ -146,7 +146,7 @@ fn collect(root: &Path, folder: &Path, files: &mut BTreeMap<String, Vec<u8>>) ->
     Ok(())
 }
 
-/// What cargo says of the workspace.
+/// Returns the output of `cargo metadata` for the workspace.
 pub(crate) fn metadata(root: &Path, options: &[&str]) -> Result<Value> {
     let output = Command::new("cargo")
         .args(["metadata", "--format-version", "1", "--offline"])
@@ -160,7 +160,7 @@ pub(crate) fn metadata(root: &Path, options: &[&str]) -> Result<Value> {
     serde_json::from_slice(&output.stdout).context("cargo metadata")
 }
 
-fn shipped(root: &Path) -> Result<BTreeSet<String>> {
+fn shipped_crates(root: &Path) -> Result<BTreeSet<String>> {
     let output = Command::new("cargo")
         .args(["tree", "--locked", "--package", "node-medulla", "--edges", "normal"])
         .args(["--prefix", "none", "--format", "{p}"])
@@ -170,7 +170,7 @@ fn shipped(root: &Path) -> Result<BTreeSet<String>> {
     if !output.status.success() {
         bail!("cargo tree failed: {}", String::from_utf8_lossy(&output.stderr));
     }
-    // Of this workspace are those that lie in a folder.
+    // Workspace members are listed with a local path; skip them.
     let told = String::from_utf8_lossy(&output.stdout);
     let outside = told.lines().filter(|line| !line.is_empty() && !line.contains("(/"));
     Ok(outside.filter_map(|line| line.split(" (").next().map(str::to_owned)).collect())
@@ -183,11 +183,13 @@ fn packages(root: &Path) -> Result<Vec<Package>> {
 }
 
 fn package(root: &Path, value: &Value) -> Result<Package> {
-    let name = value["name"].as_str().context("a package has a name")?.to_owned();
-    let manifest = Path::new(value["manifest_path"].as_str().context("a package has a manifest")?);
-    let folder = manifest.parent().context("a manifest lies in a folder")?;
-    let relative = folder.strip_prefix(root).context("a member lies in the repository")?;
-    let listed = value["dependencies"].as_array().context("a package lists dependencies")?;
+    let name = value["name"].as_str().context("a package has no name")?.to_owned();
+    let manifest =
+        Path::new(value["manifest_path"].as_str().context("a package has no manifest path")?);
+    let folder = manifest.parent().context("a manifest path has no parent directory")?;
+    let relative =
+        folder.strip_prefix(root).context("a workspace member is outside the repository")?;
+    let listed = value["dependencies"].as_array().context("a package has no dependency list")?;
     let dependencies = listed.iter().map(|dependency| Dependency {
         name: dependency["name"].as_str().unwrap_or_default().to_owned(),
         is_dev: dependency["kind"].as_str() == Some("dev"),
@@ -205,9 +207,9 @@ fn features(listed: &Value) -> Vec<String> {
     names.map(str::to_owned).collect()
 }
 
-/// The golden files of the commit where this branch left the shared line, or else of the commit
-/// before this one.
-fn golden_before(root: &Path) -> Option<BTreeMap<String, Vec<u8>>> {
+/// Returns the golden files at the merge base with the upstream branch, falling back to the parent
+/// commit.
+fn base_golden_files(root: &Path) -> Option<BTreeMap<String, Vec<u8>>> {
     let base = ["origin/main", "origin/HEAD"]
         .iter()
         .find_map(|line| git_text(root, &["merge-base", "HEAD", line]))

@@ -1,5 +1,5 @@
-//! `cargo xtask sbom`: what a release is made of, as CycloneDX 1.5 JSON, from the lock file and
-//! what cargo says of it.
+//! `cargo xtask sbom`: generates the software bill of materials (SBOM) of a release as CycloneDX
+//! 1.5 JSON, from the lock file and `cargo metadata`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,12 +12,12 @@ use crate::repository::metadata;
 
 /// Prints the bill of materials.
 pub(crate) fn print(root: &Path) -> Result<()> {
-    println!("{}", serde_json::to_string_pretty(&bill(root)?)?);
+    println!("{}", serde_json::to_string_pretty(&build_sbom(root)?)?);
     Ok(())
 }
 
-fn bill(root: &Path) -> Result<Value> {
-    // Of other systems a fresh machine has no packages.
+fn build_sbom(root: &Path) -> Result<Value> {
+    // Filter by platform: a fresh machine has not downloaded the packages for other platforms.
     let metadata = metadata(root, &["--locked", "--filter-platform", &platform()?])?;
     let packages = metadata["packages"].as_array().context("cargo metadata has no packages")?;
     let checksums = checksums(&std::fs::read_to_string(root.join("Cargo.lock"))?);
@@ -37,7 +37,7 @@ fn bill(root: &Path) -> Result<Value> {
             "purl": reference,
         });
         if let Some(license) = package["license"].as_str() {
-            // Some crates still write the old form of "or".
+            // Some crates still use the deprecated `/` instead of `OR`.
             let expression = license.replace('/', " OR ");
             component["licenses"] = json!([{ "expression": expression }]);
         }
@@ -46,7 +46,9 @@ fn bill(root: &Path) -> Result<Value> {
         }
         components.push(component);
     }
-    let nodes = metadata["resolve"]["nodes"].as_array().context("cargo resolved nothing")?;
+    let nodes = metadata["resolve"]["nodes"]
+        .as_array()
+        .context("cargo metadata has no dependency graph")?;
     let reference = |id: &Value| references.get(id.as_str()?).cloned();
     let dependencies = nodes.iter().filter_map(|node| {
         let needed = node["dependencies"].as_array()?;
@@ -65,15 +67,15 @@ fn bill(root: &Path) -> Result<Value> {
     }))
 }
 
-/// What releases are built for: this machine, as the compiler calls it.
+/// Returns the target triple of releases, which is the host triple reported by rustc.
 fn platform() -> Result<String> {
     let output = Command::new("rustc").arg("-vV").output().context("rustc")?;
     let told = String::from_utf8(output.stdout)?;
     let host = told.lines().find_map(|line| line.strip_prefix("host: "));
-    host.map(str::to_owned).context("rustc does not say what it builds for")
+    host.map(str::to_owned).context("`rustc -vV` did not report a host triple")
 }
 
-/// SHA-256 of the archives by name and version.
+/// Returns the SHA-256 checksums of the crate archives, keyed by name and version.
 fn checksums(lock: &str) -> BTreeMap<(String, String), String> {
     let value = |package: &str, name: &str| {
         let line = package.lines().find_map(|line| line.strip_prefix(name))?;
@@ -93,9 +95,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_package_of_the_lock_file_is_in_the_bill_with_its_digest() {
+    fn sbom_lists_every_locked_package_with_its_checksum() {
         let root = crate::repository::root();
-        let bill = bill(&root).unwrap();
+        let bill = build_sbom(&root).unwrap();
         let components = bill["components"].as_array().unwrap();
         let find = |name: &str| components.iter().find(|one| one["name"] == name).unwrap();
         assert_eq!(find("openraft")["hashes"][0]["content"].as_str().unwrap().len(), 64);

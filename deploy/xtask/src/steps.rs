@@ -1,5 +1,5 @@
-//! `verify` and `fix`: which commands they run, in which order, and how long each took.
-//! What each step means is cargo's business, `codegen`'s or `tidy`'s.
+//! The `verify` and `fix` tasks: selects, orders and times their steps. The steps themselves are
+//! implemented by cargo, `codegen` and `tidy`.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::{codegen, definitions, reference, repository, tidy};
 
-/// One step of `verify`; cheap ones first, so that a small mistake is told early.
+/// A step of `verify`. Fast steps run first, so that simple mistakes are reported early.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Step {
     Format,
@@ -28,10 +28,10 @@ const STEPS: [(&str, Step); 6] = [
     ("doc", Step::Documentation),
 ];
 
-/// The steps with these names, in the order of `verify`; all of them when no name is given.
+/// Returns the named steps in execution order, or all steps if `names` is empty.
 ///
 /// # Errors
-/// A name that is no step.
+/// Fails if a name is not a known step.
 pub(crate) fn select(names: &[&str]) -> Result<Vec<(&'static str, Step)>> {
     for name in names {
         if !STEPS.iter().any(|(known, _)| known == name) {
@@ -42,10 +42,10 @@ pub(crate) fn select(names: &[&str]) -> Result<Vec<(&'static str, Step)>> {
     Ok(STEPS.into_iter().filter(|(known, _)| names.is_empty() || names.contains(known)).collect())
 }
 
-/// Runs the steps and stops at none of them: all failures are told at the end.
+/// Runs all selected steps, continuing after a failure, and reports all failures at the end.
 ///
 /// # Errors
-/// When at least one step failed.
+/// Fails if any step fails.
 pub(crate) fn verify(selected: &[(&'static str, Step)]) -> Result<()> {
     let mut table = Vec::new();
     let mut failed = Vec::new();
@@ -66,13 +66,13 @@ pub(crate) fn verify(selected: &[(&'static str, Step)]) -> Result<()> {
     if failed.is_empty() {
         return Ok(());
     }
-    bail!("failed: {}; again with `cargo xtask verify {}`", failed.join(", "), failed.join(" "))
+    bail!("failed: {}; rerun with `cargo xtask verify {}`", failed.join(", "), failed.join(" "))
 }
 
-/// Everything that a machine can repair, formatting last.
+/// Applies all automatic fixes, with formatting last.
 ///
 /// # Errors
-/// The first command that failed.
+/// Returns the error of the first command that fails.
 pub(crate) fn fix() -> Result<()> {
     generate()?;
     cargo(
@@ -96,10 +96,10 @@ fn run(step: Step) -> Result<()> {
     }
 }
 
-/// Writes everything that is generated.
+/// Regenerates all generated files.
 ///
 /// # Errors
-/// As `codegen::write`, `definitions::write` and `reference::write`.
+/// Returns the errors of `codegen::write`, `definitions::write` and `reference::write`.
 pub(crate) fn generate() -> Result<()> {
     let root = repository::root();
     codegen::write(&root)?;
@@ -107,10 +107,10 @@ pub(crate) fn generate() -> Result<()> {
     reference::write(&root)
 }
 
-/// Compares everything that is generated with what is committed.
+/// Checks that all committed generated files are up to date.
 ///
 /// # Errors
-/// As `codegen::check`, `definitions::check` and `reference::check`.
+/// Returns the errors of `codegen::check`, `definitions::check` and `reference::check`.
 pub(crate) fn compare_generated() -> Result<()> {
     let root = repository::root();
     codegen::check(&root)?;
@@ -127,7 +127,7 @@ fn cargo(arguments: &str, environment: &[(&str, &str)]) -> Result<()> {
         .status()
         .context("cargo could not be started")?;
     if !status.success() {
-        bail!("`cargo {arguments}` ended with {status}");
+        bail!("`cargo {arguments}` failed with {status}");
     }
     Ok(())
 }

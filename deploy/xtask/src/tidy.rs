@@ -1,11 +1,11 @@
-//! The rules of the house as checks over files and packages. Each check is one function in one
-//! file with a canary that proves that it can fail; all run in `cargo test` and `cargo xtask tidy`.
-//! What clippy or rustc can check is left to them.
+//! Project-specific lints over files and packages. Each check is one function in its own file, with
+//! a canary test that proves that the check can fail. All checks run in `cargo test` and `cargo
+//! xtask tidy`. Rules that clippy or rustc can enforce are not repeated here.
 
-mod arrows;
 mod bans;
 mod build_size;
 mod contracts;
+mod crate_graph;
 mod dependencies;
 mod entity_parts;
 mod error_codes;
@@ -14,14 +14,15 @@ mod fuzz_targets;
 mod golden_bytes;
 mod imports;
 mod invariants;
+mod layers;
 mod limits;
 mod links;
 mod members;
+mod module_cycles;
 mod module_docs;
 mod mutations;
 mod readme;
 mod regulation;
-mod rooms;
 mod walks;
 
 use std::fmt;
@@ -31,12 +32,12 @@ use anyhow::{Result, bail};
 
 use crate::repository::Repository;
 
-/// One broken rule at one place.
+/// A rule violation and its location.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Finding {
-    /// Relative to the root; a file or a folder.
+    /// The file or directory, relative to the root.
     pub(crate) path: String,
-    /// Counted from 1; 0 when the finding is about the whole file.
+    /// The 1-based line number, or 0 if the finding applies to the entire file.
     pub(crate) line: usize,
     pub(crate) message: String,
 }
@@ -60,8 +61,9 @@ impl fmt::Display for Finding {
 type Check = fn(&Repository) -> Vec<Finding>;
 
 const CHECKS: &[(&str, Check)] = &[
-    ("arrows", arrows::check),
-    ("rooms", rooms::check),
+    ("crate graph", crate_graph::check),
+    ("layers", layers::check),
+    ("module cycles", module_cycles::check),
     ("members", members::check),
     ("dependencies", dependencies::check),
     ("build size", build_size::check),
@@ -83,10 +85,10 @@ const CHECKS: &[(&str, Check)] = &[
     ("links", links::check),
 ];
 
-/// Runs all checks and prints what they find.
+/// Runs all checks and prints their findings.
 ///
 /// # Errors
-/// When at least one rule is broken, or the repository cannot be read.
+/// Fails if any rule is violated or the repository cannot be read.
 pub(crate) fn run(root: &Path) -> Result<()> {
     let repository = Repository::read(root)?;
     let mut total = 0;
@@ -95,21 +97,21 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         findings.sort();
         findings.dedup();
         total += findings.len();
-        println!("tidy {name}: {}", count(findings.len()));
+        println!("tidy {name}: {}", describe_count(findings.len()));
         for finding in findings {
             println!("  {finding}");
         }
     }
     if repository.golden_before.is_none() {
-        println!("tidy golden bytes: nothing compared, git has no earlier commit here");
+        println!("tidy golden bytes: comparison skipped, git has no earlier commit");
     }
     if total > 0 {
-        bail!("tidy: {}", count(total));
+        bail!("tidy: {}", describe_count(total));
     }
     Ok(())
 }
 
-fn count(findings: usize) -> String {
+fn describe_count(findings: usize) -> String {
     match findings {
         0 => "clean".to_owned(),
         1 => "1 finding".to_owned(),
@@ -117,7 +119,7 @@ fn count(findings: usize) -> String {
     }
 }
 
-/// The cells of a table row of a Markdown text, or nothing when the line is no row.
+/// Returns the cells of a Markdown table row, or an empty list if the line is not a row.
 fn table_cells(line: &str) -> Vec<&str> {
     let Some(inner) = line.trim().strip_prefix('|') else { return Vec::new() };
     inner.trim_end_matches('|').split('|').map(str::trim).collect()
@@ -138,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_finding_names_its_place() {
+    fn a_finding_displays_its_location() {
         assert_eq!(Finding::new("a.rs", 3, "bad").to_string(), "a.rs:3: bad");
         assert_eq!(Finding::new("a.rs", 0, "bad").to_string(), "a.rs: bad");
     }

@@ -1,6 +1,6 @@
-//! `cargo xtask walk`: does in an empty folder what a page tells its reader to do, command by
-//! command, with the `medulla` that is on the PATH. What a reader does besides, such as typing a
-//! password, stands beside a block in a comment that no reader sees; see [`page`].
+//! `cargo xtask walk`: tests a documentation page by running its commands in an empty directory,
+//! using the `medulla` on the PATH. Other reader actions, such as typing a password, are described
+//! by HTML comments before a code block; see [`page`].
 
 pub(crate) mod page;
 mod script;
@@ -14,25 +14,26 @@ use page::Page;
 
 use crate::repository;
 
-/// What a new user gets done by the pages alone, and which pages: `.ci/run` does all of it.
+/// The walkthroughs, as (name, page). Each is a task that a new user can complete from the page
+/// alone. `.ci/run` runs all of them.
 pub(crate) const WALKS: [(&str, &str); 5] = [
-    ("first-patient", "README.md"),
-    ("secured-node", "deploy/runbooks/secure-a-node.md"),
-    ("tls-cluster", "deploy/runbooks/form-a-cluster.md"),
-    ("restored-backup", "deploy/runbooks/back-up-and-restore.md"),
-    ("development-cluster", "deploy/runbooks/run-a-development-cluster.md"),
+    ("first-patient", "deploy/docs/tutorial.md"),
+    ("secured-node", "deploy/docs/operations/secure-a-node.md"),
+    ("tls-cluster", "deploy/docs/operations/form-a-cluster.md"),
+    ("restored-backup", "deploy/docs/operations/back-up-and-restore.md"),
+    ("development-cluster", "deploy/docs/operations/run-a-development-cluster.md"),
 ];
 
-/// Walks through the page of this name, or at this path.
+/// Runs the walkthrough with this name, or the page at this path.
 ///
 /// # Errors
-/// The first command that failed, with its page and line.
+/// Fails with the page and line of the first command that fails.
 pub(crate) fn run(name: &str) -> Result<()> {
     let known = WALKS.iter().find(|(known, _)| *known == name);
     let path = known.map_or(name, |(_, path)| *path);
     let names = || WALKS.map(|(name, _)| name).join(", ");
     let text = fs::read_to_string(repository::root().join(path)).with_context(|| {
-        format!("there is neither a walk nor a page {name}; walks are {}", names())
+        format!("no walkthrough or page named {name}; the walkthroughs are {}", names())
     })?;
     let page = Page::read(path, &text)?;
     let folder = Folder::new(name)?;
@@ -50,16 +51,16 @@ pub(crate) fn run(name: &str) -> Result<()> {
         println!("walked {path}: {} blocks", page.blocks_run());
         return Ok(());
     }
-    // Which line of the script it was, as its trap wrote it.
+    // The script's ERR trap records the number of the failed line.
     let failed = fs::read_to_string(folder.0.join(".walk-failed")).unwrap_or_default();
     let line = failed.trim().parse::<usize>().ok().and_then(|line| lines.get(line.checked_sub(1)?));
     match line {
         Some(line) => bail!("{path}:{}: failed: {}", line.at, line.text.trim()),
-        None => bail!("{path}: the walk ended with {status}"),
+        None => bail!("{path}: the walkthrough failed with {status}"),
     }
 }
 
-/// An empty folder that goes when the walk is over.
+/// A temporary directory that is removed on drop.
 struct Folder(PathBuf);
 
 impl Folder {
@@ -81,7 +82,7 @@ impl AsRef<Path> for Folder {
 impl Drop for Folder {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
-            println!("{} stays behind: {error}", self.0.display());
+            println!("could not remove {}: {error}", self.0.display());
         }
     }
 }

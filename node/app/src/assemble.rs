@@ -4,15 +4,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors_core::access::Judge;
+use actors_core::access::PolicyEvaluator;
+use node_gateway::cluster_operations::ClusterOperations;
+use node_gateway::context::Gateway;
+use node_hl7::mllp::{self, Counters};
+use node_http::server;
 use node_imaging::{Archive, web};
-use node_ingest::gateway::Gateway;
-use node_ingest::http::{Exposure, ImportFolder, MoreMetrics, NodeStatus};
-use node_ingest::mllp::{self, Counters};
-use node_ingest::operations::ClusterOperations;
-use node_ingest::{server, subscriptions};
-use node_lake::harvest::Freshener;
+use node_lake::cdc::LakeRefresher;
 use node_mqtt::Feed;
+use node_outbound::subscriptions;
+use node_rest::status::ImportFolder;
+use node_rest::{Exposure, ExtraMetrics, NodeStatus};
 use node_rpc::{
     Authenticator, DevelopmentAuthenticator, RpcExecution, RpcParts, RpcServer, TokenAuthenticator,
 };
@@ -23,20 +25,18 @@ use tokio::task::JoinHandle;
 
 use crate::audit_anchor::AnchorWriter;
 use crate::audit_feed::{AuditFeed, FeedCounters};
-use crate::chores;
 use crate::cluster::Member;
 use crate::config::NodeConfig;
 use crate::environment::Environment;
 use crate::error::NodeError;
 use crate::foundation::Foundation;
 use crate::hooks::HookDial;
-use crate::imaging;
-use crate::listeners::{Listeners, Listening};
+use crate::listeners::{Listeners, OptionalListener};
 use crate::paging::Paging;
-use crate::sealing::look_after_keys;
+use crate::sealing::maintain_keys;
 use crate::security::Guard;
 use crate::store::OpenStore;
-use crate::telemetry;
+use crate::{background_tasks, imaging, telemetry};
 
 /// A running node.
 pub struct Node {
@@ -49,20 +49,20 @@ pub struct Node {
     rpc: Option<SocketAddr>,
     dicom: Option<SocketAddr>,
     images: Option<Arc<Archive>>,
-    pub(crate) lake: Option<Freshener>,
+    pub(crate) lake: Option<LakeRefresher>,
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) servers: Vec<JoinHandle<()>>,
     grace_ms: u64,
 }
 
-/// Assembles a node and starts it. When this returns, its listeners accept.
+/// Assembles and starts a node. Its listeners accept connections once this returns.
 ///
 /// # Errors
-/// [`NodeError`] with a stable code; nothing is left running then.
+/// Returns a [`NodeError`] with a stable code. Nothing is left running after an error.
 ///
 /// # Panics
-/// With an RPC listener but without threads in the environment, outside a `tokio` local set: RPC
-/// is served by local tasks then.
+/// Panics outside a `tokio` local set if an RPC listener is configured and the environment has no
+/// threads, because RPC is then served by local tasks.
 pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<Node, NodeError> {
     let mut guard = Guard::of(&environment, config.security.as_ref(), config.cluster.is_some())?;
     let listeners = Listeners::bind(&*environment.network, &config).await?;
@@ -76,13 +76,14 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
         rng: Arc::clone(&environment.rng),
         offload: environment.offload(),
         security: guard.as_ref().map(|guard| Arc::clone(&guard.security)),
-        registry: Arc::default(),
+        shared: Arc::default(),
     };
     if let Some(guard) = &mut guard {
         if let Some(member) = &member {
             guard.govern_by(Box::new(member.governance()))?;
         }
-        gateway.runtime.judge_by(Arc::clone(&guard.policies) as Arc<dyn Judge>);
+        let policies = Arc::clone(&guard.policies) as Arc<dyn PolicyEvaluator>;
+        gateway.runtime.set_policy_evaluator(policies);
     }
     prepare_intake(&gateway).await;
     let mut node = Node {
@@ -103,19 +104,18 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
     let server = |_| rpc_server(&environment, &config, node.gateway.clone());
     let rpc = listeners.rpc.as_ref().map(server).transpose()?;
     let (counters, of_rpc) = (Arc::<Counters>::default(), rpc.as_ref().map(RpcServer::metrics));
-    let of_brokers = node.read_brokers(&environment, &config);
+    let of_brokers = node.start_mqtt_feeds(&environment, &config);
     let feed = config.audit_feed.clone().map(|feed| {
         let parts = (config.runtime.node.clone(), node.gateway.runtime.clone(), node.store.port());
         AuditFeed::new(feed, &environment, parts)
     });
     let of_feed = feed.as_ref().map(|feed| Arc::clone(&feed.counters));
     status.exposure = Arc::new(node.exposure(&config));
-    tell_http(&mut status, &environment, &config);
-    status.metrics = Some(node.further_metrics((&counters, of_feed, of_brokers), of_rpc));
+    apply_http_config(&mut status, &environment, &config);
+    status.metrics = Some(node.component_metrics(&counters, of_feed, of_brokers, of_rpc));
     status.mllp = Some(Arc::clone(&counters));
     if let Some(feed) = feed {
-        let stopping = node.stopping.subscribe();
-        node.servers.push(tokio::spawn(feed.run(stopping)));
+        node.servers.push(tokio::spawn(feed.run(node.stopping.subscribe())));
     }
     if let (Some(server), Some(listener)) = (rpc, listeners.rpc) {
         let stopped = wait_for_stop(node.stopping.subscribe());
@@ -128,28 +128,30 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
         let (means, with) = ((&environment, &config), (images, listeners.dicom));
         node.servers.extend(imaging::start(with, means, &node.stopping));
     }
-    node.serve((listeners.mllp, listeners.http), status, counters);
-    node.look_after_data(&environment, &config);
-    look_after_security(&mut node, guard, (&environment, &config));
+    node.serve(listeners.mllp, listeners.http, status, counters);
+    node.start_data_tasks(&environment, &config);
+    start_security_tasks(&mut node, guard, &environment, &config);
     Ok(node)
 }
 
-/// What has to be in the store before the first message is taken in.
+/// Initialises the store state that is required before the first message is ingested.
 async fn prepare_intake(gateway: &Gateway) {
-    node_ingest::people::begin(gateway).await;
-    node_ingest::outbound::begin(gateway).await;
+    node_hl7::message::register_backfill(gateway);
+    node_gateway::account_sync::begin(gateway).await;
+    node_outbound::hl7::begin(gateway).await;
 }
 
-/// Keeps keys and the directory of identities as they are stated.
-fn look_after_security(
+/// Starts the tasks that keep the encryption keys and the identity directory up to date.
+fn start_security_tasks(
     node: &mut Node,
     guard: Option<Guard>,
-    (environment, config): (&Environment, &NodeConfig),
+    environment: &Environment,
+    config: &NodeConfig,
 ) {
     if let Some(sealed) = node.store.sealed() {
         let (means, stopping) = (environment.means(), node.stopping.subscribe());
         let data = config.data.clone();
-        let looking = async move { look_after_keys(sealed, means, &data, stopping).await };
+        let looking = async move { maintain_keys(sealed, means, &data, stopping).await };
         node.servers.push(tokio::spawn(looking));
     }
     if let Some(guard) = guard {
@@ -158,8 +160,8 @@ fn look_after_security(
     }
 }
 
-/// Tells the HTTP interface what the site decided about it.
-fn tell_http(status: &mut NodeStatus, environment: &Environment, config: &NodeConfig) {
+/// Copies the site's HTTP settings into `status`.
+fn apply_http_config(status: &mut NodeStatus, environment: &Environment, config: &NodeConfig) {
     status.fhir_base_url = config.public_url.as_ref().map(|url| format!("{url}/fhir"));
     status.import_folder = config.import_folder.clone().map(|path| {
         let disk = Arc::clone(&environment.disk);
@@ -210,17 +212,15 @@ impl Node {
         }
     }
 
-    /// Metrics of what is not the runtime: the store, the cluster, the MLLP gateway and the RPC
-    /// server.
-    fn further_metrics(
+    /// Returns the metrics of components other than the runtime: the store, the cluster, the MLLP
+    /// gateway and the RPC server.
+    fn component_metrics(
         &self,
-        (counters, of_feed, of_brokers): (
-            &Arc<Counters>,
-            Option<Arc<FeedCounters>>,
-            Arc<node_mqtt::FeedCounters>,
-        ),
-        of_rpc: Option<MoreMetrics>,
-    ) -> MoreMetrics {
+        counters: &Arc<Counters>,
+        of_feed: Option<Arc<FeedCounters>>,
+        of_brokers: Arc<node_mqtt::FeedCounters>,
+        of_rpc: Option<ExtraMetrics>,
+    ) -> ExtraMetrics {
         let of_store = self.store.metrics();
         let of_member = self.member.as_ref().map(Member::metrics);
         let tracer = self.gateway.runtime.tracer().clone();
@@ -238,7 +238,8 @@ impl Node {
 
     fn serve(
         &mut self,
-        (mllp, http): (Listening, Listening),
+        mllp: OptionalListener,
+        http: OptionalListener,
         mut status: NodeStatus,
         counters: Arc<Counters>,
     ) {
@@ -258,8 +259,8 @@ impl Node {
         }
     }
 
-    /// Reads the brokers of device gateways; what they count is one sum.
-    fn read_brokers(
+    /// Starts an MQTT feed for each device gateway broker. All feeds share the returned counters.
+    fn start_mqtt_feeds(
         &mut self,
         environment: &Environment,
         config: &NodeConfig,
@@ -273,9 +274,9 @@ impl Node {
         counters
     }
 
-    fn look_after_data(&mut self, environment: &Environment, config: &NodeConfig) {
+    fn start_data_tasks(&mut self, environment: &Environment, config: &NodeConfig) {
         let cluster = self.member.as_ref().map(Member::operations);
-        let paging = Paging::new(config.paging.clone(), (environment, &self.gateway), cluster);
+        let paging = Paging::new(config.paging.clone(), environment, &self.gateway, cluster);
         self.servers.push(tokio::spawn(paging.run(self.stopping.subscribe())));
         let (tls, receivers) = (config.hooks_tls.clone(), config.receivers_tls.clone());
         let dial = HookDial::new(Arc::clone(&environment.network), tls, receivers);
@@ -283,10 +284,10 @@ impl Node {
         let telling = subscriptions::run(gateway, Arc::new(dial), stopping);
         self.servers.push(tokio::spawn(telling));
         self.anchor(config.anchor_interval_seconds);
-        self.servers.extend(chores::start(&self.gateway, config, &self.stopping));
+        self.servers.extend(background_tasks::start(&self.gateway, config, &self.stopping));
     }
 
-    /// Copies audit heads out of the store now and then (AUD-2).
+    /// Starts a task that periodically anchors audit heads outside the store (AUD-2).
     fn anchor(&mut self, interval_seconds: u64) {
         let anchors = Arc::clone(&self.anchors);
         let runtime = self.gateway.runtime.clone();
@@ -312,7 +313,7 @@ impl Node {
         &self.gateway
     }
 
-    /// The cluster, for operators in the same process; nothing when the node is alone.
+    /// Returns the cluster operations for in-process callers, or `None` on a standalone node.
     #[must_use]
     pub fn operations(&self) -> Option<Arc<dyn ClusterOperations>> {
         self.member.as_ref().map(Member::operations)
@@ -342,14 +343,14 @@ impl Node {
         self.dicom
     }
 
-    /// Counters of the store, when it is the node's own.
+    /// Returns the store's counters, if the store is embedded in this node.
     #[must_use]
     pub fn store_stats(&self) -> Option<Stats> {
         self.store.stats()
     }
 
-    /// Waits until the node must end: its store stopped for good, or its cluster must not have it
-    /// any longer. Gives the reason.
+    /// Waits until the node has to exit, because its store has stopped permanently or it may no
+    /// longer be part of its cluster. Returns the reason.
     pub async fn failed(&self) -> String {
         let Some(member) = &self.member else { return self.gateway.runtime.stopped().await };
         tokio::select! {
@@ -358,8 +359,9 @@ impl Node {
         }
     }
 
-    /// Stops: shards go to other nodes, listeners close, what is in flight is finished, heads are
-    /// anchored, the store is closed. `true` when everything in flight was finished in time.
+    /// Shuts the node down: hands off its shards, closes the listeners, finishes in-flight work,
+    /// anchors the audit heads and closes the store. Returns `true` if all in-flight work finished
+    /// in time.
     pub async fn stop(self) -> bool {
         if let Some(member) = &self.member {
             member.drain().await;
@@ -381,5 +383,6 @@ impl Node {
 }
 
 async fn wait_for_stop(mut stopping: watch::Receiver<bool>) {
-    drop(stopping.wait_for(|stop| *stop).await); // A dropped sender: the node is gone.
+    // A dropped sender means that the node has shut down.
+    drop(stopping.wait_for(|stop| *stop).await);
 }

@@ -1,5 +1,6 @@
-//! Audit records as syslog messages of IHE ATNA (ITI-20): RFC 5424 with the XML of DICOM PS3.15
-//! section A.5, framed as RFC 5425 section 4.3 has it for TLS.
+//! Formats audit records as IHE ATNA (ITI-20) syslog messages: RFC 5424 with the XML of DICOM
+//! PS3.15 section A.5, framed for TLS according to RFC 5425 section 4.3. See
+//! <https://www.rfc-editor.org/rfc/rfc5424>.
 
 use actors_runtime::trail::TrailEntry;
 use schema_fhir::time::render_instant;
@@ -10,7 +11,7 @@ use schema_types::ids::EntityKind;
 const PRIORITY: u8 = 10 * 8 + 5;
 const MESSAGE_ID: &str = "IHE+RFC-3881";
 
-/// What kind of event DICOM sees: its id with its name, and of some a type.
+/// The DICOM audit event id and optional event type, each as (code, name).
 struct EventKind {
     id: (&'static str, &'static str),
     event_type: Option<(&'static str, &'static str)>,
@@ -39,7 +40,7 @@ fn kind(record: &AuditDraft) -> EventKind {
     }
 }
 
-fn escaped(text: &str) -> String {
+fn escape_xml(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
@@ -47,7 +48,7 @@ fn escaped(text: &str) -> String {
             '<' => safe.push_str("&lt;"),
             '>' => safe.push_str("&gt;"),
             '"' => safe.push_str("&quot;"),
-            // XML 1.0 has no way to write them.
+            // XML 1.0 cannot represent control characters.
             control if control.is_control() => safe.push(' '),
             other => safe.push(other),
         }
@@ -55,8 +56,8 @@ fn escaped(text: &str) -> String {
     safe
 }
 
-fn coded(element: &str, system: &str, (code, name): (&str, &str)) -> String {
-    let (code, name) = (escaped(code), escaped(name));
+fn coded_element(element: &str, system: &str, (code, name): (&str, &str)) -> String {
+    let (code, name) = (escape_xml(code), escape_xml(name));
     format!("<{element} csd-code=\"{code}\" codeSystemName=\"{system}\" originalText=\"{name}\"/>")
 }
 
@@ -74,11 +75,12 @@ fn audit_message(record: &AuditDraft, node: &str) -> String {
         AuditOutcome::Denied(_) => 8,
     };
     let EventKind { id, event_type } = kind(record);
-    let event_type = event_type.map(|it| coded("EventTypeCode", "DCM", it)).unwrap_or_default();
+    let event_type =
+        event_type.map(|it| coded_element("EventTypeCode", "DCM", it)).unwrap_or_default();
     let (operation, purpose) = (record.operation.as_str(), record.purpose.as_str());
     let purpose = match purpose {
         "" => String::new(),
-        purpose => coded("PurposeOfUse", "ActReason", (purpose, purpose)),
+        purpose => coded_element("PurposeOfUse", "ActReason", (purpose, purpose)),
     };
     let (type_code, role, id_type) = match record.entity.kind() {
         EntityKind::Patient => {
@@ -104,21 +106,21 @@ fn audit_message(record: &AuditDraft, node: &str) -> String {
          ParticipantObjectTypeCode=\"{type_code}\"{role}>{id_type}\
          </ParticipantObjectIdentification></AuditMessage>",
         at = render_instant(record.at),
-        event_id = coded("EventID", "DCM", id),
-        own = coded("EventTypeCode", "medulla", (operation, operation)),
-        user = escaped(record.principal.as_str()),
-        node = escaped(node),
+        event_id = coded_element("EventID", "DCM", id),
+        own = coded_element("EventTypeCode", "medulla", (operation, operation)),
+        user = escape_xml(record.principal.as_str()),
+        node = escape_xml(node),
         client = client.unwrap_or_default(),
-        server = coded("RoleIDCode", "DCM", ("110152", "Destination Role ID")),
-        object = escaped(record.entity.key()),
-        id_type = coded("ParticipantObjectIDTypeCode", "RFC-3881", id_type),
+        server = coded_element("RoleIDCode", "DCM", ("110152", "Destination Role ID")),
+        object = escape_xml(record.entity.key()),
+        id_type = coded_element("ParticipantObjectIDTypeCode", "RFC-3881", id_type),
     )
 }
 
-/// A record as a frame of the syslog transport.
+/// Encodes an audit record as a syslog frame.
 pub(crate) fn frame(entry: &TrailEntry, node: &str) -> Vec<u8> {
     let record = &entry.record;
-    // HOSTNAME has only printable ASCII without spaces (RFC 5424 section 6).
+    // HOSTNAME allows only printable ASCII without spaces (RFC 5424 section 6).
     let host: String = node.chars().filter(char::is_ascii_graphic).take(255).collect();
     let host = if host.is_empty() { "-" } else { &host };
     let message = format!(
@@ -141,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frame_says_its_length_and_hostile_names_stay_text() {
+    fn frame_has_a_length_prefix_and_escapes_hostile_names() {
         let record = AuditDraft {
             at: Timestamp::from_unix_micros(0),
             principal: PrincipalId::new("<ada> & \"eve\"\u{7}"),

@@ -1,6 +1,7 @@
-//! Audit heads kept outside the store (AUD-2): a file to which the newest signed head of every
-//! shard is appended now and then. It shows a truncated or rolled-back log, which the store alone
-//! cannot. A cluster anchors heads in its Raft state too; alone, copy the file elsewhere.
+//! Anchors audit heads outside the store (AUD-2) by periodically appending the latest signed head
+//! of every shard to a file. The file reveals a truncated or rolled-back log, which the store alone
+//! cannot. A cluster also anchors heads in its Raft state. On a standalone node, copy the file to
+//! another machine.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -9,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use actors_audit::SignedTreeHead;
 use actors_runtime::Runtime;
-use node_env::{Disk, DiskError, DiskFile, OpenMode};
+use schema_env::{Disk, DiskError, DiskFile, OpenMode};
 
 use crate::error::NodeError;
 
@@ -21,11 +22,11 @@ pub fn path(data: &Path) -> PathBuf {
     data.join(ANCHOR_FILE)
 }
 
-/// Every head in the anchor file that one of these keys signed. A row that was torn or turned is
-/// none.
+/// Returns every head in the anchor file that is signed by one of `public_keys`. Torn or corrupt
+/// rows are skipped.
 ///
 /// # Errors
-/// [`NodeError::Disk`] when it cannot be read.
+/// Returns [`NodeError::Disk`] if the file cannot be read.
 pub fn read(
     disk: &dyn Disk,
     data: &Path,
@@ -40,7 +41,7 @@ fn is_signed(signed: &SignedTreeHead, public_keys: &[[u8; 32]]) -> bool {
     public_keys.iter().any(|public| signed.verify(public).is_ok())
 }
 
-/// The rows that can be heads, oldest first.
+/// Returns the rows that decode as heads, oldest first, without verifying their signatures.
 fn rows(disk: &dyn Disk, data: &Path) -> Result<Vec<SignedTreeHead>, NodeError> {
     let file = match disk.open(&path(data), OpenMode::Read) {
         Ok(file) => file,
@@ -73,11 +74,11 @@ struct AnchorState {
 }
 
 impl AnchorWriter {
-    /// Opens the anchor file for appending, behind its last whole row. Only what one of these keys
-    /// signed is known to be anchored.
+    /// Opens the anchor file for appending after its last complete row. Only heads signed by one of
+    /// `public_keys` are treated as already anchored.
     ///
     /// # Errors
-    /// [`NodeError::Disk`].
+    /// Returns [`NodeError::Disk`] if the file cannot be read or opened.
     pub fn open(disk: &dyn Disk, data: &Path, public_keys: &[[u8; 32]]) -> Result<Self, NodeError> {
         let known = rows(disk, data)?;
         let file = disk.open(&path(data), OpenMode::CreateOrOpen)?;
@@ -85,7 +86,8 @@ impl AnchorWriter {
         let rows = file.length()? / row_bytes();
         let mut sizes = BTreeMap::new();
         for signed in known.iter().rev() {
-            // They grow, and to check a signature takes time: the last of each shard is enough.
+            // Log sizes only grow and signature checks are slow, so verify only the last head of
+            // each shard.
             if let Entry::Vacant(unknown) = sizes.entry(signed.head.shard.0)
                 && is_signed(signed, public_keys)
             {
@@ -96,8 +98,8 @@ impl AnchorWriter {
         Ok(Self { file, state: Mutex::new(state) })
     }
 
-    /// Appends the newest durable head of every shard of this node whose log grew since the last
-    /// call; gives the heads.
+    /// Appends the latest durable head of each local shard whose log has grown since the last call,
+    /// and returns the heads.
     ///
     /// # Errors
     /// [`NodeError`] when the store cannot be read or the file cannot be written.
@@ -107,8 +109,9 @@ impl AnchorWriter {
         Ok(heads)
     }
 
-    /// Appends what is news. A head counts as written only when it is durable, and one that was
-    /// read before a longer one was written, by a call that came later, is no news.
+    /// Appends the heads whose size exceeds the last anchored size of their shard. A head is
+    /// treated as anchored only once it is durable. A head is skipped if a later call has already
+    /// anchored a larger head of the same shard.
     fn append(&self, heads: &[SignedTreeHead]) -> Result<(), NodeError> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let known = |shard: u16| state.sizes.get(&shard).copied().unwrap_or(0);
@@ -132,8 +135,8 @@ impl AnchorWriter {
 #[cfg(test)]
 mod tests {
     use actors_audit::{HeadSigner, KeyId, TreeHead};
-    use node_env::DiskOperation;
-    use node_env::fake::{FakeDisk, Fault};
+    use schema_env::DiskOperation;
+    use schema_env::fake::{FakeDisk, Fault};
     use schema_types::ids::ShardId;
     use schema_types::time::Timestamp;
 
@@ -165,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_head_that_was_read_earlier_is_not_written_behind_a_longer_one_aud_2() {
+    fn stale_head_is_not_appended_after_a_longer_one_aud_2() {
         let disk = disk();
         let anchors = writer(&disk);
         for size in [5, 4, 5, 6] {
@@ -177,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_head_counts_only_when_it_is_durable_aud_2() {
+    fn head_is_anchored_only_once_durable_aud_2() {
         let disk = disk();
         let anchors = writer(&disk);
         disk.inject(DiskOperation::SyncData, 0, Fault::Io);
@@ -192,9 +195,9 @@ mod tests {
         assert_eq!(sizes(&disk), [5]);
     }
 
-    /// A power cut may leave the beginning of a row and zeros behind it.
+    /// A power failure may leave the start of a row followed by zeros.
     #[test]
-    fn a_torn_row_is_no_anchor_aud_2() {
+    fn torn_row_is_not_an_anchor_aud_2() {
         let disk = disk();
         writer(&disk).append(&[head(5)]).unwrap();
         let mut torn = head(900).encode();

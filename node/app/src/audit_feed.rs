@@ -1,6 +1,6 @@
-//! Forwards every audit record to an audit repository (IHE ATNA, ITI-20). The audit log is the
-//! queue: the position of each shard is stored, so that nothing is skipped while the repository is
-//! down or the shard moves. What was in flight when a connection broke is sent again.
+//! Forwards every audit record to an audit repository (IHE ATNA, ITI-20). The audit log serves as
+//! the queue. A cursor is stored for each shard, so that no record is skipped while the repository
+//! is down or the shard moves. Records that were in flight when a connection broke are sent again.
 
 use std::io;
 use std::sync::Arc;
@@ -11,29 +11,31 @@ use actors_runtime::{Runtime, trail};
 use actors_store::{CommitError, KeyRange, Store, Transaction, keys};
 use futures::FutureExt;
 use node_client::tls::{TlsConfig, shake_hands};
-use node_env::Network;
-use node_env::net::BoxedDuplex;
+use schema_env::Network;
+use schema_env::net::BoxedDuplex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
 
 use crate::atna;
 use crate::environment::Environment;
 
-/// How often new records are looked for, milliseconds.
-const LOOK_MS: u64 = 1_000;
-/// How long the repository may take to accept a connection, or a page of records, milliseconds.
-const PATIENCE_MS: u64 = 10_000;
-/// After so many records the feed notes how far it is; the next one sends again what came since.
-const NOTED_RECORDS: u64 = 1_000;
+/// The interval between polls for new records, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 1_000;
+/// The timeout for the repository to accept a connection or a page of records, in milliseconds.
+const SEND_TIMEOUT_MS: u64 = 10_000;
+/// The number of records after which the cursor is saved. After a restart, records past the saved
+/// cursor are sent again.
+const RECORDS_PER_CHECKPOINT: u64 = 1_000;
 /// An unreachable repository is logged once in this many attempts.
-const TURNS_BETWEEN_WARNINGS: u64 = 60;
+const ATTEMPTS_BETWEEN_WARNINGS: u64 = 60;
 
-/// Where audit records go.
+/// The connection settings of the audit repository.
 #[derive(Clone)]
 pub struct AuditFeedConfig {
-    /// `host:port` of the repository; 6514 by custom.
+    /// The `host:port` of the repository. The conventional port is 6514.
     pub address: String,
-    /// How it proves who it is, and what is shown to it; `None`: plain text, for development.
+    /// The TLS settings for verifying the repository and authenticating to it. `None` means
+    /// plaintext, for development.
     pub tls: Option<Arc<TlsConfig>>,
 }
 
@@ -43,7 +45,7 @@ impl std::fmt::Debug for AuditFeedConfig {
     }
 }
 
-/// What the feed counted.
+/// The metrics of the audit feed.
 #[derive(Debug, Default)]
 pub(crate) struct FeedCounters {
     sent: AtomicU64,
@@ -60,7 +62,7 @@ impl FeedCounters {
     }
 }
 
-/// Sends the records of the shards that are open here.
+/// Sends the audit records of the shards that are open on this node.
 pub(crate) struct AuditFeed {
     pub(crate) config: AuditFeedConfig,
     pub(crate) node: String,
@@ -70,7 +72,7 @@ pub(crate) struct AuditFeed {
     pub(crate) counters: Arc<FeedCounters>,
 }
 
-fn failed(error: impl std::fmt::Display) -> io::Error {
+fn to_io_error(error: impl std::fmt::Display) -> io::Error {
     io::Error::other(error.to_string())
 }
 
@@ -84,14 +86,14 @@ impl AuditFeed {
         Self { config, node, runtime, store, network, counters: Arc::default() }
     }
 
-    /// Sends until the node stops.
+    /// Forwards records until the node stops.
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
         let mut connection = None;
         let mut failed_turns = 0_u64;
-        let look = Duration::from_millis(LOOK_MS);
+        let look = Duration::from_millis(POLL_INTERVAL_MS);
         while tokio::time::timeout(look, stopping.wait_for(|stop| *stop)).await.is_err() {
             let turn = tokio::select! {
-                turn = self.turn(&mut connection) => turn,
+                turn = self.send_pending(&mut connection) => turn,
                 _ = stopping.wait_for(|stop| *stop) => return,
             };
             let Err(error) = turn else {
@@ -100,48 +102,51 @@ impl AuditFeed {
             };
             connection = None;
             self.counters.failed.fetch_add(1, Ordering::Relaxed);
-            if failed_turns.is_multiple_of(TURNS_BETWEEN_WARNINGS) {
-                tracing::warn!(error = %error, "the audit repository takes nothing; records wait");
+            if failed_turns.is_multiple_of(ATTEMPTS_BETWEEN_WARNINGS) {
+                tracing::warn!(error = %error, "cannot send to the audit repository; records \
+                    remain queued");
             }
             failed_turns += 1;
         }
     }
 
-    async fn turn(&self, connection: &mut Option<BoxedDuplex>) -> io::Result<()> {
-        // The heads of the shards of this node: what is behind them is durable.
-        let heads = self.runtime.anchor_heads().await.map_err(failed)?;
+    async fn send_pending(&self, connection: &mut Option<BoxedDuplex>) -> io::Result<()> {
+        // The heads bound what is sent, because all audit records up to a shard's head are durable.
+        let heads = self.runtime.anchor_heads().await.map_err(to_io_error)?;
         for head in heads {
             let (shard, size) = (head.head.shard.0, head.head.size);
-            let mut noted = self.sent_up_to(shard).await?;
+            let mut noted = self.load_cursor(shard).await?;
             let mut next = noted;
             while next < size {
-                let snapshot = self.runtime.snapshot().await.map_err(failed)?;
-                let page = trail::page(&*snapshot, shard, next..size).await.map_err(failed)?;
+                let snapshot = self.runtime.snapshot().await.map_err(to_io_error)?;
+                let page = trail::page(&*snapshot, shard, next..size).await.map_err(to_io_error)?;
                 drop(snapshot);
                 let Some(last) = page.last().map(|entry| entry.index) else { break };
                 let frames: Vec<u8> =
                     page.iter().flat_map(|entry| atna::frame(entry, &self.node)).collect();
-                let patience = Duration::from_millis(PATIENCE_MS);
+                let patience = Duration::from_millis(SEND_TIMEOUT_MS);
                 tokio::time::timeout(patience, self.send(connection, &frames)).await??;
                 next = last + 1;
                 let count = u64::try_from(page.len()).unwrap_or(u64::MAX);
                 self.counters.sent.fetch_add(count, Ordering::Relaxed);
-                if next - noted >= NOTED_RECORDS {
-                    self.note(shard, noted, next).await?;
+                if next - noted >= RECORDS_PER_CHECKPOINT {
+                    self.save_cursor(shard, noted, next).await?;
                     noted = next;
                 }
             }
             if next > noted {
-                self.note(shard, noted, next).await?;
+                self.save_cursor(shard, noted, next).await?;
             }
         }
         Ok(())
     }
 
-    /// Nobody answers, so the only sign that a repository is gone is the end of its stream: looked
-    /// for before and after.
+    /// Sends `frames`, connecting if necessary. Syslog has no acknowledgements, so a closed stream
+    /// is the only sign that the repository is gone. The stream is therefore checked before and
+    /// after the write.
     async fn send(&self, connection: &mut Option<BoxedDuplex>, frames: &[u8]) -> io::Result<()> {
-        let known = connection.take().and_then(|mut open| (!is_over(&mut open)).then_some(open));
+        let known =
+            connection.take().and_then(|mut open| (!is_stream_closed(&mut open)).then_some(open));
         let open = match known {
             Some(open) => open,
             None => self.connect().await?,
@@ -149,7 +154,7 @@ impl AuditFeed {
         let open = connection.insert(open);
         open.write_all(frames).await?;
         open.flush().await?;
-        if is_over(open) { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
+        if is_stream_closed(open) { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
     }
 
     async fn connect(&self) -> io::Result<BoxedDuplex> {
@@ -161,18 +166,19 @@ impl AuditFeed {
         }
     }
 
-    async fn sent_up_to(&self, shard: u16) -> io::Result<u64> {
-        let snapshot = self.store.begin().await.map_err(failed)?;
-        let row = snapshot.get(&place(shard)).await.map_err(failed)?;
+    async fn load_cursor(&self, shard: u16) -> io::Result<u64> {
+        let snapshot = self.store.begin().await.map_err(to_io_error)?;
+        let row = snapshot.get(&cursor_key(shard)).await.map_err(to_io_error)?;
         let row = row.and_then(|row| <[u8; 8]>::try_from(&row[..]).ok());
         Ok(row.map_or(0, u64::from_be_bytes))
     }
 
-    /// Notes how far a shard was sent. Another node that sent the same meanwhile is no harm.
-    async fn note(&self, shard: u16, from: u64, to: u64) -> io::Result<()> {
-        let snapshot = self.store.begin().await.map_err(failed)?;
-        let key = place(shard);
-        let known = snapshot.get(&key).await.map_err(failed)?;
+    /// Saves the cursor of a shard. It is harmless if another node has sent the same records in the
+    /// meantime.
+    async fn save_cursor(&self, shard: u16, from: u64, to: u64) -> io::Result<()> {
+        let snapshot = self.store.begin().await.map_err(to_io_error)?;
+        let key = cursor_key(shard);
+        let known = snapshot.get(&key).await.map_err(to_io_error)?;
         let known = known.and_then(|row| <[u8; 8]>::try_from(&row[..]).ok());
         if known.map_or(0, u64::from_be_bytes) > from {
             return Ok(());
@@ -182,17 +188,17 @@ impl AuditFeed {
         transaction.set(key, to.to_be_bytes().to_vec());
         match self.store.commit(transaction.into_request()).await {
             Ok(_) | Err(CommitError::Conflict) => Ok(()),
-            Err(error) => Err(failed(error)),
+            Err(error) => Err(to_io_error(error)),
         }
     }
 }
 
-fn is_over(open: &mut BoxedDuplex) -> bool {
+fn is_stream_closed(open: &mut BoxedDuplex) -> bool {
     let mut byte = [0];
     let read = open.read(&mut byte).now_or_never();
     matches!(read, Some(Ok(0) | Err(_)))
 }
 
-fn place(shard: u16) -> bytes::Bytes {
+fn cursor_key(shard: u16) -> bytes::Bytes {
     keys::meta(&format!("audit-feed-{shard}"))
 }

@@ -1,13 +1,15 @@
-//! Backup of a data directory, also of one that is in use, and restoring it. A backup is ciphertext
-//! (PHI-1) and holds no root key. It is read once before it counts, and compared when restored.
+//! Backup and restore of a data directory, including one that is in use. A backup is encrypted
+//! (PHI-1) and does not contain the root key. It is verified when created, and its files are
+//! compared with their checksums on restore.
 //!
-//! Its keys are apart from its data: an erasure makes the keys of every backup worthless (KEY-1),
-//! and `copy_keys` puts the present ones beside the same data.
+//! A backup stores its keys separately from its data. An erasure invalidates the keys of every
+//! backup (KEY-1), and `copy_keys` replaces them with the current keys without copying the data
+//! again.
 //!
-//! It includes the image files that its store refers to (`images`).
+//! A backup includes the image files that its store refers to (`images`).
 //!
-//! A backup that is followed (`follow`) also has what the store logged afterwards, and can be
-//! restored to any time since.
+//! A continuous backup (`follow`) also contains the store's subsequent log, which allows
+//! point-in-time recovery to any time since the copy.
 
 mod follow;
 mod images;
@@ -15,9 +17,9 @@ mod images;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use node_env::{Clock, Disk, DiskError, OpenMode, read_file, replace_file};
 use node_store_embedded::{Environment, Execution, OpenError, Options, copy, replay};
 use node_store_sealed::{KEYRING_FILE, SealError, Secret, open_keyring};
+use schema_env::{Clock, Disk, DiskError, OpenMode, read_file, replace_file};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -27,21 +29,21 @@ use crate::layout::{DirectoryKind, STORE_FOLDER};
 use crate::offline::{self, OfflineDirectory, OfflineReport};
 use crate::signing_key;
 
-pub use follow::{FollowedKeys, follow_log, is_made};
+pub use follow::{FollowedKeys, follow_log, is_backup_complete};
 pub use images::{FollowedImages, ImageLocation};
 pub use node_imaging::backup::CopiedImages;
-pub use node_store_embedded::{Follower, Replayed};
+pub use node_store_embedded::{Follower, ReplaySummary};
 
-/// The folder of what the store logged after it was copied.
+/// The directory for the log that the store wrote after it was copied.
 const LOG: &str = "log";
-/// What the backup consists of.
+/// The manifest file, which lists the files of the backup.
 const CONTENTS: &str = "backup.json";
-/// The folder of the keys.
+/// The directory that contains the keys.
 const KEYS: &str = "keys";
 /// The key that signs audit heads, wrapped by the root key.
 const SIGNING_KEY: &str = "audit-signing.wrapped";
 const FORMAT: u32 = 1;
-/// Bytes that are read at once.
+/// The size of the read buffer, in bytes.
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// A file of a backup.
@@ -58,24 +60,24 @@ struct Contents {
     parts: Vec<BackupFile>,
 }
 
-/// What a backup or a restored directory holds.
+/// A summary of a backup or a restored directory.
 #[derive(Debug)]
-pub struct BackedUp {
-    /// Files and their length, keys left out.
+pub struct BackupSummary {
+    /// The number of files, excluding keys.
     pub files: usize,
-    /// All of them together.
+    /// The total size of those files, in bytes.
     pub bytes: u64,
     /// The image files; `None` if they were excluded, or the directory has no store.
     pub images: Option<CopiedImages>,
-    /// The result of reading it: the store, its audit logs, and missing images.
+    /// The verification result for the store and its audit logs, including missing images.
     pub report: OfflineReport,
 }
 
-fn wrong(reason: impl Into<String>) -> NodeError {
+fn backup_error(reason: impl Into<String>) -> NodeError {
     NodeError::Backup { reason: reason.into() }
 }
 
-fn part(disk: &dyn Disk, folder: &Path, path: &str) -> Result<BackupFile, NodeError> {
+fn hash_backup_file(disk: &dyn Disk, folder: &Path, path: &str) -> Result<BackupFile, NodeError> {
     let file = disk.open(&folder.join(path), OpenMode::Read)?;
     let (mut digest, mut bytes) = (Sha256::new(), 0);
     let mut buffer = vec![0; CHUNK_BYTES];
@@ -98,26 +100,26 @@ fn is_empty(disk: &dyn Disk, folder: &Path) -> Result<bool, NodeError> {
     }
 }
 
-/// Copies a data directory, whether a node uses it or not, into a new folder, and reads the copy.
+/// Copies a data directory, which may be in use, into a new directory and verifies the copy.
 ///
 /// # Errors
-/// [`NodeError`]; what was copied is no backup then.
-pub async fn back_up(directory: &OfflineDirectory, to: &Path) -> Result<BackedUp, NodeError> {
+/// Returns a [`NodeError`] on failure. The partial copy is not a valid backup.
+pub async fn back_up(directory: &OfflineDirectory, to: &Path) -> Result<BackupSummary, NodeError> {
     back_up_with(directory, to, &ImageLocation::Default).await
 }
 
-/// The same with the images of a given location.
+/// Like `back_up`, but reads the images from the given location.
 ///
 /// # Errors
-/// Like [`back_up`].
+/// Fails in the same cases as [`back_up`].
 pub async fn back_up_with(
     directory: &OfflineDirectory,
     to: &Path,
     images: &ImageLocation,
-) -> Result<BackedUp, NodeError> {
+) -> Result<BackupSummary, NodeError> {
     let disk = &*directory.means.0;
     if !is_empty(disk, to)? {
-        return Err(wrong(format!("{} is not empty", to.display())));
+        return Err(backup_error(format!("{} is not empty", to.display())));
     }
     let folder = DirectoryKind::of(disk, &directory.data)?;
     if folder == DirectoryKind::Fresh {
@@ -126,7 +128,7 @@ pub async fn back_up_with(
     let source = if folder.has_store() { images.source(directory)? } else { None };
     disk.create_dir(to)?;
     copy_keys(directory, to).await?;
-    // Before the store, whose logs must hold whatever was anchored.
+    // Copy the anchors before the store, so that the copied logs contain everything anchored.
     let mut paths = Vec::new();
     let anchors = audit_anchor::path(&directory.data);
     for file in [anchors, signing_key::public_path(&directory.data)] {
@@ -136,45 +138,53 @@ pub async fn back_up_with(
             paths.push(name);
         }
     }
-    // Of a node whose data are elsewhere only keys and anchors may ever be restored: its Raft log
-    // would forget what the node promised since.
+    // If the node's data is stored elsewhere, back up only its keys and anchors. Its Raft log must
+    // not be restored, because the node would forget the votes that it cast and the entries that it
+    // acknowledged after the backup.
     if folder.has_store() {
         let store = copy(disk, &directory.data.join(STORE_FOLDER), &to.join(STORE_FOLDER))?;
         paths.extend(store.into_iter().map(|name| format!("{STORE_FOLDER}/{name}")));
     }
     let parts: Result<Vec<BackupFile>, NodeError> =
-        paths.iter().map(|path| part(disk, to, path)).collect();
+        paths.iter().map(|path| hash_backup_file(disk, to, path)).collect();
     let contents = Contents { format: FORMAT, parts: parts? };
     let mut report = match folder.has_store() {
-        true => offline::check(&reading(directory, to)).await?,
+        true => offline::check(&backup_as_directory(directory, to)).await?,
         false => OfflineReport { folder, ..OfflineReport::default() },
     };
-    // After the store: every file that it refers to was written before its row.
+    // Copy the images after the store: each referenced file was written before its index row.
     let mut copied = None;
     if let Some(source) = source {
         let locations = (&*source, &*images::within(directory, to));
-        copied = Some(images::copy(&reading(directory, to), locations, &mut report).await?);
+        copied =
+            Some(images::copy(&backup_as_directory(directory, to), locations, &mut report).await?);
     }
-    let text = serde_json::to_vec_pretty(&contents).map_err(|error| wrong(error.to_string()))?;
+    let text =
+        serde_json::to_vec_pretty(&contents).map_err(|error| backup_error(error.to_string()))?;
     replace_file(disk, to, CONTENTS, &text)?;
     Ok(summary(&contents, copied, report))
 }
 
-fn summary(contents: &Contents, images: Option<CopiedImages>, report: OfflineReport) -> BackedUp {
+fn summary(
+    contents: &Contents,
+    images: Option<CopiedImages>,
+    report: OfflineReport,
+) -> BackupSummary {
     let bytes = contents.parts.iter().map(|part| part.bytes).sum();
-    BackedUp { files: contents.parts.len(), bytes, images, report }
+    BackupSummary { files: contents.parts.len(), bytes, images, report }
 }
 
-/// The backup itself as a directory that can be read, by its own keys.
-fn reading(directory: &OfflineDirectory, to: &Path) -> OfflineDirectory {
+/// Returns the backup as an offline directory that is opened with the backup's own keys.
+fn backup_as_directory(directory: &OfflineDirectory, to: &Path) -> OfflineDirectory {
     let (means, root_key) = (directory.means.clone(), directory.root_key.clone());
     OfflineDirectory { means, data: to.to_path_buf(), root_key, keyring: Some(to.join(KEYS)) }
 }
 
-/// Puts the present keys of a data directory into a backup of it, in place of those that it has.
+/// Replaces the keys of a backup with the current keys of its data directory.
 ///
 /// # Errors
-/// [`NodeError`]; above all when they do not open it, because all keys were changed since.
+/// Returns a [`NodeError`], in particular if all keys have been rotated since the backup, so that
+/// the current keys cannot decrypt it.
 pub async fn replace_keys(directory: &OfflineDirectory, to: &Path) -> Result<(), NodeError> {
     let (means, root_key) = (directory.means.clone(), directory.root_key.clone());
     let keyring = Some(directory.data.clone());
@@ -186,16 +196,17 @@ pub async fn replace_keys(directory: &OfflineDirectory, to: &Path) -> Result<(),
     copy_keys(directory, to).await
 }
 
-/// The same without a look whether they open it.
+/// Like `replace_keys`, but does not check that the keys can decrypt the backup.
 ///
 /// # Errors
-/// [`NodeError`].
+/// Returns a [`NodeError`] if the root key is wrong or a file cannot be read or written.
 pub async fn copy_keys(directory: &OfflineDirectory, to: &Path) -> Result<(), NodeError> {
     let disk = &*directory.means.0;
     let keys = to.join(KEYS);
     let keyring = read_file(disk, &directory.data.join(KEYRING_FILE))?;
     if let Some(keyring) = &keyring {
-        // Another root key would wrap what the right one cannot open; a missing one would be made.
+        // Check the root key first. With a wrong root key, the signing key would be wrapped so that
+        // the correct root key cannot unwrap it. A missing root key would be generated.
         open_keyring(keyring, &*directory.root_key.0).await?;
     }
     disk.create_dir(&keys)?;
@@ -208,50 +219,57 @@ pub async fn copy_keys(directory: &OfflineDirectory, to: &Path) -> Result<(), No
     Ok(replace_file(disk, &keys, SIGNING_KEY, &wrapped)?)
 }
 
-/// Makes a data directory of a backup. Every file is compared with what was written, and the audit
-/// logs with their signed heads.
+/// Restores a backup into a data directory. Verifies every file against its recorded checksum and
+/// the audit logs against their signed heads.
 ///
 /// # Errors
-/// [`NodeError`]: the backup is damaged, the root key is another, the directory is in use.
-pub async fn restore(from: &Path, directory: &OfflineDirectory) -> Result<BackedUp, NodeError> {
+/// Returns a [`NodeError`] if the backup is corrupt, the root key wrong or the directory in use.
+pub async fn restore(
+    from: &Path,
+    directory: &OfflineDirectory,
+) -> Result<BackupSummary, NodeError> {
     Ok(restore_until(from, directory, None).await?.0)
 }
 
-/// The same as of a time, or with all that the backup has; also gives what its log added.
+/// Like `restore`, but up to the given time, or to the end of the backup's log. Also returns a
+/// summary of the replayed log.
 ///
 /// # Errors
-/// Like [`restore`]; [`OpenError::Sequel`] when the backup does not have that time.
+/// Fails in the same cases as [`restore`], and with [`OpenError::Sequel`] if the backup does not
+/// cover that time.
 pub async fn restore_until(
     from: &Path,
     directory: &OfflineDirectory,
     until_unix_micros: Option<i64>,
-) -> Result<(BackedUp, Option<Replayed>), NodeError> {
+) -> Result<(BackupSummary, Option<ReplaySummary>), NodeError> {
     restore_with(from, directory, until_unix_micros, &ImageLocation::Default).await
 }
 
-/// The same, with the images restored to a given location. Intact files that are already there are
-/// kept, so a backup without images can be restored beside an image location that survived.
+/// Like `restore_until`, but restores the images to the given location. Intact files already there
+/// are retained, so a backup without images can be combined with a surviving image location.
 ///
 /// # Errors
-/// Like [`restore_until`].
+/// Fails in the same cases as [`restore_until`].
 pub async fn restore_with(
     from: &Path,
     directory: &OfflineDirectory,
     until_unix_micros: Option<i64>,
     images: &ImageLocation,
-) -> Result<(BackedUp, Option<Replayed>), NodeError> {
+) -> Result<(BackupSummary, Option<ReplaySummary>), NodeError> {
     let (disk, data) = (&*directory.means.0, &directory.data);
     if !is_empty(disk, data)? {
-        return Err(wrong(format!("{} is not empty", data.display())));
+        return Err(backup_error(format!("{} is not empty", data.display())));
     }
     let contents = read_file(disk, &from.join(CONTENTS))?;
-    let contents = contents.ok_or_else(|| wrong(format!("there is no {CONTENTS}")))?;
+    let contents = contents.ok_or_else(|| backup_error(format!("there is no {CONTENTS}")))?;
     let contents: Contents =
-        serde_json::from_slice(&contents).map_err(|error| wrong(error.to_string()))?;
+        serde_json::from_slice(&contents).map_err(|error| backup_error(error.to_string()))?;
     if contents.format != FORMAT {
-        return Err(wrong("it was made by another version"));
+        return Err(backup_error(
+            "the backup was made by another version, in an unsupported format",
+        ));
     }
-    // First, so that nothing is made of a backup that another root key opens.
+    // Unwrap the key first, so that nothing is written if the backup needs a different root key.
     let signing_key = match read_file(disk, &from.join(KEYS).join(SIGNING_KEY))? {
         Some(wrapped) => {
             Some(directory.root_key.0.unwrap(&wrapped).await.map_err(SealError::from)?)
@@ -263,8 +281,11 @@ pub async fn restore_with(
     for known in &contents.parts {
         let path = checked_path(&known.path)?;
         copy_file(disk, &from.join(&path), &data.join(&path))?;
-        if part(disk, data, &known.path)? != *known {
-            return Err(wrong(format!("{} is not as it was written", known.path)));
+        if hash_backup_file(disk, data, &known.path)? != *known {
+            return Err(backup_error(format!(
+                "{} does not match its recorded size and checksum",
+                known.path
+            )));
         }
     }
     if let Some(keyring) = read_file(disk, &from.join(KEYS).join(KEYRING_FILE))? {
@@ -277,7 +298,7 @@ pub async fn restore_with(
         disk.sync_dir(&data.join(STORE_FOLDER))?;
     }
     disk.sync_dir(data)?;
-    let replayed = lay_log_over(from, directory, until_unix_micros)?;
+    let replayed = replay_backup_log(from, directory, until_unix_micros)?;
     let (mut report, mut copied) = (offline::check(directory).await?, None);
     if let Some(destination) = images.destination(directory).filter(|_| has_store) {
         let locations = (&*images::within(directory, from), &*destination);
@@ -286,10 +307,10 @@ pub async fn restore_with(
     Ok((summary(&contents, copied, report), replayed))
 }
 
-/// No transaction runs while a log is replayed, so no time has to pass.
-struct Standstill;
+/// A clock that never advances. This is sufficient because no transaction runs during log replay.
+struct FrozenClock;
 
-impl Clock for Standstill {
+impl Clock for FrozenClock {
     fn wall_unix_micros(&self) -> i64 {
         0
     }
@@ -299,32 +320,37 @@ impl Clock for Standstill {
     }
 }
 
-fn lay_log_over(
+fn replay_backup_log(
     from: &Path,
     directory: &OfflineDirectory,
     until_unix_micros: Option<i64>,
-) -> Result<Option<Replayed>, OpenError> {
+) -> Result<Option<ReplaySummary>, OpenError> {
     let (disk, rng) = directory.means.clone();
     let outside =
-        Environment { disk, clock: Arc::new(Standstill), rng, execution: Execution::Inline };
+        Environment { disk, clock: Arc::new(FrozenClock), rng, execution: Execution::Inline };
     let options = Options::new(directory.data.join(STORE_FOLDER));
     let replayed =
         replay(&outside, &options, &from.join(LOG), until_unix_micros.unwrap_or(i64::MAX))?;
     if replayed.is_none() && until_unix_micros.is_some() {
-        let reason = "this backup is of one moment: only one made with --follow has other times";
+        let reason =
+            "this backup is a single snapshot: point-in-time restore needs one made with --follow";
         return Err(OpenError::Sequel(reason));
     }
     Ok(replayed)
 }
 
-/// Only files of a backup's own layout: the contents may have been changed by somebody.
+/// Rejects paths outside the backup's own layout, because the manifest may have been tampered with.
 fn checked_path(path: &str) -> Result<PathBuf, NodeError> {
     let name = path.strip_prefix(STORE_FOLDER).and_then(|rest| rest.strip_prefix('/'));
     let name = name.unwrap_or(path);
     let is_plain = !name.is_empty()
         && name != ".."
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
-    if is_plain { Ok(PathBuf::from(path)) } else { Err(wrong("it names a file elsewhere")) }
+    if is_plain {
+        Ok(PathBuf::from(path))
+    } else {
+        Err(backup_error("the manifest names a file located elsewhere than in the backup"))
+    }
 }
 
 fn copy_file(disk: &dyn Disk, from: &Path, to: &Path) -> Result<(), NodeError> {

@@ -1,47 +1,48 @@
-//! A node among others: it asks the control plane what it should own, claims that in the store,
-//! and sends what belongs to others to them.
+//! Cluster membership. The node learns from the control plane which shards it should own, claims
+//! them in the store, and forwards requests for other shards to their owners.
 //!
-//! | part | what it does |
+//! | module | responsibility |
 //! |---|---|
-//! | `governance` | policies and organisations, for the node's guard |
-//! | `identity` | which cluster and node a data directory belongs to; forming and joining |
+//! | `governance` | policies and organisations, used by the node's access control |
+//! | `identity` | the cluster and node ids of a data directory; forming and joining a cluster |
 //! | `control` | proposals to the control plane, and its state machine inside Raft |
-//! | `lease` | this node's proof of life in the store, and what it sees of the others' |
-//! | `agent` | does the steps of hand-offs that are this node's turn (OWN-1, LIVE-1) |
-//! | `anchors` | audit heads into the Raft state (AUD-2) |
-//! | `leader` | on the leader alone: members, voters, leases that are over, placement, watchdog |
+//! | `lease` | this node's liveness lease in the store, and monitoring of other nodes' leases |
+//! | `agent` | performs this node's steps in shard hand-offs (OWN-1, LIVE-1) |
+//! | `anchors` | anchors audit heads in the Raft state (AUD-2) |
+//! | `leader` | leader-only duties: members, voters, expired leases, placement, watchdog |
 //! | `router` | the shard map, and calls to the owners of shards |
-//! | `neighbours` | what the nodes say of themselves, when somebody looks |
-//! | `story` | what happened lately, the same on every node |
-//! | `upgrade` | features that wait, and the form of records that all nodes read (UPG-1) |
-//! | `shown`, `operations` | what operators see and ask for |
-//! | `member` | puts these together and takes them apart |
+//! | `peer_status` | status reported by the other nodes, fetched on demand |
+//! | `history` | the history of recent cluster events, identical on every node |
+//! | `upgrade` | pending features, and the record format version that all nodes can read (UPG-1) |
+//! | `api_view`, `operations` | cluster status and commands for operators |
+//! | `member` | starts and stops these components |
 //!
-//! Every part reads the applied state of the control plane and acts on what it says now, so a
-//! crash or a lost message leaves nothing half done: the next look finds the same work. Raft is
-//! the plan; that a node may commit is decided by the owner row in the store alone (OWN-1).
+//! Every component reconciles against the currently applied control plane state. A crash or a lost
+//! message therefore leaves nothing half done: the next iteration finds the same work. Raft holds
+//! only the desired assignment. The owner row in the store alone decides whether a node may commit
+//! (OWN-1).
 
 mod agent;
 mod anchors;
+mod api_view;
 mod config;
 mod control;
 mod governance;
+mod history;
 mod identity;
 mod leader;
 mod lease;
 mod loads;
 mod member;
-mod neighbours;
 mod operations;
+mod peer_status;
 mod router;
-mod shown;
-mod story;
 mod upgrade;
 
 pub use crate::error::ClusterError;
-pub use config::{ClusterConfig, Drill, Join, JoinError, JoinWithin, Membership, StepMoment};
+pub use config::{ClusterConfig, Drill, InProcessJoin, Join, JoinError, Membership, StepMoment};
 pub use consensus_control::{Step, Timeouts};
 pub(crate) use governance::Governance;
-pub(crate) use identity::{Identity, load_or_make};
+pub(crate) use identity::{Identity, load_or_create};
 pub(crate) use member::{Member, MemberParts, RAFT_FOLDER};
 pub use node_rpc::peer::{PeerSecurity, TlsFiles};

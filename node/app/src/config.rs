@@ -1,4 +1,7 @@
-//! The configuration of a node, composed of its components' own.
+//! The configuration of a node, composed of the configurations of its components.
+
+pub mod imaging;
+pub mod lake;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,45 +12,45 @@ use actors_runtime::RuntimeConfig;
 use actors_store::Store;
 use node_bucket::StoreConfig as ObjectStoreConfig;
 use node_client::tls::TlsConfig;
-use node_env::trace::Tracer;
-use node_ingest::http::ProcessingRegister;
-use node_ingest::http::proxies::Network;
-use node_ingest::limits::IngestLimits;
+use node_gateway::config::IngestLimits;
 use node_mqtt::BrokerConfig;
+use node_rest::ProcessingRegister;
+use node_rest::proxies::Network;
 use node_rpc::RpcLimits;
 use node_store_embedded::limits::SEGMENT_BYTES_DEFAULT;
+use schema_env::trace::Tracer;
 
 use crate::audit_feed::AuditFeedConfig;
 use crate::cluster::ClusterConfig;
-use crate::imaging::ImagingConfig;
-use crate::lake::LakeConfig;
+use crate::config::imaging::ImagingConfig;
+use crate::config::lake::LakeConfig;
 use crate::paging::PagingConfig;
 use crate::sealing::GivenRoot;
 use crate::security::SecurityConfig;
 
-/// Where a node's data are.
+/// The location of a node's data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StoreConfig {
-    /// In the data directory, for this node alone.
+    /// An embedded store in the data directory, used only by this node.
     Embedded,
-    /// At a process that serves its store to several nodes (`medulla store`).
+    /// A store server shared by several nodes (`medulla store`).
     Remote {
         /// `host:port`.
         address: String,
     },
     /// In a FoundationDB cluster.
     Fdb {
-        /// Its cluster file; `None`: the client's own.
+        /// The cluster file. `None` uses the client library's default.
         cluster_file: Option<PathBuf>,
-        /// The store's name there.
+        /// The name of the store within FoundationDB.
         prefix: String,
     },
-    /// A store that the caller opened, and closes after the node has stopped: the simulator uses
+    /// A store that the caller opens, and closes after the node has stopped. The simulator uses
     /// this for its recorder and its FoundationDB.
     Given(GivenStore),
 }
 
-/// Where the store lies in FoundationDB, unless somebody says otherwise.
+/// The default name of the store in FoundationDB.
 const FDB_PREFIX: &str = "medulla";
 
 impl FromStr for StoreConfig {
@@ -69,13 +72,13 @@ impl FromStr for StoreConfig {
     }
 }
 
-/// A text that names no store.
+/// The error for an invalid store location.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("--store is embedded, tcp://host:port, fdb or fdb:/path/of/cluster.file, not {0}")]
+#[error("--store must be embedded, tcp://host:port, fdb or fdb:/path/of/cluster.file, not {0}")]
 pub struct UnknownStore(String);
 
 impl StoreConfig {
-    /// Where it is, in words.
+    /// Returns the store's location as display text.
     pub(crate) fn place(&self) -> String {
         match self {
             Self::Embedded => "embedded".to_owned(),
@@ -86,7 +89,7 @@ impl StoreConfig {
     }
 }
 
-/// A store by itself.
+/// An already opened store supplied by the caller.
 #[derive(Clone)]
 pub struct GivenStore(pub Arc<dyn Store>);
 
@@ -109,73 +112,77 @@ impl Eq for GivenStore {}
 pub struct NodeConfig {
     /// Data directory; created when missing.
     pub data: PathBuf,
-    /// Where its data are. Default in the data directory.
+    /// The location of the node's data. Defaults to the data directory.
     pub store: StoreConfig,
-    /// Opens the store, in the data directory or in FoundationDB, and seals it when it is new;
-    /// `None`: plain text.
+    /// The root key of an embedded or FoundationDB store. It decrypts an existing store and enables
+    /// encryption for a new one. `None` stores plaintext.
     pub root_key: Option<GivenRoot>,
-    /// The cluster that the node is in; `None`: it is alone with its store.
+    /// The cluster configuration. `None` for a standalone node.
     pub cluster: Option<ClusterConfig>,
-    /// Whose data this node takes in. Default `default`.
+    /// The tenant whose data this node ingests. Default `default`.
     pub tenant: String,
-    /// Address for HL7 v2 over MLLP; port 0 takes a free one; `None`: no listener.
+    /// The listen address for HL7 v2 over MLLP. Port 0 picks a free port. `None` disables the
+    /// listener.
     pub mllp: Option<String>,
-    /// Address for HTTP (FHIR, API, health, metrics); port 0 takes a free one; `None`: none.
+    /// The listen address for HTTP (FHIR, API, health, metrics). Port 0 picks a free port. `None`
+    /// disables the listener.
     pub http: Option<String>,
-    /// Address for Cap'n Proto RPC; port 0 takes a free one; `None`: none.
+    /// The listen address for Cap'n Proto RPC. Port 0 picks a free port. `None` disables the
+    /// listener.
     pub rpc: Option<String>,
-    /// The image archive and its services; `None`: the node keeps no images.
+    /// The image archive and its services. `None` disables imaging.
     pub imaging: Option<ImagingConfig>,
-    /// The object store whose buckets stand where folders could; `None`: there is none.
+    /// The object store, if any, whose buckets can be used instead of folders.
     pub object_store: Option<ObjectStoreConfig>,
-    /// The lake; `None`: the node writes none.
+    /// The data lake. `None` disables it.
     pub lake: Option<LakeConfig>,
     /// A lake that is configured but switched off. Erasures are still applied to it, as they are to
-    /// one in the data directory.
+    /// a lake in the data directory.
     pub dormant_lake: Option<LakeConfig>,
-    /// How clients reach HTTP when that is another address than they ask at, for example a proxy's:
-    /// a URL without a path. Default: what they ask at.
+    /// The public base URL of the HTTP interface, without a path, for example that of a proxy.
+    /// Defaults to the address in the client's request.
     pub public_url: Option<String>,
-    /// The folder whose files `$import` may read; `None`: it reads none.
+    /// The folder from which `$import` may read files. If `None`, it cannot read files.
     pub import_folder: Option<PathBuf>,
     /// Origins of the browser apps that may call the FHIR interface. Default none.
     pub browser_apps: Vec<String>,
-    /// Proxies that are believed about the address that a client used. Default none.
+    /// The proxies that are trusted to report the address of a client. Default none.
     pub trusted_proxies: Vec<Network>,
-    /// How clients authenticate; `None`: plain text without authentication, for development.
+    /// TLS and client authentication. `None` means plaintext without authentication, for
+    /// development.
     pub security: Option<SecurityConfig>,
-    /// What the site says of itself in its register of processing.
+    /// The site's details for its record of processing activities.
     pub register: ProcessingRegister,
-    /// The audit repository that gets every record; `None`: none does.
+    /// The audit repository, if any, to which every audit record is forwarded.
     pub audit_feed: Option<AuditFeedConfig>,
-    /// The paging system of the site; `None`: alerts are on screens only.
+    /// The site's paging system. If `None`, alerts appear only on screens.
     pub paging: Option<PagingConfig>,
-    /// The brokers of device gateways that the node reads. Default none.
+    /// The MQTT brokers of device gateways that the node subscribes to. Default none.
     pub brokers: Vec<BrokerConfig>,
-    /// Whose certificates count where notifications of subscriptions go; `None`: nobody's. The
-    /// hosts are among the gateways' limits.
+    /// The TLS trust settings for subscription endpoints. If `None`, no certificate is trusted. The
+    /// allowed hosts are set in the gateway limits.
     pub hooks_tls: Option<Arc<TlsConfig>>,
-    /// How connections to receivers of HL7 v2 are protected, by their names. The receivers are
-    /// among the gateways' limits.
+    /// The TLS settings for HL7 v2 receivers, by receiver name. The receivers are defined in the
+    /// gateway limits.
     pub receivers_tls: BTreeMap<String, Arc<TlsConfig>>,
-    /// Whether the node reads its audit logs while they grow, for what people usually do. Without
-    /// it whoever asks for unusual accesses waits for that. Default off.
+    /// Whether the node continuously builds access baselines from its audit logs. If not, a request
+    /// for unusual accesses has to wait while they are built. Default off.
     pub reads_habits: bool,
-    /// Threads that serve RPC; 0: half the machine's cores, at least one.
+    /// The number of RPC threads. 0 means half the machine's cores, and at least one.
     pub rpc_threads: usize,
     /// The RPC server's limits.
     pub rpc_limits: RpcLimits,
-    /// Bytes of a segment of the store's log. Default 16 MiB.
+    /// The size of a segment of the store's log, in bytes. Default 16 MiB.
     pub segment_bytes: u64,
-    /// The actors' settings; `runtime.node` is the node's name for people.
+    /// The actor runtime's settings. `runtime.node` is the node's display name.
     pub runtime: RuntimeConfig,
     /// The gateways' limits.
     pub ingest: IngestLimits,
-    /// Seconds between audit heads written to the anchor file beside the store. Default 2.
+    /// The interval between writes of audit heads to the anchor file, in seconds. Default 2.
     pub anchor_interval_seconds: u64,
-    /// Milliseconds that work in flight is given when the node stops. Default 10 000.
+    /// The time allowed for in-flight work when the node stops, in milliseconds. Default 10 000.
     pub grace_ms: u64,
-    /// Traces requests; whoever made it sends the spans on. Default off.
+    /// The request tracer. Its creator is responsible for exporting the spans. Default off.
     pub tracer: Tracer,
 }
 
@@ -187,7 +194,7 @@ impl NodeConfig {
         std::thread::available_parallelism().map_or(1, std::num::NonZero::get) / 2
     }
 
-    /// Defaults with a data directory and no listeners.
+    /// Creates a default configuration with the given data directory and no listeners.
     #[must_use]
     pub fn new(data: impl Into<PathBuf>) -> Self {
         Self {
@@ -232,7 +239,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_store_is_embedded_or_served() {
+    fn parses_store_locations() {
         let fdb = |cluster_file| StoreConfig::Fdb { cluster_file, prefix: FDB_PREFIX.to_owned() };
         let address = "127.0.0.1:7400".to_owned();
         let cases = [

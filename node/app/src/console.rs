@@ -1,4 +1,4 @@
-//! The console of a node: its HTTP interface with pages for a browser in front of it.
+//! Attaches the web console to the HTTP interface of a node.
 
 use std::sync::Arc;
 
@@ -6,17 +6,17 @@ use actors_runtime::secrets;
 use axum::Router;
 use chrono_tz::Tz;
 use node_console::Settings;
-use node_ingest::feed;
-use node_ingest::gateway::Gateway;
-use node_ingest::http::Exposure;
-use node_ingest::operations::ClusterOperations;
+use node_gateway::alert_feed;
+use node_gateway::cluster_operations::ClusterOperations;
+use node_gateway::context::Gateway;
+use node_rest::Exposure;
 
-/// What the secret is for under which the nodes of a site keep sessions in cookies.
-const USED_FOR: &str = "console-1";
-/// The name of a site without a configured name.
-const NAMELESS: &str = "Medulla";
+/// The purpose label of the shared secret that protects session cookies on all nodes of a site.
+const SESSION_SECRET_PURPOSE: &str = "console-1";
+/// The site name used if none is configured.
+const DEFAULT_SITE_NAME: &str = "Medulla";
 
-/// The interface with the console under `/console/`.
+/// Returns `api` with the console mounted at `/console/`.
 pub(crate) fn attach(
     api: Router,
     gateway: &Gateway,
@@ -26,17 +26,17 @@ pub(crate) fn attach(
     let (clock, keeper) = (gateway.runtime.clone(), gateway.clone());
     let watched = gateway.clone();
     let settings = Settings {
-        site: if site.is_empty() { NAMELESS.to_owned() } else { site.clone() },
+        site: if site.is_empty() { DEFAULT_SITE_NAME.to_owned() } else { site.clone() },
         zone: zone(gateway),
         asks: gateway.security.is_some(),
         now: Arc::new(move || clock.now().unix_micros()),
         rng: Arc::clone(&gateway.rng),
-        commits: Arc::new(move || feed::touched(watched.clone())),
+        commits: Arc::new(move || alert_feed::watch_changed_entities(watched.clone())),
         happened: Arc::new(move || cluster.as_ref().map_or(0, |cluster| cluster.happened())),
         secret: Arc::new(move || {
             let keeper = keeper.clone();
             Box::pin(async move {
-                let of = (&keeper.tenant, USED_FOR);
+                let of = (&keeper.tenant, SESSION_SECRET_PURPOSE);
                 secrets::shared(&keeper.runtime, &*keeper.rng, of).await.ok()
             })
         }),
@@ -44,7 +44,7 @@ pub(crate) fn attach(
     node_console::attach(api, settings)
 }
 
-/// The site's zone, where it has a name; universal time otherwise.
+/// Returns the site's time zone if it is a named zone, and UTC otherwise.
 fn zone(gateway: &Gateway) -> Tz {
     gateway.limits.zone().to_string().parse().unwrap_or(Tz::UTC)
 }

@@ -1,39 +1,41 @@
-//! The outside world as a node is handed it: disk, clock, randomness, network, threads.
+//! The environment injected into a node: disk, clock, randomness, network and threads.
 
 use std::sync::Arc;
 
-use node_env::{Clock, Disk, Network, Offload, Rng};
 use node_store_embedded::Execution;
+use schema_env::{Clock, Disk, Network, Offload, Rng};
 
 use crate::sealing::DiskAndRng;
 
-/// The outside world of a node.
+/// A node's interfaces to the outside world.
 #[derive(Clone)]
 pub struct Environment {
-    /// Where the files are.
+    /// The file system.
     pub disk: Arc<dyn Disk>,
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// Randomness.
     pub rng: Arc<dyn Rng>,
-    /// Carries all connections.
+    /// The network used for all connections.
     pub network: Arc<dyn Network>,
-    /// Who does the store's work; without threads here, nothing of the node has any.
+    /// The executor for the store's work. If it has no threads, no other part of the node uses
+    /// threads either.
     pub execution: Execution,
 }
 
 impl Environment {
-    /// Where long computations go: with threads, not to the tasks that answer.
+    /// Returns where long computations run. If threads are available, they run in a pool instead of
+    /// in request tasks.
     pub(crate) fn offload(&self) -> Offload {
         self.execution.spawner().map_or(Offload::InPlace, |_| Offload::Pool)
     }
 
-    /// What files are written with and keys drawn with.
+    /// Returns the disk and the random source, for writing files and generating keys.
     pub(crate) fn means(&self) -> DiskAndRng {
         (Arc::clone(&self.disk), Arc::clone(&self.rng))
     }
 
-    /// What protected connections are made with.
+    /// Returns the clock and the network, for making TLS connections.
     pub(crate) fn clock_and_network(&self) -> (Arc<dyn Clock>, Arc<dyn Network>) {
         (Arc::clone(&self.clock), Arc::clone(&self.network))
     }

@@ -1,32 +1,32 @@
-//! Why a node does not start or run on, with stable codes for the operator.
+//! Errors that prevent a node from starting or continuing, with stable codes for operators.
 
 use actors_runtime::SubmitError;
 use node_bucket::BucketError;
-use node_env::DiskError;
 use node_store_embedded::OpenError;
 use node_store_fdb::FdbError;
 use node_store_remote::{ConnectError, IncarnationError};
 use node_store_sealed::{RootError, SealError};
+use schema_env::DiskError;
 use schema_types::error_code::ErrorCode;
 
 use crate::layout::DirectoryKind;
 
-/// Why a node does not start or run on.
+/// An error that prevents a node from starting or continuing.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The store does not open.
+    /// The store cannot be opened.
     #[error(transparent)]
     Store(#[from] OpenError),
-    /// Stored data contradict themselves, or the store cannot be used.
+    /// The stored data is inconsistent, or the store cannot be used.
     #[error(transparent)]
     Runtime(#[from] SubmitError),
-    /// The store's keys do not open it.
+    /// The store cannot be decrypted with its keys.
     #[error(transparent)]
     Sealed(#[from] SealError),
-    /// A file of the data directory beside the store.
+    /// An I/O error on a file in the data directory outside the store.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// A listening address is taken.
+    /// A listen address is already in use.
     #[error("address {address} is in use")]
     AddressInUse {
         /// The address.
@@ -37,10 +37,10 @@ pub enum NodeError {
     Listen {
         /// The address.
         address: String,
-        /// What the system said.
+        /// The operating system's error message.
         reason: String,
     },
-    /// The served store is not there, or does not want this node.
+    /// The remote store is unreachable or rejects this node.
     #[error(transparent)]
     RemoteStore(#[from] ConnectError),
     /// FoundationDB cannot be used.
@@ -49,37 +49,37 @@ pub enum NodeError {
     /// The file that counts the starts of this node cannot be used.
     #[error(transparent)]
     Starts(#[from] IncarnationError),
-    /// The node does not come into its cluster.
+    /// The node cannot form or join its cluster.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// Certificates, directory or policies cannot be used.
+    /// The certificates, identity directory or policies cannot be used.
     #[error("security: {reason}")]
     Security {
-        /// What is wrong, without secrets.
+        /// A description of the problem. Contains no secrets.
         reason: String,
     },
-    /// A backup is not one, or not as it was written.
+    /// A backup is invalid or corrupt.
     #[error("backup: {reason}")]
     Backup {
-        /// What is wrong.
+        /// A description of the problem.
         reason: String,
     },
-    /// All keys were changed after a backup was made.
+    /// All keys were rotated after the backup was made.
     #[error(
-        "the present keys do not open this backup: all were changed since it was made, and it \
-         opens with the root key of its time"
+        "the current keys do not open this backup: all keys were rotated after it was made, so it \
+         needs the root key from that time"
     )]
     KeysChanged,
-    /// The request needs a store, and there is none.
+    /// The operation needs a store, but the directory has none.
     #[error("there is no store here: {folder}")]
     NoStore {
-        /// What is there instead.
+        /// The kind of directory that was found.
         folder: DirectoryKind,
     },
-    /// The signing key file is not one.
-    #[error("audit signing key is damaged")]
+    /// The signing key file is corrupt.
+    #[error("audit signing key is corrupt")]
     SigningKey,
-    /// The object store that the configuration names cannot be used.
+    /// The configured object store cannot be used.
     #[error(transparent)]
     ObjectStore(#[from] BucketError),
     /// Images cannot be read or written.
@@ -113,40 +113,40 @@ impl NodeError {
     }
 }
 
-/// Why a node does not come into its cluster.
+/// An error that prevents a node from forming or joining its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClusterError {
-    /// The file that says who the node is cannot be read.
-    #[error("cluster.json of the data directory is damaged: {reason}")]
+    /// The node's identity file cannot be read.
+    #[error("cluster.json in the data directory is corrupt: {reason}")]
     Identity {
-        /// What is wrong.
+        /// A description of the problem.
         reason: String,
     },
     /// No cluster is configured.
     #[error("the configuration names no cluster")]
     NotConfigured,
-    /// Nobody let the node in.
-    #[error("the cluster did not let this node in: {reason}")]
+    /// The join request failed.
+    #[error("this node could not join the cluster: {reason}")]
     NotLetIn {
-        /// What was said.
+        /// The error of the join request.
         reason: String,
     },
-    /// The store holds shards of another plan.
+    /// The store contains shards that belong to another cluster.
     #[error("a cluster cannot be formed over this store: {reason}")]
     StoreInUse {
-        /// What is in it.
+        /// A description of the store's state.
         reason: String,
     },
-    /// The control plane does not start.
-    #[error("the control plane does not start: {reason}")]
+    /// The control plane failed to start.
+    #[error("the control plane failed to start: {reason}")]
     ControlPlane {
-        /// Why.
+        /// The underlying error.
         reason: String,
     },
-    /// The connections between nodes do not start.
-    #[error("the connections between nodes do not start: {reason}")]
+    /// The network between nodes failed to start.
+    #[error("the network between nodes failed to start: {reason}")]
     Peers {
-        /// Why.
+        /// The underlying error.
         reason: String,
     },
 }

@@ -1,12 +1,12 @@
-//! Inspects a data directory: a node's own data, a store that is served, the folder of a node whose
-//! data are elsewhere, or nothing yet. Used by offline checks and backups.
+//! Determines whether a data directory contains a store (for one node or several), belongs to a
+//! node whose data is elsewhere, or is empty. Used by offline checks and backups.
 
 use std::path::Path;
 
 use actors_audit::HeadSigner;
 use consensus_raft::{Options, StartError};
-use node_env::{Disk, DiskError};
 use node_store_sealed::KEYRING_FILE;
+use schema_env::{Disk, DiskError};
 
 use crate::audit_anchor;
 use crate::cluster::{Identity, RAFT_FOLDER};
@@ -24,13 +24,14 @@ fn has_entries(disk: &dyn Disk, folder: &Path) -> Result<bool, DiskError> {
 }
 
 impl DirectoryKind {
-    /// Looks at what is there.
+    /// Determines the kind of the directory `data`.
     ///
     /// # Errors
-    /// [`NodeError`] when it cannot be read, or does not say whose it is.
+    /// Returns a [`NodeError`] if the directory cannot be read or its identity file is invalid.
     pub fn of(disk: &dyn Disk, data: &Path) -> Result<Self, NodeError> {
-        // A keyring without a store is a store that was lost.
-        let is_lost = || node_env::read_file(disk, &data.join(KEYRING_FILE));
+        // A keyring without store files also counts as a store: it means that the store's files
+        // were lost.
+        let is_lost = || schema_env::read_file(disk, &data.join(KEYRING_FILE));
         if has_entries(disk, &data.join(STORE_FOLDER))? || is_lost()?.is_some() {
             return Ok(Self::Store);
         }
@@ -45,17 +46,17 @@ impl DirectoryKind {
         Ok(if has_key { Self::Keys } else { Self::Fresh })
     }
 
-    /// Whether patients' records are there.
+    /// Returns whether the directory contains patient records.
     #[must_use]
     pub fn has_store(&self) -> bool {
         *self == Self::Store
     }
 }
 
-/// What is wrong in a folder that has no store.
+/// Returns the problems found in a data directory that has no store.
 ///
 /// # Errors
-/// [`NodeError::Disk`] when it cannot be read.
+/// Returns [`NodeError::Disk`] if the directory cannot be read.
 pub(crate) fn problems(
     means: &DiskAndRng,
     data: &Path,
@@ -72,15 +73,15 @@ pub(crate) fn problems(
         (Err(NodeError::Disk(error)), _) | (_, Err(NodeError::Disk(error))) => {
             return Err(error.into());
         }
-        _ => {
-            problems.push("the audit key is missing, damaged or not that of its public half".into())
-        }
+        _ => problems
+            .push("the audit key is missing, corrupt or does not match its public key".into()),
     }
     problems.extend(raft_problem(means, data)?);
     Ok(problems)
 }
 
-/// What keeps the Raft log of a member from being opened. One that is in use is not looked at.
+/// Returns the problem, if any, that prevents a member's Raft log from being opened. A log in use
+/// is not checked.
 fn raft_problem((disk, rng): &DiskAndRng, data: &Path) -> Result<Option<String>, NodeError> {
     let folder = data.join(RAFT_FOLDER);
     let identity = Identity::read(&**disk, data)?;

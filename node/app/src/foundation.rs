@@ -1,23 +1,24 @@
-//! What a node's gateways stand on: store, audit key, runtime, and its place in a cluster.
+//! The components that a node's gateways depend on: store, audit key, runtime and cluster
+//! membership.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use actors_audit::HeadSigner;
-use actors_runtime::{Runtime, RuntimeParts, older_writers};
+use actors_runtime::{Runtime, RuntimeParts, legacy_writers};
 use consensus_control::{Feature, NodeSpec, PublicKey};
-use node_ingest::http::NodeStatus;
+use node_rest::NodeStatus;
 
 use crate::audit_anchor::AnchorWriter;
-use crate::cluster::{ClusterConfig, ClusterError, Member, MemberParts, load_or_make};
+use crate::cluster::{ClusterConfig, ClusterError, Member, MemberParts, load_or_create};
 use crate::config::{NodeConfig, StoreConfig};
 use crate::environment::Environment;
 use crate::error::NodeError;
-use crate::listeners::{Listeners, Listening};
+use crate::listeners::{Listeners, OptionalListener};
 use crate::signing_key;
 use crate::store::{OpenStore, StoreClient};
 
-/// What the gateways stand on.
+/// The components that the gateways depend on.
 pub(crate) struct Foundation {
     pub(crate) store: OpenStore,
     pub(crate) runtime: Runtime,
@@ -34,8 +35,9 @@ impl Foundation {
     ) -> Result<Self, NodeError> {
         let disk = &*environment.disk;
         disk.create_dir(&config.data)?;
-        // The store comes first: it has the lock of the data directory, and a node that it refuses
-        // must not have taken a name in its cluster. Only a served one wants to know the node's id.
+        // Open the store first, because it locks the data directory, and a node that cannot open
+        // its store must not register with the cluster. The exception is a remote store, which
+        // needs the node id and is opened after registration.
         let is_served = matches!(config.store, StoreConfig::Remote { .. });
         let client = StoreClient { name: &config.runtime.node, node: None };
         let opened = match is_served && config.cluster.is_some() {
@@ -48,8 +50,8 @@ impl Foundation {
         let store = match (opened, &config.cluster) {
             (opened, Some(cluster)) => {
                 let spec = spec(config, cluster, listeners, &signer);
-                let outside = (disk, &*environment.rng);
-                let identity = load_or_make(outside, &config.data, cluster, &spec).await?;
+                let identity =
+                    load_or_create(disk, &*environment.rng, &config.data, cluster, &spec).await?;
                 runtime_config.node = identity.store_name();
                 runtime_config.opens_all_shards = false;
                 let (name, node) = (identity.client_name(), Some(identity.node()));
@@ -73,12 +75,12 @@ impl Foundation {
             config: runtime_config,
         };
         let runtime = Runtime::start(parts).await?;
-        runtime.trace_by(config.tracer.clone());
+        runtime.install_tracer(config.tracer.clone());
         let mut status = NodeStatus::new(config.runtime.node.clone(), runtime.now());
         status.has_pager = config.paging.is_some();
         let mut member = None;
         if let Some((cluster, identity, spec)) = part {
-            older_writers::begin(&runtime).await?;
+            legacy_writers::begin(&runtime).await?;
             let started = Member::start(MemberParts {
                 environment: environment.clone(),
                 data: config.data.clone(),
@@ -97,17 +99,17 @@ impl Foundation {
     }
 }
 
-/// What the node says about itself to its cluster.
+/// Builds the description of this node that is registered in the cluster.
 fn spec(
     config: &NodeConfig,
     cluster: &ClusterConfig,
     listeners: &Listeners,
     signer: &HeadSigner,
 ) -> NodeSpec {
-    let shown = |listener: &Listening| {
+    let shown = |listener: &OptionalListener| {
         let address = listener.as_ref().and_then(|listener| listener.local_address().ok());
         let told = |address: SocketAddr| match address.ip().is_unspecified() {
-            true => cluster.told(address),
+            true => cluster.advertised_address(address),
             false => address.to_string(),
         };
         address.map(told).unwrap_or_default()
@@ -115,8 +117,8 @@ fn spec(
     NodeSpec {
         name: config.runtime.node.clone(),
         rpc_address: shown(&listeners.rpc),
-        internal_address: cluster.told(cluster.peer),
-        raft_address: cluster.told(cluster.raft),
+        internal_address: cluster.advertised_address(cluster.peer),
+        raft_address: cluster.advertised_address(cluster.raft),
         http_address: shown(&listeners.http),
         zone: cluster.zone.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -125,16 +127,16 @@ fn spec(
     }
 }
 
-/// Enters a new node's data directory into its cluster without running it; gives the node's id.
+/// Registers a new node's data directory with its cluster without starting the node. Returns the
+/// node id.
 ///
 /// # Errors
-/// [`NodeError::Cluster`] when it is not let in.
+/// Returns [`NodeError::Cluster`] if the node is not admitted.
 pub async fn enrol(environment: &Environment, config: &NodeConfig) -> Result<u64, NodeError> {
     let Some(cluster) = &config.cluster else { return Err(ClusterError::NotConfigured.into()) };
     let disk = &*environment.disk;
     disk.create_dir(&config.data)?;
     let signer = signing_key::load_or_create(disk, &*environment.rng, &config.data)?;
     let spec = spec(config, cluster, &Listeners::default(), &signer);
-    let outside = (disk, &*environment.rng);
-    Ok(load_or_make(outside, &config.data, cluster, &spec).await?.node().0)
+    Ok(load_or_create(disk, &*environment.rng, &config.data, cluster, &spec).await?.node().0)
 }

@@ -1,17 +1,18 @@
-//! Connections to where subscribers want to be told, and to receivers of HL7 v2: over the node's
-//! network, behind TLS where the address or the operator says so.
+//! Outbound connections to subscription endpoints (webhooks) and HL7 v2 receivers. They use the
+//! node's network, with TLS if the address or the configuration requires it.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
 use node_client::tls::{TlsConfig, believes_nobody, shake_hands};
-use node_env::Network;
-use node_env::net::{BoxedDuplex, NetFuture};
-use node_ingest::outbound::Receiver;
-use node_ingest::subscriptions::{Dial, HookTarget};
+use node_gateway::receiver::Receiver;
+use node_gateway::webhook_target::HookTarget;
+use node_outbound::post::Dial;
+use schema_env::Network;
+use schema_env::net::{BoxedDuplex, NetFuture};
 
-/// Opens them.
+/// Opens connections to subscription endpoints and HL7 v2 receivers.
 pub(crate) struct HookDial {
     network: Arc<dyn Network>,
     tls: Arc<TlsConfig>,
@@ -19,7 +20,7 @@ pub(crate) struct HookDial {
 }
 
 impl HookDial {
-    /// Believes the certificates that the operator names, and no others.
+    /// Creates a dialler that trusts only the certificates configured by the operator.
     pub(crate) fn new(
         network: Arc<dyn Network>,
         tls: Option<Arc<TlsConfig>>,
@@ -36,7 +37,7 @@ impl HookDial {
         shake_hands(&self.tls, &target.address, stream).await
     }
 
-    async fn reach(&self, receiver: &Receiver) -> io::Result<BoxedDuplex> {
+    async fn connect_receiver(&self, receiver: &Receiver) -> io::Result<BoxedDuplex> {
         let stream = self.network.connect(&receiver.address).await?;
         match self.receivers.get(&receiver.name) {
             Some(tls) => shake_hands(tls, &receiver.address, stream).await,
@@ -52,6 +53,6 @@ impl Dial for HookDial {
     }
 
     fn dial_receiver<'a>(&'a self, receiver: &'a Receiver) -> NetFuture<'a, BoxedDuplex> {
-        Box::pin(self.reach(receiver))
+        Box::pin(self.connect_receiver(receiver))
     }
 }

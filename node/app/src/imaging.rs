@@ -1,57 +1,40 @@
 //! The image archive of a node and its DICOM services.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use node_bucket::Place;
-use node_env::{Disk, DiskError, read_file, replace_file};
+use node_files::images::ImageSink;
+use node_gateway::context::Gateway;
+use node_gateway::error::ApiError;
 use node_imaging::dimse::{self, Services};
-use node_imaging::objects::{Folder, InBucket, Objects};
+use node_imaging::objects::{BucketObjects, Folder, Objects};
 use node_imaging::verify::Difference;
 use node_imaging::{Archive, ArchiveOptions};
-use node_ingest::error::ApiError;
-use node_ingest::foreign::KeepsImages;
-use node_ingest::gateway::Gateway;
-use node_ingest::reconcile::{Check, Findings};
+use node_repository::reconcile::{Check, Findings};
+use schema_env::{Disk, DiskError, read_file, replace_file};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::config::NodeConfig;
+use crate::config::imaging::ImagingConfig;
 use crate::environment::Environment;
 use crate::error::NodeError;
-use crate::listeners::Listening;
+use crate::listeners::OptionalListener;
 use crate::object_store;
 
 pub use node_imaging::dimse::{Peer, Peers};
 
-/// Where images are in the data directory, unless somebody says otherwise.
+/// The default image folder within the data directory.
 pub(crate) const FOLDER: &str = "images";
-/// The file in the data directory that names any other location, for backups.
+/// The file in the data directory that records a non-default image location, for backups.
 const LOCATION_FILE: &str = "images.location";
 
-/// Where images are kept, and who sends them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ImagingConfig {
-    /// The folder of the objects, which nodes of a cluster share; `None`: in the data directory.
-    pub folder: Option<PathBuf>,
-    /// A bucket in place of that folder.
-    pub bucket: Option<Place>,
-    /// Address for DICOM; port 0 takes a free one; `None`: no listener.
-    pub dicom: Option<String>,
-    /// Whether DICOM goes without TLS, as most devices have it. Callers are known by their titles
-    /// and addresses then.
-    pub is_plain: bool,
-    /// Other systems.
-    pub peers: Peers,
-    /// Whether instances stay available after a rejection note for quality reasons.
-    pub shows_rejected_for_quality: bool,
-}
-
-/// The archive of a node that keeps images.
+/// Opens the image archive, or returns `None` if imaging is disabled.
 ///
 /// # Errors
-/// [`NodeError::ObjectStore`] when they are to be in a bucket and the store cannot be used.
+/// Returns [`NodeError::ObjectStore`] if a bucket is configured and the object store cannot be
+/// used.
 pub(crate) fn archive(
     environment: &Environment,
     config: &NodeConfig,
@@ -60,7 +43,7 @@ pub(crate) fn archive(
     let Some(imaging) = &config.imaging else { return Ok(None) };
     let objects: Arc<dyn Objects> = if let Some(place) = &imaging.bucket {
         let bucket = object_store::open(place, environment, config)?;
-        Arc::new(InBucket::new(bucket))
+        Arc::new(BucketObjects::new(bucket))
     } else {
         let path = imaging.folder.clone().unwrap_or_else(|| config.data.join(FOLDER));
         Arc::new(Folder::new(Arc::clone(&environment.disk), path, gateway.offload))
@@ -72,12 +55,12 @@ pub(crate) fn archive(
         issuers: issuers.map(|one| (format!("dicom:{}", one.title), one.issuer.clone())).collect(),
     };
     let archive = Arc::new(Archive::new(gateway.clone(), objects).with_options(options));
-    let keeper: Arc<dyn KeepsImages> = Arc::clone(&archive) as _;
-    gateway.registry.images_are_kept_by(Arc::downgrade(&keeper));
+    let keeper: Arc<dyn ImageSink> = Arc::clone(&archive) as _;
+    node_files::images::register_image_archive(gateway, Arc::downgrade(&keeper));
     Ok(Some(archive))
 }
 
-/// Where the node of a data directory last kept its images, unless in the default folder.
+/// Returns the image location that the node last used, or `None` for the default folder.
 pub(crate) fn recorded_location(disk: &dyn Disk, data: &Path) -> Result<Option<String>, DiskError> {
     let text = read_file(disk, &data.join(LOCATION_FILE))?.unwrap_or_default();
     Ok((!text.is_empty()).then(|| String::from_utf8_lossy(&text).into_owned()))
@@ -111,7 +94,7 @@ impl Check for ImageCheck {
         Box::pin(async move {
             let mut report = |one: Difference| {
                 let object = format!("{} {}", one.study, one.instance);
-                findings.add((one.kind.as_str(), object.trim_end()), 1, one.is_repaired);
+                findings.add(one.kind.as_str(), object.trim_end(), 1, one.is_repaired);
             };
             findings.checked(Box::pin(self.0.verify(repair, &mut report)).await?);
             Ok(())
@@ -119,16 +102,16 @@ impl Check for ImageCheck {
     }
 }
 
-/// Serves DICOM, and tells of studies that grow, until the node stops.
+/// Starts the tasks that serve DICOM and publish updates to studies until the node stops.
 pub(crate) fn start(
-    (archive, listener): (&Arc<Archive>, Listening),
+    (archive, listener): (&Arc<Archive>, OptionalListener),
     (environment, config): (&Environment, &NodeConfig),
     stopping: &watch::Sender<bool>,
 ) -> Vec<JoinHandle<()>> {
     let stopped = |mut stopping: watch::Receiver<bool>| async move {
         drop(stopping.wait_for(|stop| *stop).await);
     };
-    let telling = (**archive).clone().tell_studies(stopped(stopping.subscribe()));
+    let telling = (**archive).clone().run_study_updates(stopped(stopping.subscribe()));
     let mut tasks = vec![tokio::spawn(telling)];
     if let (Some(listener), Some(imaging)) = (listener, &config.imaging) {
         let services = Services {

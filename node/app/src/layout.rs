@@ -1,31 +1,32 @@
-//! The kinds of data directory, and the names of the folders in it. Inspecting one is in `folder`.
+//! The kinds of data directory and the names of their subfolders. See `folder` for inspecting a
+//! directory.
 
 use std::fmt;
 
 /// The folder of the store within a data directory.
 pub const STORE_FOLDER: &str = "store";
-/// The folder whose lock a node holds that has no store of its own.
+/// The folder that a node without its own store uses as its lock.
 pub(crate) const LOCK_FOLDER: &str = "client";
 
-/// What a data directory is.
+/// The kind of a data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum DirectoryKind {
-    /// Nothing was written here yet.
+    /// Nothing has been written here yet.
     #[default]
     Fresh,
-    /// Patients' records: of a node that has them for itself, or served to several.
+    /// A store with patient records, used by one node or served to several.
     Store,
-    /// The key that signs audit heads and no more, as a node has it that is to join a cluster.
+    /// Only the audit signing key, as on a node that has yet to join a cluster.
     Keys,
-    /// Of a node whose store is elsewhere.
+    /// The directory of a node whose store is elsewhere.
     Client,
-    /// Of a node of a cluster, whose store is elsewhere.
+    /// The directory of a cluster member whose store is elsewhere.
     Member {
         /// The cluster's id.
         cluster: String,
         /// The node's id; 0 until it is admitted.
         node: u64,
-        /// It has left the cluster for good.
+        /// Whether the node has left the cluster permanently.
         has_left: bool,
     },
 }
@@ -33,17 +34,16 @@ pub enum DirectoryKind {
 impl fmt::Display for DirectoryKind {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Fresh => formatter.write_str("an empty folder: no node ran here yet"),
+            Self::Fresh => formatter.write_str("an empty folder: no node has run here yet"),
             Self::Store => formatter.write_str("a store with its audit logs"),
             Self::Keys => formatter.write_str(
                 "the audit key of a node that is to join a cluster; there is no store here",
             ),
             Self::Client => formatter.write_str("a node whose data are in a store elsewhere"),
-            Self::Member { node: 0, .. } => {
-                formatter.write_str("a node that asked to join a cluster and was not let in yet")
-            }
+            Self::Member { node: 0, .. } => formatter
+                .write_str("a node that requested to join a cluster and has not been admitted yet"),
             Self::Member { cluster, node, has_left } => {
-                let left = if *has_left { ", which it left for ever" } else { "" };
+                let left = if *has_left { ", which it left permanently" } else { "" };
                 write!(formatter, "node {node} of cluster {cluster}{left}; its data are in the ")?;
                 formatter.write_str("cluster's store: check and back up that, too")
             }

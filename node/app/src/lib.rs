@@ -1,12 +1,12 @@
-//! `assemble(environment, config)`: the one place where a node is put together. Production, tests
-//! and simulation call the same function and differ only in the environment that they hand in.
+//! Assembles a node. Production, tests and simulation all call `assemble(environment, config)` and
+//! differ only in the environment that they pass in.
 
 pub mod assemble;
 mod atna;
 pub mod audit_anchor;
 pub mod audit_feed;
+mod background_tasks;
 pub mod backup;
-mod chores;
 pub mod cluster;
 pub mod config;
 mod console;
@@ -30,18 +30,19 @@ mod store;
 pub mod telemetry;
 
 pub use assemble::{Node, assemble};
+pub use config::lake::LakeConfig;
 pub use config::{GivenStore, NodeConfig, StoreConfig, UnknownStore};
 pub use environment::Environment;
 pub use error::NodeError;
 pub use foundation::enrol;
-pub use lake::LakeConfig;
 pub use layout::DirectoryKind;
-pub use node_ingest::error::status_of;
-pub use node_ingest::feed_health;
-pub use node_ingest::http::ProcessingRegister;
-pub use node_ingest::http::proxies::Network;
-pub use node_ingest::outbound::{RECEIVERS_MAX, Receiver, Wanted};
-pub use node_ingest::subscriptions::HookRules;
+pub use node_gateway::error::status_of;
+pub use node_gateway::feed_health;
+pub use node_gateway::receiver::{Receiver, ReceiverFilter};
+pub use node_gateway::webhook_target::HookRules;
+pub use node_outbound::hl7::RECEIVERS_MAX;
+pub use node_rest::ProcessingRegister;
+pub use node_rest::proxies::Network;
 pub use node_rpc::peer::may_be_logged;
 pub use security::{SecurityConfig, SecurityFiles, SecuritySource};
 pub use store::stop_store_client;

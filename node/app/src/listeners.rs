@@ -1,22 +1,22 @@
-//! The addresses on which a node listens: bound before anything else starts, and behind TLS where
-//! clients must authenticate.
+//! The listeners of a node. They are bound before anything else starts, and use TLS if clients must
+//! authenticate.
 
 use node_auth::ClientCertificate;
-use node_env::{Listener, Network};
+use schema_env::{Listener, Network};
 
 use crate::config::NodeConfig;
 use crate::error::NodeError;
 use crate::security::Guard;
 
-/// A listener, when one is wanted.
-pub(crate) type Listening = Option<Box<dyn Listener>>;
+/// An optional listener.
+pub(crate) type OptionalListener = Option<Box<dyn Listener>>;
 
 #[derive(Default)]
 pub(crate) struct Listeners {
-    pub(crate) mllp: Listening,
-    pub(crate) http: Listening,
-    pub(crate) rpc: Listening,
-    pub(crate) dicom: Listening,
+    pub(crate) mllp: OptionalListener,
+    pub(crate) http: OptionalListener,
+    pub(crate) rpc: OptionalListener,
+    pub(crate) dicom: OptionalListener,
 }
 
 impl Listeners {
@@ -33,15 +33,15 @@ impl Listeners {
         })
     }
 
-    /// The same behind TLS. Systems that send HL7 v2 have nothing but their certificate to say who
-    /// they are; others may have a token.
+    /// Wraps the listeners in TLS. HL7 v2 senders can authenticate only with a client certificate.
+    /// Other clients may use a token instead.
     pub(crate) fn protected(
         self,
         guard: Option<&Guard>,
         config: &NodeConfig,
     ) -> Result<Self, NodeError> {
         let Some(guard) = guard else { return Ok(self) };
-        let protect = |listener: Listening, clients| {
+        let protect = |listener: OptionalListener, clients| {
             listener.map(|listener| guard.protect(listener, clients)).transpose()
         };
         let is_plain = config.imaging.as_ref().is_some_and(|imaging| imaging.is_plain);
@@ -58,7 +58,10 @@ impl Listeners {
     }
 }
 
-async fn bind(network: &dyn Network, address: Option<&String>) -> Result<Listening, NodeError> {
+async fn bind(
+    network: &dyn Network,
+    address: Option<&String>,
+) -> Result<OptionalListener, NodeError> {
     let Some(address) = address else { return Ok(None) };
     match network.listen(address).await {
         Ok(listener) => Ok(Some(listener)),

@@ -1,23 +1,24 @@
-//! Buckets that stand where folders could, in the one object store that the configuration names.
+//! Opens buckets in the configured object store, for use instead of folders.
 
 use std::sync::Arc;
 
-use node_bucket::{Bucket, BucketError, Place};
+use node_bucket::{Bucket, BucketError, S3Uri};
 
 use crate::config::NodeConfig;
 use crate::environment::Environment;
 
-/// Opens a bucket. Whether it can be used is looked at beside other work and told to the operator:
-/// the node starts without it, and what needs it is refused until it is there.
+/// Opens a bucket and checks it in the background, logging any failure. The node starts regardless,
+/// and operations that need the bucket fail until it is available.
 ///
 /// # Errors
-/// [`BucketError::Config`] when no store is configured, or its configuration cannot be used.
+/// Returns [`BucketError::Config`] if no object store is configured or its configuration is
+/// invalid.
 pub(crate) fn open(
-    place: &Place,
+    place: &S3Uri,
     environment: &Environment,
     config: &NodeConfig,
 ) -> Result<Bucket, BucketError> {
-    let missing = BucketError::Config("[object_store] does not say where it is");
+    let missing = BucketError::Config("the [object_store] section is missing");
     let store = config.object_store.as_ref().ok_or(missing)?;
     let bucket = Bucket::open(place, store, Arc::clone(&environment.network))?;
     let looked_at = bucket.clone();

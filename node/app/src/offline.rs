@@ -1,17 +1,17 @@
-//! Offline checks of a data directory, damaged or not, without starting a node: the audit logs
-//! against their signed heads and outside anchors, and the files of the store. The kind of the
-//! directory is determined in `folder`.
+//! Offline checks of a possibly corrupt data directory, without starting a node. Verifies the
+//! store's files, and the audit logs against their signed heads and external anchors. `folder`
+//! determines the kind of the directory.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use actors_audit::{Report, SignedTreeHead};
-use actors_runtime::noted_audit_keys;
+use actors_runtime::registered_audit_keys;
 use actors_runtime::trail::{self, RawRow};
 use actors_store::Snapshot;
-use node_env::{Disk, read_file};
 use node_store_embedded::inspect;
+use schema_env::{Disk, read_file};
 
 use crate::audit_anchor;
 use crate::error::NodeError;
@@ -20,60 +20,60 @@ use crate::layout::{DirectoryKind, STORE_FOLDER};
 use crate::sealing::{self, DiskAndRng, GivenRoot};
 use crate::signing_key;
 
-/// What an offline check found.
+/// The result of an offline check.
 #[derive(Debug, Default)]
 pub struct OfflineReport {
-    /// What the directory is.
+    /// The kind of the directory.
     pub folder: DirectoryKind,
-    /// What could not be checked, and why.
+    /// The reason the audit logs could not be checked, if any.
     pub unchecked: Option<String>,
-    /// Damage in the store's files: file, offset and what is wrong.
+    /// Corruption found in the store's files, each with file, offset and description.
     pub problems: Vec<String>,
     /// One report per shard.
     pub shards: Vec<Report>,
 }
 
 impl OfflineReport {
-    /// Nothing was found.
+    /// Returns whether no problem was found.
     #[must_use]
     pub fn is_ok(&self) -> bool {
         self.problems.is_empty() && self.shards.iter().all(|report| report.ok)
     }
 
-    /// Why no audit log was checked, if none was.
+    /// Returns the reason no audit log was checked, if none was.
     #[must_use]
     pub fn without_logs(&self) -> Option<String> {
         let elsewhere = (!self.folder.has_store()).then(|| self.folder.to_string());
         elsewhere.or_else(|| self.unchecked.clone())
     }
 
-    /// How many audit records were read.
+    /// Returns the number of audit records read.
     #[must_use]
     pub fn records(&self) -> u64 {
         self.shards.iter().map(|report| report.records).sum()
     }
 
-    /// The first bad index, with its shard.
+    /// Returns the shard and index of the first invalid audit record.
     #[must_use]
     pub fn first_bad(&self) -> Option<(u16, u64)> {
         self.shards.iter().find_map(|report| report.first_bad.map(|index| (report.shard.0, index)))
     }
 }
 
-/// A data directory that no node uses.
+/// A data directory that is accessed without a running node.
 pub struct OfflineDirectory {
-    /// Its files, and randomness that is not used.
+    /// The disk that contains the directory, and a random source that is not used.
     pub means: DiskAndRng,
-    /// Where it is.
+    /// The path of the directory.
     pub data: PathBuf,
-    /// Opens the store if it is sealed.
+    /// The root key, used if the store is encrypted.
     pub root_key: GivenRoot,
-    /// The folder of the keyring, when it is another.
+    /// The folder that contains the keyring, if it is not the data directory.
     pub keyring: Option<PathBuf>,
 }
 
 impl OfflineDirectory {
-    /// What reads the rows, and what is wrong with the files.
+    /// Returns a reader for the store's rows and the problems found in its files.
     pub(crate) async fn open(&self) -> Result<(Arc<dyn Snapshot>, Vec<String>), NodeError> {
         let inspection = inspect(&*self.means.0, &self.data.join(STORE_FOLDER))?;
         let problems = inspection.problems.iter().map(ToString::to_string).collect();
@@ -84,11 +84,12 @@ impl OfflineDirectory {
     }
 }
 
-/// Checks a data directory that no node uses, whatever it is: a store with its audit logs, or the
-/// folder of a node whose data are elsewhere.
+/// Checks a data directory that is not in use. It may contain a store with its audit logs, or
+/// belong to a node whose data is elsewhere.
 ///
 /// # Errors
-/// [`NodeError`] when it cannot be read: no manifest, no keys that open the store.
+/// Returns a [`NodeError`] if the directory cannot be read, for example because the manifest is
+/// missing or the keys cannot decrypt the store.
 pub async fn check(directory: &OfflineDirectory) -> Result<OfflineReport, NodeError> {
     let (disk, data) = (&*directory.means.0, &*directory.data);
     let folder = DirectoryKind::of(disk, data)?;
@@ -103,8 +104,8 @@ pub async fn check(directory: &OfflineDirectory) -> Result<OfflineReport, NodeEr
     let anchors = audit_anchor::read(disk, data, &keys)?;
     let logs = logs(reader, &anchors).await;
     if keys.is_empty() && !logs.is_empty() {
-        let reason = "no node of this version has used the store yet, so nobody knows whose \
-                      signatures are under its audit logs";
+        let reason = "no node of this version has used the store yet, so the keys that signed its \
+            audit logs are unknown";
         return Ok(OfflineReport { unchecked: Some(reason.to_owned()), ..report });
     }
     let mut shards = Vec::with_capacity(logs.len());
@@ -114,9 +115,10 @@ pub async fn check(directory: &OfflineDirectory) -> Result<OfflineReport, NodeEr
     Ok(OfflineReport { shards, ..report })
 }
 
-/// Under which keys audit heads of a store may be signed: that of the node whose directory it is,
-/// and those that nodes noted in it. These are sealed where the store is; where it is in plain text
-/// whoever can change them can change the key beside it as well.
+/// Returns the keys that may have signed the store's audit heads: the key of this directory's node
+/// and those that nodes recorded in the store. Trusting the recorded keys weakens nothing. In an
+/// encrypted store they are encrypted too. In a plaintext store, anyone who can change them can
+/// also change the key file next to the store.
 async fn audit_keys(
     directory: &OfflineDirectory,
     reader: &dyn Snapshot,
@@ -124,17 +126,19 @@ async fn audit_keys(
     let (disk, data) = (&*directory.means.0, &*directory.data);
     let own = signing_key::public_key(disk, data)?;
     if own.is_none() && read_file(disk, &audit_anchor::path(data))?.is_some() {
-        // A node had its data here and would sign with another key from now on.
+        // Anchors without a key mean that the key was lost: the node would now sign with a
+        // different one.
         return Err(NodeError::SigningKey);
     }
-    // Damage may have taken them, and is found by what follows.
-    let mut keys = noted_audit_keys(reader).await.unwrap_or_default();
+    // Ignore an error here: the recorded keys may have been lost to corruption, which the following
+    // checks detect.
+    let mut keys = registered_audit_keys(reader).await.unwrap_or_default();
     keys.extend(own.filter(|own| !keys.contains(own)));
     Ok(keys)
 }
 
-/// The shards that have a log. What names them may itself be lost; anchors still say which there
-/// were.
+/// Returns the shards that have an audit log. Anchored shards are included, because the store's own
+/// list may have been lost.
 async fn logs(reader: &dyn Snapshot, anchors: &[SignedTreeHead]) -> BTreeSet<u16> {
     let at_first = trail::shard_count(reader).await.ok().flatten().unwrap_or(0);
     let claimed = trail::shards(reader).await.unwrap_or_default();
@@ -142,11 +146,11 @@ async fn logs(reader: &dyn Snapshot, anchors: &[SignedTreeHead]) -> BTreeSet<u16
     (0..at_first).chain(claimed).chain(anchored).collect()
 }
 
-/// Gives the audit logs of a data directory that no node uses, a line a row, in the form that
-/// `actors/audit-verifier` reads. They name patients and principals.
+/// Exports the audit logs of a data directory that is not in use, one line per row, in the format
+/// that `actors/audit-verifier` reads. The output identifies patients and principals.
 ///
 /// # Errors
-/// [`NodeError`] when there is no store, or rows cannot be read at all.
+/// Returns a [`NodeError`] if there is no store or the rows cannot be read.
 pub async fn export_log(
     directory: &OfflineDirectory,
     mut line: impl FnMut(&str) + Send,
@@ -174,10 +178,10 @@ pub async fn export_log(
     Ok(())
 }
 
-/// The public key of a data directory, in hexadecimal.
+/// Returns the public audit key of a data directory, in hexadecimal.
 ///
 /// # Errors
-/// [`NodeError`] when there is none.
+/// Returns a [`NodeError`] if the directory has no key.
 pub fn public_key(disk: &dyn Disk, data: &Path) -> Result<String, NodeError> {
     let public = signing_key::public_key(disk, data)?.ok_or(NodeError::SigningKey)?;
     Ok(hex::encode(public))

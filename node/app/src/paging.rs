@@ -1,7 +1,7 @@
-//! Notifies people about alerts: assigns the call list of the ward to new alerts, and calls the
-//! site's paging system. Raising an alert never waits for it: the patient's commit puts the record
-//! on a list in the store, which the owner of the shard processes. A call that was in progress when
-//! a node stopped is repeated under the same name.
+//! Alert paging. Assigns the ward's call list to new alerts and sends calls to the site's paging
+//! system. Raising an alert never waits for paging: the commit that raises it adds the patient to a
+//! queue in the store, and the shard's owner processes that queue. A call that was in progress when
+//! a node stopped is resent with the same idempotency key.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,11 +15,11 @@ use actors_patient::{Patient, State};
 use actors_runtime::{Attachments, SubmitError, calls, load};
 use futures::stream::{FuturesUnordered, StreamExt};
 use node_client::tls::{TlsConfig, shake_hands};
-use node_env::Network;
-use node_env::net::BoxedDuplex;
-use node_ingest::call_lists::CallLists;
-use node_ingest::gateway::{Caller, Gateway, Origin};
-use node_ingest::operations::ClusterOperations;
+use node_gateway::call_lists::CallLists;
+use node_gateway::cluster_operations::ClusterOperations;
+use node_gateway::context::{Caller, Gateway, Origin};
+use schema_env::Network;
+use schema_env::net::BoxedDuplex;
 use schema_fhir::time::render_instant;
 use schema_types::ids::{AlertId, CommandId, EntityId, EntityKind, MessageDigest, SourceId};
 use schema_types::patient::{Alert, AlertStatus, Call, CallOutcome, Severity};
@@ -30,15 +30,16 @@ use tokio::sync::watch;
 
 use crate::environment::Environment;
 
-/// How often the list is looked at, milliseconds.
-const LOOK_MS: u64 = 1_000;
-/// Records looked at in one turn.
+/// The interval between polls of the queue, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 1_000;
+/// The maximum number of patient records processed per iteration.
 const RECORDS_MAX: usize = 256;
-/// How long the paging system may take to answer, milliseconds.
-const PATIENCE_MS: u64 = 5_000;
-/// Bytes of its answer that are read: the first line says it all.
-const ANSWER_BYTES_MAX: u64 = 1_024;
-/// How often a call is tried before it counts as failed; each time after twice as long.
+/// The timeout for a request to the paging system, in milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 5_000;
+/// The maximum number of response bytes read. Only the status line is needed.
+const RESPONSE_BYTES_MAX: u64 = 1_024;
+/// The number of attempts before a call is recorded as failed. The delay doubles after each
+/// attempt.
 const ATTEMPTS_MAX: u32 = 5;
 
 /// The paging system of the site.
@@ -48,7 +49,7 @@ pub struct PagingConfig {
     pub address: String,
     /// The path to which calls are posted.
     pub path: String,
-    /// How it proves who it is; `None`: plain text.
+    /// The TLS settings for verifying the paging system. `None` means plaintext.
     pub tls: Option<Arc<TlsConfig>>,
 }
 
@@ -58,7 +59,7 @@ impl std::fmt::Debug for PagingConfig {
     }
 }
 
-/// A call that the paging system has to be told.
+/// A call to be sent to the paging system.
 struct PagerCall {
     patient: EntityId,
     alert: AlertId,
@@ -69,44 +70,46 @@ struct PagerCall {
 
 type CallKey = (EntityId, AlertId, u32);
 
-/// Calls people.
+/// The task that sends calls to the paging system.
 pub(crate) struct Paging {
     config: Option<PagingConfig>,
     gateway: Gateway,
     network: Arc<dyn Network>,
     cluster: Option<Arc<dyn ClusterOperations>>,
-    /// Calls that failed: how often, and when they are tried again.
+    /// The failure count and next retry time of each failed call.
     failed: BTreeMap<CallKey, (u32, Timestamp)>,
 }
 
 impl Paging {
     pub(crate) fn new(
         config: Option<PagingConfig>,
-        (environment, gateway): (&Environment, &Gateway),
+        environment: &Environment,
+        gateway: &Gateway,
         cluster: Option<Arc<dyn ClusterOperations>>,
     ) -> Self {
         let (network, gateway) = (Arc::clone(&environment.network), gateway.clone());
         Self { config, gateway, network, cluster, failed: BTreeMap::new() }
     }
 
-    /// Works until the node stops.
+    /// Processes calls until the node stops.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
-        let look = Duration::from_millis(LOOK_MS);
+        let look = Duration::from_millis(POLL_INTERVAL_MS);
         while tokio::time::timeout(look, stopping.wait_for(|stop| *stop)).await.is_err() {
             let turn = tokio::select! {
-                turn = self.turn() => turn,
+                turn = self.process_queue() => turn,
                 _ = stopping.wait_for(|stop| *stop) => return,
             };
             if let Err(error) = turn {
-                tracing::debug!(code = %error.code(), "calls wait for the next turn");
+                tracing::debug!(code = %error.code(), "paging is postponed to the next iteration");
             }
         }
     }
 
-    async fn turn(&mut self) -> Result<(), SubmitError> {
+    async fn process_queue(&mut self) -> Result<(), SubmitError> {
         let runtime = self.gateway.runtime.clone();
-        runtime.count_load().await?;
-        // Nodes of earlier versions could not open a record that was called about.
+        runtime.aggregate_ward_alerts().await?;
+        // Do nothing until all nodes support alert calls, because nodes on earlier releases could
+        // not load a record that contains them.
         if self.cluster.as_ref().is_some_and(|cluster| !cluster.handles_alerts()) {
             return Ok(());
         }
@@ -121,21 +124,22 @@ impl Paging {
             }
             let state = load::load::<Patient>(&*snapshot, &patient).await?.state;
             let is_listed = match lists.get(&tenant) {
-                Some(lists) => self.list(&patient, &state, lists).await?,
+                Some(lists) => self.assign_call_lists(&patient, &state, lists).await?,
                 None => false,
             };
-            let due = self.due(&patient, &state);
+            let due = self.pending_calls(&patient, &state);
             if !is_listed && due.is_empty() {
                 settled.push(patient);
             }
             pages.extend(due);
         }
-        runtime.settle_calls(snapshot, &settled).await?;
-        self.tell(pages).await
+        runtime.prune_call_list(snapshot, &settled).await?;
+        self.deliver_calls(pages).await
     }
 
-    /// Gives alerts the list of the ward where they were raised; whether any got one.
-    async fn list(
+    /// Assigns to each alert without a call list the list of the ward where it was raised. Returns
+    /// whether any was assigned.
+    async fn assign_call_lists(
         &self,
         patient: &EntityId,
         state: &State,
@@ -166,19 +170,20 @@ impl Paging {
         runtime.submit::<Patient>(envelope, Attachments::default()).await.map(|_| ())
     }
 
-    /// What the paging system has to be told of a patient.
-    fn due(&self, patient: &EntityId, state: &State) -> Vec<PagerCall> {
+    /// Returns the pending calls of a patient.
+    fn pending_calls(&self, patient: &EntityId, state: &State) -> Vec<PagerCall> {
         let open = state.alerts.values().filter(|_| state.merged_into.is_none());
         let waiting = open.flat_map(|alert| alert.calls.iter().map(move |call| (alert, call)));
-        let waiting = waiting.filter(|(alert, call)| is_wanted(alert, call));
-        waiting.map(|(alert, call)| page(patient, alert, call)).collect()
+        let waiting = waiting.filter(|(alert, call)| should_send_call(alert, call));
+        waiting.map(|(alert, call)| build_pager_call(patient, alert, call)).collect()
     }
 
-    /// Notifies the paging system, all calls at once, and records the outcome.
-    async fn tell(&mut self, pages: Vec<PagerCall>) -> Result<(), SubmitError> {
+    /// Sends all due calls to the paging system concurrently and records the outcomes.
+    async fn deliver_calls(&mut self, pages: Vec<PagerCall>) -> Result<(), SubmitError> {
         let now = self.gateway.runtime.now();
-        let is_due =
-            |page: &PagerCall| self.failed.get(&named(page)).is_none_or(|(_, at)| *at <= now);
+        let is_due = |page: &PagerCall| {
+            self.failed.get(&pager_call_key(page)).is_none_or(|(_, at)| *at <= now)
+        };
         let due: Vec<PagerCall> = pages.into_iter().filter(is_due).collect();
         let mut posts: FuturesUnordered<_> = due.into_iter().map(|page| self.post(page)).collect();
         let mut told = Vec::new();
@@ -187,13 +192,13 @@ impl Paging {
         }
         drop(posts);
         for (page, result) in told {
-            let name = named(&page);
+            let name = pager_call_key(&page);
             let failures = self.failed.get(&name).map_or(0, |(failures, _)| *failures);
             let delivered = result.is_ok();
             if let Err(error) = result {
                 let failures = failures + 1;
                 let has_system = self.config.is_some();
-                tracing::warn!(error = %error, failures, "the paging system takes no call");
+                tracing::warn!(error = %error, failures, "a call to the paging system failed");
                 if has_system && failures < ATTEMPTS_MAX {
                     let waits = MICROS_PER_SECOND << failures;
                     self.failed.insert(name, (failures, now.plus_micros(waits)));
@@ -208,13 +213,13 @@ impl Paging {
     }
 
     async fn post(&self, page: PagerCall) -> (PagerCall, io::Result<()>) {
-        let patience = Duration::from_millis(PATIENCE_MS);
+        let patience = Duration::from_millis(REQUEST_TIMEOUT_MS);
         let posted = match &self.config {
             Some(config) => {
                 let posted = tokio::time::timeout(patience, self.send(config, &page)).await;
                 posted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             }
-            None => Err(io::Error::other("this node knows none")),
+            None => Err(io::Error::other("no paging system is configured on this node")),
         };
         (page, posted)
     }
@@ -235,20 +240,20 @@ impl Paging {
         );
         stream.write_all(&[head.as_bytes(), &page.body].concat()).await?;
         stream.flush().await?;
-        answer(&mut stream).await
+        read_status_line(&mut stream).await
     }
 }
 
 const NAME: &str = "system:calls";
 
-fn named(page: &PagerCall) -> CallKey {
+fn pager_call_key(page: &PagerCall) -> CallKey {
     (page.patient.clone(), page.alert.clone(), page.call)
 }
 
-/// The first line of an answer, which must be one of success.
-async fn answer(stream: &mut BoxedDuplex) -> io::Result<()> {
+/// Reads the status line of the response and fails unless the status is 2xx.
+async fn read_status_line(stream: &mut BoxedDuplex) -> io::Result<()> {
     let (mut read, mut part) = (Vec::new(), [0; 256]);
-    let mut limited = stream.take(ANSWER_BYTES_MAX);
+    let mut limited = stream.take(RESPONSE_BYTES_MAX);
     while !read.contains(&b'\n') {
         let count = limited.read(&mut part).await?;
         if count == 0 {
@@ -263,21 +268,22 @@ async fn answer(stream: &mut BoxedDuplex) -> io::Result<()> {
         Some([b'2', _, _]) if is_http => Ok(()),
         Some(&[one, two, three]) if is_http && one.is_ascii_digit() => {
             let status: String = [one, two, three].map(char::from).iter().collect();
-            Err(io::Error::other(format!("it answers {status}")))
+            Err(io::Error::other(format!("the paging system returned status {status}")))
         }
-        Some(_) | None => Err(io::Error::other("its answer is not HTTP")),
+        Some(_) | None => Err(io::Error::other("the paging system's response is not HTTP")),
     }
 }
 
-/// Nobody is called who need not come any more: somebody has the alert, or wants no calls. What a
-/// person asked for is done all the same.
-fn is_wanted(alert: &Alert, call: &Call) -> bool {
+/// Returns whether a call still has to be sent. Automatic calls stop once the alert is acknowledged
+/// or muted. Calls requested by a user are sent regardless.
+fn should_send_call(alert: &Alert, call: &Call) -> bool {
     let waits = alert.status != AlertStatus::Acknowledged && !alert.is_muted();
     call.outcome == CallOutcome::Waiting && (waits || call.by.is_some())
 }
 
-/// A call as the paging system reads it. It names the place and no person.
-fn page(patient: &EntityId, alert: &Alert, call: &Call) -> PagerCall {
+/// Builds the request for the paging system. It contains the location and the patient's record key,
+/// but no patient name.
+fn build_pager_call(patient: &EntityId, alert: &Alert, call: &Call) -> PagerCall {
     let parts = [patient.tenant().as_str(), patient.key(), alert.id.as_str()];
     let name = MessageDigest::of(format!("{}/{}", parts.join("/"), call.number).as_bytes());
     let name = name.to_hex();

@@ -1,10 +1,10 @@
-//! Reconciliation of a data directory that no node uses.
+//! Reconciliation of a data directory that is not in use by a node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::reconcile::{FINISHED, Job};
+use node_gateway::context::{Caller, Gateway};
+use node_repository::reconcile::{FINISHED, Job};
 use schema_api::reconcile::Reconciliation;
 use schema_types::ids::TenantId;
 use tokio::sync::watch;
@@ -17,29 +17,31 @@ use crate::imaging::{self, ImageCheck};
 use crate::lake;
 use crate::listeners::Listeners;
 
-pub use node_ingest::error::ApiError;
+pub use node_gateway::error::ApiError;
 
-/// The interval at which the end of the run is checked.
+/// The interval between checks for the end of the run.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Why a data directory was not reconciled.
+/// An error that prevents the reconciliation of a data directory.
 #[derive(Debug)]
 pub enum ReconcileError {
-    /// It cannot be opened.
+    /// The directory cannot be opened.
     Open(NodeError),
     /// The run cannot be started.
     Start(Box<ApiError>),
 }
 
 /// Opens a data directory as a node does, but without listeners, feeds or outbound connections, and
-/// reconciles it. The directory is locked meanwhile.
+/// reconciles it. The directory is locked during the run.
 ///
 /// # Errors
-/// [`ReconcileError`]; the errors of single checks are in the result.
+/// Returns a [`ReconcileError`] if the directory cannot be opened or the run cannot be started.
+/// Errors of individual checks are part of the result.
 pub async fn offline(
     environment: &Environment,
     config: &NodeConfig,
-    (principal, repair): (&str, bool),
+    principal: &str,
+    repair: bool,
 ) -> Result<Reconciliation, ReconcileError> {
     let built = Foundation::build(environment, config, &Listeners::default()).await;
     let Foundation { store, runtime, anchors, .. } = built.map_err(ReconcileError::Open)?;
@@ -50,10 +52,10 @@ pub async fn offline(
         rng: Arc::clone(&environment.rng),
         offload: environment.offload(),
         security: None,
-        registry: Arc::default(),
+        shared: Arc::default(),
     };
     let caller = Caller::unproven(principal, "HSYSADMIN");
-    let report = Box::pin(run(environment, config, (&gateway, &caller), repair)).await;
+    let report = Box::pin(run(environment, config, &gateway, &caller, repair)).await;
     gateway.runtime.shut_down(config.grace_ms).await;
     let anchored = anchors.write(&gateway.runtime).await;
     store.close().await;
@@ -64,14 +66,15 @@ pub async fn offline(
 async fn run(
     environment: &Environment,
     config: &NodeConfig,
-    (gateway, caller): (&Gateway, &Caller),
+    gateway: &Gateway,
+    caller: &Caller,
     repair: bool,
 ) -> Result<Reconciliation, ReconcileError> {
     let (job, stopping) = (Job::default(), watch::Sender::new(false));
     let images = imaging::archive(environment, config, gateway).map_err(ReconcileError::Open)?;
     let writer = config.lake.as_ref().map(|lake| {
         let files = (lake.places(environment, config), lake.history_hours);
-        lake::writer((gateway, &job), files, stopping.subscribe()).1
+        lake::writer(gateway, &job, files, stopping.subscribe()).1
     });
     if let Some(archive) = images {
         job.register(Arc::new(ImageCheck(archive)));

@@ -1,4 +1,4 @@
-//! Encryption of a node's store (KEY-1): which root key opens it, and the rotation of all keys
+//! Encryption at rest for a node's store (KEY-1): opening it with a root key, and rotating all keys
 //! while it is in use.
 
 use std::path::Path;
@@ -6,21 +6,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors_store::{Snapshot, Store};
-use node_env::{Disk, DiskError, OpenMode, Rng};
 use node_store_sealed::{
-    Copies, FileRoot, Inspected, KeyringIn, RootError, RootKey, SealError, SealedStore,
-    SealingEnvironment, StoreCondition, condition, stay_plain,
+    Copies, FileRoot, KeyringLocation, OfflineInspection, RootError, RootKey, SealError,
+    SealedStore, SealingEnvironment, StoreCondition, condition, mark_as_plaintext,
 };
+use schema_env::{Disk, DiskError, OpenMode, Rng};
 use tokio::sync::watch;
 
-/// The root key's file in a data directory, where none is named.
+/// The default root key file within a data directory.
 pub const ROOT_KEY_FILE: &str = "root.key";
-/// A request to the process that has the store to change all keys; removed when that is done.
+/// A marker file whose presence asks the process that owns the store to rotate all keys. It is
+/// removed when the rotation is complete.
 pub const RENEW_FILE: &str = "renew-keys";
-/// How often that is looked for.
-const LOOK: Duration = Duration::from_secs(2);
+/// The interval between checks for the marker file.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A root key by itself.
+/// A root key supplied by the caller.
 #[derive(Clone)]
 pub struct GivenRoot(pub Arc<dyn RootKey>);
 
@@ -30,11 +31,11 @@ impl std::fmt::Debug for GivenRoot {
     }
 }
 
-/// Disk and randomness.
+/// A disk and a random source.
 pub type DiskAndRng = (Arc<dyn Disk>, Arc<dyn Rng>);
 
 impl GivenRoot {
-    /// The key in a file.
+    /// Creates a root key that is stored in the file at `path`.
     #[must_use]
     pub fn file(means: &DiskAndRng, path: &Path) -> Self {
         let (disk, rng) = means;
@@ -42,52 +43,55 @@ impl GivenRoot {
     }
 }
 
-/// A store as its users see it.
+/// An opened store, with decryption applied if it is encrypted.
 pub struct OpenedStore {
-    /// What to read and write by.
+    /// The interface for reads and writes.
     pub port: Arc<dyn Store>,
-    /// The same when it is sealed.
+    /// The encryption layer, if the store is encrypted.
     pub sealed: Option<SealedStore>,
 }
 
-/// Opens what lies over a store's files, with the keyring beside them. A new store is sealed when
-/// there is a root key; one that holds plain text stays as it is, with a warning.
+/// Opens the encryption layer of a store whose keyring is in the data directory. A new store is
+/// encrypted if a root key is given. An existing plaintext store remains unencrypted, with a
+/// warning.
 ///
 /// # Errors
-/// [`SealError`] when the store is sealed and the keys do not open it.
+/// Returns a [`SealError`] if the store is encrypted and the keys cannot decrypt it.
 pub async fn open(
     store: Arc<dyn Store>,
     (disk, rng): &DiskAndRng,
     data: &Path,
     root: Option<&GivenRoot>,
 ) -> Result<OpenedStore, SealError> {
-    let keyring = KeyringIn::Folder { disk: Arc::clone(disk), folder: data.to_path_buf() };
-    open_with(store, (rng, keyring), root).await
+    let keyring = KeyringLocation::Folder { disk: Arc::clone(disk), folder: data.to_path_buf() };
+    open_with(store, rng, keyring, root).await
 }
 
-/// The same of a store that several nodes share, which has its keyring in it.
+/// Like `open`, but for a store that several nodes share and that contains its own keyring.
 ///
 /// # Errors
-/// [`SealError`], also when another node seals the store that was to be in plain text.
+/// Returns a [`SealError`] if the keys cannot decrypt the store, or if this node expects plaintext
+/// and another node encrypts the store.
 pub async fn open_shared(
     store: Arc<dyn Store>,
     rng: &Arc<dyn Rng>,
     root: Option<&GivenRoot>,
 ) -> Result<OpenedStore, SealError> {
     if root.is_none() && condition(&*store).await? == StoreCondition::New {
-        stay_plain(&*store).await?;
+        mark_as_plaintext(&*store).await?;
     }
-    open_with(store, (rng, KeyringIn::Store), root).await
+    open_with(store, rng, KeyringLocation::Store, root).await
 }
 
 async fn open_with(
     store: Arc<dyn Store>,
-    (rng, keyring): (&Arc<dyn Rng>, KeyringIn),
+    rng: &Arc<dyn Rng>,
+    keyring: KeyringLocation,
     root: Option<&GivenRoot>,
 ) -> Result<OpenedStore, SealError> {
     match (condition(&*store).await?, root) {
         (StoreCondition::Sealed, None) => {
-            Err(RootError::Missing { name: "(none was named)".to_owned() }.into())
+            Err(RootError::Missing { name: "(none was specified)".to_owned() }.into())
         }
         (StoreCondition::New | StoreCondition::Sealed, Some(root)) => {
             let outside =
@@ -100,45 +104,47 @@ async fn open_with(
         }
         (StoreCondition::Plain, Some(_)) => {
             tracing::warn!(
-                "the store was made without encryption and stays in plain text; only a new data \
-                 directory or a new store in FoundationDB is encrypted"
+                "the store was created without encryption and remains in plain text; only a new \
+                 data directory or a new store in FoundationDB is encrypted"
             );
             Ok(OpenedStore { port: store, sealed: None })
         }
     }
 }
 
-/// What reads the rows of a store that nobody uses, through what reads its files.
+/// Wraps the raw reader of an offline store in a reader that decrypts its rows if necessary.
 pub(crate) async fn inspect(
     files: Arc<dyn Snapshot>,
     means: &DiskAndRng,
     data: &Path,
     root: &GivenRoot,
 ) -> Result<Arc<dyn Snapshot>, SealError> {
-    Inspected::reader(files, (Arc::clone(&means.0), data.to_path_buf()), &*root.0).await
+    OfflineInspection::reader(files, Arc::clone(&means.0), data.to_path_buf(), &*root.0).await
 }
 
-/// Makes copies of the keyring worthless after erasures, and changes all keys whenever that is
-/// asked for, until the store's user stops.
-pub async fn look_after_keys(
+/// Invalidates old copies of the keyring after erasures and rotates all keys on request, until
+/// `stopping` is set.
+pub async fn maintain_keys(
     store: SealedStore,
     (disk, rng): DiskAndRng,
     data: &Path,
     mut stopping: watch::Receiver<bool>,
 ) {
     let asked = data.join(RENEW_FILE);
-    while tokio::time::timeout(LOOK, stopping.wait_for(|stop| *stop)).await.is_err() {
+    while tokio::time::timeout(POLL_INTERVAL, stopping.wait_for(|stop| *stop)).await.is_err() {
         match store.forget_copies().await {
             Ok(Copies::None | Copies::Forgotten) => {}
             Ok(Copies::Open) => tracing::warn!(
                 "the keyring from before an erasure can still be opened with the root key, which \
-                 is in files of several nodes: replace it there by hand, or use a key service"
+                 is stored in files on several nodes: replace it there manually, or use a key \
+                 service"
             ),
             Err(error) => {
                 tracing::warn!(error = %error, "old copies of the keyring can still be opened");
             }
         }
-        // What another node of a shared store has begun it goes on with itself.
+        // Resume an unfinished rotation only on an unshared store. On a shared store, the node that
+        // started it resumes it.
         let goes_on = store.is_renewing() && !store.is_shared();
         if !goes_on && disk.open(&asked, OpenMode::Read).is_err() {
             continue;
@@ -150,13 +156,16 @@ pub async fn look_after_keys(
         match renewed {
             Ok(done) => {
                 let (resealed, removed, damaged) = (done.resealed, done.removed, done.damaged);
-                tracing::info!(resealed, removed, damaged, "all keys were changed");
+                tracing::info!(resealed, removed, damaged, "all keys were rotated");
                 match disk.remove(&asked) {
                     Ok(()) | Err(DiskError::NotFound { .. }) => {}
-                    Err(error) => tracing::warn!(error = %error, "keys will be changed again"),
+                    Err(error) => {
+                        tracing::warn!(error = %error, "the rotation request could not be \
+                            removed; keys will be rotated again")
+                    }
                 }
             }
-            Err(error) => tracing::warn!(error = %error, "keys are not changed yet"),
+            Err(error) => tracing::warn!(error = %error, "key rotation failed and will be retried"),
         }
     }
 }

@@ -1,21 +1,22 @@
-//! The key that signs audit heads (AUD-2): generated once and kept beside the store, not inside it,
-//! so that write access to the store is not enough to sign for it. The public half lies next to it.
+//! The key that signs audit heads (AUD-2). It is generated once and stored outside the store, so
+//! that write access to the store is not enough to forge signatures. The public key is stored next
+//! to it.
 
 use std::path::{Path, PathBuf};
 
 use actors_audit::HeadSigner;
-use node_env::{Disk, OpenMode, Rng, read_file};
+use schema_env::{Disk, OpenMode, Rng, read_file};
 
 use crate::error::NodeError;
 
 const SECRET_FILE: &str = "audit-signing.key";
 const PUBLIC_FILE: &str = "audit-signing.pub";
 
-/// Loads the signer of a data directory, drawing its key when there is none.
+/// Loads the signer of a data directory, generating a key if there is none.
 ///
 /// # Errors
-/// [`NodeError::SigningKey`] when the file is not a key, [`NodeError::Disk`] when it cannot be
-/// read or written.
+/// Returns [`NodeError::SigningKey`] if the file is not a valid key, or [`NodeError::Disk`] if it
+/// cannot be read or written.
 pub fn load_or_create(
     disk: &dyn Disk,
     rng: &dyn Rng,
@@ -32,26 +33,26 @@ pub fn load_or_create(
     Ok(HeadSigner::new(&secret))
 }
 
-/// Where the public key of a data directory lies.
+/// Returns the path of a data directory's public key.
 pub(crate) fn public_path(data: &Path) -> PathBuf {
     data.join(PUBLIC_FILE)
 }
 
-/// The key itself, for a backup that wraps it; `None` when there is none.
+/// Returns the secret key, if any, for a backup to wrap.
 pub(crate) fn secret(disk: &dyn Disk, data: &Path) -> Result<Option<[u8; 32]>, NodeError> {
     read_key(disk, &data.join(SECRET_FILE))
 }
 
-/// Puts a key back.
+/// Writes a secret key and its public key to a data directory.
 pub(crate) fn put(disk: &dyn Disk, data: &Path, secret: &[u8; 32]) -> Result<(), NodeError> {
     write_key(disk, &public_path(data), &HeadSigner::new(secret).public())?;
     write_key(disk, &data.join(SECRET_FILE), secret)
 }
 
-/// The public key of a data directory; `None` when it never had one.
+/// Returns the public key of a data directory, or `None` if it has none.
 ///
 /// # Errors
-/// Like [`load_or_create`].
+/// Fails in the same cases as [`load_or_create`].
 pub fn public_key(disk: &dyn Disk, data: &Path) -> Result<Option<[u8; 32]>, NodeError> {
     read_key(disk, &public_path(data))
 }

@@ -1,10 +1,9 @@
-//! The store under a node: its own, or one that a process serves to several nodes.
+//! The store of a node: embedded, or shared by several nodes.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use actors_store::Store;
-use node_env::DirectoryLock;
 use node_rpc::peer::{PeerId, PeerSecurity, PeerStartError};
 use node_rpc::secured::{SecuredConfig, StoreConnector};
 use node_store_embedded::{EmbeddedStore, Options, Stats};
@@ -14,6 +13,7 @@ use node_store_remote::{
     next_incarnation,
 };
 use node_store_sealed::SealedStore;
+use schema_env::DirectoryLock;
 use schema_types::cluster::NodeId;
 
 use crate::config::{NodeConfig, StoreConfig};
@@ -24,38 +24,38 @@ use crate::sealing::{self, OpenedStore};
 
 pub use node_store_fdb::stop_network as stop_store_client;
 
-/// A store as a node holds it.
+/// A node's handle to its store.
 pub(crate) enum OpenStore {
     Embedded {
         store: Arc<EmbeddedStore>,
-        /// What its rows are read and written by.
+        /// The interface for reading and writing rows.
         rows: OpenedStore,
     },
     Remote {
         store: Arc<RemoteStore>,
-        /// One process at a time is this client.
+        /// Ensures that only one process at a time uses this client identity.
         _lock: Box<dyn DirectoryLock>,
     },
     Fdb {
         store: Arc<FdbStore>,
-        /// What its rows are read and written by.
+        /// The interface for reading and writing rows.
         rows: OpenedStore,
-        /// One process at a time runs from the data directory.
+        /// Ensures that only one process at a time uses the data directory.
         _lock: Box<dyn DirectoryLock>,
     },
     Given(Arc<dyn Store>),
 }
 
-/// As whom a node uses a store that is served.
+/// The identity with which a node connects to a remote store.
 pub(crate) struct StoreClient<'a> {
-    /// Never the name of a node with another disk.
+    /// The client name. Must never be reused by a node with another disk.
     pub(crate) name: &'a str,
     /// The node's id in its cluster, for its certificate.
     pub(crate) node: Option<NodeId>,
 }
 
 impl OpenStore {
-    /// Opens the store of a configuration.
+    /// Opens the configured store.
     pub(crate) async fn open(
         environment: &Environment,
         config: &NodeConfig,
@@ -69,7 +69,7 @@ impl OpenStore {
                 let rows = sealing::open(files, &means, &config.data, config.root_key.as_ref());
                 Ok(Self::Embedded { rows: rows.await?, store })
             }
-            StoreConfig::Remote { address } => remote(environment, config, (address, client)).await,
+            StoreConfig::Remote { address } => remote(environment, config, address, client).await,
             StoreConfig::Fdb { cluster_file, prefix } => {
                 let wanted = FdbConfig {
                     cluster_file: cluster_file.clone(),
@@ -98,7 +98,7 @@ impl OpenStore {
         }
     }
 
-    /// The store when it has keys of its own.
+    /// Returns the encryption layer, if this node encrypts the store itself.
     pub(crate) fn sealed(&self) -> Option<SealedStore> {
         match self {
             Self::Embedded { rows, .. } | Self::Fdb { rows, .. } => rows.sealed.clone(),
@@ -106,7 +106,7 @@ impl OpenStore {
         }
     }
 
-    /// The counters of a store of its own.
+    /// Returns the counters of an embedded store.
     pub(crate) fn stats(&self) -> Option<Stats> {
         match self {
             Self::Embedded { store, .. } => Some(store.stats()),
@@ -114,7 +114,7 @@ impl OpenStore {
         }
     }
 
-    /// Gives metrics, also when the node is gone.
+    /// Returns a function that reads the store's metrics and may outlive the node.
     pub(crate) fn metrics(&self) -> Box<dyn Fn() -> Vec<(&'static str, u64)> + Send + Sync> {
         match self {
             Self::Embedded { store, .. } => {
@@ -142,7 +142,7 @@ impl OpenStore {
         match self {
             Self::Embedded { store, .. } => store.close(),
             Self::Fdb { store, .. } => store.close().await,
-            // It closes when it is dropped; or its owner closes it.
+            // A remote store closes on drop. A supplied store is closed by its owner.
             Self::Remote { .. } | Self::Given(_) => {}
         }
     }
@@ -202,7 +202,8 @@ fn lock(
 async fn remote(
     environment: &Environment,
     config: &NodeConfig,
-    (address, client): (&str, StoreClient<'_>),
+    address: &str,
+    client: StoreClient<'_>,
 ) -> Result<OpenStore, NodeError> {
     let (folder, lock) = lock(environment, config)?;
     let identity = ClientIdentity {
@@ -210,16 +211,18 @@ async fn remote(
         incarnation: next_incarnation(&*environment.disk, &folder)?,
     };
     let wanted = ClientConfig::new(identity, Arc::clone(&environment.rng));
-    let store = RemoteStore::start(connector(environment, config, (address, client.node))?, wanted);
+    let store = RemoteStore::start(connector(environment, config, address, client.node)?, wanted);
     store.wait_connected().await?;
     Ok(OpenStore::Remote { store, _lock: lock })
 }
 
-/// A node with certificates connects to a store with certificates.
+/// Returns the connector for a remote store. It uses mutual TLS if the node has cluster
+/// certificates.
 fn connector(
     environment: &Environment,
     config: &NodeConfig,
-    (address, node): (&str, Option<NodeId>),
+    address: &str,
+    node: Option<NodeId>,
 ) -> Result<Arc<dyn Connector>, NodeError> {
     let security = config.cluster.as_ref().map(|cluster| cluster.security.clone());
     let (Some(node), Some(security @ PeerSecurity::MutualTls(_))) = (node, security) else {

@@ -1,34 +1,34 @@
-//! Spans in the form in which OpenTelemetry collectors take them: OTLP 1.x over HTTP as JSON
-//! (opentelemetry-proto, `trace/v1/trace.proto`, with the JSON mapping of the OTLP specification).
-//! Sending is the binary's; what spans can say is closed in `node_env::trace` (PHI-1).
+//! Encodes spans for OpenTelemetry collectors as OTLP 1.x over HTTP with JSON (opentelemetry-proto,
+//! `trace/v1/trace.proto`, with the JSON mapping of the OTLP specification). The binary sends them.
+//! `schema_env::trace` restricts span content to a fixed set of values (PHI-1).
 
-use node_env::trace::{FinishedSpan, LabelValue, Operation, Outcome, Role, Tracer};
+use schema_env::trace::{FinishedSpan, LabelValue, Operation, Outcome, Role, Tracer};
 use serde_json::{Value, json};
 
-/// The path of traces below a collector's address.
+/// The path of the traces endpoint, relative to a collector's address.
 pub const TRACES_PATH: &str = "/v1/traces";
-/// The instrumentation's name.
+/// The name of the instrumentation scope.
 const SCOPE: &str = "medulla";
-/// OTLP's numbers.
+/// The OTLP status code for an error.
 const STATUS_ERROR: u64 = 2;
 
-/// Who sends spans.
+/// The node that exports spans.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpanSource {
     /// The node's name, given by its operator.
     pub node: String,
-    /// The version of its software.
+    /// The node's software version.
     pub version: String,
 }
 
-/// The body of a request that carries these spans.
+/// Encodes spans as the body of an export request.
 #[must_use]
 pub fn encode(sender: &SpanSource, spans: &[FinishedSpan]) -> Vec<u8> {
     let spans: Vec<Value> = spans.iter().map(span).collect();
     let resource = [
-        word("service.name", "medulla"),
-        word("service.instance.id", &sender.node),
-        word("service.version", &sender.version),
+        string_attribute("service.name", "medulla"),
+        string_attribute("service.instance.id", &sender.node),
+        string_attribute("service.version", &sender.version),
     ];
     let body = json!({
         "resourceSpans": [{
@@ -42,12 +42,12 @@ pub fn encode(sender: &SpanSource, spans: &[FinishedSpan]) -> Vec<u8> {
     body.to_string().into_bytes()
 }
 
-fn word(key: &str, value: &str) -> Value {
+fn string_attribute(key: &str, value: &str) -> Value {
     json!({ "key": key, "value": { "stringValue": value } })
 }
 
-/// In JSON, OTLP writes 64-bit numbers as text.
-fn number(key: &str, value: u64) -> Value {
+/// Builds an integer attribute. OTLP JSON encodes 64-bit integers as strings.
+fn integer_attribute(key: &str, value: u64) -> Value {
     json!({ "key": key, "value": { "intValue": value.to_string() } })
 }
 
@@ -57,11 +57,11 @@ fn span(span: &FinishedSpan) -> Value {
         Outcome::Failed(outcome) => (outcome, json!({ "code": STATUS_ERROR, "message": outcome })),
     };
     let labels = span.labels.iter().map(|(label, value)| match value {
-        LabelValue::Number(value) => number(label.name(), *value),
-        LabelValue::Word(value) => word(label.name(), value),
+        LabelValue::Number(value) => integer_attribute(label.name(), *value),
+        LabelValue::Word(value) => string_attribute(label.name(), value),
     });
     let attributes: Vec<Value> =
-        labels.chain(std::iter::once(word("medulla.outcome", outcome))).collect();
+        labels.chain(std::iter::once(string_attribute("medulla.outcome", outcome))).collect();
     let start_micros = u64::try_from(span.start_unix_micros).unwrap_or(0);
     let end_micros = start_micros.saturating_add(span.duration_micros);
     let nanos = |micros: u64| (u128::from(micros) * 1_000).to_string();
@@ -78,7 +78,7 @@ fn span(span: &FinishedSpan) -> Value {
     })
 }
 
-/// OTLP's number of a span's role.
+/// Returns the OTLP span kind of an operation.
 const fn kind(operation: Operation) -> u64 {
     match operation.role() {
         Role::Internal => 1,
@@ -87,7 +87,7 @@ const fn kind(operation: Operation) -> u64 {
     }
 }
 
-/// Metrics of sent spans; none when no request is traced.
+/// Returns the span export metrics, or none if tracing is off.
 pub(crate) fn metrics(tracer: &Tracer) -> Vec<(&'static str, u64)> {
     let Some(counts) = tracer.counts() else { return Vec::new() };
     vec![
@@ -102,13 +102,13 @@ pub(crate) fn metrics(tracer: &Tracer) -> Vec<(&'static str, u64)> {
 mod tests {
     use std::sync::Arc;
 
-    use node_env::fake::{ManualClock, SeededRng};
-    use node_env::trace::{Label, TraceParts};
+    use schema_env::fake::{ManualClock, SeededRng};
+    use schema_env::trace::{Label, TraceParts};
 
     use super::*;
 
     #[test]
-    fn a_span_is_written_as_the_collectors_read_it() {
+    fn span_is_encoded_as_otlp_json() {
         let clock = Arc::new(ManualClock::new(1_780_315_200_000_000));
         let parts = TraceParts {
             clock: clock.clone(),

@@ -1,15 +1,16 @@
 //! Registered SMART apps: their entries in the directory file, and the scopes that they can be
-//! granted. What a granted scope allows is decided in `scope`.
+//! granted. `scope` decides what a granted scope allows.
 
 use jsonwebtoken::jwk::JwkSet;
 use schema_types::ids::TenantId;
 use serde::{Deserialize, Serialize};
 
-use crate::directory::{no_keys, tenant_or};
+use crate::defaults::{no_keys, tenant_or};
 use crate::keys;
 use crate::scope::{self, Context, Scope, standard};
+use crate::url::{is_plain, is_protected_url, origin_of};
 
-/// Scopes that are not for resources.
+/// Scopes that do not grant access to resources.
 pub const CONTEXT_SCOPES: [&str; 7] = [
     "openid",
     "fhirUser",
@@ -23,7 +24,7 @@ pub const CONTEXT_SCOPES: [&str; 7] = [
 pub const USER_SCOPES: [&str; 2] = ["fhirUser", "profile"];
 /// Purposes of use for which an app can be registered (HL7 v3 PurposeOfUse).
 const PURPOSES: [&str; 5] = ["TREAT", "HOPERAT", "HPAYMT", "HRESCH", "PATRQT"];
-/// Longest `client_id`, bytes (LIM-1).
+/// The maximum length of a `client_id`, in bytes (LIM-1).
 const ID_BYTES_MAX: usize = 128;
 const SHA256_HEX_DIGITS: usize = 64;
 
@@ -32,30 +33,30 @@ const SHA256_HEX_DIGITS: usize = 64;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RegisteredApp {
-    /// Its `client_id`.
+    /// The app's `client_id`.
     pub id: String,
     /// The name that users see.
     pub name: String,
-    /// Where authorization codes may be sent; compared exactly.
+    /// The URIs to which authorization codes may be sent. They must match exactly.
     pub redirect_uris: Vec<String>,
-    /// The most that it can be granted, separated by spaces.
+    /// The maximum scopes that the app can be granted, separated by spaces.
     pub scopes: String,
-    /// Where an EHR launch starts. Empty: the app is not offered in the chart.
+    /// The URL at which an EHR launch starts. If empty, the app is not offered in the chart.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub launch_url: String,
-    /// The purpose of use of its requests, unless patients use it for their own record.
+    /// The purpose of use of the app's requests, except when patients use it for their own record.
     #[serde(default = "treatment")]
     pub purpose: String,
-    /// SHA-256 of its client secret, in hexadecimal.
+    /// The SHA-256 hash of the client secret, in hexadecimal.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub secret_sha256: String,
-    /// Its public keys, as a JSON Web Key Set.
+    /// The app's public keys, as a JSON Web Key Set.
     #[serde(default = "no_keys", deserialize_with = "keys::stated")]
     pub keys: JwkSet,
-    /// Where it publishes these keys, if it does.
+    /// The URL at which the app publishes its keys, if any.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub keys_url: String,
-    /// The organisation whose users may authorise it. Empty: that of the site itself.
+    /// The organisation whose users may authorise the app. If empty, the site's own organisation.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tenant: String,
 }
@@ -65,32 +66,32 @@ fn treatment() -> String {
 }
 
 impl RegisteredApp {
-    /// Whether it authenticates with a signed assertion.
+    /// Returns whether the app authenticates with a signed assertion.
     #[must_use]
     pub fn has_keys(&self) -> bool {
         !self.keys.keys.is_empty() || !self.keys_url.is_empty()
     }
 
-    /// Whether it has no credentials.
+    /// Returns whether the app is a public client, without credentials.
     #[must_use]
     pub fn is_public(&self) -> bool {
         !self.has_keys() && self.secret_sha256.is_empty()
     }
 
-    /// Whether it is registered for this organisation; `home` is that of the site itself.
+    /// Returns whether the app is registered for `tenant`. `home` is the site's own tenant.
     #[must_use]
     pub fn serves(&self, tenant: &TenantId, home: &TenantId) -> bool {
         tenant_or(&self.tenant, home) == *tenant
     }
 
-    /// Whether one of its pages has this web origin.
+    /// Returns whether a redirect URI or the launch URL has this web origin.
     pub(crate) fn has_origin(&self, origin: &str) -> bool {
         let mut urls = self.redirect_uris.iter().chain([&self.launch_url]);
         urls.any(|url| origin_of(url) == Some(origin))
     }
 
-    /// The part of the requested scopes that the registration allows. A scope that is too wide is
-    /// narrowed; one that is not understood is left out.
+    /// Returns the part of the requested scopes that the registration allows. Scopes that are too
+    /// wide are narrowed, and unrecognised scopes are dropped.
     #[must_use]
     pub fn grantable(&self, requested: &str) -> Vec<String> {
         let mut granted: Vec<String> = Vec::new();
@@ -104,7 +105,7 @@ impl RegisteredApp {
         granted
     }
 
-    /// Its registered scopes that are standard, but not supported.
+    /// Returns the app's registered scopes that are standard but not supported.
     pub(crate) fn unsupported_scopes(&self) -> impl Iterator<Item = &str> {
         self.scopes.split_whitespace().filter(|word| is_unsupported(word))
     }
@@ -114,7 +115,7 @@ impl RegisteredApp {
         let is_id = (1..=ID_BYTES_MAX).contains(&self.id.len())
             && self.id.bytes().all(|byte| byte.is_ascii_graphic());
         if !is_id || self.name.trim().is_empty() {
-            return wrong("it needs a name, and an id of at most 128 printable characters");
+            return wrong("a name and an id of at most 128 printable characters are required");
         }
         if self.redirect_uris.is_empty() || !self.redirect_uris.iter().all(|uri| is_redirect(uri)) {
             return wrong(
@@ -138,37 +139,16 @@ impl RegisteredApp {
         let is_digest = secret.len() == SHA256_HEX_DIGITS
             && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
         if !secret.is_empty() && (!is_digest || self.has_keys()) {
-            return wrong("secret_sha256 must have 64 hexadecimal digits, and excludes keys");
+            return wrong(
+                "secret_sha256 must have 64 hexadecimal digits, and cannot be combined with keys",
+            );
         }
         Ok(())
     }
 }
 
-/// The scheme and authority of a web URL, as browsers send them in `Origin`.
-fn origin_of(url: &str) -> Option<&str> {
-    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"))?;
-    let authority = rest.split(['/', '?', '#']).next().filter(|text| !text.is_empty())?;
-    let origin = url.get(..url.len() - rest.len() + authority.len())?;
-    let default_port = if url.starts_with("https") { ":443" } else { ":80" };
-    (!authority.contains(['@', '\\'])).then(|| origin.strip_suffix(default_port).unwrap_or(origin))
-}
-
-fn is_plain(url: &str) -> bool {
-    url.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#')
-}
-
-/// Whether a URL uses TLS or stays on the machine.
-pub(crate) fn is_protected_url(url: &str) -> bool {
-    let Some(origin) = origin_of(url).filter(|_| is_plain(url)) else { return false };
-    let Some(authority) = origin.strip_prefix("http://") else { return true };
-    let is_port = |rest: &str| {
-        rest.is_empty() || rest.strip_prefix(':').is_some_and(|port| port.parse::<u16>().is_ok())
-    };
-    let hosts = ["localhost", "127.0.0.1", "[::1]"];
-    hosts.into_iter().any(|host| authority.strip_prefix(host).is_some_and(is_port))
-}
-
-/// Native apps use a scheme that is a reversed domain name (RFC 8252 section 7.1).
+/// Returns whether `uri` is an acceptable redirect URI. Native apps use a reversed domain name as
+/// the scheme (RFC 8252 section 7.1).
 fn is_redirect(uri: &str) -> bool {
     let is_private = |scheme: &str| {
         scheme.contains('.') && scheme.chars().all(|c| c.is_alphanumeric() || ".-+".contains(c))
@@ -177,7 +157,7 @@ fn is_redirect(uri: &str) -> bool {
         || (is_plain(uri) && uri.split_once(':').is_some_and(|(scheme, _)| is_private(scheme)))
 }
 
-/// A valid `patient/` or `user/` scope. Apps cannot have `system/` scopes.
+/// Parses a `patient/` or `user/` scope. Apps cannot have `system/` scopes.
 fn access(word: &str) -> Option<Scope<'_>> {
     Scope::parse(word).filter(|scope| scope.context != Context::System)
 }
@@ -187,7 +167,7 @@ fn is_unsupported(word: &str) -> bool {
         || (word.starts_with("launch/") && !CONTEXT_SCOPES.contains(&word))
 }
 
-/// Whether the scopes in `limits` allow all that `word` does.
+/// Returns whether the scopes in `limits` allow everything that the scope `word` allows.
 #[must_use]
 pub fn is_covered(word: &str, limits: &str) -> bool {
     let mut limits = limits.split_whitespace();

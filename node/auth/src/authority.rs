@@ -1,36 +1,36 @@
-//! A certificate authority for one site: nodes, their store, servers and clients of a development
-//! or test cluster. A hospital with its own PKI uses that instead; nothing else here depends on who
-//! signed.
+//! A certificate authority (CA) for the nodes, store, servers and clients of a development or test
+//! cluster. A hospital with its own PKI uses that instead; no other code depends on which CA signed
+//! a certificate.
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, date_time_ymd,
 };
 
-/// The authority's name in its certificates.
+/// The CA's common name.
 const AUTHORITY_NAME: &str = "Medulla development authority";
 
-/// The first and the last day of a certificate, as year, month and day (UTC).
+/// The validity period of a certificate. Dates are (year, month, day) in UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ValidDays {
-    /// From the begin of this day.
+    /// The certificate is valid from the start of this day.
     pub from: (i32, u8, u8),
-    /// Until the begin of this day.
+    /// The certificate is valid until the start of this day.
     pub until: (i32, u8, u8),
 }
 
-/// What a certificate may be shown for.
+/// The permitted use of a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CertificateUse {
-    /// Answering connections.
+    /// Server authentication.
     Server,
-    /// Opening them.
+    /// Client authentication.
     Client,
-    /// Both: nodes among each other.
+    /// Both server and client authentication, for connections between nodes.
     Peer,
 }
 
-/// A certificate and its key, PEM.
+/// A certificate and its private key, in PEM format.
 #[derive(Clone)]
 pub struct IssuedCertificate {
     /// The certificate.
@@ -45,26 +45,26 @@ impl std::fmt::Debug for IssuedCertificate {
     }
 }
 
-/// Why there is no certificate.
+/// An error in creating a certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorityError {
     /// A key or a name cannot be used.
-    #[error("no certificate: {0}")]
+    #[error("cannot create the certificate: {0}")]
     Refused(#[from] rcgen::Error),
 }
 
-/// Signs certificates with a key that never leaves the folder of its owner.
+/// A CA that signs certificates. Its key never leaves its owner's directory.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
-    /// What others trust; `None` for an authority made again of its key.
+    /// The CA certificate. `None` if the CA was loaded from its key.
     certificate_pem: Option<String>,
 }
 
 impl Authority {
-    /// A new authority.
+    /// Creates a CA with a new key and a self-signed certificate.
     ///
     /// # Errors
-    /// [`AuthorityError`].
+    /// Returns an [`AuthorityError`] if the key or the certificate cannot be generated.
     pub fn new(valid: ValidDays) -> Result<Self, AuthorityError> {
         let key = KeyPair::generate()?;
         let mut params = params();
@@ -73,31 +73,31 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), certificate_pem })
     }
 
-    /// An authority that signs on with the key of an earlier one.
+    /// Loads an existing CA from its private key.
     ///
     /// # Errors
-    /// [`AuthorityError`] when it is not the key of an authority.
+    /// Returns an [`AuthorityError`] if the key cannot be parsed.
     pub fn from_key(private_key_pem: &str) -> Result<Self, AuthorityError> {
         let key = KeyPair::from_pem(private_key_pem)?;
         Ok(Self { issuer: Issuer::new(params(), key), certificate_pem: None })
     }
 
-    /// The certificate that others trust, of a new authority.
+    /// Returns the CA certificate. Available only for a newly created CA.
     #[must_use]
     pub fn certificate_pem(&self) -> Option<&str> {
         self.certificate_pem.as_deref()
     }
 
-    /// The key, PEM. Whoever has it can impersonate anybody.
+    /// Returns the private key in PEM format. Anyone who has it can impersonate any identity.
     #[must_use]
     pub fn private_key_pem(&self) -> String {
         self.issuer.key().serialize_pem()
     }
 
-    /// A certificate for DNS names and IP addresses; the first is the common name.
+    /// Issues a certificate for the given DNS names and IP addresses. The first is the common name.
     ///
     /// # Errors
-    /// [`AuthorityError`] for a name that cannot stand in a certificate.
+    /// Returns an [`AuthorityError`] if a name is not valid in a certificate.
     pub fn issue(
         &self,
         names: &[String],
@@ -128,7 +128,8 @@ impl Authority {
     }
 }
 
-/// The same for each start: the name and the key's id are what certificates refer to.
+/// Returns the CA's parameters. They must never change, because issued certificates refer to the
+/// CA's name and key id.
 fn params() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();

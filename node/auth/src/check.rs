@@ -1,30 +1,29 @@
-//! Warns about policies that parse but cannot do what they were written for: names that do not
-//! exist. A misspelt permission allows nobody, and a misspelt prohibition forbids nothing.
+//! Lints Cedar policies that parse but refer to names that do not exist. A `permit` policy with a
+//! misspelt name allows nothing, and a `forbid` policy with one forbids nothing.
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use cedar_policy::{EntityUid, PolicySet, Schema, ValidationError, ValidationMode, Validator};
-use miette::Diagnostic;
 
-use crate::policy::{DESKS, PolicyError};
-use crate::site_names::{ROLES, listed};
+use crate::policy::{DESKS, PolicyError, describe_diagnostic, line_and_column};
+use crate::site_names::{ROLES, format_role_list};
 
-/// What policies may speak of.
+/// The Cedar schema of the entities and actions that policies may refer to.
 const SCHEMA: &str = include_str!("../policies.cedarschema");
-/// Findings that are reported (LIM-1).
+/// The maximum number of warnings reported (LIM-1).
 const FINDINGS_MAX: usize = 100;
 
-/// Something that is probably not meant.
+/// A probable mistake in a policy.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PolicyWarning {
-    /// Where, from 1; 0 where no place is known.
+    /// The 1-based line number, or 0 if the position is unknown.
     pub line: usize,
-    /// Where in the line, from 1.
+    /// The 1-based column number.
     pub column: usize,
-    /// What, and what may be meant instead.
+    /// A description of the problem, with possible corrections.
     pub text: String,
-    /// Whether it can never be right; otherwise somebody should look.
+    /// Whether this is certainly an error. Otherwise it needs review.
     pub is_wrong: bool,
 }
 
@@ -35,40 +34,29 @@ impl std::fmt::Display for PolicyWarning {
     }
 }
 
-/// Line and column of a byte.
-pub(crate) fn place(text: &str, offset: usize) -> (usize, usize) {
-    let before = text.get(..offset).unwrap_or(text);
-    let line = before.rsplit('\n').next().unwrap_or_default();
-    (before.matches('\n').count() + 1, line.chars().count() + 1)
-}
-
-/// What an error of Cedar says, with what it advises.
-pub(crate) fn told(text: &str, error: &dyn Diagnostic) -> (usize, usize, String) {
-    let offset = error.labels().and_then(|mut labels| labels.next()).map(|label| label.offset());
-    let (line, column) = offset.map_or((0, 0), |offset| place(text, offset));
-    let help = error.help().map(|help| format!(" ({help})")).unwrap_or_default();
-    (line, column, format!("{error}{help}"))
-}
-
-/// Looks for names that nothing has, in the order of the text. Empty: all is well.
+/// Checks policies for unknown names. Returns the warnings in text order, or an empty list if there
+/// are none.
 ///
 /// # Errors
-/// [`PolicyError`] when it cannot be read as policies at all.
+/// Returns a [`PolicyError`] if the text cannot be parsed as policies.
 pub fn check(text: &str, roles: &BTreeSet<String>) -> Result<Vec<PolicyWarning>, PolicyError> {
     let policies = PolicySet::from_str(text).map_err(|error| PolicyError::at(text, &error))?;
     let schema = Schema::from_str(SCHEMA).map_err(|error| PolicyError::at(SCHEMA, &error))?;
     let result = Validator::new(schema).validate(&policies, ValidationMode::Strict);
     let finding = |(line, column, text), is_wrong| PolicyWarning { line, column, text, is_wrong };
     let errors = result.validation_errors();
-    let mut findings: Vec<PolicyWarning> =
-        errors.map(|error| finding(told(text, error), is_of_a_name(error))).collect();
-    findings.extend(result.validation_warnings().map(|error| finding(told(text, error), false)));
+    let mut findings: Vec<PolicyWarning> = errors
+        .map(|error| finding(describe_diagnostic(text, error), is_unknown_name_error(error)))
+        .collect();
+    findings.extend(
+        result.validation_warnings().map(|error| finding(describe_diagnostic(text, error), false)),
+    );
     let named: BTreeSet<EntityUid> =
         policies.policies().flat_map(cedar_policy::Policy::entity_literals).collect();
     for one in named {
-        let Some((problem, is_wrong)) = unknown(&one, roles) else { continue };
+        let Some((problem, is_wrong)) = check_entity_name(&one, roles) else { continue };
         for (offset, _) in text.match_indices(&one.to_string()) {
-            let (line, column) = place(text, offset);
+            let (line, column) = line_and_column(text, offset);
             findings.push(finding((line, column, problem.clone()), is_wrong));
         }
     }
@@ -78,9 +66,9 @@ pub fn check(text: &str, roles: &BTreeSet<String>) -> Result<Vec<PolicyWarning>,
     Ok(findings)
 }
 
-/// Whether an error is about a name that nothing has. Others are about types, where a policy may
-/// still do what it is meant to.
-const fn is_of_a_name(error: &ValidationError) -> bool {
+/// Returns whether an error is about an unknown name. The other validation errors are about types,
+/// and a policy with such an error may still work as intended.
+const fn is_unknown_name_error(error: &ValidationError) -> bool {
     matches!(
         error,
         ValidationError::UnrecognizedEntityType(_)
@@ -93,15 +81,17 @@ fn groups<'a>() -> impl Iterator<Item = &'a str> {
     DESKS.iter().map(|(_, group)| *group).chain(crate::policy::DIRECTORY_GROUPS)
 }
 
-/// What is wrong with the name of a role, a desk or a group, and whether it can be right elsewhere.
-fn unknown(one: &EntityUid, roles: &BTreeSet<String>) -> Option<(String, bool)> {
+/// Checks the name of a role, desk (functional area, see `DESKS`) or group. Returns a message if it
+/// is unknown, and whether that is certainly an error.
+fn check_entity_name(one: &EntityUid, roles: &BTreeSet<String>) -> Option<(String, bool)> {
     let name = one.id().unescaped();
     let choice = |known: BTreeSet<&str>| known.into_iter().collect::<Vec<_>>().join(", ");
     match one.type_name().to_string().as_str() {
         "Role" if !ROLES.contains(&name) && !roles.contains(name) => {
-            let known =
-                listed(&ROLES.iter().map(|&role| role.to_owned()).chain(roles.clone()).collect());
-            Some((format!("{one} is none of the known roles: {known}"), false))
+            let known = format_role_list(
+                &ROLES.iter().map(|&role| role.to_owned()).chain(roles.clone()).collect(),
+            );
+            Some((format!("{one} is not one of the known roles: {known}"), false))
         }
         "Desk" if DESKS.iter().all(|(desk, _)| *desk != name) => {
             let known = choice(DESKS.iter().map(|(desk, _)| *desk).collect());
@@ -121,14 +111,14 @@ mod tests {
     use crate::{DEFAULT_POLICIES, Policies};
 
     #[test]
-    fn what_comes_with_the_program_is_well_spelt_and_names_the_known_roles() {
+    fn default_policies_have_no_warnings_and_name_the_known_roles() {
         assert_eq!(check(DEFAULT_POLICIES, &BTreeSet::new()), Ok(Vec::new()));
         let named = Policies::new(DEFAULT_POLICIES).unwrap().roles();
         assert_eq!(named.into_iter().collect::<Vec<_>>(), ROLES);
     }
 
     #[test]
-    fn names_that_nothing_has_are_found_with_their_place() {
+    fn unknown_names_are_reported_with_their_position() {
         let permit = |scope: &str, condition: &str| {
             format!("// One.\npermit ({scope})\nwhen {{ {condition} }};\n")
         };
@@ -159,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_names_its_place() {
+    fn parse_error_reports_its_position() {
         let error =
             check("permit (principal, action, resource);\npermit (principal", &BTreeSet::new());
         let error = error.unwrap_err().to_string();

@@ -1,39 +1,40 @@
-//! Finds values in the claims of a token, wherever a provider puts them: in a string, in a list, or
-//! in nested objects.
+//! Extracts values from the claims of a token. Providers put them in a string, a list or nested
+//! objects.
 
 use serde_json::{Map, Value};
 
-/// Words of one claim that count (LIM-1).
+/// The maximum number of values read from one claim (LIM-1).
 const WORDS_MAX: usize = 256;
-/// Levels of objects that are looked into (LIM-1).
+/// The maximum depth of nested objects that is searched (LIM-1).
 const DEPTH_MAX: usize = 8;
 
-/// What a claim lists. Its name may have a path within objects, with dots, as in
-/// `realm_access.roles`. Names have dots themselves, and the longest that is there counts.
+/// Returns the values of a claim. `name` may be a dotted path into nested objects, such as
+/// `realm_access.roles`. Claim names may themselves contain dots, so the longest matching name
+/// wins.
 pub(crate) fn words(claims: &Map<String, Value>, name: &str) -> Vec<String> {
-    let mut words = found(claims, name, DEPTH_MAX).map(listed).unwrap_or_default();
+    let mut words = find_claim(claims, name, DEPTH_MAX).map(flatten_claim).unwrap_or_default();
     words.truncate(WORDS_MAX);
     words
 }
 
-fn found<'a>(claims: &'a Map<String, Value>, path: &str, depth: usize) -> Option<&'a Value> {
+fn find_claim<'a>(claims: &'a Map<String, Value>, path: &str, depth: usize) -> Option<&'a Value> {
     if let Some(value) = claims.get(path) {
         return Some(value);
     }
     let depth = depth.checked_sub(1)?;
     path.rmatch_indices('.').find_map(|(at, _)| {
         let within = claims.get(&path[..at])?.as_object()?;
-        found(within, &path[at + 1..], depth)
+        find_claim(within, &path[at + 1..], depth)
     })
 }
 
-fn listed(value: &Value) -> Vec<String> {
+fn flatten_claim(value: &Value) -> Vec<String> {
     match value {
         Value::String(text) => text.split_whitespace().map(str::to_owned).collect(),
         Value::Array(list) => list.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-        // An object around a list, as in `"realm_access": {"roles": [...]}`.
+        // An object that contains a list, as in `"realm_access": {"roles": [...]}`.
         Value::Object(within) => {
-            within.values().filter(|one| one.is_array()).flat_map(listed).collect()
+            within.values().filter(|one| one.is_array()).flat_map(flatten_claim).collect()
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
     }
@@ -46,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_found_where_providers_put_them() {
+    fn claim_values_are_found_in_every_provider_layout() {
         let claims = json!({
             "roles": ["clinician", 7, "auditor"],
             "groups": "clinician auditor",

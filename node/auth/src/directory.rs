@@ -1,5 +1,6 @@
-//! The directory file: local accounts, systems with a key or a certificate, and identity providers.
-//! An administrator maintains it; it holds Argon2id hashes, never passwords.
+//! The identity directory file: local accounts, systems that authenticate with a key or a
+//! certificate, and identity providers. An administrator maintains it. It contains Argon2id hashes,
+//! never passwords.
 
 mod rights;
 
@@ -7,12 +8,13 @@ use actors_core::Grant;
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
 use jsonwebtoken::jwk::JwkSet;
-use node_env::Rng;
+use schema_env::Rng;
 use schema_types::ids::TenantId;
 use serde::{Deserialize, Serialize};
 use totp_rs::{Algorithm as Digest, Secret, TOTP};
 
 use crate::apps::RegisteredApp;
+use crate::defaults::no_keys;
 use crate::keys;
 use crate::openid::ProviderLogin;
 use crate::refusal::Refusal;
@@ -21,107 +23,104 @@ pub use actors_core::access::PATIENT_ROLE;
 pub use rights::Rights;
 pub(crate) use rights::record_key;
 
-/// Shortest password of an account, characters.
+/// The minimum length of a password, in characters.
 pub const PASSWORD_CHARACTERS_MIN: usize = 12;
-/// Longest text that is hashed, bytes (LIM-1).
+/// The maximum length of a password, in bytes (LIM-1).
 const PASSWORD_BYTES_MAX: usize = 1_024;
-/// Memory of a hash, KiB, its passes and lanes: the first choice of OWASP for Argon2id.
+/// The Argon2id memory cost in KiB. With the passes and lanes below, this is OWASP's first
+/// recommended configuration.
 const HASH_MEMORY_KIB: u32 = 19 * 1024;
 const HASH_PASSES: u32 = 2;
 const HASH_LANES: u32 = 1;
-/// Bytes of a secret for one-time codes (RFC 4226 section 4 wants 20).
+/// The length of a TOTP secret, in bytes (RFC 4226 section 4 recommends 20).
 const CODE_SECRET_BYTES: usize = 20;
 const CODE_DIGITS: usize = 6;
 const CODE_SECONDS: u64 = 30;
 
-/// The tenant of a name; none is the site's own.
-pub(crate) fn tenant_or(name: &str, home: &TenantId) -> TenantId {
-    if name.is_empty() { home.clone() } else { TenantId::new(name) }
-}
-
-/// A person with a password and a second factor.
+/// A user account with a password and a second factor.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Account {
-    /// The name, which the audit log shows.
+    /// The user name, as it appears in the audit log.
     pub name: String,
-    /// Argon2id hash in the PHC form.
+    /// The Argon2id password hash, in PHC string format.
     pub password: String,
-    /// Secret of the one-time codes (RFC 6238), base32.
+    /// The TOTP secret for one-time codes (RFC 6238), in base32.
     pub codes: String,
-    /// The key of their own record as a patient here, so that looks of colleagues can be found.
-    /// With the role `patient` it is the record that the user may access.
+    /// The record key of the user's own patient record, used to detect accesses by colleagues. With
+    /// the role `patient`, it is the record that the user may access.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub record: String,
     /// The id of the FHIR Practitioner that describes the user, for consents and `fhirUser`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub practitioner: String,
-    /// What they may claim.
+    /// The user's rights.
     #[serde(default)]
     pub rights: Rights,
 }
 
-/// A system that proves itself by signing (`private_key_jwt`, RFC 7523).
+/// A system that authenticates with a signed assertion (`private_key_jwt`, RFC 7523).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SigningClient {
-    /// Its `client_id`.
+    /// The system's `client_id`.
     pub id: String,
-    /// Its public keys, as a JSON Web Key Set.
+    /// The system's public keys, as a JSON Web Key Set.
     #[serde(default = "no_keys", deserialize_with = "keys::stated")]
     pub keys: JwkSet,
-    /// Where it keeps them, if it does; whoever reads the directory fetches them.
+    /// The URL of the key set, if any. The code that loads the directory fetches it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub keys_url: String,
-    /// What it may claim.
+    /// The system's rights.
     #[serde(default)]
     pub rights: Rights,
 }
 
-/// A system that shows a certificate.
+/// A system that authenticates with a client certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CertificateHolder {
-    /// The first DNS name of its certificate.
+    /// The first DNS name in the certificate.
     pub name: String,
-    /// What it may claim.
+    /// The system's rights.
     #[serde(default)]
     pub rights: Rights,
 }
 
-/// An identity provider whose tokens count (OpenID Connect).
+/// A trusted OpenID Connect identity provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Provider {
-    /// `iss` of its tokens.
+    /// The `iss` claim of the provider's tokens.
     pub issuer: String,
-    /// `aud` that its tokens for this site have.
+    /// The `aud` claim of the provider's tokens for this site.
     pub audience: String,
-    /// Its public keys, as a JSON Web Key Set.
+    /// The provider's public keys, as a JSON Web Key Set.
     #[serde(default = "no_keys", deserialize_with = "keys::stated")]
     pub keys: JwkSet,
-    /// Where it keeps them, if it does; whoever reads the directory fetches them.
+    /// The URL of the key set, if any. The code that loads the directory fetches it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub keys_url: String,
-    /// Claim with the roles: a list, or words in a text. Within an object its path has dots:
-    /// `realm_access.roles`.
+    /// The claim that contains the roles, as a list or a space-separated string. Use a dotted path
+    /// for a nested claim, such as `realm_access.roles`.
     #[serde(default = "roles")]
     pub roles_claim: String,
-    /// Claim with the facilities.
+    /// The claim that contains the facilities.
     #[serde(default = "facilities")]
     pub facilities_claim: String,
-    /// Claim with the key of a patient's record: the user's own for the role `patient`, and the one
-    /// that `patient/` scopes reach.
+    /// The claim that contains a patient's record key: that of the user's own record for the role
+    /// `patient`, and that of the record that `patient/` scopes apply to.
     #[serde(default = "patient")]
     pub patient_claim: String,
-    /// Claim with the FHIR resource that describes the user, such as `Practitioner/17`.
+    /// The claim that references the user's FHIR resource, such as `Practitioner/17`.
     #[serde(default = "fhir_user")]
     pub fhir_user_claim: String,
-    /// The organisation that all its people belong to; empty: that of the site itself. No claim
-    /// says it, because people may be able to change what theirs say.
+    /// The organisation of all of the provider's users. If empty, the site's own organisation. It
+    /// is not read from a claim, because users may be able to change their own claims.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tenant: String,
-    /// How its users sign in to the console and authorise apps, if they do.
+    /// The settings with which the provider's users sign in to the console and authorise apps, if
+    /// enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<ProviderLogin>,
 }
@@ -134,10 +133,6 @@ fn fhir_user() -> String {
     "fhirUser".to_owned()
 }
 
-pub(crate) const fn no_keys() -> JwkSet {
-    JwkSet { keys: Vec::new() }
-}
-
 fn roles() -> String {
     "roles".to_owned()
 }
@@ -146,30 +141,31 @@ fn facilities() -> String {
     "facilities".to_owned()
 }
 
-/// What a patient is told of somebody outside who was given their data (45 CFR 164.528).
+/// An external recipient of patient data, as shown to the patient in an accounting of disclosures
+/// (45 CFR 164.528).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Recipient {
-    /// Its name in the audit log; the issuer of a provider stands for all its people.
+    /// The recipient's principal in the audit log. A provider's issuer matches all of its users.
     pub principal: String,
     /// The name of the person or the organisation.
     pub name: String,
-    /// Its postal address.
+    /// The recipient's postal address.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub address: String,
 }
 
-/// The whole file.
+/// The content of the directory file.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Directory {
-    /// Roles of the site's own policies, beside those that come with the program.
+    /// Roles used by the site's own policies, in addition to the built-in roles.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<String>,
-    /// People with accounts here.
+    /// Local user accounts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub account: Vec<Account>,
-    /// Systems that sign.
+    /// Systems that authenticate with signed assertions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub client: Vec<SigningClient>,
     /// Systems with certificates.
@@ -181,39 +177,39 @@ pub struct Directory {
     /// SMART apps.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub app: Vec<RegisteredApp>,
-    /// Recipients of data outside, with their addresses.
+    /// External recipients of data, with their addresses.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub recipient: Vec<Recipient>,
 }
 
 impl std::fmt::Debug for Directory {
-    /// Hashes and secrets are nobody's business.
+    /// Omits the content, which includes hashes and secrets.
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Directory(..)")
     }
 }
 
 impl Directory {
-    /// Checks what can be wrong with a file: names that are there twice, hashes that are none.
+    /// Validates the directory, for example against duplicate names and invalid hashes.
     ///
     /// # Errors
-    /// In words for whoever keeps the file.
+    /// Returns an error message for the administrator if the directory is invalid.
     pub fn check(&self) -> Result<(), String> {
         let accounts = self.account.iter().map(|account| account.name.as_str());
         let certificates = self.certificate.iter().map(|one| one.name.as_str());
         let names = accounts.chain(self.client.iter().map(|one| one.id.as_str()));
         let mut names: Vec<&str> = names.chain(certificates).collect();
         names.sort_unstable();
-        // One name is one identity in the audit log.
+        // Names must be unique, because a name identifies one principal in the audit log.
         if let Some(pair) = names.windows(2).find(|pair| pair[0] == pair[1]) {
-            return Err(format!("{} is there twice", pair[0]));
+            return Err(format!("{} is listed twice", pair[0]));
         }
         for account in &self.account {
             let hash = PasswordHash::new(&account.password);
             let is_argon2id = hash.is_ok_and(|hash| hash.algorithm.as_str() == "argon2id");
             if !is_argon2id || codes(&account.codes).is_none() {
                 return Err(format!(
-                    "{} has no Argon2id hash or no secret for codes",
+                    "{} has no valid Argon2id hash or no valid secret for one-time codes",
                     account.name
                 ));
             }
@@ -228,13 +224,13 @@ impl Directory {
         self.provider.iter().filter_map(|one| one.login.as_ref()).try_for_each(ProviderLogin::check)
     }
 
-    /// What the file lets a principal claim. Who comes from an identity provider is not in it.
+    /// Returns the rights of a principal. Users of identity providers are not listed in the file.
     #[must_use]
     pub fn rights_of(&self, principal: &str) -> Option<&Rights> {
         self.all_rights().find_map(|(name, rights)| (name == principal).then_some(rights))
     }
 
-    /// Who stands behind a principal that was given data.
+    /// Returns the recipient entry for a principal that received data.
     #[must_use]
     pub fn recipient(&self, principal: &str) -> Option<&Recipient> {
         let issuer = principal.rsplit_once('#').map(|(issuer, _)| issuer);
@@ -243,13 +239,13 @@ impl Directory {
         self.recipient.iter().find(is_meant)
     }
 
-    /// The name of the organisation of a principal, also of one who comes from a provider.
+    /// Returns the name of a principal's organisation, including for users of identity providers.
     pub(crate) fn tenant_of(&self, principal: &str) -> Option<&str> {
         let known = self.rights_of(principal).map(|rights| rights.tenant.as_str());
         known.or_else(|| self.provider_of(principal).map(|provider| provider.tenant.as_str()))
     }
 
-    /// The provider of a user who is named `ISSUER#sub`.
+    /// Returns the provider of a user named `ISSUER#sub`.
     pub(crate) fn provider_of(&self, principal: &str) -> Option<&Provider> {
         self.provider.iter().find(|provider| {
             let subject =
@@ -258,19 +254,20 @@ impl Directory {
         })
     }
 
-    /// Whether password and one-time code are those of an account. Takes some 20 ms of processor
-    /// time, also for a name that does not exist: the time must not tell which names do.
+    /// Verifies a password and a one-time code, and returns the account. Takes about 20 ms of CPU
+    /// time even for an unknown name, so that timing does not reveal which names exist.
     ///
     /// # Errors
-    /// [`Refusal::Login`], which does not say what was wrong.
+    /// Returns [`Refusal::Login`], which does not reveal which credential was wrong.
     pub fn log_in(
         &self,
         name: &str,
-        (password, code): (&str, &str),
+        password: &str,
+        code: &str,
         now_unix_seconds: u64,
     ) -> Result<&Account, Refusal> {
         let account = self.account.iter().find(|account| account.name == name);
-        let hash = account.map_or(NOBODY, |account| account.password.as_str());
+        let hash = account.map_or(DUMMY_HASH, |account| account.password.as_str());
         let hash = PasswordHash::new(hash).map_err(|_| Refusal::Login)?;
         let is_bounded = password.len() <= PASSWORD_BYTES_MAX;
         let is_right = is_bounded && hasher().verify_password(password.as_bytes(), &hash).is_ok();
@@ -280,8 +277,8 @@ impl Directory {
     }
 }
 
-/// A hash that nobody knows a password for, as expensive to check as a real one.
-const NOBODY: &str = "$argon2id$v=19$m=19456,t=2,p=1$bWVkdWxsYS1ub2JvZHk$\
+/// A dummy hash with no known password that is as expensive to verify as a real one.
+const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$bWVkdWxsYS1ub2JvZHk$\
                       K0oxnDP9cyG9qZcbhPuPXAxUK4sWYEcAfbIPCXpWJb4";
 
 fn hasher() -> Argon2<'static> {
@@ -291,15 +288,15 @@ fn hasher() -> Argon2<'static> {
 
 fn codes(secret: &str) -> Option<TOTP> {
     let secret = Secret::Encoded(secret.to_owned()).to_bytes().ok()?;
-    // One step either way, for clocks that differ.
+    // Allow one time step of clock skew in each direction.
     TOTP::new(Digest::SHA1, CODE_DIGITS, 1, CODE_SECONDS, secret).ok()
 }
 
 impl Account {
-    /// A new account with a secret for one-time codes of its own.
+    /// Creates an account with a new secret for one-time codes.
     ///
     /// # Errors
-    /// In words, when the password is too short or too long.
+    /// Returns an error message if the password is too short or too long.
     pub fn new(
         name: String,
         password: &str,
@@ -308,7 +305,9 @@ impl Account {
     ) -> Result<Self, String> {
         let length = password.chars().count();
         if length < PASSWORD_CHARACTERS_MIN || password.len() > PASSWORD_BYTES_MAX {
-            return Err(format!("a password has at least {PASSWORD_CHARACTERS_MIN} characters"));
+            return Err(format!(
+                "a password must have at least {PASSWORD_CHARACTERS_MIN} characters"
+            ));
         }
         let (mut salt, mut secret) = ([0; 16], [0; CODE_SECRET_BYTES]);
         rng.fill(&mut salt);
@@ -321,7 +320,7 @@ impl Account {
         Ok(Self { name, password, codes, record, practitioner, rights })
     }
 
-    /// The user's rights; `home` is the tenant of the site itself.
+    /// Returns the user's rights. `home` is the site's own tenant.
     #[must_use]
     pub fn grant(&self, home: &TenantId) -> Grant {
         let is_used = self.rights.is_patient() || self.rights.scopes.is_some();
@@ -329,7 +328,8 @@ impl Account {
         Grant { patient, practitioner: self.practitioner.clone(), ..self.rights.grant(home) }
     }
 
-    /// The key of the user's own record, which the account or its rights name; may be empty.
+    /// Returns the record key of the user's own patient record, from the account or its rights. May
+    /// be empty.
     pub(crate) fn own_record(&self) -> &str {
         record_key(if self.record.is_empty() { &self.rights.record } else { &self.record })
     }
@@ -338,7 +338,7 @@ impl Account {
         (!self.practitioner.is_empty()).then(|| format!("Practitioner/{}", self.practitioner))
     }
 
-    /// The same with a fresh secret for one-time codes.
+    /// Returns the account with a new secret for one-time codes.
     #[must_use]
     pub fn with_new_codes(self, rng: &dyn Rng) -> Self {
         let mut secret = [0; CODE_SECRET_BYTES];
@@ -346,7 +346,8 @@ impl Account {
         Self { codes: Secret::Raw(secret.to_vec()).to_encoded().to_string(), ..self }
     }
 
-    /// The code of an instant, for whoever sets up a second factor by hand, and for tests.
+    /// Returns the one-time code at the given time, for manual setup of a second factor and for
+    /// tests.
     #[must_use]
     pub fn code_at(&self, unix_seconds: u64) -> Option<String> {
         codes(&self.codes).map(|codes| codes.generate(unix_seconds))

@@ -1,5 +1,5 @@
-//! JSON Web Key Sets as others publish them (RFC 7517): keys that are not understood are skipped,
-//! and a key is only used for its stated purpose.
+//! Parses third-party JSON Web Key Sets (<https://www.rfc-editor.org/rfc/rfc7517>). Unsupported
+//! keys are skipped, and a key is used only for its declared purpose.
 
 use jsonwebtoken::Algorithm;
 use jsonwebtoken::jwk::{
@@ -8,27 +8,27 @@ use jsonwebtoken::jwk::{
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-/// Keys of one set that are read (LIM-1).
+/// The maximum number of keys read from one set (LIM-1).
 pub const KEYS_MAX: usize = 256;
 
-/// Reads a set. Keys of an unknown type or curve, and those that lack something, are left out (RFC
+/// Parses a key set. Keys with an unknown type or curve, or with missing members, are skipped (RFC
 /// 7517 section 5).
 ///
 /// # Errors
-/// In words, when it is no set of keys.
+/// Returns an error message if the value is not a key set.
 pub fn key_set(set: &Value) -> Result<JwkSet, &'static str> {
     let keys = set.get("keys").and_then(Value::as_array).ok_or("not a set of keys")?;
     let known = keys.iter().filter_map(|key| Jwk::deserialize(key).ok());
     Ok(JwkSet { keys: known.take(KEYS_MAX).collect() })
 }
 
-/// The same for a set within a file.
+/// Deserialises a key set embedded in a file, using `key_set`.
 pub(crate) fn stated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<JwkSet, D::Error> {
     key_set(&Value::deserialize(deserializer)?).map_err(serde::de::Error::custom)
 }
 
-/// Whether a key may have signed by an algorithm. Shared secrets are no public keys, and a key that
-/// says what it is for is for nothing else.
+/// Returns whether `key` may verify signatures made with `algorithm`. Symmetric keys are never
+/// accepted, and a key's declared use and algorithm are enforced.
 pub(crate) fn may_sign(key: &Jwk, algorithm: Algorithm) -> bool {
     let common = &key.common;
     let is_for_signatures = match (&common.public_key_use, &common.key_operations) {
@@ -42,7 +42,7 @@ pub(crate) fn may_sign(key: &Jwk, algorithm: Algorithm) -> bool {
     is_for_signatures && is_stated && algorithms_of(key).contains(&algorithm)
 }
 
-/// The algorithms of a type of key.
+/// Returns the algorithms that the key's type supports.
 fn algorithms_of(key: &Jwk) -> Vec<Algorithm> {
     match &key.algorithm {
         AlgorithmParameters::RSA(_) => vec![
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_not_understood_is_left_out_and_the_others_count() {
+    fn unsupported_key_is_skipped_and_the_others_are_used() {
         let strange = [
             json!({ "kty": "AKP", "alg": "ML-DSA-65", "pub": "AA" }),
             json!({ "kty": "EC", "crv": "secp256k1", "x": "AA", "y": "AA" }),
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_for_what_it_says() {
+    fn key_is_used_only_for_its_declared_purpose() {
         let cells = [
             (json!({}), true),
             (json!({ "use": "sig", "alg": "ES256" }), true),

@@ -1,13 +1,15 @@
-//! Authentication and authorisation: certificates, TLS for clients, accounts, tokens, policies.
-//! Gateways ask here; nothing here listens or decides about patients.
+//! Authentication and authorisation: certificates, TLS for clients, accounts, tokens and policies.
+//! The gateways call this crate. It opens no listeners and contains no clinical logic.
 
 pub mod apps;
 pub mod authority;
 pub mod certificates;
 pub mod check;
 mod claims;
+mod defaults;
 pub mod directory;
 pub mod keys;
+pub mod lifetimes;
 pub mod openid;
 pub mod policy;
 pub mod refusal;
@@ -17,7 +19,8 @@ pub mod security;
 pub mod site_names;
 pub mod stored_entries;
 pub mod tls;
-mod token;
+pub mod token;
+mod url;
 
 pub use authority::{Authority, AuthorityError, CertificateUse, IssuedCertificate, ValidDays};
 pub use directory::Directory;

@@ -8,9 +8,9 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::apps::is_protected_url;
+use crate::url::is_protected_url;
 
-/// Bytes that precede the PKCS #1 key in the PKCS #8 encoding of an RSA key of 2048 bits.
+/// The number of bytes before the PKCS #1 key in the PKCS #8 encoding of a 2048-bit RSA key.
 const PKCS8_HEADER_BYTES: usize = 26;
 
 /// An RSA key for ID tokens. SMART requires RS256.
@@ -26,7 +26,7 @@ impl std::fmt::Debug for IdTokenKey {
 }
 
 impl IdTokenKey {
-    /// Generates a key in the form that [`IdTokenKey::from_der`] reads. Takes up to a second.
+    /// Generates a key in the format that [`IdTokenKey::from_der`] reads. Takes up to a second.
     #[must_use]
     pub fn generate() -> Option<Vec<u8>> {
         let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).ok()?;
@@ -34,7 +34,7 @@ impl IdTokenKey {
         Self::from_der(&der).map(|_| der)
     }
 
-    /// Reads a private key in PKCS #1 form.
+    /// Parses a private key in PKCS #1 format.
     #[must_use]
     pub fn from_der(der: &[u8]) -> Option<Self> {
         let private = EncodingKey::from_rsa_der(der);
@@ -44,13 +44,13 @@ impl IdTokenKey {
         Some(Self { private, public })
     }
 
-    /// The public key as a JSON Web Key Set.
+    /// Returns the public key as a JSON Web Key Set.
     #[must_use]
     pub fn key_set(&self) -> Value {
         serde_json::json!({ "keys": [self.public] })
     }
 
-    /// A JSON Web Token with these claims.
+    /// Signs a JSON Web Token with the given claims.
     #[must_use]
     pub fn sign(&self, claims: &Value) -> Option<String> {
         let mut header = Header::new(Algorithm::RS256);
@@ -59,7 +59,7 @@ impl IdTokenKey {
     }
 }
 
-/// How users log in at an identity provider (authorization code flow with PKCE).
+/// The settings for login at an identity provider (authorization code flow with PKCE).
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProviderLogin {
@@ -71,14 +71,14 @@ pub struct ProviderLogin {
     pub token_endpoint: String,
     /// The site's `client_id` at the provider.
     pub client_id: String,
-    /// The site's client secret. Empty: the site is a public client.
+    /// The site's client secret. If empty, the site is a public client.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub client_secret: String,
     /// The scopes that are requested, separated by spaces.
     #[serde(default = "login_scopes")]
     pub scopes: String,
-    /// Days for which an app keeps `offline_access` for a user of this provider. The site does not
-    /// learn when the provider disables a user.
+    /// The number of days for which an app retains `offline_access` for a user of this provider. It
+    /// is limited because the site is not notified when the provider disables a user.
     #[serde(default = "one_day")]
     pub offline_days: u16,
 }
@@ -145,7 +145,7 @@ mod tests {
         let key = IdTokenKey::from_der(&IdTokenKey::generate().unwrap()).unwrap();
         let token = key.sign(&json!({ "iss": "i", "aud": "a", "sub": "ada", "exp": 100 })).unwrap();
         let published = key_set(&key.key_set()).unwrap();
-        assert_eq!(read_signed(&token, &published, ("i", &["a"]), 50).unwrap().subject, "ada");
+        assert_eq!(read_signed(&token, &published, "i", &["a"], 50).unwrap().subject, "ada");
         assert!(key.key_set()["keys"][0].get("d").is_none());
     }
 }

@@ -1,30 +1,31 @@
-//! Policies in Cedar: who may do what, for which purpose, to whom. Default deny. Answers are
-//! cached, because the same question is asked for each command of a session.
+//! Access control with Cedar policies, based on principal, action, purpose of use and resource. The
+//! default is deny. Decisions are cached, because each command of a session repeats the same query.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use actors_core::access::{Ask, Grant, Judge};
+use actors_core::access::{AuthorizationRequest, Grant, PolicyEvaluator};
 use actors_core::{CORRECT, ERASE, RECORD_CONSENT};
 use cedar_policy::{
     Authorizer, Context, Decision, Entities, Entity, EntityId as Name, EntityTypeName, EntityUid,
     PolicySet, Request, RestrictedExpression,
 };
+use miette::Diagnostic;
 use schema_types::audit::AuditAction;
 use schema_types::ids::EntityKind;
 use schema_types::privacy::ConsentDecision;
 
-use crate::check;
 use crate::scope;
 
-/// What holds unless a site has policies of its own.
+/// The policies that apply unless a site defines its own.
 pub const DEFAULT_POLICIES: &str = include_str!("../policies.cedar");
-/// Answers that are kept (LIM-1); then all are evaluated again.
-const ANSWERS_MAX: usize = 16_384;
+/// The maximum number of cached decisions (LIM-1). The cache is cleared when it is full.
+const CACHED_DECISIONS_MAX: usize = 16_384;
 
-/// What belongs to no single patient, device or facility, with the group that policies name.
+/// The desks, each with its policy group. A desk is a functional area, such as the quarantine or
+/// the audit log: a policy resource that belongs to no single patient, device or facility.
 pub(crate) const DESKS: [(&str, &str); 15] = [
     ("alerts", "clinical-desks"),
     ("patients", "clinical-desks"),
@@ -43,11 +44,12 @@ pub(crate) const DESKS: [(&str, &str); 15] = [
     ("accounts", "governing-desks"),
 ];
 
-/// The groups of directories; see `policies.cedarschema`.
+/// The policy groups of FHIR resource directories, which contain the resources that belong to no
+/// patient; see `policies.cedarschema`.
 pub(crate) const DIRECTORY_GROUPS: [&str; 3] = ["fhir-types", "reference-data", "payments"];
 /// Resource types of payments, which may cover several patients.
 const PAYMENT_TYPES: [&str; 2] = ["PaymentNotice", "PaymentReconciliation"];
-/// Resource types that say nothing about any patient.
+/// Resource types that contain no patient data.
 const REFERENCE_TYPES: [&str; 13] = [
     "CodeSystem",
     "ConceptMap",
@@ -63,29 +65,29 @@ const REFERENCE_TYPES: [&str; 13] = [
     "Substance",
     "ValueSet",
 ];
-/// How the operations begin that read patients for SQL queries, measures and cohorts.
+/// The name prefixes of operations that read patients for SQL queries, measures and cohorts.
 const AGGREGATE_OPERATIONS: [&str; 4] = ["sql", "lake", "measure", "cohort"];
 
-/// The names of all desks.
+/// Returns the names of all desks.
 pub fn desks() -> impl Iterator<Item = &'static str> {
     DESKS.iter().map(|(desk, _)| *desk)
 }
 
-/// Policies that cannot be read.
+/// An error in parsing policies.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("policies: {}", self.shown())]
 pub struct PolicyError {
-    /// Where, from 1; 0 where no place is known.
+    /// The 1-based line number, or 0 if the position is unknown.
     pub line: usize,
-    /// Where in the line, from 1.
+    /// The 1-based column number.
     pub column: usize,
-    /// What, and what may be meant instead.
+    /// A description of the problem, with possible corrections.
     pub text: String,
 }
 
 impl PolicyError {
-    pub(crate) fn at(text: &str, error: &dyn miette::Diagnostic) -> Self {
-        let (line, column, text) = check::told(text, error);
+    pub(crate) fn at(text: &str, error: &dyn Diagnostic) -> Self {
+        let (line, column, text) = describe_diagnostic(text, error);
         Self { line, column, text }
     }
 
@@ -99,10 +101,10 @@ impl PolicyError {
     }
 }
 
-/// A question, as far as an answer depends on it. Borrowed until its answer is kept: most questions
-/// were asked before.
+/// An authorisation query, reduced to the fields that affect the decision. It borrows its data
+/// until the decision is cached, because most queries hit the cache.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct PolicyQuestion<'a> {
+struct PolicyQuery<'a> {
     principal: Cow<'a, str>,
     roles: Cow<'a, [String]>,
     of_principal: Cow<'a, [String]>,
@@ -117,20 +119,20 @@ struct PolicyQuestion<'a> {
     relation: Relation,
 }
 
-/// How the resource relates to the request, beyond its kind and place.
+/// The relation of the resource to the request, in addition to its kind and facility.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relation {
     None,
     /// The principal's own record.
     OwnRecord,
-    /// A record that only enters an aggregate.
+    /// A record that is read only to compute an aggregate.
     Aggregate,
     /// A directory in one of [`DIRECTORY_GROUPS`].
     Directory(&'static str),
 }
 
 impl Relation {
-    fn of(ask: &Ask<'_>) -> Self {
+    fn of(ask: &AuthorizationRequest<'_>) -> Self {
         let [types, reference_data, payments] = DIRECTORY_GROUPS;
         let is_aggregate = || AGGREGATE_OPERATIONS.iter().any(|one| ask.operation.starts_with(one));
         match (ask.entity.kind(), ask.entity.key().strip_prefix("directory.")) {
@@ -142,7 +144,9 @@ impl Relation {
                 if REFERENCE_TYPES.contains(&name.split('.').next().unwrap_or(name)) {
                     Self::Directory(reference_data)
                 } else if ask.facts.facilities.is_empty() {
-                    // A directory that is asked for its content names itself in its facts.
+                    // The facts are empty, so the request is about the resource type only. A
+                    // request for a directory's content would list the directory itself in its
+                    // facts.
                     Self::Directory(types)
                 } else if PAYMENT_TYPES.contains(&name) {
                     Self::Directory(payments)
@@ -155,37 +159,38 @@ impl Relation {
     }
 }
 
-/// A judge by policies.
+/// An authoriser that evaluates Cedar policies.
 pub struct Policies(Mutex<CachedPolicies>);
 
-/// The policies in force, with the answers that they gave.
+/// The policies in force, with their cached decisions.
 struct CachedPolicies {
     policies: Arc<PolicySet>,
-    answers: BTreeMap<PolicyQuestion<'static>, bool>,
+    answers: BTreeMap<PolicyQuery<'static>, bool>,
 }
 
 impl Policies {
-    /// Reads policies.
+    /// Parses policies.
     ///
     /// # Errors
-    /// [`PolicyError`] with the place.
+    /// Returns a [`PolicyError`] with the position of the problem.
     pub fn new(text: &str) -> Result<Self, PolicyError> {
         let policies = PolicySet::from_str(text).map_err(|error| PolicyError::at(text, &error))?;
-        // A name that Cedar does not take would deny everything, one request at a time.
-        PolicyQuestion::probe().decide(&policies)?;
+        // Evaluate a probe now. A name that Cedar rejects would otherwise cause every request to be
+        // denied.
+        PolicyQuery::probe().decide(&policies)?;
         Ok(Self(Mutex::new(CachedPolicies {
             policies: Arc::new(policies),
             answers: BTreeMap::new(),
         })))
     }
 
-    /// How many there are.
+    /// Returns the number of policies.
     #[must_use]
     pub fn count(&self) -> usize {
         self.rules().policies.num_of_policies()
     }
 
-    /// The roles that they speak of.
+    /// Returns the roles that the policies mention.
     #[must_use]
     pub fn roles(&self) -> BTreeSet<String> {
         let policies = Arc::clone(&self.rules().policies);
@@ -194,10 +199,11 @@ impl Policies {
         roles.map(|role| role.id().unescaped().to_owned()).collect()
     }
 
-    /// Judges by others from now on.
+    /// Replaces the policies.
     ///
     /// # Errors
-    /// [`PolicyError`] as [`Policies::new`]; nothing changes then.
+    /// Returns a [`PolicyError`] like [`Policies::new`]. The previous policies then remain in
+    /// force.
     pub fn replace(&self, text: &str) -> Result<(), PolicyError> {
         let new = Self::new(text)?.0.into_inner().unwrap_or_else(PoisonError::into_inner);
         *self.rules() = new;
@@ -209,7 +215,7 @@ impl Policies {
     }
 }
 
-impl PolicyQuestion<'_> {
+impl PolicyQuery<'_> {
     fn decide(&self, policies: &PolicySet) -> Result<bool, PolicyError> {
         let question = self;
         let wrong = |error: &dyn std::fmt::Display| PolicyError::of(error);
@@ -269,7 +275,7 @@ fn uid(kind: &str, name: &str) -> Result<EntityUid, PolicyError> {
     Ok(EntityUid::from_type_name_and_id(kind, Name::new(name)))
 }
 
-impl<'a> PolicyQuestion<'a> {
+impl<'a> PolicyQuery<'a> {
     fn probe() -> Self {
         Self {
             principal: Cow::default(),
@@ -287,7 +293,7 @@ impl<'a> PolicyQuestion<'a> {
         }
     }
 
-    fn of(ask: &Ask<'a>) -> Self {
+    fn of(ask: &AuthorizationRequest<'a>) -> Self {
         let Grant { roles, facilities, is_emergency, .. } = ask.grant;
         let key = ask.entity.key();
         let resource = match ask.entity.kind() {
@@ -295,7 +301,8 @@ impl<'a> PolicyQuestion<'a> {
                 ("Desk", Cow::Borrowed(key))
             }
             EntityKind::Facility => ("Facility", Cow::Borrowed(key)),
-            // Policies speak of kinds and facilities, not of single people: an answer serves many.
+            // Policies refer to entity kinds and facilities, not to individual patients or devices.
+            // Omit the entity's key, so that they share one cached decision.
             EntityKind::Patient => ("Patient", Cow::default()),
             EntityKind::Device => ("Device", Cow::default()),
         };
@@ -317,10 +324,10 @@ impl<'a> PolicyQuestion<'a> {
         }
     }
 
-    fn into_owned(self) -> PolicyQuestion<'static> {
+    fn into_owned(self) -> PolicyQuery<'static> {
         let owned = |texts: Cow<'_, [String]>| Cow::Owned(texts.into_owned());
         let (kind, name) = self.resource;
-        PolicyQuestion {
+        PolicyQuery {
             principal: Cow::Owned(self.principal.into_owned()),
             roles: owned(self.roles),
             of_principal: owned(self.of_principal),
@@ -337,8 +344,9 @@ impl<'a> PolicyQuestion<'a> {
     }
 }
 
-/// Erasure and corrections are actions of their own, so that a policy can grant them separately.
-fn policy_action(ask: &Ask<'_>) -> &'static str {
+/// Returns the Cedar action of a request. Erasure and correction are separate actions, so that a
+/// policy can grant them separately.
+fn policy_action(ask: &AuthorizationRequest<'_>) -> &'static str {
     if ask.operation == ERASE {
         ERASE
     } else if ask.action == AuditAction::Execute && ask.operation.starts_with(CORRECT) {
@@ -358,37 +366,52 @@ const fn action(action: AuditAction) -> &'static str {
     }
 }
 
-fn known<'a>(
-    answers: &BTreeMap<PolicyQuestion<'a>, bool>,
-    question: &PolicyQuestion<'a>,
+fn cached_decision<'a>(
+    answers: &BTreeMap<PolicyQuery<'a>, bool>,
+    question: &PolicyQuery<'a>,
 ) -> Option<bool> {
     answers.get(question).copied()
 }
 
-impl Judge for Policies {
-    fn allows(&self, ask: &Ask<'_>) -> bool {
-        if !scope::reaches(ask) {
+impl PolicyEvaluator for Policies {
+    fn allows(&self, ask: &AuthorizationRequest<'_>) -> bool {
+        if !scope::scopes_allow(ask) {
             return false;
         }
-        let question = PolicyQuestion::of(ask);
+        let question = PolicyQuery::of(ask);
         let policies = {
             let rules = self.rules();
-            if let Some(known) = known(&rules.answers, &question) {
+            if let Some(known) = cached_decision(&rules.answers, &question) {
                 return known;
             }
             Arc::clone(&rules.policies)
         };
         let allows = question.decide(&policies).unwrap_or(false);
         let mut rules = self.rules();
-        // Others may have come into force meanwhile.
+        // Cache the decision only if the policies have not been replaced in the meantime.
         if Arc::ptr_eq(&rules.policies, &policies) {
-            if rules.answers.len() >= ANSWERS_MAX {
+            if rules.answers.len() >= CACHED_DECISIONS_MAX {
                 rules.answers.clear();
             }
             rules.answers.insert(question.into_owned(), allows);
         }
         allows
     }
+}
+
+/// Returns the line, column and message of a Cedar diagnostic, including its help text.
+pub(crate) fn describe_diagnostic(text: &str, error: &dyn Diagnostic) -> (usize, usize, String) {
+    let offset = error.labels().and_then(|mut labels| labels.next()).map(|label| label.offset());
+    let (line, column) = offset.map_or((0, 0), |offset| line_and_column(text, offset));
+    let help = error.help().map(|help| format!(" ({help})")).unwrap_or_default();
+    (line, column, format!("{error}{help}"))
+}
+
+/// Returns the line and column of a byte offset.
+pub(crate) fn line_and_column(text: &str, offset: usize) -> (usize, usize) {
+    let before = text.get(..offset).unwrap_or(text);
+    let line = before.rsplit('\n').next().unwrap_or_default();
+    (before.matches('\n').count() + 1, line.chars().count() + 1)
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The default policies, cell by cell: role, desk or entity, action, purpose and facility.
+//! Tests the default policies for every combination of role, desk or entity, action, purpose and
+//! facility.
 
 use actors_core::Facts;
 use schema_types::ids::{EntityId, PrincipalId, TenantId};
@@ -10,17 +11,17 @@ const ROLES: [&str; 7] =
     ["clinician", "system", "operator", "auditor", "administrator", "privacy-officer", "guest"];
 const PURPOSES: [&str; 6] = ["TREAT", "ETREAT", "HSYSADMIN", "HRESCH", "PATRQT", ""];
 
-/// What the policies promise, said once more in other words.
+/// Returns the expected decision, implemented independently of the policies.
 fn expected(role: &str, resource: &str, action: AuditAction, purpose: &str, place: Place) -> bool {
     let treats = ["TREAT", "ETREAT"].contains(&purpose);
     let reads = action == AuditAction::Read;
     let is_entity = ["patient", "device", "H1"].contains(&resource);
-    // Patients get a copy of what is kept of them.
+    // Patients may request a copy of their data.
     let copies = reads && purpose == "PATRQT";
     match role {
         "clinician" if is_entity => (treats || copies) && place != Place::Elsewhere,
         "privacy-officer" => copies && resource == "patient",
-        // Who works somewhere asks no question over all patients.
+        // A clinician who is bound to a facility cannot query across all patients.
         "clinician" if resource == "query" => treats && reads && place == Place::Unbound,
         "clinician" => treats && reads && ["alerts", "patients", "facilities"].contains(&resource),
         "system" => is_entity && !reads,
@@ -52,7 +53,7 @@ fn entity(resource: &str) -> EntityId {
 }
 
 #[test]
-fn every_cell_of_the_matrix_is_as_promised_and_the_rest_is_denied() {
+fn access_matrix_matches_expectations_and_the_rest_is_denied() {
     let policies = Policies::new(DEFAULT_POLICIES).unwrap();
     let desks = DESKS.iter().map(|(desk, _)| *desk).chain(["patient", "device", "H1"]);
     let mut cells = 0;
@@ -75,7 +76,7 @@ fn every_cell_of_the_matrix_is_as_promised_and_the_rest_is_denied() {
                             ..Grant::default()
                         };
                         let facts = Facts { facilities: vec!["H1".to_owned()], ..Facts::default() };
-                        let ask = Ask {
+                        let ask = AuthorizationRequest {
                             principal: &PrincipalId::new("p"),
                             grant: &grant,
                             purpose,
@@ -104,7 +105,7 @@ fn only_privacy_officers_erase_and_not_for_treatment() {
     for role in ROLES {
         for purpose in PURPOSES {
             for resource in ["patient", "device", "H1", "patients"] {
-                let ask = Ask {
+                let ask = AuthorizationRequest {
                     principal: &PrincipalId::new("p"),
                     grant: &grant(role),
                     purpose,
@@ -123,16 +124,16 @@ fn only_privacy_officers_erase_and_not_for_treatment() {
 }
 
 #[test]
-fn a_policy_that_cannot_be_read_names_the_place() {
+fn unparsable_policy_reports_the_position() {
     assert!(Policies::new("permit (principal, action, resource").is_err());
     assert!(Policies::new("").is_ok(), "nothing is allowed then");
 }
 
 #[test]
-fn answers_of_earlier_policies_are_forgotten_with_them() {
+fn replacing_policies_clears_cached_decisions() {
     let policies = Policies::new("permit (principal, action, resource);").unwrap();
     let allows = || {
-        policies.allows(&Ask {
+        policies.allows(&AuthorizationRequest {
             principal: &PrincipalId::new("p"),
             grant: &Grant::default(),
             purpose: "TREAT",
@@ -153,11 +154,11 @@ fn answers_of_earlier_policies_are_forgotten_with_them() {
 }
 
 #[test]
-fn labelled_parts_are_seen_by_role_by_consent_and_in_an_emergency() {
+fn labelled_data_is_visible_by_role_consent_or_emergency() {
     let policies = Policies::new(DEFAULT_POLICIES).unwrap();
     let allows = |roles: &[&str], is_emergency: bool, consent: ConsentDecision| {
         let roles = roles.iter().map(|&role| role.to_owned()).collect();
-        policies.allows(&Ask {
+        policies.allows(&AuthorizationRequest {
             principal: &PrincipalId::new("p"),
             grant: &Grant { roles, is_emergency, ..Grant::default() },
             purpose: "TREAT",
@@ -179,12 +180,12 @@ fn labelled_parts_are_seen_by_role_by_consent_and_in_an_emergency() {
 }
 
 #[test]
-fn consent_is_recorded_by_those_to_whom_it_opens_nothing() {
+fn consent_is_recorded_only_by_users_who_gain_no_access_from_it() {
     let policies = Policies::new(DEFAULT_POLICIES).unwrap();
     let may_record = |roles: &[&str], label: &str, consent: ConsentDecision| {
         let roles = roles.iter().map(|&role| role.to_owned()).collect();
         let labels = label.split_whitespace().map(str::to_owned).collect();
-        policies.allows(&Ask {
+        policies.allows(&AuthorizationRequest {
             principal: &PrincipalId::new("p"),
             grant: &Grant { roles, is_emergency: true, ..Grant::default() },
             purpose: "TREAT",
@@ -196,7 +197,8 @@ fn consent_is_recorded_by_those_to_whom_it_opens_nothing() {
         })
     };
     use ConsentDecision::{Deny, Unstated};
-    // Role, then whether they record: anything, what refuses everybody, what has labelled parts.
+    // The roles, and whether they may record consent for: an ordinary record, a record whose
+    // consent denies access, and a record with security labels.
     let cells = [
         (&["clinician"][..], [true, false, false]),
         (&["clinician", "labelled-records"], [true, false, true]),
@@ -216,7 +218,7 @@ fn researchers_billing_and_patients_read_what_their_purpose_needs() {
     let policies = Policies::new(DEFAULT_POLICIES).unwrap();
     let allows = |(role, purpose): (&str, &str), action, (resource, operation), facts: &Facts| {
         let (roles, patient) = (vec![role.to_owned()], "mine".to_owned());
-        policies.allows(&Ask {
+        policies.allows(&AuthorizationRequest {
             principal: &PrincipalId::new("p"),
             grant: &Grant { roles, patient, ..Grant::default() },
             purpose,

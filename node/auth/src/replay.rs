@@ -1,12 +1,13 @@
-//! Replays past accesses under other policies: who would lose access, who would gain it.
+//! Replays past accesses against new policies to show who would lose or gain access.
 //!
-//! The audit log does not say where a patient was at the time. An access is therefore tried within
-//! the principal's own facilities and elsewhere, and counts as the first that ends as it did.
+//! The audit log does not record which facility a patient was in. Each access is therefore
+//! evaluated first within the principal's own facilities and then elsewhere, and the first case
+//! that reproduces the recorded outcome is used.
 
 use std::collections::BTreeMap;
 
 use actors_core::Facts;
-use actors_core::access::{Ask, Judge};
+use actors_core::access::{AuthorizationRequest, PolicyEvaluator};
 use schema_types::audit::AuditAction;
 use schema_types::ids::{EntityId, EntityKind, PrincipalId, TenantId};
 use schema_types::privacy::ConsentDecision;
@@ -14,28 +15,30 @@ use schema_types::privacy::ConsentDecision;
 use crate::directory::Directory;
 use crate::policy::Policies;
 
-/// A facility that nobody works at.
+/// A placeholder facility at which no principal works.
 const ELSEWHERE: &str = "\u{0}elsewhere";
 
-/// An access that is on record.
+/// An access recorded in the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PastAccess {
     principal: PrincipalId,
     purpose: String,
     action: AuditAction,
     entity: EntityId,
-    /// Nobody was denied; that the command itself may have been refused does not matter.
+    /// Whether access was allowed, even if the command itself was then rejected.
     was_allowed: bool,
 }
 
 impl PastAccess {
-    /// An access of (who, purpose) to (kind, key); `action` is a letter, as in a FHIR AuditEvent.
-    /// Nothing when a word is not known.
+    /// Creates an access by (principal, purpose) to (kind, key). `action` is a FHIR AuditEvent
+    /// action code. Returns `None` if the action or the kind is unknown.
     #[must_use]
     pub fn new(
-        (principal, purpose): (&str, &str),
+        principal: &str,
+        purpose: &str,
         action: &str,
-        (kind, key): (&str, &str),
+        kind: &str,
+        key: &str,
         was_allowed: bool,
     ) -> Option<Self> {
         let is_meant = |known: &AuditAction| action == known.code().to_string();
@@ -52,39 +55,41 @@ impl PastAccess {
     }
 }
 
-/// An access that would be gained or lost. Patients are not distinguished, as policies do not
-/// distinguish them.
+/// An access that would be gained or lost. Individual patients are not distinguished, because
+/// policies do not distinguish them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AccessChange {
-    /// Whether access is gained, not lost.
+    /// `true` if access is gained, `false` if it is lost.
     pub gains: bool,
-    /// Who.
+    /// The affected principal.
     pub principal: String,
-    /// `read` and the others.
+    /// The action, such as `read`.
     pub action: String,
-    /// The kind, and the name where it is no person's.
+    /// The entity kind for patients and devices, otherwise the name of the resource.
     pub resource: String,
-    /// For which purpose.
+    /// The purpose of use.
     pub purpose: String,
 }
 
-/// What other policies would have done.
+/// The effect that new policies would have had on past accesses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PolicyReplay {
-    /// Changes and how many accesses they meet.
+    /// Each change, with the number of accesses that it affects.
     pub changes: BTreeMap<AccessChange, u64>,
-    /// Accesses that would end as they did.
+    /// The number of accesses whose outcome would not change.
     pub same: u64,
-    /// Accesses of principals whose roles are not known here.
+    /// The number of accesses by principals whose roles are not in the directory.
     pub strangers: u64,
-    /// Accesses that the policies of now do not explain: other roles then, or a broken glass.
+    /// The number of accesses whose outcome the current policies do not reproduce, because of
+    /// different roles at the time or break-glass access.
     pub unexplained: u64,
 }
 
-/// Judges accesses by the policies of now and by new ones.
+/// Evaluates accesses under the current and the new policies, and reports the differences.
 #[must_use]
 pub fn replay(
-    (now, new): (&Policies, &Policies),
+    now: &Policies,
+    new: &Policies,
     directory: &Directory,
     accesses: impl IntoIterator<Item = PastAccess>,
 ) -> PolicyReplay {
@@ -96,7 +101,7 @@ pub fn replay(
         };
         let grant = rights.grant(access.entity.tenant());
         let allows = |policies: &Policies, facts: &Facts| {
-            policies.allows(&Ask {
+            policies.allows(&AuthorizationRequest {
                 principal: &access.principal,
                 grant: &grant,
                 purpose: &access.purpose,
@@ -160,11 +165,11 @@ mod tests {
     }
 
     fn read(who: &str, was_allowed: bool) -> PastAccess {
-        PastAccess::new((who, "TREAT"), "R", ("patient", "p1"), was_allowed).unwrap()
+        PastAccess::new(who, "TREAT", "R", "patient", "p1", was_allowed).unwrap()
     }
 
     #[test]
-    fn who_loses_and_gains_is_told_and_the_rest_is_counted() {
+    fn reports_lost_and_gained_access_and_counts_the_rest() {
         let now = Policies::new(DEFAULT_POLICIES).unwrap();
         let all = Policies::new("permit (principal, action, resource);").unwrap();
         let none = Policies::new("").unwrap();
@@ -172,16 +177,16 @@ mod tests {
             let [twice, denied] = [read("ada", true), read("ada", false)];
             [twice.clone(), twice, denied, read("gate", true), read("nobody", true)]
         };
-        let same = replay((&now, &now), &directory(), past());
+        let same = replay(&now, &now, &directory(), past());
         assert_eq!((same.changes.len(), same.same), (0, 3));
         assert_eq!((same.strangers, same.unexplained), (1, 1), "systems read nothing");
-        let closed = replay((&now, &none), &directory(), past());
+        let closed = replay(&now, &none, &directory(), past());
         let (lost, times) = closed.changes.first_key_value().unwrap();
         assert_eq!((lost.gains, lost.principal.as_str(), *times), (false, "ada", 2));
         assert_eq!((lost.action.as_str(), lost.resource.as_str()), ("read", "patient"));
-        let open = replay((&now, &all), &directory(), past());
+        let open = replay(&now, &all, &directory(), past());
         assert_eq!(open.changes.len(), 1);
         assert!(open.changes.keys().all(|change| change.gains), "what was denied elsewhere");
-        assert_eq!(PastAccess::new(("a", ""), "X", ("patient", "p"), true), None);
+        assert_eq!(PastAccess::new("a", "", "X", "patient", "p", true), None);
     }
 }

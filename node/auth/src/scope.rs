@@ -1,18 +1,18 @@
-//! SMART on FHIR scopes, versions 1 and 2: their syntax, and what they mean. Scopes only restrict
-//! what policies allow.
+//! Syntax and semantics of SMART on FHIR scopes, versions 1 and 2. Scopes can only restrict what
+//! policies allow.
 
 mod decision;
 mod notation;
 
 use actors_core::Grant;
 use percent_encoding::percent_decode_str;
-use schema_r4::definitions::resource_types;
-use schema_r4::search::{Handling, Query};
+use schema_fhir_r4::definitions::resource_types;
+use schema_fhir_r4::search::{Handling, Query};
 
-pub(crate) use decision::reaches;
+pub(crate) use decision::scopes_allow;
 pub(crate) use notation::standard;
 
-/// Scopes that one token may name (LIM-1).
+/// The maximum number of scopes in one token (LIM-1).
 pub const SCOPES_MAX: usize = 256;
 /// Search parameters that shape a result instead of selecting resources.
 const RESULT_PARAMETERS: [&str; 14] = [
@@ -32,40 +32,40 @@ const RESULT_PARAMETERS: [&str; 14] = [
     "_type",
 ];
 
-/// Whose data a scope is for.
+/// The context of a scope, which determines whose data it covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Context {
     /// The patient in context, and the records merged with that patient's.
     Patient,
-    /// All that the user may access.
+    /// All data that the user may access.
     User,
-    /// All that the client may access.
+    /// All data that the client may access.
     System,
 }
 
 /// A scope for resources, such as `patient/Observation.rs?category=laboratory`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scope<'a> {
-    /// Whose data.
+    /// The context, which determines whose data the scope covers.
     pub context: Context,
-    /// `*` for all.
+    /// The resource type, or `*` for all types.
     pub resource_type: &'a str,
-    /// Letters of `cruds`.
+    /// The permitted actions, as a subset of the letters `cruds`.
     pub actions: &'a str,
     /// Search parameters that a resource must match, as written; may be empty.
     pub filter: &'a str,
 }
 
 impl<'a> Scope<'a> {
-    /// Parses and validates a scope. Returns `None` for other words (`openid`), and for a scope
-    /// with an unknown resource type or search parameter.
+    /// Parses and validates a scope. Returns `None` for non-resource scopes such as `openid`, and
+    /// for a scope with an unknown resource type or search parameter.
     #[must_use]
     pub fn parse(text: &'a str) -> Option<Self> {
         let scope = Self::split(text)?;
         resource_types().iter().any(|name| scope.applies_to(name)).then_some(scope)
     }
 
-    /// The scopes of a grant, which were validated when it was made.
+    /// Returns the scopes of a grant, which were validated when the grant was created.
     pub fn all(grant: &'a Grant) -> impl Iterator<Item = Self> {
         grant.scopes.iter().flatten().filter_map(|text| Self::split(text))
     }
@@ -94,13 +94,14 @@ impl<'a> Scope<'a> {
         Some(Self { context, resource_type, actions, filter })
     }
 
-    /// Whether it names a type, or all types.
+    /// Returns whether the scope's type is `resource_type` or `*`.
     #[must_use]
     pub fn names(&self, resource_type: &str) -> bool {
         self.resource_type == "*" || self.resource_type == resource_type
     }
 
-    /// Whether it names a type that has all of its search parameters.
+    /// Returns whether the scope covers `resource_type` and all of its search parameters are valid
+    /// for that type.
     #[must_use]
     pub fn applies_to(&self, resource_type: &str) -> bool {
         let is_search = |pairs: Vec<(String, String)>| {
@@ -111,13 +112,14 @@ impl<'a> Scope<'a> {
             && (self.filter.is_empty() || self.parameters().is_some_and(is_search))
     }
 
-    /// Whether it has at least one of these letters.
+    /// Returns whether the scope includes at least one of these action letters.
     #[must_use]
     pub fn has_any(&self, actions: &str) -> bool {
         actions.chars().any(|letter| self.actions.contains(letter))
     }
 
-    /// The decoded names and values of its filter; `None` if one is not a condition.
+    /// Returns the decoded names and values of the filter, or `None` if a parameter is not a search
+    /// condition.
     #[must_use]
     pub fn parameters(&self) -> Option<Vec<(String, String)>> {
         let decode = |text: &str| {
@@ -133,7 +135,7 @@ impl<'a> Scope<'a> {
         self.filter.split('&').map(pair).collect()
     }
 
-    /// Whether some of `limits` together allow all that this scope does.
+    /// Returns whether `limits` together allow everything that this scope allows.
     #[must_use]
     pub fn is_covered_by(&self, limits: &[Scope<'_>]) -> bool {
         let is_wider = |limit: &Scope<'_>| {
@@ -147,7 +149,7 @@ impl<'a> Scope<'a> {
         self.actions.chars().all(is_allowed)
     }
 
-    /// The scope that allows what both allow.
+    /// Returns the scope that allows only what both scopes allow.
     fn intersection(&self, other: &Scope<'_>) -> Option<String> {
         let resource_type = match (self.resource_type, other.resource_type) {
             ("*", one) | (one, "*") => one,
@@ -171,26 +173,27 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// SMART requires the letters in the order of `cruds`, each once.
+/// Returns whether the letters are in the order of `cruds` without repetition, as SMART requires.
 fn is_in_order(letters: &str) -> bool {
     let mut rest = "cruds".chars();
     !letters.is_empty() && letters.chars().all(|letter| rest.any(|known| known == letter))
 }
 
-/// The valid resource scopes among the words of a token or a request, in the standard notation.
+/// Returns the valid resource scopes in a space-separated list from a token or a request, in the
+/// standard notation.
 #[must_use]
 pub fn clinical(words: &str) -> Vec<String> {
     let words = words.split_whitespace().map(standard);
     words.filter(|word| Scope::parse(word).is_some()).take(SCOPES_MAX).map(Into::into).collect()
 }
 
-/// Whether the words include a SMART scope, valid or not. Such a token is restricted to its valid
-/// resource scopes, even if it has none.
+/// Returns whether the list includes a SMART scope, valid or not. Such a token is restricted to its
+/// valid resource scopes, even if it has none.
 pub(crate) fn is_bound(words: &str) -> bool {
     words.split_whitespace().any(notation::is_smart)
 }
 
-/// The part of a scope that `limits` allow.
+/// Returns the part of a scope that `limits` allow.
 pub(crate) fn narrowed(word: &str, limits: &[Scope<'_>]) -> Vec<String> {
     match Scope::parse(word) {
         Some(scope) if scope.is_covered_by(limits) => vec![word.to_owned()],
@@ -199,9 +202,9 @@ pub(crate) fn narrowed(word: &str, limits: &[Scope<'_>]) -> Vec<String> {
     }
 }
 
-/// A grant with no more than both its own scopes and the requested ones allow. A request without
-/// any SMART scope leaves it as it is.
-pub(crate) fn bound(grant: Grant, requested: &str) -> Grant {
+/// Restricts a grant to what both its own scopes and the requested scopes allow. A request without
+/// any SMART scope leaves the grant unchanged.
+pub(crate) fn restrict_grant(grant: Grant, requested: &str) -> Grant {
     if !is_bound(requested) {
         return grant;
     }
@@ -213,7 +216,7 @@ pub(crate) fn bound(grant: Grant, requested: &str) -> Grant {
     Grant { scopes: Some(scopes), ..grant }
 }
 
-/// Whether the scopes of `grant` allow all that those of `other` do.
+/// Returns whether the scopes of `grant` allow everything that those of `other` allow.
 #[must_use]
 pub fn includes(grant: &Grant, other: &Grant) -> bool {
     if grant.scopes.is_none() {

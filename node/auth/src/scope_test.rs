@@ -1,7 +1,7 @@
-//! Tests of the syntax of scopes and of their part in the access decision.
+//! Tests scope syntax and the effect of scopes on access decisions.
 
 use actors_core::Facts;
-use actors_core::access::Ask;
+use actors_core::access::AuthorizationRequest;
 use schema_types::audit::AuditAction::{self, Create, Delete, Execute, Read, Update};
 use schema_types::ids::{EntityId, EntityKind, PrincipalId, TenantId};
 use schema_types::privacy::ConsentDecision;
@@ -15,7 +15,7 @@ fn grant(scopes: &str) -> Grant {
 fn is_reached(grant: &Grant, action: AuditAction, operation: &str, key: &str) -> bool {
     let is_patient = key.len() == 2;
     let kind = if is_patient { EntityKind::Patient } else { EntityKind::Facility };
-    reaches(&Ask {
+    scopes_allow(&AuthorizationRequest {
         principal: &PrincipalId::new("app"),
         grant,
         purpose: "TREAT",
@@ -145,7 +145,7 @@ fn requested_scopes_stay_within_the_registered_ones() {
         ("system/Patient.read system/Patient.c", "system/Patient.read"),
         ("user/*.rs", ""),
     ] {
-        let granted = bound(grant("system/*.rs"), requested).scopes.unwrap();
+        let granted = restrict_grant(grant("system/*.rs"), requested).scopes.unwrap();
         assert_eq!(granted.join(" "), wanted, "{requested}");
     }
 }

@@ -1,11 +1,11 @@
-//! Attacks on logins and tokens, each refused for its own reason.
+//! Tests that attacks on logins and tokens are rejected, each for the expected reason.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
-use node_env::fake::{ManualClock, SeededRng};
 use rcgen::{KeyPair, PKCS_ED25519};
+use schema_env::fake::{ManualClock, SeededRng};
 use serde_json::{Value, json};
 
 use super::*;
@@ -106,10 +106,10 @@ impl Hospital {
 }
 
 #[test]
-fn a_login_needs_password_and_code_and_a_code_counts_once() {
+fn login_needs_a_password_and_a_single_use_code() {
     let site = Hospital::new();
     let issued = site.log_in().unwrap();
-    assert_eq!(site.security.of_token(&issued.token).unwrap().principal.as_str(), "ada");
+    assert_eq!(site.security.authenticate_token(&issued.token).unwrap().principal.as_str(), "ada");
     assert_eq!(site.log_in(), Err(Refusal::Login), "the same code again");
     site.pass(90);
     let code = site.ada.code_at(site.now()).unwrap();
@@ -131,13 +131,13 @@ fn guessing_locks_a_name_for_a_while() {
 }
 
 #[test]
-fn sessions_end_by_silence_by_age_and_when_revoked() {
+fn sessions_end_when_idle_too_old_or_revoked() {
     let site = Hospital::new();
     let issued = site.log_in().unwrap();
     site.pass(IDLE_SECONDS_MAX - 1);
     let renewed = site.security.renew(&issued.token).unwrap();
     site.pass(1);
-    assert_eq!(site.security.of_token(&issued.token), Err(Refusal::Expired));
+    assert_eq!(site.security.authenticate_token(&issued.token), Err(Refusal::Expired));
     let mut token = renewed.token;
     while site.now() + IDLE_SECONDS_MAX < START + SESSION_SECONDS_MAX {
         site.pass(IDLE_SECONDS_MAX - 10);
@@ -147,18 +147,21 @@ fn sessions_end_by_silence_by_age_and_when_revoked() {
     assert_eq!(site.security.renew(&token), Err(Refusal::Expired), "older than a session may be");
     let issued = site.log_in().unwrap();
     assert!(site.security.revoke("ada"));
-    assert_eq!(site.security.of_token(&issued.token), Err(Refusal::Revoked));
-    assert_eq!(site.security.check_living(&issued.identity), Err(Refusal::Revoked));
+    assert_eq!(site.security.authenticate_token(&issued.token), Err(Refusal::Revoked));
+    assert_eq!(site.security.check_still_valid(&issued.identity), Err(Refusal::Revoked));
     site.pass(90);
     let again = site.log_in().unwrap();
-    assert!(site.security.of_token(&again.token).is_ok(), "who has the password may come back");
-    assert_eq!(site.security.check_living(&issued.identity), Err(Refusal::Revoked));
+    assert!(
+        site.security.authenticate_token(&again.token).is_ok(),
+        "who has the password may come back"
+    );
+    assert_eq!(site.security.check_still_valid(&issued.identity), Err(Refusal::Revoked));
     assert!(site.security.revoke(&again.identity.session));
-    assert_eq!(site.security.of_token(&again.token), Err(Refusal::Revoked));
+    assert_eq!(site.security.authenticate_token(&again.token), Err(Refusal::Revoked));
 }
 
 #[test]
-fn what_was_ended_is_remembered_as_long_as_it_could_come_back_lim_1() {
+fn revocation_is_retained_while_a_session_could_exist_lim_1() {
     let site = Hospital::new();
     let names = (0..).map(|number| format!("session-{number:040}"));
     let count = names.take_while(|name| site.security.revoke(name)).count();
@@ -169,23 +172,23 @@ fn what_was_ended_is_remembered_as_long_as_it_could_come_back_lim_1() {
 }
 
 #[test]
-fn whoever_a_provider_vouches_for_anew_may_come_back() {
+fn new_provider_token_is_accepted_after_a_revocation() {
     let site = Hospital::new();
     let token = || {
         let mut claims = site.claims();
         claims["iat"] = site.now().into();
         site.signed(&claims)
     };
-    let old = site.security.of_token(&token()).unwrap();
+    let old = site.security.authenticate_token(&token()).unwrap();
     assert!(site.security.revoke(old.principal.as_str()));
-    assert_eq!(site.security.check_living(&old), Err(Refusal::Revoked));
+    assert_eq!(site.security.check_still_valid(&old), Err(Refusal::Revoked));
     site.pass(LEEWAY_SECONDS + 1);
-    assert!(site.security.of_token(&token()).is_ok());
-    assert_eq!(site.security.check_living(&old), Err(Refusal::Revoked));
+    assert!(site.security.authenticate_token(&token()).is_ok());
+    assert_eq!(site.security.check_still_valid(&old), Err(Refusal::Revoked));
 }
 
 #[test]
-fn a_provider_s_token_lasts_no_longer_than_a_session() {
+fn provider_token_lasts_no_longer_than_a_session() {
     let site = Hospital::new();
     let (now, day) = (site.now(), 86_400);
     let token = |issued_at: Option<u64>, expires_at: u64| {
@@ -194,7 +197,7 @@ fn a_provider_s_token_lasts_no_longer_than_a_session() {
         if let Some(issued_at) = issued_at {
             claims["iat"] = issued_at.into();
         }
-        site.security.of_token(&site.signed(&claims)).map(|identity| identity.expires_at)
+        site.security.authenticate_token(&site.signed(&claims)).map(|identity| identity.expires_at)
     };
     assert_eq!(token(Some(now - 60), now + day), Ok(now - 60 + SESSION_SECONDS_MAX));
     assert_eq!(token(Some(now - day), now + day), Err(Refusal::Expired));
@@ -204,24 +207,24 @@ fn a_provider_s_token_lasts_no_longer_than_a_session() {
 }
 
 #[test]
-fn who_is_taken_out_of_the_directory_is_nobody() {
+fn principal_removed_from_the_directory_is_rejected() {
     let site = Hospital::new();
     let issued = site.log_in().unwrap();
     site.security.replace(Directory::default()).unwrap();
-    assert_eq!(site.security.of_token(&issued.token), Err(Refusal::Revoked));
+    assert_eq!(site.security.authenticate_token(&issued.token), Err(Refusal::Revoked));
 }
 
 #[test]
-fn tokens_of_a_provider_are_judged_by_its_keys_and_names() {
+fn provider_tokens_are_checked_against_its_keys_and_claims() {
     let site = Hospital::new();
-    let identity = site.security.of_token(&site.signed(&site.claims())).unwrap();
+    let identity = site.security.authenticate_token(&site.signed(&site.claims())).unwrap();
     assert_eq!(identity.principal.as_str(), "https://idp.example#grace");
     assert_eq!(identity.grant.facilities, ["H1", "H2"]);
     assert_eq!((identity.grant.tenant.as_str(), &identity.grant.scopes), ("partner", &None));
     let mut bound = site.claims();
     bound["scope"] = json!("openid patient/Observation.rs user/Patient.r?colour=x");
     bound["patient"] = json!("p1");
-    let identity = site.security.of_token(&site.signed(&bound)).unwrap();
+    let identity = site.security.authenticate_token(&site.signed(&bound)).unwrap();
     assert_eq!(identity.grant.scopes, Some(vec!["patient/Observation.rs".to_owned()]));
     assert_eq!(identity.grant.patient, "p1");
     for (name, value) in [
@@ -232,11 +235,15 @@ fn tokens_of_a_provider_are_judged_by_its_keys_and_names() {
     ] {
         let mut claims = site.claims();
         claims[name] = value;
-        assert_eq!(site.security.of_token(&site.signed(&claims)), Err(Refusal::Token), "{name}");
+        assert_eq!(
+            site.security.authenticate_token(&site.signed(&claims)),
+            Err(Refusal::Token),
+            "{name}"
+        );
     }
     let mut claims = site.claims();
     claims["exp"] = json!(START - 60);
-    assert_eq!(site.security.of_token(&site.signed(&claims)), Err(Refusal::Expired));
+    assert_eq!(site.security.authenticate_token(&site.signed(&claims)), Err(Refusal::Expired));
 }
 
 #[test]
@@ -251,7 +258,7 @@ fn unsigned_and_confused_tokens_are_refused() {
     header.kid = Some("k1".to_owned());
     let public = EncodingKey::from_secret(site.key.public_key_raw());
     let confused = jsonwebtoken::encode(&header, &site.claims(), &public).unwrap();
-    // A session signed by somebody else.
+    // A session token signed with the wrong key.
     header.kid = Some("medulla-session".to_owned());
     let session =
         SessionClaims::new("ada".into(), "s".into(), Grant::default(), [START, u64::MAX, u64::MAX]);
@@ -259,62 +266,62 @@ fn unsigned_and_confused_tokens_are_refused() {
         jsonwebtoken::encode(&header, &session, &EncodingKey::from_secret(b"guess")).unwrap();
     let cut = &good[..good.len() - 4];
     for token in [&unsigned, &confused, &forged, cut, "", "a.b.c", &"x".repeat(20_000)] {
-        assert_eq!(site.security.of_token(token), Err(Refusal::Token), "{token:.40}");
+        assert_eq!(site.security.authenticate_token(token), Err(Refusal::Token), "{token:.40}");
     }
 }
 
 #[test]
-fn an_assertion_counts_once_and_only_here() {
+fn assertion_is_accepted_once_and_only_for_this_audience() {
     let site = Hospital::new();
     let first = site.assertion("1");
-    let issued = site.security.of_assertion(&first, "").unwrap();
+    let issued = site.security.exchange_assertion(&first, "").unwrap();
     assert_eq!(issued.identity.principal.as_str(), "lab");
-    assert_eq!(site.security.of_assertion(&first, ""), Err(Refusal::Token), "replayed");
-    assert!(site.security.of_assertion(&site.assertion("2"), "").is_ok());
+    assert_eq!(site.security.exchange_assertion(&first, ""), Err(Refusal::Token), "replayed");
+    assert!(site.security.exchange_assertion(&site.assertion("2"), "").is_ok());
     let elsewhere = json!({ "iss": "lab", "sub": "lab", "aud": "https://there/auth/token",
                             "exp": site.now() + 60, "jti": "3" });
-    assert_eq!(site.security.of_assertion(&site.signed(&elsewhere), ""), Err(Refusal::Token));
+    assert_eq!(site.security.exchange_assertion(&site.signed(&elsewhere), ""), Err(Refusal::Token));
 }
 
-/// SMART wants the URL to which the assertion is sent.
+/// SMART specifies the token endpoint URL as the assertion's audience.
 #[test]
-fn an_assertion_may_be_addressed_to_where_it_is_sent() {
+fn assertion_audience_may_be_the_request_url() {
     let site = Hospital::new();
     let url = "https://node-a.example:8443/auth/token";
     let signed = |id: &str| {
         site.signed(&json!({ "iss": "lab", "sub": "lab", "aud": [url], "exp": site.now() + 60,
                              "jti": id }))
     };
-    assert!(site.security.of_assertion_to(&signed("1"), "", Some(url)).is_ok());
+    assert!(site.security.exchange_assertion_at(&signed("1"), "", Some(url)).is_ok());
     let other = Some("https://node-b.example/auth/token");
     for url in [None, other] {
-        assert_eq!(site.security.of_assertion_to(&signed("2"), "", url), Err(Refusal::Token));
+        assert_eq!(site.security.exchange_assertion_at(&signed("2"), "", url), Err(Refusal::Token));
     }
-    // What is announced is believed of names that are the server's.
+    // The request's host is trusted only if it is one of the server's own names.
     let security = &site.security;
-    assert!(["localhost", "127.0.0.1", "[::1]"].iter().all(|host| security.is_called(host)));
-    assert!(!security.is_called("node-a.example"));
+    assert!(["localhost", "127.0.0.1", "[::1]"].iter().all(|host| security.is_own_host(host)));
+    assert!(!security.is_own_host("node-a.example"));
     let authority = crate::Authority::new(ValidDays { from: (2020, 1, 1), until: (2040, 1, 1) });
     let names = ["node-a.example".to_owned(), "10.0.0.7".to_owned()];
     let days = ValidDays { from: (2020, 1, 1), until: (2040, 1, 1) };
     let server = authority.unwrap().issue(&names, CertificateUse::Server, days).unwrap();
-    security.know_certificate(&ServerFiles {
+    security.set_server_certificate(&ServerFiles {
         certificate_chain_pem: server.certificate_pem.clone(),
         private_key_pem: String::new(),
         client_authorities_pem: String::new(),
     });
-    assert!(names.iter().all(|name| security.is_called(name)));
-    assert!(!security.is_called("node-b.example"));
+    assert!(names.iter().all(|name| security.is_own_host(name)));
+    assert!(!security.is_own_host("node-b.example"));
 }
 
 #[test]
-fn a_token_without_any_known_role_is_refused_and_further_roles_do_no_harm() {
+fn token_needs_one_known_role_and_unknown_roles_are_ignored() {
     let site = Hospital::new();
-    site.security.know_roles(["clinician".to_owned()].into());
+    site.security.set_known_roles(["clinician".to_owned()].into());
     let with = |roles: &[&str]| {
         let mut claims = site.claims();
         claims["roles"] = json!(roles);
-        site.security.of_token(&site.signed(&claims)).map(drop)
+        site.security.authenticate_token(&site.signed(&claims)).map(drop)
     };
     assert_eq!(with(&["offline_access", "clinician"]), Ok(()));
     assert_eq!(with(&[]), Ok(()), "policies have the last word");
@@ -322,7 +329,7 @@ fn a_token_without_any_known_role_is_refused_and_further_roles_do_no_harm() {
 }
 
 #[test]
-fn a_broken_glass_is_whole_again_after_an_hour() {
+fn break_glass_session_ends_after_an_hour() {
     let site = Hospital::new();
     let issued = site.log_in().unwrap();
     let emergency = site.security.break_glass(&issued.token).unwrap();
@@ -337,7 +344,7 @@ fn a_broken_glass_is_whole_again_after_an_hour() {
 }
 
 #[test]
-fn an_account_has_a_long_password_and_a_name_of_its_own() {
+fn account_needs_a_long_password_and_a_unique_name() {
     let rng = SeededRng::new(1);
     assert!(Account::new("ada".to_owned(), "short", Rights::default(), &rng).is_err());
     let site = Hospital::new();
@@ -346,22 +353,23 @@ fn an_account_has_a_long_password_and_a_name_of_its_own() {
 }
 
 #[test]
-fn nobody_of_a_suspended_organisation_is_served_and_all_others_are() {
+fn only_principals_of_a_suspended_organisation_are_rejected() {
     let site = Hospital::new();
     let (ada, grace) = (site.log_in().unwrap(), site.signed(&site.claims()));
     site.security.suspend([TenantId::new("partner")].into());
-    assert_eq!(site.security.of_token(&grace), Err(Refusal::Suspended));
-    assert!(site.security.of_token(&ada.token).is_ok());
+    assert_eq!(site.security.authenticate_token(&grace), Err(Refusal::Suspended));
+    assert!(site.security.authenticate_token(&ada.token).is_ok());
     site.security.suspend(BTreeSet::new());
-    assert!(site.security.of_token(&grace).is_ok());
+    assert!(site.security.authenticate_token(&grace).is_ok());
 }
 
 #[test]
-fn a_system_is_bound_by_the_scopes_that_it_asked_for() {
+fn system_token_is_limited_to_the_requested_scopes() {
     let site = Hospital::new();
-    let bound = site.security.of_assertion(&site.assertion("7"), "system/Observation.c openid");
-    let bound = site.security.of_token(&bound.unwrap().token).unwrap();
+    let bound =
+        site.security.exchange_assertion(&site.assertion("7"), "system/Observation.c openid");
+    let bound = site.security.authenticate_token(&bound.unwrap().token).unwrap();
     assert_eq!(bound.grant.scopes, Some(vec!["system/Observation.c".to_owned()]));
-    let all = site.security.of_assertion(&site.assertion("8"), "").unwrap();
+    let all = site.security.exchange_assertion(&site.assertion("8"), "").unwrap();
     assert_eq!(all.identity.grant.scopes, None);
 }

@@ -1,5 +1,5 @@
-//! What a site's configuration defines beside its accounts: the roles that policies mention, and
-//! the names in the server's certificate. Both can change while a node runs.
+//! Names that a site's configuration defines in addition to its accounts: the roles that policies
+//! mention, and the host names in the server's certificate. Both can change while a node runs.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use webpki::EndEntityCert;
 use crate::directory::Directory;
 use crate::tls::ServerFiles;
 
-/// The roles of the policies that come with the program, sorted.
+/// The roles of the built-in policies, sorted.
 pub const ROLES: [&str; 12] = [
     "administrator",
     "auditor",
@@ -28,32 +28,32 @@ pub const ROLES: [&str; 12] = [
     "system",
 ];
 
-/// Names of roles in words, for whoever misspelt one.
+/// Formats role names as a comma-separated list, for error messages.
 #[must_use]
-pub fn listed(roles: &BTreeSet<String>) -> String {
+pub fn format_role_list(roles: &BTreeSet<String>) -> String {
     roles.iter().map(String::as_str).collect::<Vec<_>>().join(", ")
 }
 
 impl Directory {
-    /// The roles that may be stated: those that come with the program, those that the directory
-    /// names in `roles`, and those of the site's own policies, which the caller knows.
+    /// Returns the valid roles: the built-in roles, those in the directory's `roles`, and
+    /// `of_policies`, the roles of the site's own policies.
     #[must_use]
     pub fn known_roles(&self, of_policies: &BTreeSet<String>) -> BTreeSet<String> {
         let shipped = ROLES.iter().map(|&role| role.to_owned());
         shipped.chain(self.roles.iter().cloned()).chain(of_policies.iter().cloned()).collect()
     }
 
-    /// Refuses a role that no policy speaks of: whoever has it could do nothing by it.
+    /// Rejects roles that no policy mentions, since they would grant nothing.
     ///
     /// # Errors
-    /// In words, with whose it is and the roles that are known.
+    /// Returns an error message that names the principal and lists the known roles.
     pub fn check_roles(&self, known: &BTreeSet<String>) -> Result<(), String> {
         for (name, rights) in self.all_rights() {
             if let Some(role) = rights.roles.iter().find(|role| !known.contains(*role)) {
-                let known = listed(known);
+                let known = format_role_list(known);
                 return Err(format!(
-                    "{name}: there is no role {role:?}; known are {known}, and what `roles` at the \
-                     top of the directory names for policies of your own"
+                    "{name}: there is no role {role:?}; the known roles are {known}; declare \
+                     roles for your own policies in `roles` at the top of the directory"
                 ));
             }
         }
@@ -61,10 +61,10 @@ impl Directory {
     }
 }
 
-/// What is known at present.
+/// The currently known roles and server certificate.
 #[derive(Default)]
 pub(crate) struct SiteNames {
-    /// Empty: nobody said it.
+    /// Empty if the roles have not been set.
     roles: RwLock<BTreeSet<String>>,
     certificate: RwLock<Option<CertificateDer<'static>>>,
 }
@@ -78,8 +78,9 @@ impl SiteNames {
         self.roles.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Whether none of these roles means anything here. Providers name roles of other systems too.
-    pub(crate) fn is_strange(&self, roles: &[String]) -> bool {
+    /// Returns whether there are roles but none of them is known here. Providers also send roles of
+    /// other systems.
+    pub(crate) fn has_only_unknown_roles(&self, roles: &[String]) -> bool {
         let known = self.roles.read().unwrap_or_else(PoisonError::into_inner);
         !roles.is_empty() && !known.is_empty() && !roles.iter().any(|role| known.contains(role))
     }
@@ -90,8 +91,9 @@ impl SiteNames {
         *current = certificate.ok();
     }
 
-    /// Whether a host is this server: a name for this machine, or one in the certificate.
-    pub(crate) fn is_called(&self, host: &str) -> bool {
+    /// Returns whether `host` is this server: a loopback name or address, or a name in the
+    /// certificate.
+    pub(crate) fn is_own_host(&self, host: &str) -> bool {
         let host = host.trim_start_matches('[').trim_end_matches(']');
         let is_here = |address: IpAddr| address.is_loopback();
         if host == "localhost" || host.parse().is_ok_and(is_here) {
@@ -114,7 +116,7 @@ mod tests {
     use crate::directory::{CertificateHolder, Rights};
 
     #[test]
-    fn a_role_that_no_policy_speaks_of_is_refused_with_those_that_are_known() {
+    fn unknown_role_is_rejected_with_a_list_of_known_roles() {
         let holder = |role: &str| CertificateHolder {
             name: "gate".to_owned(),
             rights: Rights { roles: vec![role.to_owned()], ..Rights::default() },

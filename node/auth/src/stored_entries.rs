@@ -1,6 +1,6 @@
-//! Accounts and certificates that administrators change while nodes run, stored beside those of the
-//! directory file, and who is locked out. The file has the last word: an entry that is removed from
-//! it is gone, whatever is stored here.
+//! Accounts, certificates and lockouts that administrators change at run time, stored in addition
+//! to the directory file. The file takes precedence: an account that is removed from the file no
+//! longer exists, even if a new password for it is stored here.
 
 use std::collections::BTreeMap;
 
@@ -8,37 +8,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::directory::{Account, CertificateHolder, Directory, Rights};
 
-/// What is kept of a name.
+/// The stored data for one principal name.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StoredEntry {
-    /// A person who is known from here, or the new password and second factor of one in the file.
+    /// An account defined here, or the new password and second factor of an account in the file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<Account>,
-    /// Whether that person stands in the file, which says what they may claim.
+    /// Whether the account is defined in the file, which then determines its rights.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub of_file: bool,
-    /// What a system may claim that shows a certificate with this name.
+    /// The rights of a system that presents a certificate with this name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate: Option<Rights>,
-    /// Whether the name is nobody for now.
+    /// Whether the principal is locked.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub locked: bool,
 }
 
 impl std::fmt::Debug for StoredEntry {
-    /// Hashes and secrets are nobody's business.
+    /// Omits the content, which includes hashes and secrets.
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Entry(..)")
     }
 }
 
-/// What is kept, by name.
+/// The stored entries, by principal name.
 pub type StoredEntries = BTreeMap<String, StoredEntry>;
 
 /// The kind of credential.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProofKind {
+pub enum CredentialKind {
     /// A password and a code.
     Password,
     /// A certificate.
@@ -52,15 +52,15 @@ pub enum ProofKind {
 /// A known principal, without secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KnownPrincipal {
-    /// The name, which the audit log shows.
+    /// The name, as it appears in the audit log.
     pub name: String,
-    /// How they prove it.
-    pub proof: ProofKind,
-    /// What they may claim.
+    /// The kind of credential that the principal uses.
+    pub proof: CredentialKind,
+    /// The principal's rights.
     pub rights: Rights,
-    /// Whether the name is nobody for now.
+    /// Whether the principal is locked.
     pub is_locked: bool,
-    /// Whether the file of the directory has it.
+    /// Whether the principal is defined in the directory file.
     pub is_in_file: bool,
 }
 
@@ -69,7 +69,7 @@ impl Directory {
         self.rights_of(name).is_some()
     }
 
-    /// The directory with what is kept beside its file.
+    /// Returns the directory merged with the stored entries.
     #[must_use]
     pub(crate) fn with(&self, kept: &StoredEntries) -> Self {
         let mut all = self.clone();
@@ -96,30 +96,32 @@ impl Directory {
         all
     }
 
-    /// The user of one of the providers who is named `ISSUER#sub`.
+    /// Returns the provider user named `ISSUER#sub`.
     pub(crate) fn provider_user(&self, name: &str, kept: &StoredEntries) -> Option<KnownPrincipal> {
         let tenant = self.provider_of(name)?.tenant.clone();
         Some(KnownPrincipal {
             name: name.to_owned(),
-            proof: ProofKind::Provider,
+            proof: CredentialKind::Provider,
             rights: Rights { tenant, ..Rights::default() },
             is_locked: kept.get(name).is_some_and(|entry| entry.locked),
             is_in_file: false,
         })
     }
 
-    /// Everybody who is known, with those who are locked out. Users of providers are listed only
+    /// Returns all known principals, including locked ones. Users of providers are listed only
     /// while they are locked.
     #[must_use]
-    pub(crate) fn everybody(&self, kept: &StoredEntries) -> Vec<KnownPrincipal> {
+    pub(crate) fn list_principals(&self, kept: &StoredEntries) -> Vec<KnownPrincipal> {
         let open = kept
             .iter()
             .map(|(name, entry)| (name.clone(), StoredEntry { locked: false, ..entry.clone() }));
         let all = self.with(&open.collect());
-        let people = all.account.iter().map(|one| (&one.name, ProofKind::Password, &one.rights));
+        let people =
+            all.account.iter().map(|one| (&one.name, CredentialKind::Password, &one.rights));
         let systems =
-            all.certificate.iter().map(|one| (&one.name, ProofKind::Certificate, &one.rights));
-        let signing = all.client.iter().map(|one| (&one.id, ProofKind::Signature, &one.rights));
+            all.certificate.iter().map(|one| (&one.name, CredentialKind::Certificate, &one.rights));
+        let signing =
+            all.client.iter().map(|one| (&one.id, CredentialKind::Signature, &one.rights));
         let known =
             people.chain(systems).chain(signing).map(|(name, proof, rights)| KnownPrincipal {
                 name: name.clone(),
@@ -134,7 +136,7 @@ impl Directory {
 
 #[cfg(test)]
 mod tests {
-    use node_env::fake::SeededRng;
+    use schema_env::fake::SeededRng;
 
     use super::*;
 
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_the_file_is_out_whatever_is_kept() {
+    fn account_removed_from_the_file_is_gone_despite_stored_entries() {
         let file = Directory { account: vec![account("ada", 1)], ..Directory::default() };
         let fresh = Account { rights: Rights::default(), ..account("ada", 2) };
         let entry =
@@ -162,11 +164,11 @@ mod tests {
     }
 
     #[test]
-    fn the_locked_are_nobody_and_still_listed() {
+    fn locked_principals_cannot_authenticate_but_are_listed() {
         let file = Directory { account: vec![account("ada", 1)], ..Directory::default() };
         let kept = kept("ada", StoredEntry { locked: true, ..StoredEntry::default() });
         assert!(file.with(&kept).account.is_empty());
-        let known = file.everybody(&kept);
+        let known = file.list_principals(&kept);
         assert!(known[0].is_locked && known[0].is_in_file && known[0].name == "ada");
     }
 

@@ -1,6 +1,6 @@
-//! TLS for clients: the handshake is done on the first read, so that a silent client does not block
-//! the listener. Certificates are reloaded without a restart. The client side is in
-//! `node/client::tls`, TLS between nodes in `node/rpc::peer`.
+//! Server-side TLS for client connections. The handshake happens on the first read, so that an idle
+//! client does not block the listener. Certificates are reloaded without a restart. The client side
+//! is in `node/client::tls`, and TLS between nodes is in `node/rpc::peer`.
 
 mod stream;
 
@@ -9,8 +9,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
-use node_env::Clock;
-use node_env::net::{BoxedStream, Listener, NetFuture};
+use schema_env::Clock;
+use schema_env::net::{BoxedStream, Listener, NetFuture};
 use stream::TlsStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
@@ -20,17 +20,17 @@ use tokio_rustls::rustls::{RootCertStore, ServerConfig, version};
 
 use crate::certificates::{self, CertificateClock};
 
-/// Time for a handshake, milliseconds.
+/// The handshake timeout, in milliseconds.
 pub const HANDSHAKE_MS_MAX: u64 = 5_000;
 
-/// The contents of the files of a server, PEM.
+/// The content of a server's TLS files, in PEM format.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ServerFiles {
-    /// The server's certificate, then what lies between it and an authority.
+    /// The server's certificate, followed by any intermediate certificates.
     pub certificate_chain_pem: String,
-    /// Its key.
+    /// The server's private key.
     pub private_key_pem: String,
-    /// Authorities whose certificates clients may show; empty: clients show none.
+    /// The CAs trusted for client certificates. If empty, client certificates are not used.
     pub client_authorities_pem: String,
 }
 
@@ -40,25 +40,26 @@ impl std::fmt::Debug for ServerFiles {
     }
 }
 
-/// Whether clients must show a certificate.
+/// Whether clients must present a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientCertificate {
-    /// They may; who does not proves himself otherwise.
+    /// A certificate is optional. Clients without one authenticate by other means.
     Optional,
-    /// They must.
+    /// A certificate is required.
     Required,
 }
 
-/// What is spoken behind TLS, best first (RFC 7301): over HTTP/2 a browser has any number of pages
-/// open at once.
+/// The ALPN protocols in order of preference (RFC 7301). HTTP/2 lets a browser keep any number of
+/// pages open at once.
 const WEB_PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// Certificates or keys that cannot be used; says which file, never what is in it.
+/// An error for an unusable certificate or key. It identifies the file but never includes its
+/// content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("TLS: {0}")]
 pub struct TlsError(String);
 
-/// The certificates in use, for any number of listeners. Cheap to clone.
+/// The current TLS configuration, shared by any number of listeners. Cheap to clone.
 #[derive(Clone)]
 pub struct ServerTls {
     current: Arc<RwLock<Configs>>,
@@ -67,35 +68,35 @@ pub struct ServerTls {
 
 struct Configs {
     optional: Arc<ServerConfig>,
-    /// The same for browsers and others who speak HTTP.
+    /// Like `optional`, with the ALPN protocols for HTTP.
     web: Arc<ServerConfig>,
     required: Option<Arc<ServerConfig>>,
 }
 
 impl ServerTls {
-    /// TLS 1.2 and 1.3 with these files.
+    /// Creates a TLS 1.2 and 1.3 configuration from these files.
     ///
     /// # Errors
-    /// [`TlsError`].
+    /// Returns a [`TlsError`] if a certificate or key cannot be used.
     pub fn new(files: &ServerFiles, clock: Arc<dyn Clock>) -> Result<Self, TlsError> {
         let current = Arc::new(RwLock::new(configs(files, &clock)?));
         Ok(Self { current, clock })
     }
 
-    /// Uses other files for connections from now on.
+    /// Replaces the certificates and key for new connections.
     ///
     /// # Errors
-    /// [`TlsError`]; the earlier ones stay in use then.
+    /// Returns a [`TlsError`] if the files cannot be used. The previous files then remain in use.
     pub fn replace(&self, files: &ServerFiles) -> Result<(), TlsError> {
         let configs = configs(files, &self.clock)?;
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = configs;
         Ok(())
     }
 
-    /// Puts TLS in front of a listener.
+    /// Wraps a listener in TLS.
     ///
     /// # Errors
-    /// [`TlsError`] when clients must show certificates and no authority for them is known.
+    /// Returns a [`TlsError`] if client certificates are required but no client CA is configured.
     pub fn protect(
         &self,
         listener: Box<dyn Listener>,
@@ -105,8 +106,7 @@ impl ServerTls {
         Ok(Box::new(TlsListener { listener, tls: self.clone(), clients: Some(clients) }))
     }
 
-    /// Puts TLS in front of a listener that speaks HTTP/1.1 and HTTP/2. Clients may show
-    /// certificates.
+    /// Wraps an HTTP/1.1 and HTTP/2 listener in TLS. Client certificates are optional.
     #[must_use]
     pub fn protect_web(&self, listener: Box<dyn Listener>) -> Box<dyn Listener> {
         Box::new(TlsListener { listener, tls: self.clone(), clients: None })
@@ -121,7 +121,9 @@ impl ServerTls {
         match clients {
             ClientCertificate::Optional => Ok(Arc::clone(&current.optional)),
             ClientCertificate::Required => current.required.clone().ok_or_else(|| {
-                TlsError("clients must show certificates, but no authority is given".to_owned())
+                TlsError(
+                    "client certificates are required, but no client CA is configured".to_owned(),
+                )
             }),
         }
     }
@@ -130,7 +132,7 @@ impl ServerTls {
 struct TlsListener {
     listener: Box<dyn Listener>,
     tls: ServerTls,
-    /// `None`: it speaks HTTP.
+    /// `None` for an HTTP listener.
     clients: Option<ClientCertificate>,
 }
 
@@ -202,7 +204,7 @@ fn config(
         .map_err(|error| failed("the certificate of the server", &error))
 }
 
-/// The name that a client's certificate is for: its first DNS name.
+/// Returns the name of a client certificate, which is its first DNS name.
 fn name_of(certificate: &CertificateDer<'_>) -> Option<String> {
     let parsed = webpki::EndEntityCert::try_from(certificate).ok()?;
     parsed.valid_dns_names().next().map(str::to_owned)

@@ -1,7 +1,7 @@
-//! Connections through a protected listener: who gets in, and as whom.
+//! Tests which connections a TLS listener accepts, and under which client name.
 
-use node_env::Network;
-use node_env::real::{RealClock, TcpNetwork};
+use schema_env::Network;
+use schema_env::real::{RealClock, TcpNetwork};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
@@ -53,7 +53,7 @@ impl Site {
     }
 }
 
-/// Echoes one connection, and tells who it was from.
+/// Echoes one connection and returns the authenticated client name.
 async fn serve_one(listener: Box<dyn Listener>) -> (io::Result<()>, Option<String>) {
     let stream = listener.accept().await.unwrap().detach().unwrap().attach().unwrap();
     let proven = stream.proven_name().unwrap();
@@ -84,7 +84,7 @@ async fn exchange(connector: &TlsConnector, address: &str, name: &str) -> io::Re
 }
 
 #[tokio::test]
-async fn a_certificate_says_who_it_is_and_is_wanted_where_it_is_required() {
+async fn client_certificate_identifies_the_client_and_can_be_required() {
     let site = Site::new();
     let tls = site.tls();
     for (clients, shown, is_in) in [
@@ -103,7 +103,7 @@ async fn a_certificate_says_who_it_is_and_is_wanted_where_it_is_required() {
 }
 
 #[tokio::test]
-async fn strangers_and_plain_text_get_nothing() {
+async fn untrusted_and_plaintext_clients_are_rejected() {
     let (site, stranger) = (Site::new(), Site::new());
     let tls = site.tls();
     let (listener, address) = listen(&tls, ClientCertificate::Optional).await;
@@ -116,7 +116,7 @@ async fn strangers_and_plain_text_get_nothing() {
         let mut stream = TcpNetwork.connect(&address).await.unwrap();
         stream.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
         let mut answer = Vec::new();
-        // A reset is an answer too.
+        // A connection reset is also acceptable.
         drop(stream.read_to_end(&mut answer).await);
         answer
     };
@@ -124,11 +124,11 @@ async fn strangers_and_plain_text_get_nothing() {
     assert!(served.0.is_err() && answer.len() < 16, "an alert at most");
 }
 
-/// What somebody says first who speaks nothing newer than TLS 1.`minor` (RFC 5246, 7.4.1.2).
+/// Returns the ClientHello of a client that supports at most TLS 1.`minor` (RFC 5246, 7.4.1.2).
 fn client_hello(minor: u8) -> Vec<u8> {
     let length = |bytes: &[u8]| u8::try_from(bytes.len()).unwrap();
     let suites = [0xc0, 0x2b, 0xc0, 0x2f, 0xc0, 0x13];
-    // Groups, signatures and point formats that any server takes.
+    // Groups, signature algorithms and point formats that any server accepts.
     let extensions = [
         &[0x00, 0x0a, 0, 4, 0, 2, 0x00, 0x1d][..],
         &[0x00, 0x0d, 0, 6, 0, 4, 0x04, 0x03, 0x08, 0x04],
@@ -149,7 +149,7 @@ fn client_hello(minor: u8) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn nobody_is_talked_down_to_tls_1_1() {
+async fn downgrade_to_tls_1_1_is_rejected() {
     for (minor, wanted) in [(1, [0x15, 2, 70]), (2, [0x16, 2, 0])] {
         let (listener, address) = listen(&Site::new().tls(), ClientCertificate::Optional).await;
         let greeting = async {
@@ -161,13 +161,13 @@ async fn nobody_is_talked_down_to_tls_1_1() {
         };
         let (served, answer) = tokio::join!(serve_one(listener), greeting);
         assert!(served.0.is_err(), "nobody finished a handshake");
-        // A fatal alert, protocol_version (70); or the server's hello.
+        // Expect either a fatal protocol_version alert (70) or the ServerHello.
         assert_eq!([answer[0], answer[5], answer[6]], wanted, "TLS 1.{minor}: {answer:?}");
     }
 }
 
 #[tokio::test]
-async fn a_new_certificate_counts_without_a_restart() {
+async fn new_certificate_takes_effect_without_a_restart() {
     let site = Site::new();
     let tls = site.tls();
     let connector = site.client(None);

@@ -1,6 +1,6 @@
-//! Tokens: sessions of this site, and those of identity providers (RFC 7519). Which algorithm
-//! counts is said by the key, never by the token, so that neither `none` nor another family gets
-//! through.
+//! JSON Web Tokens (<https://www.rfc-editor.org/rfc/rfc7519>): this site's session tokens and those
+//! of identity providers. The key determines the accepted algorithms, never the token, which
+//! prevents `none` and algorithm confusion attacks.
 
 use actors_core::Grant;
 use jsonwebtoken::jwk::{Jwk, JwkSet};
@@ -9,39 +9,38 @@ use schema_types::ids::TenantId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::claims;
-use crate::directory::{Provider, SigningClient, record_key, tenant_or};
+use crate::defaults::tenant_or;
+use crate::directory::{Provider, SigningClient, record_key};
 use crate::keys::may_sign;
+use crate::lifetimes::{ASSERTION_SECONDS_MAX, SESSION_SECONDS_MAX};
 use crate::refusal::Refusal;
-use crate::scope;
-use crate::security::{AppContext, SESSION_SECONDS_MAX};
+use crate::{claims, scope};
 
-/// `kid` of tokens of this site.
+/// The `kid` of this site's tokens.
 const SESSION_KEY_ID: &str = "medulla-session";
-/// `iss` and `aud` of tokens of this site.
+/// The `iss` and `aud` of this site's tokens.
 const SESSION_ISSUER: &str = "medulla";
-/// `aud` of the tokens of SMART apps. Nodes of earlier releases reject it.
+/// The `aud` of SMART app tokens. Nodes on earlier releases reject it.
 pub(crate) const APP_AUDIENCE: &str = "medulla-app";
-/// Longest token, bytes (LIM-1).
+/// The maximum length of a token, in bytes (LIM-1).
 const TOKEN_BYTES_MAX: usize = 16 * 1024;
-/// Clocks may differ by so much, seconds.
+/// The tolerated clock skew, in seconds.
 pub(crate) const LEEWAY_SECONDS: u64 = 30;
-/// Longest life of an assertion (RFC 7523 leaves it to us; SMART wants five minutes), seconds.
-pub(crate) const ASSERTION_SECONDS_MAX: u64 = 300;
 
-/// A session as its token tells it.
+/// The claims of a session token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SessionClaims {
     pub(crate) iss: String,
     pub(crate) aud: String,
-    /// Who.
+    /// The principal.
     pub(crate) sub: String,
-    /// Names the session; stays the same when the token is renewed.
+    /// The session id, which does not change when the token is renewed.
     pub(crate) sid: String,
-    /// Seconds since 1970: from when, and until when unless renewed.
+    /// The issue time, in seconds since the Unix epoch. `exp` is the expiry time unless the token
+    /// is renewed.
     pub(crate) iat: u64,
     pub(crate) exp: u64,
-    /// Until when it can be renewed.
+    /// The time until which the token can be renewed.
     pub(crate) end: u64,
     pub(crate) grant: Grant,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -50,7 +49,7 @@ pub(crate) struct SessionClaims {
     pub(crate) app: Option<AppContext>,
 }
 
-/// What a provider's token says that matters here.
+/// The verified content of a provider's token or a client assertion.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ProviderToken {
     pub(crate) subject: String,
@@ -85,7 +84,7 @@ impl SessionClaims {
     }
 }
 
-/// Whether a token says that it is one of this site. Proves nothing.
+/// Returns whether a token's header marks it as this site's. Does not verify the token.
 pub(crate) fn is_session(token: &str) -> Result<bool, Refusal> {
     if token.len() > TOKEN_BYTES_MAX {
         return Err(Refusal::Token);
@@ -94,7 +93,8 @@ pub(crate) fn is_session(token: &str) -> Result<bool, Refusal> {
     Ok(header.kid.as_deref() == Some(SESSION_KEY_ID))
 }
 
-/// Times are judged by the node's clock, not by that of the library.
+/// Returns the validation settings. The library's time checks are disabled, because times are
+/// checked against the node's clock.
 fn validation(algorithms: Vec<Algorithm>) -> Validation {
     let mut wanted = Validation::default();
     wanted.algorithms = algorithms;
@@ -104,15 +104,16 @@ fn validation(algorithms: Vec<Algorithm>) -> Validation {
     wanted
 }
 
-/// Reads a token that one of these keys signed, for one of these audiences.
+/// Verifies a token that is signed by one of `keys` and addressed to one of `audiences`.
 pub(crate) fn read_signed(
     token: &str,
     keys: &JwkSet,
-    (issuer, audiences): (&str, &[&str]),
+    issuer: &str,
+    audiences: &[&str],
     now: u64,
 ) -> Result<ProviderToken, Refusal> {
     let header = jsonwebtoken::decode_header(token).map_err(|_| Refusal::Token)?;
-    // A key without a name may be the one.
+    // A key without a `kid` is also a candidate.
     let is_named = |key: &&Jwk| {
         header.kid.is_none() || key.common.key_id.is_none() || key.common.key_id == header.kid
     };
@@ -123,18 +124,21 @@ pub(crate) fn read_signed(
         wanted.set_issuer(&[issuer]);
         wanted.set_audience(audiences);
         if let Ok(read) = jsonwebtoken::decode::<Map<String, Value>>(token, &decoding, &wanted) {
-            return timely(read.claims, now);
+            return validate_times_and_subject(read.claims, now);
         }
     }
     Err(Refusal::Token)
 }
 
-/// A time of RFC 7519, which may have parts of a second.
+/// Parses an RFC 7519 NumericDate, truncating fractional seconds.
 fn seconds(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.to_string().split_once('.')?.0.parse().ok())
 }
 
-fn timely(claims: Map<String, Value>, now: u64) -> Result<ProviderToken, Refusal> {
+fn validate_times_and_subject(
+    claims: Map<String, Value>,
+    now: u64,
+) -> Result<ProviderToken, Refusal> {
     let text = |name: &str| claims.get(name).and_then(Value::as_str).map(str::to_owned);
     let expires_at = claims.get("exp").and_then(seconds).ok_or(Refusal::Token)?;
     let begins_at = claims.get("nbf").and_then(seconds).unwrap_or(0);
@@ -144,14 +148,15 @@ fn timely(claims: Map<String, Value>, now: u64) -> Result<ProviderToken, Refusal
     if begins_at > now + LEEWAY_SECONDS {
         return Err(Refusal::Token);
     }
-    // A shared or nameless principal is nobody in an audit log.
+    // Require a subject, because the audit log cannot attribute access to an unnamed or shared
+    // principal.
     let subject = text("sub").filter(|name| !name.trim().is_empty()).ok_or(Refusal::Token)?;
     Ok(ProviderToken { subject, token_id: text("jti"), expires_at, claims })
 }
 
 impl ProviderToken {
-    /// From when (0 where nothing says so) and until when the token counts: no longer than a
-    /// session of this site.
+    /// Returns the token's issue time (0 if unspecified) and expiry time. The lifetime is capped at
+    /// that of this site's sessions.
     pub(crate) fn lifetime(&self, now: u64) -> Result<(u64, u64), Refusal> {
         let issued_at = self.claims.get("iat").and_then(seconds);
         let earliest = self.expires_at.saturating_sub(SESSION_SECONDS_MAX);
@@ -165,24 +170,24 @@ impl ProviderToken {
 }
 
 impl Provider {
-    /// Reads an access token of the provider.
+    /// Verifies an access token of the provider.
     pub(crate) fn read(&self, token: &str, now: u64) -> Result<ProviderToken, Refusal> {
-        read_signed(token, &self.keys, (&self.issuer, &[&self.audience]), now)
+        read_signed(token, &self.keys, &self.issuer, &[&self.audience], now)
     }
 
-    /// The `fhirUser` claim of SMART.
+    /// Returns the SMART `fhirUser` claim.
     pub(crate) fn fhir_user(&self, claims: &Map<String, Value>) -> Option<String> {
         claims::words(claims, &self.fhir_user_claim).into_iter().next()
     }
 
-    /// The id in a `fhirUser` claim that names a Practitioner or PractitionerRole.
+    /// Returns the id in a `fhirUser` claim that references a Practitioner or PractitionerRole.
     fn practitioner(&self, claims: &Map<String, Value>) -> Option<String> {
         let user = self.fhir_user(claims)?;
         let is_type = |segment: &&str| matches!(*segment, "Practitioner" | "PractitionerRole");
         user.split('/').skip_while(|segment| !is_type(segment)).nth(1).map(str::to_owned)
     }
 
-    /// What the token's claims amount to.
+    /// Builds a grant from a token's claims.
     pub(crate) fn grant(&self, claims: &Map<String, Value>, home: &TenantId) -> Grant {
         let words = |name: &str| claims::words(claims, name);
         let scopes = [words("scope"), words("scp")].concat().join(" ");
@@ -201,31 +206,33 @@ impl Provider {
 }
 
 impl SigningClient {
-    /// Reads an assertion by which the client asks for a token (RFC 7523 section 3), addressed to
-    /// one of these audiences.
+    /// Verifies an assertion with which the client requests a token (RFC 7523 section 3). It must
+    /// be addressed to one of `audiences`.
     pub(crate) fn read(
         &self,
         assertion: &str,
         audiences: &[&str],
         now: u64,
     ) -> Result<ProviderToken, Refusal> {
-        read_assertion(assertion, (&self.id, &self.keys, &self.keys_url), audiences, now)
+        read_assertion(assertion, &self.id, &self.keys, &self.keys_url, audiences, now)
     }
 }
 
-/// Reads an assertion of the client or app with this id and these keys.
+/// Verifies an assertion of the client or app with the given id and keys.
 pub(crate) fn read_assertion(
     assertion: &str,
-    (id, keys, keys_url): (&str, &JwkSet, &str),
+    id: &str,
+    keys: &JwkSet,
+    keys_url: &str,
     audiences: &[&str],
     now: u64,
 ) -> Result<ProviderToken, Refusal> {
     let header = jsonwebtoken::decode_header(assertion).map_err(|_| Refusal::Token)?;
-    // SMART: keys come from where the client is known to keep them.
+    // SMART requires `jku` to match the client's registered key set URL.
     if header.jku.is_some_and(|url| url != keys_url) {
         return Err(Refusal::Token);
     }
-    let read = read_signed(assertion, keys, (id, audiences), now)?;
+    let read = read_signed(assertion, keys, id, audiences, now)?;
     if read.expires_at > now + ASSERTION_SECONDS_MAX + LEEWAY_SECONDS {
         return Err(Refusal::Lifetime);
     }
@@ -233,7 +240,7 @@ pub(crate) fn read_assertion(
     if is_own { Ok(read) } else { Err(Refusal::Token) }
 }
 
-/// The client that an assertion says to be from. Proves nothing.
+/// Returns the client id that an assertion claims. Does not verify the assertion.
 pub(crate) fn claimed_client(assertion: &str) -> Result<String, Refusal> {
     if assertion.len() > TOKEN_BYTES_MAX {
         return Err(Refusal::Token);
@@ -241,4 +248,21 @@ pub(crate) fn claimed_client(assertion: &str) -> Result<String, Refusal> {
     let read = jsonwebtoken::dangerous::insecure_decode::<Map<String, Value>>(assertion);
     let claims = read.map_err(|_| Refusal::Token)?.claims;
     claims.get("iss").and_then(Value::as_str).map(str::to_owned).ok_or(Refusal::Token)
+}
+
+/// The claims that an app's access token contains in addition to its user's grant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppContext {
+    /// The app's `client_id`.
+    pub client_id: String,
+    /// The purpose of use of all of the app's requests.
+    pub purpose: String,
+    /// The granted scopes that give no access to data. The other scopes are in the grant.
+    pub scopes: Vec<String>,
+    /// Whether the app was given the patient of the grant as launch context.
+    pub has_patient: bool,
+    /// The issuer of the app's ID tokens.
+    pub issuer: String,
+    /// The user's session. The app's access ends with it. `None` for `offline_access`.
+    pub user_session: Option<String>,
 }

@@ -1,5 +1,5 @@
-//! Processes beside this one: a node that can be killed, a writer that can be cut off. They are
-//! killed when their handle is dropped.
+//! Child processes, such as a node or a writer that a benchmark kills. They are killed when their
+//! handle is dropped.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
@@ -8,23 +8,23 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_env::Clock;
+use schema_env::Clock;
 
 use crate::error::BenchError;
 use crate::http::{self, Connection};
 
-/// Time that a process may take until it says its line, seconds.
+/// The timeout for a process to print its next line, in seconds.
 const LINE_SECONDS_MAX: u64 = 3_600;
-/// Bytes of that line.
+/// The maximum length of an output line, in bytes.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
-/// Tries to get an answer from a node that starts, each a millisecond apart.
+/// The maximum number of attempts, one millisecond apart, to get a response from a starting node.
 const READY_TRIES_MAX: u32 = 120_000;
 
-/// A process beside this one.
+/// A child process.
 pub struct Process {
     child: Child,
     output: Option<BufReader<ChildStdout>>,
-    /// When it was started, by the clock's monotonic reading.
+    /// The start time on the monotonic clock.
     pub started_at: u64,
 }
 
@@ -38,7 +38,7 @@ impl Process {
     /// Starts a program with arguments.
     ///
     /// # Errors
-    /// [`BenchError::Outside`].
+    /// Returns [`BenchError::Outside`] if the program cannot be started.
     pub fn start(
         program: &Path,
         arguments: &[String],
@@ -62,19 +62,19 @@ impl Process {
         self.child.id()
     }
 
-    /// SIGKILL, and waits for the end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
-        // It may have ended by itself.
+        // The process may already have exited.
         drop(self.child.kill());
         drop(self.child.wait());
     }
 
-    /// Waits until it ended by itself.
+    /// Waits for the process to exit by itself.
     ///
     /// # Errors
-    /// [`BenchError::Outside`] when it failed.
+    /// Returns [`BenchError::Outside`] if the process failed.
     pub async fn ended(&mut self) -> Result<(), BenchError> {
-        // Its output closes when it ends.
+        // Its output closes when it exits.
         while self.line().await.is_ok() {}
         match self.child.wait() {
             Ok(status) if status.success() => Ok(()),
@@ -83,13 +83,13 @@ impl Process {
         }
     }
 
-    /// The next line that it prints.
+    /// Reads the next line that the process prints.
     ///
     /// # Errors
-    /// [`BenchError::Outside`] when it ended or says nothing.
+    /// Returns [`BenchError::Outside`] if the process exits or prints nothing before the timeout.
     pub async fn line(&mut self) -> Result<String, BenchError> {
         let failed = |reason: &str| BenchError::outside("child process", reason);
-        let mut output = self.output.take().ok_or_else(|| failed("its output is gone"))?;
+        let mut output = self.output.take().ok_or_else(|| failed("its output is closed"))?;
         let reading = tokio::task::spawn_blocking(move || {
             let mut line = String::new();
             let result = (&mut output).take(LINE_BYTES_MAX).read_line(&mut line);
@@ -98,30 +98,30 @@ impl Process {
         let patience = Duration::from_secs(LINE_SECONDS_MAX);
         let read = tokio::time::timeout(patience, reading).await;
         let (output, line) = read
-            .map_err(|_| failed("it says nothing"))?
+            .map_err(|_| failed("timed out waiting for output"))?
             .map_err(|error| BenchError::outside("child process", error))?;
         self.output = Some(output);
         let line = line.map_err(|error| BenchError::outside("child process", error))?;
-        if line.is_empty() { Err(failed("it ended")) } else { Ok(line.trim_end().to_owned()) }
+        if line.is_empty() { Err(failed("it exited")) } else { Ok(line.trim_end().to_owned()) }
     }
 }
 
-/// A node in a process of its own.
+/// A node that runs as a child process.
 pub struct ServedNode {
     /// The process.
     pub process: Process,
-    /// Where it listens, by the name of the protocol.
+    /// The listen addresses, by protocol name.
     pub addresses: BTreeMap<String, String>,
-    /// Time from process start until it says that it is ready, microseconds.
+    /// The time from process start until the node reported ready, in microseconds.
     pub ready_micros: u64,
 }
 
 impl ServedNode {
-    /// Starts `serve` on a data directory and waits until `/ready` says so. `addresses` of an
-    /// earlier node are taken again.
+    /// Starts `serve` on a data directory and waits until `/ready` succeeds. The `addresses` of an
+    /// earlier node are reused.
     ///
     /// # Errors
-    /// [`BenchError::Outside`].
+    /// Returns [`BenchError::Outside`] if the node does not start or become ready.
     pub async fn start(
         program: &Path,
         data: &Path,
@@ -139,27 +139,29 @@ impl ServedNode {
         let words = line.split_whitespace().filter_map(|word| word.split_once('='));
         let addresses = words.map(|(name, at)| (name.to_owned(), at.to_owned())).collect();
         let mut node = Self { process, addresses, ready_micros: 0 };
-        node.answer("/ready").await?;
+        node.get_until_ok("/ready").await?;
         node.ready_micros = clock.monotonic_micros().saturating_sub(node.process.started_at);
         Ok(node)
     }
 
-    /// An address.
+    /// Returns the listen address for a protocol.
     ///
     /// # Errors
-    /// [`BenchError::Outside`] when it does not listen there.
+    /// Returns [`BenchError::Outside`] if the node has no such listener.
     pub fn address(&self, name: &str) -> Result<&str, BenchError> {
         let address = self.addresses.get(name).map(String::as_str);
-        address.ok_or_else(|| BenchError::outside("child process", "it does not listen"))
+        address.ok_or_else(|| {
+            BenchError::outside("child process", "it has no listener for this protocol")
+        })
     }
 
-    /// Asks until the answer is 200; gives the body.
+    /// Retries a GET request until the status is 200, and returns the body.
     ///
     /// # Errors
-    /// [`BenchError::Outside`] when it never is.
-    pub async fn answer(&self, path: &str) -> Result<Vec<u8>, BenchError> {
+    /// Returns [`BenchError::Outside`] if no attempt succeeds.
+    pub async fn get_until_ok(&self, path: &str) -> Result<Vec<u8>, BenchError> {
         let address = self.address("http")?;
-        let mut last = "no answer".to_owned();
+        let mut last = "no response".to_owned();
         for _ in 0..READY_TRIES_MAX {
             let work = async { Connection::open(address).await?.exchange(&http::get(path)).await };
             match work.await {

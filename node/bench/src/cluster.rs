@@ -1,5 +1,6 @@
-//! Several nodes in this process over one served store: `remote`, what a call costs that goes
-//! through another node, and `rebalance`, how long shards take to spread when nodes come and go.
+//! Cluster benchmarks with several in-process nodes on one remote store. `remote` measures the cost
+//! of forwarding a call through another node. `rebalance` measures the time to redistribute shards
+//! when nodes join and leave.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
@@ -7,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors_store::Store;
-use node_app::cluster::{ClusterConfig, JoinWithin, Membership};
+use node_app::cluster::{ClusterConfig, InProcessJoin, Membership};
 use node_app::{Node, NodeConfig, StoreConfig, assemble};
-use node_ingest::gateway::Gateway;
-use node_ingest::operations::{ClusterOperation, ClusterOperations};
+use node_gateway::cluster_operations::{ClusterOperation, ClusterOperations};
+use node_gateway::context::Gateway;
 use node_store_embedded::{EmbeddedStore, Options};
 use node_store_remote::{RemoteServer, ServedStore, ServerConfig};
 use schema_api::cluster;
@@ -25,13 +26,13 @@ use crate::prepare;
 use crate::process::Process;
 use crate::report::{Report, as_float, ratio, rounded};
 
-/// How long the nodes may take to spread their shards, seconds.
+/// The timeout for shards to be redistributed, in seconds.
 const SETTLE_SECONDS_MAX: u64 = 60;
-/// How often they are looked at, milliseconds.
-const LOOK_MS: u64 = 20;
-/// Callers at once, one figure for each.
+/// The interval between polls of the shard distribution, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 20;
+/// The numbers of concurrent callers. Each is measured separately.
 const OUTSTANDING: [usize; 2] = [1, 64];
-/// Nodes, step by step.
+/// The successive cluster sizes.
 const SIZES: [usize; 5] = [1, 3, 5, 3, 1];
 
 /// The nodes and their store.
@@ -61,7 +62,8 @@ async fn serve(world: &World, data: &Path) -> Result<RemoteServer, BenchError> {
     let served = ServedStore::new(Arc::new(store) as Arc<dyn Store>);
     let listening = RemoteServer::listen(
         served,
-        (&*world.environment.network, "127.0.0.1:0"),
+        &*world.environment.network,
+        "127.0.0.1:0",
         ServerConfig::default(),
     );
     listening.await.map_err(|error| outside(&error))
@@ -85,7 +87,7 @@ impl Nodes {
         let store = store.ok_or_else(|| BenchError::outside("served store", "no address"))?;
         let membership = match self.nodes.first().and_then(Node::operations) {
             None => Membership::Form,
-            Some(first) => Membership::Join(Arc::new(JoinWithin(first))),
+            Some(first) => Membership::Join(Arc::new(InProcessJoin(first))),
         };
         let mut config = NodeConfig::new(self.folder.data().join(&name));
         config.store = StoreConfig::Remote { address: store.to_string() };
@@ -95,7 +97,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Ends the node that came last, as an operator does for good.
+    /// Stops the most recently added node, as when an operator removes it permanently.
     async fn remove(&mut self) -> Result<(), BenchError> {
         if let Some(last) = self.nodes.pop() {
             last.stop().await;
@@ -108,11 +110,11 @@ impl Nodes {
         first.ok_or_else(|| BenchError::outside("cluster", "no node"))
     }
 
-    /// Waits until the shards of the nodes that are up are as `is_so` wants them.
+    /// Waits until the shard counts of the running nodes satisfy `is_so`.
     async fn until(&self, is_so: impl Fn(&[usize]) -> bool) -> Result<(), BenchError> {
         let operations = self.operations()?;
         let unread = |error| BenchError::outside("cluster", error);
-        for _ in 0..SETTLE_SECONDS_MAX * 1_000 / LOOK_MS {
+        for _ in 0..SETTLE_SECONDS_MAX * 1_000 / POLL_INTERVAL_MS {
             let nodes: Vec<cluster::Node> =
                 serde_json::from_value(operations.nodes().into()).map_err(unread)?;
             let up = nodes.iter().filter(|node| node.state.as_deref() == Some("up"));
@@ -123,9 +125,9 @@ impl Nodes {
             if is_open && !shards.is_empty() && is_so(&counts) {
                 return Ok(());
             }
-            tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
+            tokio::time::sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
-        Err(BenchError::outside("cluster", "the shards did not spread in time"))
+        Err(BenchError::outside("cluster", "the shards were not redistributed in time"))
     }
 
     async fn stop(mut self) -> Result<(), BenchError> {
@@ -137,21 +139,21 @@ impl Nodes {
     }
 }
 
-/// Calls at the owner against the same calls through another node, for 1 and 64 callers.
+/// Compares calls at the owner with the same calls through another node, for 1 and 64 callers.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the cluster cannot be set up.
 pub async fn remote(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let nodes = Nodes::start(world, plan, 2).await?;
     nodes.until(|counts| counts.len() == 2).await?;
-    // The first node has no shards from here on: all that it is asked goes to the second.
+    // Drain the first node, so that it forwards every request to the second.
     let drain = ClusterOperation::Drain { node: "n1".to_owned(), is_for_good: true };
     let operations = nodes.operations()?;
     let drained = operations.operate(drain).await;
     drained.map_err(|error| BenchError::outside("drain", error.message))?;
     nodes.until(|counts| counts.len() == 1).await?;
     let [through, owner] = &nodes.nodes[..] else {
-        return Err(BenchError::outside("cluster", "not two nodes"));
+        return Err(BenchError::outside("cluster", "expected two nodes"));
     };
     prepare::patients(owner.gateway(), plan.patients).await?;
     let mut report = Report::new("remote");
@@ -162,7 +164,7 @@ pub async fn remote(world: &World, plan: &Plan) -> Result<Report, BenchError> {
         for what in ["observe", "read"] {
             for (way, node) in [("local", owner), ("remote", through)] {
                 let (figures, operations) =
-                    measure(world, plan, (what, outstanding), node.gateway()).await;
+                    measure(world, plan, what, outstanding, node.gateway()).await;
                 operations_total += operations;
                 report.set(&format!("{what}_{outstanding}_{way}"), figures);
             }
@@ -176,7 +178,8 @@ pub async fn remote(world: &World, plan: &Plan) -> Result<Report, BenchError> {
 async fn measure(
     world: &World,
     plan: &Plan,
-    (what, outstanding): (&str, usize),
+    what: &str,
+    outstanding: usize,
     gateway: &Gateway,
 ) -> (Value, u64) {
     let crowd = Crowd {
@@ -207,10 +210,11 @@ async fn measure(
     (figures, operations)
 }
 
-/// From one node to three, to five and back: how long until every node has its share.
+/// Scales from one node to three, to five and back, and measures the time until the shards are
+/// evenly distributed.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if a node does not start or the shards are not redistributed in time.
 pub async fn rebalance(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let clock = &world.environment.clock;
     let mut nodes = Nodes::start(world, plan, 1).await?;
@@ -240,7 +244,7 @@ pub async fn rebalance(world: &World, plan: &Plan) -> Result<Report, BenchError>
     Ok(report)
 }
 
-/// No node has two shards more than another.
+/// Returns whether the nodes' shard counts differ by at most one.
 fn is_even(counts: &[usize]) -> bool {
     let most = counts.iter().max().copied().unwrap_or(0);
     most.saturating_sub(counts.iter().min().copied().unwrap_or(0)) <= 1

@@ -1,5 +1,5 @@
-//! What a node does that starts on data: `recovery` after it was killed in the middle of writing,
-//! and `memory`: what a sleeping patient and a woken one cost, and how long waking takes.
+//! Cold-start benchmarks. `recovery` measures the restart of a node that was killed while writing.
+//! `memory` measures the memory per passivated and per active patient, and the activation time.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,23 +12,25 @@ use crate::error::BenchError;
 use crate::histogram::Observed;
 use crate::http::{self, Connection};
 use crate::node::Folder;
-use crate::people::patient_key;
+use crate::patient_commands::patient_key;
 use crate::plan::{Plan, World};
 use crate::process;
 use crate::report::{Report, as_float, ratio, rounded};
 
-/// Patients that are woken to see what one costs.
-const WOKEN_MAX: u64 = 20_000;
-/// A node is quiet when nothing changed in this time, milliseconds.
+/// The maximum number of patients activated to measure the memory per patient.
+const ACTIVATED_MAX: u64 = 20_000;
+/// The time without changes after which a node is considered idle, in milliseconds.
 const QUIET_MS: u64 = 1_000;
-/// Looks at a node that does not become quiet.
-const LOOKS_MAX: u32 = 120;
+/// The maximum number of polls while waiting for a node to become idle.
+const POLLS_MAX: u32 = 120;
 
-/// Makes data in a process of its own, which is still running when this returns and `hold` is
-/// set, and gone otherwise. Gives what the process said.
+/// Generates data in a child process and returns the process with its report. The process is still
+/// running on return if `hold` is set, and has exited otherwise.
 pub(crate) async fn prepare(
     world: &World,
-    (data, patients, events): (&Path, u64, u64),
+    data: &Path,
+    patients: u64,
+    events: u64,
     hold: bool,
 ) -> Result<(Process, Value), BenchError> {
     let numbers = (patients.to_string(), events.to_string(), data.display().to_string());
@@ -48,9 +50,9 @@ pub(crate) async fn prepare(
     Ok((process, said))
 }
 
-/// Time from process start until a patient was answered, microseconds.
-async fn first_answer(world: &World, node: &ServedNode) -> Result<u64, BenchError> {
-    node.answer(&format!("/api/v1/patients/{}", patient_key(0))).await?;
+/// Returns the time from process start to the first successful patient read, in microseconds.
+async fn time_to_first_response(world: &World, node: &ServedNode) -> Result<u64, BenchError> {
+    node.get_until_ok(&format!("/api/v1/patients/{}", patient_key(0))).await?;
     Ok(world.environment.clock.monotonic_micros().saturating_sub(node.process.started_at))
 }
 
@@ -58,18 +60,18 @@ fn seconds(micros: u64) -> Value {
     rounded(as_float(micros) / 1e6)
 }
 
-/// Writes events, kills the writer, and measures how long a node takes to come back.
+/// Writes events, kills the writer, and measures how long a node takes to recover.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the data cannot be prepared or the node does not start.
 pub async fn recovery(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let folder = Folder::named_or_temporary(plan.data.as_ref())?;
     let what = (folder.data(), plan.patients, plan.events);
-    let (mut writer, said) = prepare(world, (&what.0, what.1, what.2), true).await?;
+    let (mut writer, said) = prepare(world, &what.0, what.1, what.2, true).await?;
     writer.kill();
     let none = BTreeMap::new();
     let node = ServedNode::start(&world.medulla, &what.0, &world.environment.clock, &none).await?;
-    let answered = first_answer(world, &node).await?;
+    let answered = time_to_first_response(world, &node).await?;
     let mut report = Report::new("recovery");
     report.set("nodes", 1);
     report.set("patients", plan.patients);
@@ -83,27 +85,28 @@ pub async fn recovery(world: &World, plan: &Plan) -> Result<Report, BenchError> 
     Ok(report)
 }
 
-/// Measures memory of sleeping and of woken patients, and how long waking takes.
+/// Measures the memory of passivated and active patients, and the activation time.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the data cannot be prepared or the node fails.
 pub async fn memory(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let (clock, none) = (&world.environment.clock, BTreeMap::new());
     let folder = Folder::named_or_temporary(plan.data.as_ref())?;
     let data = folder.data();
-    prepare(world, (&data, plan.patients, 0), false).await?;
+    prepare(world, &data, plan.patients, 0, false).await?;
     let empty = Folder::temporary()?;
     let node = ServedNode::start(&world.medulla, &empty.data(), clock, &none).await?;
     let without = quiet_bytes(&node).await?;
     drop(node);
     let node = ServedNode::start(&world.medulla, &data, clock, &none).await?;
-    let answered = first_answer(world, &node).await?;
+    let answered = time_to_first_response(world, &node).await?;
     let asleep = quiet_bytes(&node).await?;
     let before = (metric(&node, ACTIVATED).await?, metric(&node, OVERLAY).await?);
-    let woken = wake(world, &node, plan.patients.min(WOKEN_MAX)).await?;
+    let woken = wake(world, &node, plan.patients.min(ACTIVATED_MAX)).await?;
     let awake = quiet_bytes(&node).await?;
     let count = metric(&node, ACTIVATED).await?.saturating_sub(before.0);
-    // Each look left an audit record, which is in memory until the next checkpoint.
+    // Subtract the audit records: each read added one, and it remains in memory until the next
+    // checkpoint.
     let records = metric(&node, OVERLAY).await?.saturating_sub(before.1);
     let grown = awake.saturating_sub(asleep).saturating_sub(records);
     let mut report = Report::new("memory");
@@ -125,11 +128,11 @@ const ACTIVATED: &str = "medulla_runtime_entities_activated_total";
 const COMMITTED: &str = "medulla_runtime_units_committed_total";
 const OVERLAY: &str = "medulla_store_overlay_bytes";
 
-/// Memory once the node has done what was left to do: messages to deliver, a checkpoint of what
-/// recovery found.
+/// Returns the node's memory use once it has finished its background work, such as message delivery
+/// and the checkpoint after recovery.
 async fn quiet_bytes(node: &ServedNode) -> Result<u64, BenchError> {
     let mut before = None;
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         tokio::time::sleep(Duration::from_millis(QUIET_MS)).await;
         let now = Some((metric(node, COMMITTED).await?, metric(node, OVERLAY).await?));
         if now == before {
@@ -140,7 +143,8 @@ async fn quiet_bytes(node: &ServedNode) -> Result<u64, BenchError> {
     Ok(process::Process::Other(node.process.id()).memory_bytes())
 }
 
-/// Asks for patients that sleep, one after the other; the first was asked for before.
+/// Activates passivated patients by reading them one at a time. Skips the first, which was read
+/// earlier.
 async fn wake(world: &World, node: &ServedNode, until: u64) -> Result<(Observed, u64), BenchError> {
     let failed = |error: std::io::Error| BenchError::outside("node", error);
     let clock = &world.environment.clock;
@@ -159,9 +163,9 @@ async fn wake(world: &World, node: &ServedNode, until: u64) -> Result<(Observed,
     Ok((observed, clock.monotonic_micros().saturating_sub(began)))
 }
 
-/// A counter of a node, 0 when it has none of that name.
+/// Returns the value of a node's metric, or 0 if it has no metric of that name.
 async fn metric(node: &ServedNode, name: &str) -> Result<u64, BenchError> {
-    let body = node.answer("/metrics").await?;
+    let body = node.get_until_ok("/metrics").await?;
     Ok(metric_in(&String::from_utf8_lossy(&body), name).unwrap_or(0))
 }
 
@@ -175,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metrics_are_found_by_their_whole_name() {
+    fn metrics_are_matched_by_their_full_name() {
         let text = "# TYPE a counter\na_total_more 7\na_total 12\n";
         assert_eq!(metric_in(text, "a_total"), Some(12));
         assert_eq!(metric_in(text, "a"), None);

@@ -1,6 +1,6 @@
-//! `console`: what pages cost while vital signs come in: their size, how long the server needs with
-//! a hundred of them open, how soon a new value is in an open chart, and how much of a processor a
-//! thousand open pages take beside none.
+//! The `console` benchmark. While vital signs are being ingested, it measures page size, response
+//! time with a hundred open pages, the delay until a new value appears in an open chart, and the
+//! additional CPU use of a thousand open pages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat};
-use node_env::Clock;
+use schema_env::Clock;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
@@ -19,18 +19,18 @@ use crate::error::BenchError;
 use crate::histogram::Observed;
 use crate::http::{self, Connection};
 use crate::node::Folder;
-use crate::people::patient_key;
+use crate::patient_commands::patient_key;
 use crate::plan::{Plan, World};
 use crate::process::Process;
 use crate::report::{Report, as_float, rounded};
 
-/// Open pages while the time of pages is measured.
+/// The number of open pages while response times are measured.
 const VIEWERS: u64 = 100;
-/// Open pages while their cost is measured.
+/// The number of open pages while CPU use is measured.
 const OPEN_PAGES: u64 = 1_000;
-/// Vital signs that come in each second.
+/// The number of vital signs sent per second.
 const VITALS_A_SECOND: u64 = 10;
-/// Pages that are asked for, as somebody who goes round does.
+/// The pages that are requested in rotation.
 const PAGES: [&str; 8] = [
     "/console/",
     "/console/wards",
@@ -41,20 +41,20 @@ const PAGES: [&str; 8] = [
     "/console/nodes",
     "/console/shards",
 ];
-/// New values that are waited for in an open chart.
+/// The number of new values whose delay to an open chart is measured.
 const CHANGES: u64 = 20;
-/// The longest wait for one.
+/// The timeout for a new value to appear, in seconds.
 const CHANGE_SECONDS_MAX: u64 = 30;
 
-/// Measures the console of a node of its own.
+/// Starts a node and benchmarks its console.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the node does not start or a request fails.
 pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let clock = &world.environment.clock;
     let folder = Folder::named_or_temporary(plan.data.as_ref())?;
     let data = folder.data();
-    cold::prepare(world, (&data, plan.patients, 0), false).await?;
+    cold::prepare(world, &data, plan.patients, 0, false).await?;
     let node = ServedNode::start(&world.medulla, &data, clock, &BTreeMap::new()).await?;
     let site = Site {
         address: node.address("http")?.to_owned(),
@@ -69,7 +69,7 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     vitals.spawn(site.clone().send_vitals());
 
     let viewers = site.open(VIEWERS).await?;
-    let (pages, micros, bytes) = site.go_round(plan.measure_ms).await?;
+    let (pages, micros, bytes) = site.request_pages(plan.measure_ms).await?;
     report.set("live_viewers", VIEWERS);
     report.set_observed(&pages, micros);
     report.set("page_bytes_max", bytes);
@@ -80,7 +80,7 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
 
     let without = site.cores(plan.measure_ms).await;
     let open = site.open(OPEN_PAGES).await?;
-    // Those who come get the whole state first.
+    // Wait until the newly opened pages have received their full initial state.
     tokio::time::sleep(Duration::from_millis(plan.warm_up_ms.max(3_000))).await;
     let with = site.cores(plan.measure_ms).await;
     report.set("open_pages", OPEN_PAGES);
@@ -98,7 +98,7 @@ struct Site {
     process: Process,
 }
 
-/// Open pages; closed when this is dropped.
+/// A set of open pages, which are closed on drop.
 struct Viewers {
     events: Arc<AtomicU64>,
     _reading: JoinSet<()>,
@@ -109,13 +109,14 @@ fn outside(error: impl std::fmt::Display) -> BenchError {
 }
 
 impl Site {
-    /// Body temperatures of one patient after the other.
+    /// Sends body temperatures for each patient in turn.
     async fn send_vitals(self) {
         let mut connection = None;
         for turn in 0_u64.. {
             tokio::time::sleep(Duration::from_millis(1_000 / VITALS_A_SECOND)).await;
             let patient = turn % self.patients;
-            // A lost connection is opened again; what got lost with it is only load.
+            // A lost connection is reopened. Lost requests do not matter, because they only
+            // generate load.
             connection = self.record(connection, patient, 3_600 + turn % 250).await.ok();
         }
     }
@@ -148,7 +149,7 @@ impl Site {
         if answer.status == 201 { Ok(connection) } else { Err(outside(answer.code())) }
     }
 
-    /// The stream of a page.
+    /// Opens the live update stream of a page.
     async fn stream(&self, page: &str) -> Result<TcpStream, BenchError> {
         let mut stream = TcpStream::connect(&self.address).await.map_err(outside)?;
         let at = page.replace('?', "%3F").replace('&', "%26");
@@ -157,7 +158,7 @@ impl Site {
         Ok(stream)
     }
 
-    /// Opens pages: one in ten the overview, one in ten a ward, the others charts.
+    /// Opens `count` pages: 10% overviews, 10% wards and the rest patient charts.
     async fn open(&self, count: u64) -> Result<Viewers, BenchError> {
         let events = Arc::new(AtomicU64::new(0));
         let mut reading = JoinSet::new();
@@ -178,9 +179,9 @@ impl Site {
         Ok(Viewers { events, _reading: reading })
     }
 
-    /// Asks for one page after the other; gives also the greatest number of bytes of one with its
-    /// style and script.
-    async fn go_round(&self, measure_ms: u64) -> Result<(Observed, u64, usize), BenchError> {
+    /// Requests the pages in rotation. Also returns the size of the largest page, including its
+    /// style sheet and script, in bytes.
+    async fn request_pages(&self, measure_ms: u64) -> Result<(Observed, u64, usize), BenchError> {
         let mut connection = Connection::open(&self.address).await.map_err(outside)?;
         let first = connection.exchange(&http::get(PAGES[0])).await.map_err(outside)?;
         let text = String::from_utf8_lossy(&first.body).into_owned();
@@ -210,7 +211,7 @@ impl Site {
         Ok((observed, spent, bytes))
     }
 
-    /// How long new values take from being acknowledged until an open chart has them.
+    /// Measures the time from the acknowledgement of a new value until it appears in an open chart.
     async fn changes(&self) -> Result<Observed, BenchError> {
         let patient = self.patients - 1;
         let mut chart = self.stream(&format!("/console/patient/{}", patient_key(patient))).await?;
@@ -233,7 +234,7 @@ impl Site {
         if observed.operations == 0 { Err(outside("no value was shown")) } else { Ok(observed) }
     }
 
-    /// How many processors the node takes.
+    /// Measures the number of CPU cores that the node uses.
     async fn cores(&self, measure_ms: u64) -> f64 {
         let (began, used) = (self.clock.monotonic_micros(), self.process.cpu_micros());
         tokio::time::sleep(Duration::from_millis(measure_ms)).await;
@@ -242,7 +243,7 @@ impl Site {
     }
 }
 
-/// Reads until a text comes; `false` when the stream ends before.
+/// Reads until `text` appears. Returns `false` if the stream ends first.
 async fn until(stream: &mut TcpStream, text: &str) -> bool {
     let (mut piece, mut seen) = (vec![0; 16 * 1024], Vec::new());
     loop {

@@ -1,13 +1,13 @@
-//! What the node counted and the process used, sampled around a measurement.
+//! Node counters and process resource use, sampled before and after a measurement.
 
 use node_app::Node;
 
 use crate::process::Process;
 
-/// Counters at one moment.
+/// A snapshot of the counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// CPU time of this process, microseconds.
+    /// The CPU time of this process, in microseconds.
     pub cpu_micros: u64,
     /// Syncs of the store's log.
     pub fsyncs: u64,
@@ -15,20 +15,20 @@ pub struct Counters {
     pub log_bytes: u64,
     /// Batches that the committer committed.
     pub batches: u64,
-    /// Units in those batches.
+    /// The number of commit units in those batches.
     pub units: u64,
-    /// Rows that they wrote or cleared.
+    /// Rows that those batches wrote or cleared.
     pub rows: u64,
     /// Events written to journals.
     pub events: u64,
     /// Audit records written.
     pub audit_records: u64,
-    /// The store is not in this process: nothing is known of its syncs and bytes.
+    /// Whether the store is in another process, so that its syncs and bytes are unknown.
     pub store_is_elsewhere: bool,
 }
 
 impl Counters {
-    /// The counters of a node in this process.
+    /// Samples the counters of a node in this process.
     #[must_use]
     pub fn of(node: &Node) -> Self {
         let store = node.store_stats();
@@ -47,7 +47,7 @@ impl Counters {
         }
     }
 
-    /// What was added since `earlier`.
+    /// Returns the increments since `earlier`.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let added = |now: u64, then: u64| now.saturating_sub(then);

@@ -1,12 +1,12 @@
-//! A disk that only pretends to make things durable, to see what is left when the disk costs
-//! nothing. Everything else goes to the disk beneath.
+//! A disk wrapper that skips syncs, to measure performance without the cost of durability. All
+//! other operations are passed to the underlying disk.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::{DirectoryLock, Disk, DiskError, DiskFile, OpenMode};
+use schema_env::{DirectoryLock, Disk, DiskError, DiskFile, OpenMode};
 
-/// A disk whose syncs do nothing: a power cut loses whatever it likes.
+/// A disk whose syncs do nothing, so a power failure may lose any data.
 pub struct UnsyncedDisk(pub Arc<dyn Disk>);
 
 struct UnsyncedFile(Arc<dyn DiskFile>);

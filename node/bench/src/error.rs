@@ -1,29 +1,29 @@
-//! Why a measurement could not be made.
+//! The error type of the benchmarks.
 
 use actors_runtime::SubmitError;
 use node_app::NodeError;
 
-/// Why a measurement could not be made.
+/// An error that prevented a measurement.
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// The node does not start.
+    /// The node failed to start.
     #[error(transparent)]
     Node(#[from] NodeError),
     /// Patients could not be prepared.
     #[error("patients could not be prepared: {0}")]
     Submit(#[from] SubmitError),
-    /// A file or folder of the measurement itself.
+    /// A file, process or other resource that the benchmark needs has failed.
     #[error("{what}: {reason}")]
     Outside {
-        /// What was tried.
+        /// The resource or operation that failed.
         what: &'static str,
-        /// What the system said.
+        /// The underlying error message.
         reason: String,
     },
-    /// It ended without what was to be measured.
+    /// The run ended without producing the measurement.
     #[error("{0}")]
     Unfinished(String),
-    /// What was asked for is not possible.
+    /// The requested options are invalid.
     #[error("{0}")]
     Usage(String),
 }

@@ -1,12 +1,13 @@
-//! `failover` with one node: it is killed under load and started again on the same data. What
-//! counts is the time between the last answer before and the first one to a question asked after.
+//! The single-node `failover` benchmark. The node is killed under load and restarted on the same
+//! data. The result is the time between the last response before the kill and the first response to
+//! a request sent after it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use node_env::Clock;
+use schema_env::Clock;
 
 use crate::child::ServedNode;
 use crate::error::BenchError;
@@ -17,25 +18,25 @@ use crate::plan::{Plan, World};
 use crate::report::{Report, as_float, rounded};
 use crate::wire::MllpCaller;
 
-/// Time that a sender waits before it connects again, milliseconds.
+/// The delay before a sender reconnects, in milliseconds.
 const RETRY_MS: u64 = 2;
 
-/// When answers came.
+/// The time of the kill and of the responses around it.
 #[derive(Debug)]
-struct Seen {
+struct OutageTimes {
     last: AtomicU64,
     killed_at: AtomicU64,
     first_after: AtomicU64,
 }
 
-/// A sender that notes when it was answered and waits a little before it tries again.
-struct Watched {
+/// A sender that records its response times and pauses briefly after a failure.
+struct TimedSender {
     caller: MllpCaller,
     clock: Arc<dyn Clock>,
-    seen: Arc<Seen>,
+    seen: Arc<OutageTimes>,
 }
 
-impl Caller for Watched {
+impl Caller for TimedSender {
     async fn call(&mut self) -> Result<u32, String> {
         let asked_at = self.clock.monotonic_micros();
         let result = self.caller.call().await;
@@ -51,10 +52,10 @@ impl Caller for Watched {
     }
 }
 
-/// Measures how long nobody answers.
+/// Measures how long the node is unavailable.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the node does not start or restart.
 pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let clock = &world.environment.clock;
     let folder = Folder::named_or_temporary(plan.data.as_ref())?;
@@ -67,13 +68,14 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
         batch: 1,
         run: world.environment.rng.next_u64() >> 40,
     };
-    let seen = Arc::new(Seen {
+    let seen = Arc::new(OutageTimes {
         last: AtomicU64::new(0),
         killed_at: AtomicU64::new(u64::MAX),
         first_after: AtomicU64::new(u64::MAX),
     });
     let callers = MllpCaller::crowd(node.address("mllp")?, clock, &crowd, plan.results);
-    let watched = |caller| Watched { caller, clock: Arc::clone(clock), seen: Arc::clone(&seen) };
+    let watched =
+        |caller| TimedSender { caller, clock: Arc::clone(clock), seen: Arc::clone(&seen) };
     let callers = callers.into_iter().map(watched).collect();
     let span = plan.span();
     let load = load::run(callers, clock, Pace::Closed, span, || ());

@@ -1,22 +1,23 @@
-//! The goals for speed as a table, and `all`: every workload in turn, each figure beside
-//! its goal. A goal whose figure was not measured is not met.
+//! The table of performance goals, and the `all` workload, which runs every benchmark and compares
+//! each result with its goal. A goal without a measurement is not met.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::comparison::fhir;
+use crate::comparison::steady::{self, Steady};
 use crate::error::BenchError;
 use crate::plan::{Plan, World};
 use crate::report::{Report, rounded};
-use crate::steady::{self, Steady};
-use crate::{cold, console, failover, fhir, lake, overload, queries, security};
+use crate::{cold, console, failover, lake, overload, queries, security};
 
-/// Which way is better.
+/// The direction in which a value is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Better {
-    /// At least so much.
+    /// The goal is a minimum.
     More,
-    /// At most so much.
+    /// The goal is a maximum.
     Less,
 }
 
@@ -29,16 +30,16 @@ impl Better {
     }
 }
 
-/// One goal.
+/// A performance goal.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Goal {
-    /// The run that has the figure.
+    /// The name of the run that produces the value.
     pub run: &'static str,
-    /// The figure, as a path with points into the JSON object.
+    /// The dotted path of the value in the run's JSON object.
     pub figure: &'static str,
-    /// What is wanted.
+    /// The target value.
     pub wanted: f64,
-    /// Which way.
+    /// Whether higher or lower is better.
     pub better: Better,
 }
 
@@ -50,7 +51,7 @@ const fn most(run: &'static str, figure: &'static str, wanted: f64) -> Goal {
     Goal { run, figure, wanted, better: Better::Less }
 }
 
-/// Every goal, in the order of the table.
+/// All goals, in display order.
 pub const GOALS: [Goal; 42] = [
     least("observe 1024 in-process", "ops_per_second", 45_000.0),
     least("observe 1024 in-process", "ratios.rate_over_sqlite", 1.0),
@@ -96,28 +97,29 @@ pub const GOALS: [Goal; 42] = [
     most("console", "cores_of_open_pages", 0.5),
 ];
 
-/// A goal beside what was measured.
+/// A goal with its measured value.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Judged {
+pub struct GoalResult {
     /// The goal.
     pub goal: Goal,
-    /// The figure; `None` when it was not measured.
+    /// The measured value, or `None` if it was not measured.
     pub measured: Option<f64>,
-    /// How far the goal is exceeded: 1 is just met, below 1 is missed, whichever way is better.
+    /// The result relative to the goal, normalised so that higher is better: 1 is exactly met, and
+    /// below 1 is missed.
     pub ratio: Option<f64>,
 }
 
-impl Judged {
-    /// Whether the goal is met.
+impl GoalResult {
+    /// Returns whether the goal is met.
     #[must_use]
     pub fn is_met(&self) -> bool {
         self.ratio.is_some_and(|ratio| ratio >= 1.0)
     }
 }
 
-/// Puts goals beside figures of runs, by the runs' names.
+/// Compares goals with the results of runs, which are keyed by name.
 #[must_use]
-pub fn judge(goals: &[Goal], runs: &BTreeMap<String, Value>) -> Vec<Judged> {
+pub fn evaluate_goals(goals: &[Goal], runs: &BTreeMap<String, Value>) -> Vec<GoalResult> {
     let judged = |goal: &Goal| {
         let run = runs.get(goal.run);
         let figure =
@@ -127,30 +129,30 @@ pub fn judge(goals: &[Goal], runs: &BTreeMap<String, Value>) -> Vec<Judged> {
             Better::More => measured / goal.wanted,
             Better::Less => goal.wanted / measured.max(f64::MIN_POSITIVE),
         });
-        Judged { goal: *goal, measured, ratio }
+        GoalResult { goal: *goal, measured, ratio }
     };
     goals.iter().map(judged).collect()
 }
 
-/// Sizes of `all`.
+/// The workload sizes for `all`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
-    /// Time that counts in each run, milliseconds.
+    /// The measured time of each run, in milliseconds.
     pub measure_ms: u64,
-    /// Known patients of steady runs.
+    /// The number of existing patients in steady-state runs.
     pub patients: u64,
-    /// Known patients of memory and query.
+    /// The number of existing patients in the memory and query runs.
     pub known: u64,
-    /// Journal events of recovery.
+    /// The number of journal events in the recovery run.
     pub events: u64,
-    /// FHIR resources, first few and then many.
+    /// The small and the large number of FHIR resources.
     pub resources: [u64; 2],
-    /// Observations of the lake.
+    /// The number of observations in the lake.
     pub rows: u64,
 }
 
 impl Sizes {
-    /// What the goals speak of.
+    /// The sizes for which the goals are defined.
     pub const FULL: Self = Self {
         measure_ms: 10_000,
         patients: 10_000,
@@ -159,7 +161,7 @@ impl Sizes {
         resources: [10_000, 100_000],
         rows: 20_000_000,
     };
-    /// A tenth of that, in a few minutes.
+    /// About a tenth of the full sizes, which runs in a few minutes.
     pub const QUICK: Self = Self {
         measure_ms: 3_000,
         patients: 10_000,
@@ -170,16 +172,16 @@ impl Sizes {
     };
 }
 
-/// What `all` found.
+/// The results of `all`.
 pub struct All {
-    /// Each goal beside its figure.
-    pub judged: Vec<Judged>,
-    /// Each run's object, by name; a run that failed has `error`.
+    /// Each goal with its measured value.
+    pub judged: Vec<GoalResult>,
+    /// The JSON result of each run, by name. A failed run has an `error` field.
     pub runs: BTreeMap<String, Value>,
 }
 
 impl All {
-    /// As one object.
+    /// Converts the results to one JSON object.
     #[must_use]
     pub fn into_value(self) -> Value {
         let goals = self.judged.iter().map(|judged| {
@@ -205,8 +207,8 @@ impl All {
     }
 }
 
-/// Runs everything; `progress` is told the name of each run before it starts. A run that fails is
-/// noted and the others go on.
+/// Runs all benchmarks, calling `progress` with the name of each run before it starts. A failed run
+/// is recorded and the others continue.
 pub async fn all(world: &World, plan: &Plan, sizes: Sizes, progress: impl Fn(&str)) -> All {
     let mut runs = BTreeMap::new();
     for (name, steady, plan) in steady_runs(plan, sizes) {
@@ -246,7 +248,7 @@ pub async fn all(world: &World, plan: &Plan, sizes: Sizes, progress: impl Fn(&st
     runs.insert("memory".to_owned(), value(Box::pin(cold::memory(world, &known)).await));
     progress("query");
     runs.insert("query".to_owned(), value(Box::pin(queries::run(world, &known)).await));
-    All { judged: judge(&GOALS, &runs), runs }
+    All { judged: evaluate_goals(&GOALS, &runs), runs }
 }
 
 fn steady_runs(plan: &Plan, sizes: Sizes) -> Vec<(&'static str, Steady, Plan)> {
@@ -285,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_goal_is_met_in_its_own_direction_and_never_without_a_figure() {
+    fn goal_respects_its_direction_and_needs_a_measurement() {
         let runs = BTreeMap::from([(
             "a".to_owned(),
             json!({ "rate": 90.0, "cpu": 8.0, "ratios": { "deep": 2.0, "none": null } }),
@@ -301,7 +303,7 @@ mod tests {
             (most("other", "cpu", 2.0), None, false),
         ];
         for (goal, ratio, is_met) in cases {
-            let judged = judge(&[goal], &runs).remove(0);
+            let judged = evaluate_goals(&[goal], &runs).remove(0);
             assert_eq!((judged.ratio, judged.is_met()), (ratio, is_met), "{goal:?}");
         }
     }

@@ -1,5 +1,5 @@
-//! How a node of our own lets its callers in when it asks who they are: an authority, certificates
-//! and a directory that last as long as the node.
+//! Security setup for a benchmark node with authentication: a CA, certificates and an identity
+//! directory that exist only for the node's lifetime.
 
 use std::sync::Arc;
 
@@ -11,21 +11,21 @@ use node_auth::{
 };
 use node_client::tls::{TlsConfig, tls_config};
 use node_client::{Credentials, TokenSource};
-use node_env::Rng;
+use schema_env::Rng;
 use schema_types::ids::TenantId;
 
 use crate::error::BenchError;
-use crate::people::PRINCIPAL;
-use crate::rpc::Door;
+use crate::patient_commands::PRINCIPAL;
+use crate::plan::NodeEndpoint;
 
-/// Days on which the certificates are good: nobody keeps them.
+/// The validity period of the certificates, which are discarded after the run.
 const VALID: ValidDays = ValidDays { from: (2020, 1, 1), until: (2099, 1, 1) };
-/// What callers may do: report, as systems do, and look, as clinicians do.
+/// The callers' roles: `system` to write and `clinician` to read.
 const ROLES: [&str; 2] = ["system", "clinician"];
 
-/// What a node and its callers need of each other.
+/// Matching security settings for a node and its callers.
 pub struct Guard {
-    /// For the node.
+    /// The node's security configuration.
     pub config: SecurityConfig,
     tls: Arc<TlsConfig>,
 }
@@ -39,21 +39,21 @@ impl SecuritySource for Files {
     }
 }
 
-/// A fresh token for each login.
+/// A token source that issues a new token for each login.
 struct Tokens(Arc<Security>);
 
 impl TokenSource for Tokens {
     fn token(&self) -> String {
-        // Without a token the node says why.
+        // On failure, send an empty token and let the node report the error.
         self.0.token_of_certificate(PRINCIPAL, "").map(|one| one.token).unwrap_or_default()
     }
 }
 
 impl Guard {
-    /// A guard of its own for a node on loopback.
+    /// Creates new security settings for a node on the loopback interface.
     ///
     /// # Errors
-    /// [`BenchError::Outside`] when no certificates can be made.
+    /// Returns [`BenchError::Outside`] if the certificates cannot be created.
     pub fn new(rng: &Arc<dyn Rng>, tenant: &str) -> Result<Self, BenchError> {
         let failed = |error: &dyn std::fmt::Display| BenchError::outside("certificates", error);
         let authority = Authority::new(VALID).map_err(|error| failed(&error))?;
@@ -79,10 +79,11 @@ impl Guard {
         Ok(Self { config: SecurityConfig { source: Arc::new(Files(files)), site }, tls })
     }
 
-    /// How callers get in at an address of the node, whose word on identities is `security`.
+    /// Returns the connection settings for callers of the node at `address`. `security` issues
+    /// their tokens.
     #[must_use]
-    pub fn door(&self, address: String, security: &Arc<Security>) -> Door {
+    pub fn door(&self, address: String, security: &Arc<Security>) -> NodeEndpoint {
         let credentials = Credentials::Bearer(Arc::new(Tokens(Arc::clone(security))));
-        Door { address, credentials, tls: Some(Arc::clone(&self.tls)) }
+        NodeEndpoint { address, credentials, tls: Some(Arc::clone(&self.tls)) }
     }
 }

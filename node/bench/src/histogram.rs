@@ -1,19 +1,20 @@
-//! Latencies of many callers as one HdrHistogram: three digits, one microsecond to ten minutes.
+//! Collects the latencies of many callers in one HdrHistogram, with three significant digits from
+//! one microsecond to ten minutes.
 
 use std::collections::BTreeMap;
 
 use crate::limits::LATENCY_MICROS_MAX;
 
-/// What callers saw while they were measured.
+/// The latencies and errors that callers observed during a measurement.
 #[derive(Debug, Clone)]
 pub struct Observed {
-    /// Operations that succeeded; a batch counts each of its members.
+    /// The number of successful operations. Each member of a batch is one operation.
     pub operations: u64,
-    /// Calls that failed, by code.
+    /// The number of failed calls, by error code.
     pub errors: BTreeMap<String, u64>,
-    /// From when a call was due.
+    /// Latency measured from each call's scheduled time.
     latency: hdrhistogram::Histogram<u64>,
-    /// From when it was made: less where the generator itself was late.
+    /// Latency measured from each call's actual start. It is lower if the load generator was late.
     answered_in: hdrhistogram::Histogram<u64>,
 }
 
@@ -26,24 +27,24 @@ impl Default for Observed {
 #[expect(clippy::expect_used, reason = "the bounds are constants that the histogram accepts")]
 fn empty() -> hdrhistogram::Histogram<u64> {
     let histogram = hdrhistogram::Histogram::new_with_bounds(1, LATENCY_MICROS_MAX, 3);
-    histogram.expect("one to ten minutes with three digits is a valid range")
+    histogram.expect("one microsecond to ten minutes with three digits is a valid range")
 }
 
 impl Observed {
-    /// Counts a call that succeeded: how many operations it stood for and how long it took.
+    /// Records a successful call with its number of operations and its latency.
     pub fn success(&mut self, operations: u32, micros: u64) {
-        self.success_of(operations, (micros, micros));
+        self.success_of(operations, micros, micros);
     }
 
-    /// Counts a call that succeeded: how many operations it stood for, and the time from when it
-    /// was due and from when it was made.
-    pub fn success_of(&mut self, operations: u32, (since_due, since_made): (u64, u64)) {
+    /// Records a successful call with its number of operations and its latencies from the scheduled
+    /// time and from the actual start.
+    pub fn success_of(&mut self, operations: u32, since_due: u64, since_made: u64) {
         self.operations += u64::from(operations);
         self.latency.saturating_record(since_due.max(1));
         self.answered_in.saturating_record(since_made.max(1));
     }
 
-    /// Counts a call that failed.
+    /// Records a failed call.
     pub fn failure(&mut self, code: &str) {
         match self.errors.get_mut(code) {
             Some(count) => *count += 1,
@@ -51,7 +52,7 @@ impl Observed {
         }
     }
 
-    /// Adds what others saw.
+    /// Adds the results in `other`.
     pub fn merge(&mut self, other: &Self) {
         self.operations += other.operations;
         for (code, count) in &other.errors {
@@ -61,32 +62,32 @@ impl Observed {
         let _same_bounds = self.answered_in.add(&other.answered_in);
     }
 
-    /// Calls that succeeded.
+    /// Returns the number of successful calls.
     #[must_use]
     pub fn calls(&self) -> u64 {
         self.latency.len()
     }
 
-    /// Calls that failed.
+    /// Returns the number of failed calls.
     #[must_use]
     pub fn failures(&self) -> u64 {
         self.errors.values().sum()
     }
 
-    /// The latency that this share of the calls (0 to 1) did not exceed, microseconds; 0 when
-    /// there was no call.
+    /// Returns the latency at quantile `share` (0 to 1) in microseconds, or 0 if there were no
+    /// calls.
     #[must_use]
     pub fn quantile(&self, share: f64) -> u64 {
         self.latency.value_at_quantile(share)
     }
 
-    /// Like [`Observed::quantile`], of the time from when calls were made.
+    /// Like [`Observed::quantile`], but measured from the actual start of each call.
     #[must_use]
-    pub fn answered_quantile(&self, share: f64) -> u64 {
+    pub fn service_time_quantile(&self, share: f64) -> u64 {
         self.answered_in.value_at_quantile(share)
     }
 
-    /// The longest latency, microseconds.
+    /// Returns the maximum latency, in microseconds.
     #[must_use]
     pub fn longest(&self) -> u64 {
         self.latency.max()
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_and_too_much_are_told() {
+    fn empty_and_out_of_range_latencies_are_handled() {
         let mut observed = Observed::default();
         assert_eq!((observed.quantile(0.99), observed.longest()), (0, 0));
         observed.success(1, u64::MAX);

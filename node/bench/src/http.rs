@@ -1,39 +1,40 @@
-//! As little HTTP/1.1 as measuring takes: one kept connection, a request made of bytes, an answer
-//! with a length or in chunks. The generator's CPU time is part of every figure, so this does
-//! nothing that is not needed.
+//! A minimal HTTP/1.1 client for benchmarks: one persistent connection, requests as raw bytes, and
+//! responses with a content length or chunked encoding. The load generator's CPU time is part of
+//! every result, so it does no unnecessary work.
 
 use std::io;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// Bytes of one answer.
-const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// Bytes that are read at once.
+/// The maximum size of a response, in bytes.
+const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The size of the read buffer, in bytes.
 const READ_BYTES: usize = 16 * 1024;
-/// How a body in chunks ends.
+/// The terminator of a chunked body.
 const LAST_CHUNK: &[u8] = b"0\r\n\r\n";
 
-/// A kept connection.
+/// A persistent connection.
 #[derive(Debug)]
 pub struct Connection {
     stream: TcpStream,
     received: Vec<u8>,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
-    /// The status.
+pub struct RawResponse {
+    /// The status code.
     pub status: u16,
-    /// The body, chunks as they came.
+    /// The body as received, including any chunk framing.
     pub body: Vec<u8>,
-    /// Where the answer says that something is: `Location`, else `Content-Location`.
+    /// The `Location` header, or else `Content-Location`.
     pub location: Option<String>,
 }
 
-impl Answer {
-    /// What to count a refusal as: the node's code, else the status.
+impl RawResponse {
+    /// Returns the key under which a failure is counted: the node's error code, or else the HTTP
+    /// status.
     #[must_use]
     pub fn code(&self) -> String {
         let text = String::from_utf8_lossy(&self.body);
@@ -41,7 +42,7 @@ impl Answer {
     }
 }
 
-/// The first stable code in a text.
+/// Returns the first stable error code in a text.
 #[must_use]
 pub fn code_in(text: &str) -> Option<String> {
     let rest = text.get(text.find("MED-")?..)?;
@@ -50,13 +51,13 @@ pub fn code_in(text: &str) -> Option<String> {
     Some(rest.get(..end)?.trim_end_matches('-').to_owned())
 }
 
-/// A request without a body.
+/// Builds a GET request.
 #[must_use]
 pub fn get(path: &str) -> Vec<u8> {
     bare("GET", path, "")
 }
 
-/// A request without a body, with headers of its own: lines that each end with CR and LF.
+/// Builds a request without a body. Each line of `headers` must end with CR LF.
 #[must_use]
 pub fn bare(method: &str, path: &str, headers: &str) -> Vec<u8> {
     format!(
@@ -66,7 +67,7 @@ pub fn bare(method: &str, path: &str, headers: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-/// A request with a body of this type; `method` is `POST` or `PUT`.
+/// Builds a request with a body of media type `kind`. `method` is `POST` or `PUT`.
 #[must_use]
 pub fn send(method: &str, path: &str, kind: &str, body: &str) -> Vec<u8> {
     let length = body.len();
@@ -78,21 +79,21 @@ pub fn send(method: &str, path: &str, kind: &str, body: &str) -> Vec<u8> {
 }
 
 impl Connection {
-    /// Connects.
+    /// Connects to `address`.
     ///
     /// # Errors
-    /// What the system says.
+    /// Returns the I/O error if the connection fails.
     pub async fn open(address: &str) -> io::Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
         Ok(Self { stream, received: Vec::with_capacity(READ_BYTES) })
     }
 
-    /// Sends a request and reads the whole answer.
+    /// Sends a request and reads the complete response.
     ///
     /// # Errors
-    /// What the system says; `InvalidData` for an answer that is not HTTP.
-    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<Answer> {
+    /// Returns any I/O error, or `InvalidData` if the response is not HTTP.
+    pub async fn exchange(&mut self, request: &[u8]) -> io::Result<RawResponse> {
         self.stream.write_all(request).await?;
         self.received.clear();
         loop {
@@ -102,17 +103,16 @@ impl Connection {
             if let Some(answer) = parse(&self.received)? {
                 return Ok(answer);
             }
-            if self.received.len() > ANSWER_BYTES_MAX {
+            if self.received.len() > RESPONSE_BYTES_MAX {
                 return Err(io::ErrorKind::InvalidData.into());
             }
         }
     }
 
-    /// Sends a request and counts the lines of the answer, however long it is. Gives the status
-    /// too.
+    /// Sends a request and returns the status and the number of lines in a response of any length.
     ///
     /// # Errors
-    /// What the system says; `InvalidData` for an answer that is not HTTP.
+    /// Returns any I/O error, or `InvalidData` if the response is not HTTP.
     pub async fn count_lines(&mut self, request: &[u8]) -> io::Result<(u16, u64)> {
         self.stream.write_all(request).await?;
         self.received.clear();
@@ -131,7 +131,7 @@ impl Connection {
             if head.is_complete(bytes, &self.received) {
                 return Ok((head.status, lines));
             }
-            // The end of what was seen tells whether the next bytes are the last.
+            // Retain the last few bytes, to detect a terminator that spans two reads.
             let surplus = self.received.len().saturating_sub(LAST_CHUNK.len());
             self.received.drain(..surplus);
             seen = self.received.len();
@@ -142,18 +142,18 @@ impl Connection {
     }
 }
 
-/// What stands before a body.
+/// The status line and headers of a response.
 struct Head {
     status: u16,
     length: Option<usize>,
     is_chunked: bool,
     location: Option<String>,
-    /// Where the body begins.
+    /// The offset at which the body starts.
     body_at: usize,
 }
 
 impl Head {
-    /// `None` until all of it is there.
+    /// Parses the status line and headers. Returns `None` until they are complete.
     fn parse(received: &[u8]) -> io::Result<Option<Self>> {
         let Some(end) = received.windows(4).position(|four| four == b"\r\n\r\n") else {
             return Ok(None);
@@ -174,7 +174,7 @@ impl Head {
         }))
     }
 
-    /// Whether a body of so many bytes, which ends so, is all of it.
+    /// Returns whether a body of `bytes` bytes that ends with `end` is complete.
     fn is_complete(&self, bytes: usize, end: &[u8]) -> bool {
         match self.length {
             Some(length) => bytes >= length,
@@ -183,16 +183,16 @@ impl Head {
     }
 }
 
-/// The answer, once it is complete.
-fn parse(received: &[u8]) -> io::Result<Option<Answer>> {
+/// Parses a response. Returns `None` until it is complete.
+fn parse(received: &[u8]) -> io::Result<Option<RawResponse>> {
     let Some(head) = Head::parse(received)? else { return Ok(None) };
     let body = &received[head.body_at..];
     let is_complete = head.is_complete(body.len(), body);
     let Head { status, location, .. } = head;
-    Ok(is_complete.then(|| Answer { status, body: body.to_vec(), location }))
+    Ok(is_complete.then(|| RawResponse { status, body: body.to_vec(), location }))
 }
 
-/// Line ends of a body; those between chunks are CR and LF and are none.
+/// Counts the line feeds in a body, excluding the CR LF pairs of chunk framing.
 fn line_ends(bytes: &[u8]) -> u64 {
     let ends = bytes.windows(2).filter(|two| two[1] == b'\n' && two[0] != b'\r');
     u64::try_from(ends.count()).unwrap_or(u64::MAX)
@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_complete_when_their_body_is() {
+    fn response_is_complete_when_its_body_is() {
         let head = "HTTP/1.1 201 Created\r\nContent-Length: 5\r\n\r\n";
         assert_eq!(parse(head.as_bytes()).unwrap(), None);
         let whole = parse(format!("{head}hello").as_bytes()).unwrap().unwrap();
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_and_lines_are_found_among_chunks() {
+    fn location_and_lines_are_found_in_chunked_responses() {
         let made = b"HTTP/1.1 201 Created\r\nLocation: http://n/fhir/Patient/1\r\n\r\n";
         let place = parse(made).unwrap().unwrap().location;
         assert_eq!(place.as_deref(), Some("http://n/fhir/Patient/1"));
@@ -224,9 +224,9 @@ mod tests {
     }
 
     #[test]
-    fn refusals_are_counted_by_their_code() {
+    fn failures_are_counted_by_their_code() {
         let refused = |body: &str| {
-            Answer { status: 503, body: body.as_bytes().to_vec(), location: None }.code()
+            RawResponse { status: 503, body: body.as_bytes().to_vec(), location: None }.code()
         };
         assert_eq!(refused("{\"code\": \"MED-NODE-001\"}"), "MED-NODE-001");
         assert_eq!(refused("busy"), "http-503");

@@ -1,6 +1,7 @@
-//! Instructions for one observation, from the gateway to the durable answer: a figure that no
-//! neighbour disturbs. Callgrind counts two runs of this program, and the longer one's surplus is
-//! the cost of its further observations. What the kernel does is not counted.
+//! Counts the CPU instructions for one observation, from the gateway to the durable response. Other
+//! load on the machine does not affect this number. Callgrind measures two runs of this program,
+//! and their difference is the cost of the additional observations. Kernel instructions are not
+//! counted.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,8 +10,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures::future::join_all;
 use node_app::{Environment, NodeConfig, assemble};
-use node_env::Clock;
 use node_store_embedded::Execution;
+use schema_env::Clock;
 
 use crate::disk::UnsyncedDisk;
 use crate::error::BenchError;
@@ -21,21 +22,22 @@ use crate::plan::World;
 use crate::prepare;
 use crate::report::{Report, ratio};
 
-/// Callers, each with a patient of its own.
+/// The number of callers, each with its own patient.
 const CALLERS: u64 = 32;
-/// Observations of each caller in the two runs. A snapshot is due after 64.
+/// The number of observations per caller in each of the two runs. They differ by 64, the number
+/// after which a patient's snapshot is due.
 const ROUNDS: [u64; 2] = [10, 74];
-/// By how much the count may differ from what is expected, percent.
+/// The allowed deviation from the expected count, in percent.
 const TOLERANCE_PERCENT: u64 = 3;
 /// Functions that are not counted, as callgrind patterns. How often they run depends on elapsed
 /// time, which varied the count by up to 8 % between runs.
 const EXCLUDED: [&str; 2] = ["*Core>::merge_parts", "*outbox::try_sweep::{closure#0}"];
 const HOUR_SECONDS: u64 = 3_600;
 
-/// Counts with this program.
+/// Runs `program` under Callgrind and reports the instructions per observation.
 ///
 /// # Errors
-/// [`BenchError`] when valgrind is missing.
+/// Returns a [`BenchError`] if valgrind is missing.
 pub fn run(program: &Path) -> Result<Report, BenchError> {
     let folder = Folder::temporary()?;
     let [few, many] = ROUNDS.map(|rounds| count(program, rounds, folder.path()));
@@ -47,10 +49,11 @@ pub fn run(program: &Path) -> Result<Report, BenchError> {
     Ok(report)
 }
 
-/// Adds to a report how it stands to a count that is expected.
+/// Adds the ratio to the expected count to a report.
 ///
 /// # Errors
-/// [`BenchError::Unfinished`] when it is too far off, either way: a gain is to be kept, too.
+/// Returns [`BenchError::Unfinished`] if the count is outside the tolerance. A lower count fails
+/// too, so that the expected count is updated after an improvement.
 pub fn compare(report: &mut Report, expected: u64) -> Result<(), BenchError> {
     let counted = report.get("instructions_per_op").as_u64().unwrap_or(0);
     report.set("ratio_to_expected", ratio(counted, expected));
@@ -60,7 +63,7 @@ pub fn compare(report: &mut Report, expected: u64) -> Result<(), BenchError> {
     }
     Err(BenchError::Unfinished(format!(
         "an observation takes {counted} instructions, more than {TOLERANCE_PERCENT} % off the \
-         {expected} that are expected; if that is meant, expect the new count"
+         expected {expected}; if this is intended, update the expected count"
     )))
 }
 
@@ -69,7 +72,7 @@ fn count(program: &Path, rounds: u64, folder: &Path) -> Result<u64, BenchError> 
     let mut command = Command::new("valgrind");
     command.arg("--tool=callgrind").arg(format!("--callgrind-out-file={}", profile.display()));
     command.args(EXCLUDED.map(|function| format!("--toggle-collect={function}")));
-    // This option must come last, because `--toggle-collect` turns it off.
+    // This option must come last, because `--toggle-collect` turns collection at start off.
     command.arg("--collect-atstart=yes");
     let output = command.arg(program).args(["counted", "--events", &rounds.to_string()]).output();
     let output = output.map_err(|error| BenchError::outside("valgrind", error))?;
@@ -80,7 +83,7 @@ fn count(program: &Path, rounds: u64, folder: &Path) -> Result<u64, BenchError> 
     collected.ok_or_else(|| BenchError::outside("valgrind", said.trim()))
 }
 
-/// Time passes only between rounds, however slowly the program runs.
+/// A clock that advances only between rounds, however slowly the program runs.
 struct RoundClock(AtomicU32);
 
 impl Clock for RoundClock {
@@ -94,11 +97,11 @@ impl Clock for RoundClock {
     }
 }
 
-/// What is counted: to be run on one thread, so that the same happens every time.
+/// Runs the workload that Callgrind measures. Run it on one thread, so that it is deterministic.
 ///
 /// # Errors
-/// [`BenchError`].
-pub async fn counted(world: &World, rounds: u64) -> Result<(), BenchError> {
+/// Returns a [`BenchError`] if the node does not start or a call fails.
+pub async fn run_counted_workload(world: &World, rounds: u64) -> Result<(), BenchError> {
     let (folder, clock) = (Folder::temporary()?, Arc::new(RoundClock(0.into())));
     let environment = Environment {
         disk: Arc::new(UnsyncedDisk(Arc::clone(&world.environment.disk))),

@@ -1,18 +1,19 @@
-//! `lake`: what history as files costs. A question that an administrator asks (each ward, hour by
-//! hour) over many observations, beside DuckDB on the same files; and how much slower a node takes
-//! messages in while it writes a lake.
+//! The `lake` benchmark. Runs a typical administrative query (hourly aggregates per ward) over many
+//! observations and compares it with DuckDB on the same files. Also measures how much writing a
+//! lake slows down ingestion.
 
 mod engine;
 mod hospital;
 
 use std::sync::Arc;
 
-use engine::{Engine, Told, Used};
+use engine::{Engine, ResourceUse, ResultRow};
 use node_app::LakeConfig;
 use node_lake::files::Files;
 use serde_json::{Value, json};
 
-use crate::contest::Contestant;
+use crate::comparison::Contestant;
+use crate::comparison::steady::{Steady, main_contestant};
 use crate::error::BenchError;
 use crate::limits::LAKE_ROWS_MAX;
 use crate::load::Span;
@@ -21,18 +22,17 @@ use crate::plan::{Plan, World};
 use crate::prepare;
 use crate::process::Process;
 use crate::report::{Report, as_float, ratio, rounded};
-use crate::steady::{Steady, main_contestant};
 
-/// Each question is asked so often of each engine; the median counts.
+/// The number of times each query is run on each engine. The median is reported.
 const ROUNDS: usize = 3;
-/// Both nodes take messages in by turns, so often.
+/// The number of rounds in which the two nodes alternate ingesting messages.
 const TURNS: u64 = 2;
 
-/// What is asked, as one row, so that no engine is measured by how it prints many.
-const QUESTIONS: [(&str, &str); 2] =
+/// The queries, as (name, condition). Each returns one row, so that output speed is not measured.
+const LAKE_QUERIES: [(&str, &str); 2] =
     [("ward_by_hour_of_one_code", " WHERE code = '8867-4'"), ("ward_by_hour_of_all_codes", "")];
 
-fn question(condition: &str) -> String {
+fn query_sql(condition: &str) -> String {
     let hour = "date_trunc('hour', effective_at)";
     format!(
         "SELECT count(*) AS groups, sum(n) AS measured, sum(mean) AS means, sum(most) AS highest \
@@ -42,39 +42,40 @@ fn question(condition: &str) -> String {
     )
 }
 
-/// Measures questions, then a node with and without a lake.
+/// Measures the queries, then ingestion with and without a lake.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the plan is invalid or a measurement fails.
 pub async fn run(
     world: &World,
     plan: &Plan,
     progress: &dyn Fn(&str),
 ) -> Result<Report, BenchError> {
     if plan.to.is_some() || plan.data.is_some() {
-        let reason = "lake: it is made here, and two nodes of our own are compared";
+        let reason =
+            "lake: cannot be used with --to or --data; it generates its own lake and nodes";
         return Err(BenchError::Usage(reason.to_owned()));
     }
     if !(1..=LAKE_ROWS_MAX).contains(&plan.rows) {
-        return Err(BenchError::Usage(format!("--rows: 1 to {LAKE_ROWS_MAX}")));
+        return Err(BenchError::Usage(format!("--rows: must be 1 to {LAKE_ROWS_MAX}")));
     }
     let mut report = Report::new("lake");
     let folder = Folder::temporary()?;
     progress(&format!("lake: writing {} observations", plan.rows));
     let files = Files::new(Arc::clone(&world.environment.disk), folder.path().join("lake"));
-    let written = hospital::write(world, (plan.rows, plan.seed), files).await?;
+    let written = hospital::write(world, plan.rows, plan.seed, files).await?;
     report.set("observations", plan.rows);
     report.set("files", written.paths.len());
     report.set("bytes", written.bytes);
     report.set("writing_seconds", rounded(as_float(written.micros) / 1e6));
-    progress("lake: asking");
-    report.set("questions", ask(world, folder.path(), &written.paths).await?);
-    progress("lake: taking messages in, with a lake and without");
-    Box::pin(take_in(world, plan, &mut report)).await?;
+    progress("lake: running queries");
+    report.set("questions", measure_queries(world, folder.path(), &written.paths).await?);
+    progress("lake: ingesting messages, with and without a lake");
+    Box::pin(measure_ingestion(world, plan, &mut report)).await?;
     Ok(report)
 }
 
-async fn ask(
+async fn measure_queries(
     world: &World,
     folder: &std::path::Path,
     paths: &[std::path::PathBuf],
@@ -84,24 +85,24 @@ async fn ask(
     };
     let duckdb = Engine::duckdb(paths);
     let mut figures = serde_json::Map::new();
-    for (name, condition) in QUESTIONS {
-        let text = question(condition);
+    for (name, condition) in LAKE_QUERIES {
+        let text = query_sql(condition);
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            let (told, used) = own.ask(&text, folder).await?;
+            let (told, used) = own.run_query(&text, folder).await?;
             ours.push(used);
             if let Some(duckdb) = &duckdb {
-                let (other, used) = duckdb.ask(&text, folder).await?;
+                let (other, used) = duckdb.run_query(&text, folder).await?;
                 check_same(&told, &other)?;
                 theirs.push(used);
             }
         }
-        let (ours, theirs) = (Used::median(ours), Used::median(theirs));
+        let (ours, theirs) = (ResourceUse::median(ours), ResourceUse::median(theirs));
         let over = match (&ours, &theirs) {
             (Some(ours), Some(theirs)) => ratio(ours.cpu_micros, theirs.cpu_micros),
             _ => Value::Null,
         };
-        let shown = |used: Option<Used>| used.map_or(Value::Null, Used::into_value);
+        let shown = |used: Option<ResourceUse>| used.map_or(Value::Null, ResourceUse::into_value);
         let figure = json!({
             "cpu_over_duckdb": over,
             "warehouse": shown(ours),
@@ -115,35 +116,43 @@ async fn ask(
     Ok(figures.into())
 }
 
-/// Two engines that count differently did not do the same work.
-fn check_same(one: &Told, other: &Told) -> Result<(), BenchError> {
+/// Checks that both engines returned the same result, since otherwise they did different work.
+fn check_same(one: &ResultRow, other: &ResultRow) -> Result<(), BenchError> {
     if one.is_like(other) {
         return Ok(());
     }
-    Err(BenchError::outside("DuckDB", format!("it tells {other:?}, and the warehouse {one:?}")))
+    Err(BenchError::outside(
+        "DuckDB",
+        format!("it returned {other:?}, but the warehouse returned {one:?}"),
+    ))
 }
 
-/// Both nodes take the same in by turns. What is left for the lake to do after a turn is done
-/// before the other node begins, and counts as work of the turn.
-async fn take_in(world: &World, plan: &Plan, report: &mut Report) -> Result<(), BenchError> {
+/// Ingests the same workload into both nodes in alternation. The lake catches up after each round,
+/// before the other node starts, and that work is charged to the round.
+async fn measure_ingestion(
+    world: &World,
+    plan: &Plan,
+    report: &mut Report,
+) -> Result<(), BenchError> {
     let plan = &Plan { compare: false, ..plan.clone() };
     let what = if plan.in_process { Steady::Observe } else { Steady::Mllp };
     let with = Plan { lake: Some(LakeConfig::default()), ..plan.clone() };
     let nodes = [OwnNode::start(world, &with).await?, OwnNode::start(world, plan).await?];
     for node in &nodes {
         prepare::patients(node.gateway(), plan.patients).await?;
-        caught_up(node).await?;
+        wait_for_lake(node).await?;
     }
-    beside(world, (plan, what), &nodes, report).await?;
+    compare_nodes(world, plan, what, &nodes, report).await?;
     for node in nodes {
         node.stop().await;
     }
     Ok(())
 }
 
-async fn beside(
+async fn compare_nodes(
     world: &World,
-    (plan, what): (&Plan, Steady),
+    plan: &Plan,
+    what: Steady,
     nodes: &[OwnNode; 2],
     report: &mut Report,
 ) -> Result<(), BenchError> {
@@ -161,24 +170,24 @@ async fn beside(
             let began = Process::Own.cpu_micros();
             contestant.turn(clock, span).await?;
             let ended = clock.monotonic_micros();
-            caught_up(node).await?;
+            wait_for_lake(node).await?;
             behind_micros += clock.monotonic_micros().saturating_sub(ended);
             *cpu += Process::Own.cpu_micros().saturating_sub(began);
         }
     }
-    tell(report, what, (&both, cpu_micros));
+    report_ingestion(report, what, &both, cpu_micros);
     report.set("catching_up_seconds", rounded(as_float(behind_micros) / 1e6));
     Ok(())
 }
 
-async fn caught_up(node: &OwnNode) -> Result<(), BenchError> {
+async fn wait_for_lake(node: &OwnNode) -> Result<(), BenchError> {
     if let Some(lake) = node.node().lake() {
         lake.refresh().await.map_err(|error| BenchError::outside("lake", error))?;
     }
     Ok(())
 }
 
-fn tell(report: &mut Report, what: Steady, (both, cpu): (&[Contestant<'_>; 2], [u64; 2])) {
+fn report_ingestion(report: &mut Report, what: Steady, both: &[Contestant<'_>; 2], cpu: [u64; 2]) {
     let [with, without] = both;
     let per_operation = |one: &Contestant<'_>, cpu| ratio(cpu, one.observed.operations);
     let figures = [

@@ -1,72 +1,73 @@
-//! Who asks, and when: a closed loop, in which each caller asks again as soon as it was answered,
-//! and an open loop, in which requests are due at fixed times whatever the node does and latency
-//! counts from when a request was due, so that a stall is charged to all who waited behind it.
+//! Load generation. In a closed loop, each caller sends its next request as soon as it has a
+//! response. In an open loop, requests are scheduled at fixed times regardless of the node, and
+//! latency is measured from the scheduled time, so that a stall is charged to every request that
+//! waited behind it.
 
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use node_env::Clock;
+use schema_env::Clock;
 
 use crate::histogram::Observed;
 
-/// Books in which callers note what they saw. A histogram takes some hundred kilobytes: one for
-/// each of thousands of callers would measure the caches of the machine.
-const BOOKS: usize = 16;
+/// The number of result recorders that the callers share. A histogram takes a few hundred
+/// kilobytes, so one for each of thousands of callers would mainly measure the CPU caches.
+const RECORDERS: usize = 16;
 
-/// What some of the callers saw.
-type Book = Arc<Mutex<Observed>>;
+/// The results of a subset of the callers.
+type SharedRecorder = Arc<Mutex<Observed>>;
 
-/// One caller. It has at most one call in flight.
+/// A load-generating caller. It has at most one call in flight.
 pub trait Caller: Send + 'static {
-    /// Makes one call; gives the operations that it stood for, or the code of the failure.
+    /// Makes one call. Returns the number of operations in it, or the error code.
     fn call(&mut self) -> impl Future<Output = Result<u32, String>> + Send;
 }
 
-/// How requests come.
+/// The arrival pattern of requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pace {
-    /// Each caller asks again as soon as it was answered.
+    /// Closed loop: each caller sends its next request as soon as it has a response.
     Closed,
-    /// So many requests a second, whatever the node does.
+    /// Open loop: requests are sent at a fixed rate, regardless of the node's responses.
     Open {
-        /// Requests a second.
+        /// Requests per second.
         rate: u64,
     },
 }
 
-/// How long to ask, and how long before that without counting.
+/// The duration of a measurement and of its warm-up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
-    /// Time before counting starts, microseconds.
+    /// The warm-up time, in microseconds.
     pub warm_up_micros: u64,
-    /// Time that counts, microseconds.
+    /// The measured time, in microseconds.
     pub micros: u64,
 }
 
-/// What one run of the load gave.
+/// The result of one load run.
 #[derive(Debug)]
-pub struct Loaded<C, S> {
-    /// The callers, to go on with.
+pub struct LoadResult<C, S> {
+    /// The callers, for reuse.
     pub callers: Vec<C>,
-    /// What they saw while it counted.
+    /// The latencies and errors observed during the measured time.
     pub observed: Observed,
-    /// Length of the time that counted, microseconds.
+    /// The actual measured time, in microseconds.
     pub micros: u64,
-    /// Samples of counters taken when counting started and when it ended.
+    /// The counter samples from the start and the end of the measured time.
     pub samples: (S, S),
 }
 
-/// Runs callers and takes a sample of counters around what is counted. A call counts when it ends
-/// within the time that counts.
+/// Runs the callers and samples the counters before and after the measured time. A call is included
+/// if it ends within that time.
 pub async fn run<C: Caller, S>(
     callers: Vec<C>,
     clock: &Arc<dyn Clock>,
     pace: Pace,
     span: Span,
     sample: impl Fn() -> S,
-) -> Loaded<C, S> {
+) -> LoadResult<C, S> {
     let begin = clock.monotonic_micros();
     let from = begin + span.warm_up_micros;
     let schedule = Arc::new(Schedule {
@@ -76,7 +77,7 @@ pub async fn run<C: Caller, S>(
         pace,
         next: AtomicU64::new(0),
     });
-    let books: Vec<Book> = (0..BOOKS).map(|_| Book::default()).collect();
+    let books: Vec<SharedRecorder> = (0..RECORDERS).map(|_| SharedRecorder::default()).collect();
     let tasks: Vec<_> = callers
         .into_iter()
         .zip(books.iter().cycle())
@@ -88,7 +89,7 @@ pub async fn run<C: Caller, S>(
     let (started_at, before) = (clock.monotonic_micros(), sample());
     sleep_until(clock, schedule.until).await;
     let (ended_at, after) = (clock.monotonic_micros(), sample());
-    let mut loaded = Loaded {
+    let mut loaded = LoadResult {
         callers: Vec::new(),
         observed: Observed::default(),
         micros: ended_at.saturating_sub(started_at).max(1),
@@ -113,7 +114,7 @@ async fn sleep_until(clock: &Arc<dyn Clock>, at: u64) {
     }
 }
 
-/// When requests are due and which of them count.
+/// The request schedule and the measured time window.
 #[derive(Debug)]
 struct Schedule {
     begin: u64,
@@ -124,7 +125,8 @@ struct Schedule {
 }
 
 impl Schedule {
-    /// When the next request of a caller that is free at `now` is due; `None` at the end.
+    /// Returns the scheduled time of the next request for a caller that is free at `now`, or `None`
+    /// at the end of the run.
     fn due(&self, now: u64) -> Option<u64> {
         let due = match self.pace {
             Pace::Closed => now,
@@ -145,7 +147,7 @@ async fn drive<C: Caller>(
     mut caller: C,
     clock: Arc<dyn Clock>,
     schedule: Arc<Schedule>,
-    book: Book,
+    book: SharedRecorder,
 ) -> C {
     while let Some(due) = schedule.due(clock.monotonic_micros()) {
         if schedule.pace != Pace::Closed {
@@ -159,7 +161,7 @@ async fn drive<C: Caller>(
             match result {
                 Ok(operations) => {
                     let (due, made) = (due.min(ended_at), made_at.min(ended_at));
-                    observed.success_of(operations, (ended_at - due, ended_at - made));
+                    observed.success_of(operations, ended_at - due, ended_at - made);
                 }
                 Err(code) => observed.failure(&code),
             }
@@ -174,7 +176,7 @@ mod tests {
 
     use super::*;
 
-    /// The time of the paused test runtime.
+    /// A clock that follows the paused test runtime.
     struct TestClock(Instant);
 
     impl Clock for TestClock {
@@ -187,8 +189,8 @@ mod tests {
         }
     }
 
-    /// Answers at once, but for one call that takes a tenth of a second, and every hundredth call,
-    /// which fails.
+    /// A caller that responds quickly, except that one call takes a tenth of a second and every
+    /// hundredth call fails.
     struct Stalling {
         calls: u64,
     }
@@ -203,7 +205,7 @@ mod tests {
         }
     }
 
-    async fn stalled(pace: Pace) -> Loaded<Stalling, u64> {
+    async fn stalled(pace: Pace) -> LoadResult<Stalling, u64> {
         let clock: Arc<dyn Clock> = Arc::new(TestClock(Instant::now()));
         let span = Span { warm_up_micros: 200_000, micros: 1_000_000 };
         let sampled = Arc::clone(&clock);
@@ -215,7 +217,8 @@ mod tests {
     async fn an_open_loop_charges_a_stall_to_all_who_waited() {
         let closed = stalled(Pace::Closed).await.observed;
         assert!(closed.quantile(0.99) < 10_000, "one call was slow: {}", closed.quantile(0.99));
-        // 500 a second with 1 to 2 ms each: the stall makes fifty late, each a little less.
+        // At 500 requests per second of 1 to 2 ms each, the stall delays fifty requests, each
+        // slightly less than the one before.
         let open = stalled(Pace::Open { rate: 500 }).await.observed;
         assert!(open.quantile(0.5) < 10_000, "{}", open.quantile(0.5));
         assert!(open.quantile(0.95) > 50_000, "{}", open.quantile(0.95));
@@ -223,7 +226,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_what_ends_within_the_span_counts() {
+    async fn only_calls_that_end_within_the_span_are_counted() {
         let loaded = stalled(Pace::Open { rate: 500 }).await;
         let calls = loaded.callers[0].calls;
         assert!(calls >= 590, "the schedule is kept from the first request on: {calls}");

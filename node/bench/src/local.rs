@@ -1,16 +1,16 @@
-//! Callers without a socket: observation and audited read through the gateway's door.
+//! In-process callers that submit observations and audited reads directly to the gateway.
 
 use actors_patient::Patient;
 use actors_patient::command::{Command, Read};
 use actors_runtime::{SubmitError, Urgency};
 use futures::future::join_all;
-use node_ingest::gateway::{self, Gateway};
+use node_gateway::context::{self, Gateway};
 use schema_types::ids::EntityId;
 
 use crate::load::Caller;
-use crate::people::{self, observation, patient_key, report, submit};
+use crate::patient_commands::{self, observation, patient_key, report, submit};
 
-/// Which patients a caller asks about: its share of all, one after the other.
+/// The subset of patients that one caller cycles through.
 #[derive(Debug, Clone)]
 pub struct Share {
     first: u64,
@@ -20,8 +20,8 @@ pub struct Share {
 }
 
 impl Share {
-    /// The share of caller `index` of `callers`; each patient belongs to one caller while there
-    /// are enough of them.
+    /// Creates the share of caller `index` out of `callers`. If there are enough patients, each
+    /// belongs to exactly one caller.
     #[must_use]
     pub fn new(index: u64, callers: u64, patients: u64) -> Self {
         let (callers, patients) = (callers.max(1), patients.max(1));
@@ -29,7 +29,7 @@ impl Share {
         Self { first, step: callers, count: (patients - first).div_ceil(callers), calls: 0 }
     }
 
-    /// The next patient and how often it had its turn before.
+    /// Returns the next patient and the number of times it was returned before.
     pub fn next_turn(&mut self) -> (u64, u64) {
         let turn = (self.first + self.calls % self.count * self.step, self.calls / self.count);
         self.calls += 1;
@@ -37,21 +37,21 @@ impl Share {
     }
 }
 
-/// What the callers of one measurement have in common.
+/// The parameters shared by the callers of one measurement.
 #[derive(Clone)]
 pub struct Crowd {
-    /// How many callers.
+    /// The number of callers.
     pub callers: usize,
-    /// How many patients.
+    /// The number of patients.
     pub patients: u64,
-    /// Operations in one call.
+    /// The number of operations per call.
     pub batch: usize,
-    /// Tells runs on the same data apart.
+    /// An id that distinguishes runs on the same data.
     pub run: u64,
 }
 
 impl Crowd {
-    /// Makes each caller from its index and share.
+    /// Creates each caller from its index and its share of the patients.
     pub fn make<C>(&self, mut caller: impl FnMut(u64, Share) -> C) -> Vec<C> {
         let count = u64::try_from(self.callers).unwrap_or(u64::MAX);
         (0..count).map(|index| caller(index, Share::new(index, count, self.patients))).collect()
@@ -62,21 +62,21 @@ impl Crowd {
 #[derive(Clone)]
 pub struct Observer {
     gateway: Gateway,
-    caller: gateway::Caller,
+    caller: context::Caller,
     share: Share,
-    /// Ids of the patients in the share, known as a client knows whom it talks about.
+    /// The precomputed ids of the patients in the share, as a real client would already know them.
     names: Vec<EntityId>,
     command_prefix: String,
     batch: usize,
 }
 
 impl Observer {
-    /// Callers that share the patients between them.
+    /// Creates callers that divide the patients between them.
     #[must_use]
     pub fn crowd(gateway: &Gateway, crowd: &Crowd) -> Vec<Self> {
         crowd.make(|index, share| Self {
             gateway: gateway.clone(),
-            caller: people::caller(gateway),
+            caller: patient_commands::caller(gateway),
             names: names(gateway, &share),
             share,
             command_prefix: format!("{:x}-{index:x}", crowd.run),
@@ -85,12 +85,12 @@ impl Observer {
     }
 
     async fn one(&self, (patient, turn): (u64, u64), name: EntityId) -> Result<(), SubmitError> {
-        // As a gateway does before it decodes.
-        self.gateway.runtime.look_for_room(Urgency::Bulk)?;
+        // Check capacity first, as a gateway does before decoding.
+        self.gateway.runtime.check_admission(Urgency::Bulk)?;
         let id = format!("{}-{patient:x}-{turn:x}", self.command_prefix);
         let now = self.gateway.runtime.now();
         let command = report(vec![observation(patient, turn, &id, now)]);
-        submit(&self.gateway, &self.caller, name, (id, command)).await
+        submit(&self.gateway, &self.caller, name, id, command).await
     }
 }
 
@@ -120,12 +120,12 @@ impl Caller for Observer {
                 join_all(all.map(|(turn, name)| this.one(turn, name))).await
             }
         };
-        settle(results)
+        count_completed(results)
     }
 }
 
-/// Operations that were done, or the code of the first failure.
-fn settle(results: Vec<Result<(), SubmitError>>) -> Result<u32, String> {
+/// Returns the number of completed operations, or the code of the first failure.
+fn count_completed(results: Vec<Result<(), SubmitError>>) -> Result<u32, String> {
     let mut done = 0;
     for result in results {
         result.map_err(|error| error.code().as_str().to_owned())?;
@@ -134,22 +134,22 @@ fn settle(results: Vec<Result<(), SubmitError>>) -> Result<u32, String> {
     Ok(done)
 }
 
-/// Reads live states in this process, each with its audit record.
+/// Reads live patient states in this process. Each read is audited.
 #[derive(Clone)]
 pub struct Reader {
     gateway: Gateway,
-    caller: gateway::Caller,
+    caller: context::Caller,
     share: Share,
     batch: usize,
 }
 
 impl Reader {
-    /// Callers that share the patients between them.
+    /// Creates callers that divide the patients between them.
     #[must_use]
     pub fn crowd(gateway: &Gateway, crowd: &Crowd) -> Vec<Self> {
         crowd.make(|_, share| Self {
             gateway: gateway.clone(),
-            caller: people::caller(gateway),
+            caller: patient_commands::caller(gateway),
             share,
             batch: crowd.batch.max(1),
         })
@@ -165,7 +165,7 @@ impl Caller for Reader {
             let question = Command::Read(Read::State);
             this.gateway.ask::<Patient>(&this.caller, name, question).await.map(drop)
         });
-        settle(join_all(reads).await)
+        count_completed(join_all(reads).await)
     }
 }
 
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_cover_everybody_and_turns_go_round() {
+    fn shares_cover_all_patients_in_rotation() {
         for (callers, patients) in [(1, 1), (3, 10), (10, 10), (4, 1_000), (8, 3)] {
             let mut asked: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
             for index in 0..callers {

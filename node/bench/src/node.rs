@@ -1,4 +1,4 @@
-//! A node of this process on a folder of its own, which is gone afterwards.
+//! An in-process node with its own folder, which is removed afterwards.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -6,16 +6,15 @@ use std::sync::Arc;
 use actors_runtime::RuntimeConfig;
 use node_app::sealing::{GivenRoot, ROOT_KEY_FILE};
 use node_app::{Node, NodeConfig, assemble};
-use node_ingest::gateway::Gateway;
+use node_gateway::context::Gateway;
 
 use crate::counters::Counters;
 use crate::disk::UnsyncedDisk;
 use crate::error::BenchError;
 use crate::guard::Guard;
-use crate::plan::{Durability, Plan, World};
-use crate::rpc::Door;
+use crate::plan::{Durability, NodeEndpoint, Plan, World};
 
-/// A folder for one run: temporary unless the plan names one.
+/// The folder of one run. It is temporary unless the plan specifies one.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
@@ -23,20 +22,20 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// A temporary folder.
+    /// Creates a temporary folder.
     ///
     /// # Errors
-    /// [`BenchError::Outside`].
+    /// Returns [`BenchError::Outside`] if the folder cannot be created.
     pub fn temporary() -> Result<Self, BenchError> {
         let folder = tempfile::Builder::new().prefix("medulla-bench-").tempdir();
         let folder = folder.map_err(|error| BenchError::outside("temporary folder", error))?;
         Ok(Self { path: folder.path().to_path_buf(), _temporary: Some(folder) })
     }
 
-    /// The folder that is named, else a temporary one.
+    /// Uses the given folder, or else creates a temporary one.
     ///
     /// # Errors
-    /// [`BenchError::Outside`].
+    /// Returns [`BenchError::Outside`] if the temporary folder cannot be created.
     pub fn named_or_temporary(named: Option<&PathBuf>) -> Result<Self, BenchError> {
         match named {
             Some(path) => Ok(Self { path: path.clone(), _temporary: None }),
@@ -44,7 +43,7 @@ impl Folder {
         }
     }
 
-    /// Where the node keeps its data in it.
+    /// Returns the node's data directory.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         match self._temporary {
@@ -53,37 +52,37 @@ impl Folder {
         }
     }
 
-    /// The folder itself.
+    /// Returns the path of the folder.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 }
 
-/// A node of this process.
+/// A node that runs in this process.
 pub struct OwnNode {
     node: Node,
     guard: Option<Guard>,
-    /// Removed when this is dropped.
+    /// A temporary folder is removed when this is dropped.
     _folder: Folder,
 }
 
 impl OwnNode {
-    /// Starts a node that can keep all patients of the plan awake; with listeners unless the plan
-    /// is in-process.
+    /// Starts a node that can keep all of the plan's patients in memory. It has listeners unless
+    /// the plan is in-process.
     ///
     /// # Errors
-    /// [`BenchError`].
+    /// Returns a [`BenchError`] if the node does not start.
     pub async fn start(world: &World, plan: &Plan) -> Result<Self, BenchError> {
         let usual = RuntimeConfig::default().resident_entities_max;
         Self::start_with(world, plan, plan.patients.saturating_mul(2).max(usual)).await
     }
 
-    /// Starts a node that keeps as many patients awake as one does by default.
+    /// Starts a node with the default limit on patients in memory.
     ///
     /// # Errors
-    /// [`BenchError`].
-    pub async fn start_usual(world: &World, plan: &Plan) -> Result<Self, BenchError> {
+    /// Returns a [`BenchError`] if the node does not start.
+    pub async fn start_with_defaults(world: &World, plan: &Plan) -> Result<Self, BenchError> {
         Self::start_with(world, plan, RuntimeConfig::default().resident_entities_max).await
     }
 
@@ -120,26 +119,26 @@ impl OwnNode {
         Ok(Self { node: assemble(environment, config).await?, guard, _folder: folder })
     }
 
-    /// The door for callers in this process.
+    /// Returns the gateway, for in-process callers.
     #[must_use]
     pub const fn gateway(&self) -> &Gateway {
         self.node.gateway()
     }
 
-    /// The node.
+    /// Returns the node.
     #[must_use]
     pub const fn node(&self) -> &Node {
         &self.node
     }
 
-    /// Keeps another folder until the node is gone.
+    /// Replaces the folder that is retained for the node's lifetime.
     #[must_use]
     pub fn keeping(mut self, folder: Folder) -> Self {
         self._folder = folder;
         self
     }
 
-    /// Where the node listens for a protocol.
+    /// Returns the listen address for a protocol.
     #[must_use]
     pub fn address(&self, protocol: &str) -> Option<String> {
         let address = match protocol {
@@ -151,18 +150,18 @@ impl OwnNode {
         address.map(|address| address.to_string())
     }
 
-    /// Where the node listens for a protocol and how its callers get in.
+    /// Returns the address and credentials with which callers connect for a protocol.
     #[must_use]
-    pub fn door(&self, protocol: &str) -> Option<Door> {
+    pub fn door(&self, protocol: &str) -> Option<NodeEndpoint> {
         let address = self.address(protocol)?;
         let guard = self.guard.as_ref().zip(self.gateway().security.as_ref());
         Some(match guard {
             Some((guard, security)) => guard.door(address, security),
-            None => Door::open(address),
+            None => NodeEndpoint::open(address),
         })
     }
 
-    /// What was counted up to now.
+    /// Returns the current counters.
     #[must_use]
     pub fn counters(&self) -> Counters {
         Counters::of(&self.node)

@@ -1,17 +1,17 @@
-//! `overload`: three times the peak is asked of a node, without mercy for its refusals. What
-//! counts is how much it still gets done, how long those wait whom it admits, and how soon it is
-//! itself again. The generator shares the machine; a request that is refused at the door costs it
-//! next to nothing, as if it came from another one.
+//! The `overload` benchmark: offers three times the peak rate to a node without backing off when it
+//! rejects requests. Measures the remaining throughput, the latency of admitted requests and the
+//! recovery time. The load generator shares the machine, but a request rejected at admission costs
+//! it almost nothing, as if it ran on another machine.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use actors_runtime::Urgency;
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::error_code::ErrorCode;
 use tokio::task::JoinSet;
 
-use crate::contest::AnyCaller;
+use crate::comparison::AnyCaller;
 use crate::error::BenchError;
 use crate::histogram::Observed;
 use crate::load::{self, Caller, Pace, Span};
@@ -21,20 +21,21 @@ use crate::plan::{Plan, World};
 use crate::prepare;
 use crate::report::{Report, as_float, ratio, rounded};
 
-/// Callers that find the peak.
+/// The number of closed-loop callers used to find the peak rate.
 const PEAK_CALLERS: usize = 1_024;
-/// Callers of the open loop: more than the node admits.
+/// The number of open-loop callers, which is more than the node admits.
 const SURGE_CALLERS: usize = 24_000;
-/// How often the open loop makes the requests that are due, milliseconds.
+/// The interval at which the open loop sends the requests that are due, in milliseconds.
 const TICK_MS: u64 = 1;
-/// Length of one look at whether the node is itself again, microseconds.
-const LOOK_MICROS: u64 = 250_000;
-/// Looks at most.
-const LOOKS_MAX: u64 = 60;
-/// Latency that counts as normal, times that of the same load before.
+/// The length of each probe for recovery, in microseconds.
+const PROBE_MICROS: u64 = 250_000;
+/// The maximum number of recovery probes.
+const PROBES_MAX: u64 = 60;
+/// The highest latency considered normal, as a multiple of the latency at the same load before the
+/// surge.
 const NORMAL_FACTOR: u64 = 2;
 
-/// One phase.
+/// The results of one phase.
 struct Phase {
     observed: Observed,
     micros: u64,
@@ -46,10 +47,10 @@ impl Phase {
     }
 }
 
-/// Measures what too much does.
+/// Measures the node's behaviour under overload.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the node does not start or the patients cannot be prepared.
 pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let own = OwnNode::start(world, &Plan { in_process: true, ..plan.clone() }).await?;
     prepare::patients(own.gateway(), plan.patients).await?;
@@ -57,17 +58,17 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let peak = peak(world, plan, &own, span).await;
     let half = (peak.rate() / 2).max(1);
     let mut idle = crowd(world, plan, &own, SURGE_CALLERS);
-    let calm = offer(world, &own, &mut idle, (half, span)).await;
+    let calm = offer(world, &own, &mut idle, half, span).await;
     let rate = peak.rate().max(1) * 3;
-    let surge = offer(world, &own, &mut idle, (rate, span)).await;
+    let surge = offer(world, &own, &mut idle, rate, span).await;
     let normal = calm.observed.quantile(0.99).max(1) * NORMAL_FACTOR;
-    let look = Span { warm_up_micros: 0, micros: LOOK_MICROS };
+    let look = Span { warm_up_micros: 0, micros: PROBE_MICROS };
     let mut recovered = None;
-    for number in 1..=LOOKS_MAX {
-        let now = offer(world, &own, &mut idle, (half, look)).await;
+    for number in 1..=PROBES_MAX {
+        let now = offer(world, &own, &mut idle, half, look).await;
         let is_normal = now.observed.quantile(0.99) <= normal && now.observed.failures() == 0;
         if now.observed.calls() > 0 && is_normal {
-            recovered = Some(rounded(as_float(number * LOOK_MICROS) / 1e6));
+            recovered = Some(rounded(as_float(number * PROBE_MICROS) / 1e6));
             break;
         }
     }
@@ -81,9 +82,9 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let asked = surge.observed.calls() + surge.observed.failures();
     report.set("offered_per_second", asked.saturating_mul(1_000_000) / surge.micros.max(1));
     report.set_observed(&surge.observed, surge.micros);
-    // Latency counts from when a request was due, and the generator is late too: how long those
-    // waited who were let in is told from when they asked.
-    report.set("admitted_p99_us", surge.observed.answered_quantile(0.99));
+    // The generator itself falls behind schedule, so report the latency of admitted requests from
+    // their actual start instead of their scheduled time.
+    report.set("admitted_p99_us", surge.observed.service_time_quantile(0.99));
     report.set("goodput_over_peak", ratio(surge.rate(), peak.rate()));
     let overloaded = surge.observed.errors.get(ErrorCode::Overloaded.as_str());
     report.set("overloaded_share", ratio(overloaded.copied().unwrap_or(0), asked));
@@ -98,7 +99,7 @@ fn crowd(world: &World, plan: &Plan, own: &OwnNode, callers: usize) -> Vec<Obser
     Observer::crowd(own.gateway(), &crowd)
 }
 
-/// What the node does when callers ask again as soon as they are answered.
+/// Measures the peak throughput in a closed loop.
 async fn peak(world: &World, plan: &Plan, own: &OwnNode, span: Span) -> Phase {
     let callers = crowd(world, plan, own, PEAK_CALLERS);
     let callers = callers.into_iter().map(|one| AnyCaller::Observer(Box::new(one))).collect();
@@ -106,39 +107,45 @@ async fn peak(world: &World, plan: &Plan, own: &OwnNode, span: Span) -> Phase {
     Phase { observed: loaded.observed, micros: loaded.micros }
 }
 
-/// A request that was made: who made it, when it was due, made and answered, and how.
-struct Answered {
+/// A completed request: its caller, its scheduled, start and end times, and its result.
+struct CompletedCall {
     caller: Observer,
     times: (u64, u64, u64),
     result: Result<u32, String>,
 }
 
-async fn ask(mut caller: Observer, clock: Arc<dyn Clock>, (due, made): (u64, u64)) -> Answered {
-    // On the heap at once: it is large, and there are tens of thousands a second.
+async fn timed_call(
+    mut caller: Observer,
+    clock: Arc<dyn Clock>,
+    due: u64,
+    made: u64,
+) -> CompletedCall {
+    // Box the future immediately: it is large, and there are tens of thousands per second.
     let result = Box::pin(caller.call()).await;
-    Answered { caller, times: (due, made, clock.monotonic_micros()), result }
+    CompletedCall { caller, times: (due, made, clock.monotonic_micros()), result }
 }
 
-/// Offers so many requests a second, whatever the node does. Each that is let in has a caller of
-/// its own; latency counts from when it was due.
+/// Offers `rate` requests per second regardless of the node's responses. Each admitted request has
+/// its own caller. Latency is measured from the scheduled time.
 async fn offer(
     world: &World,
     own: &OwnNode,
     idle: &mut Vec<Observer>,
-    (rate, span): (u64, Span),
+    rate: u64,
+    span: Span,
 ) -> Phase {
     let clock = &world.environment.clock;
     let begin = clock.monotonic_micros();
     let from = begin + span.warm_up_micros;
     let until = from + span.micros;
     let mut observed = Observed::default();
-    let mut asked: JoinSet<Answered> = JoinSet::new();
-    let mut note = |idle: &mut Vec<Observer>, answered: Answered| {
-        let Answered { caller, times: (due, made, ended), result } = answered;
+    let mut asked: JoinSet<CompletedCall> = JoinSet::new();
+    let mut note = |idle: &mut Vec<Observer>, answered: CompletedCall| {
+        let CompletedCall { caller, times: (due, made, ended), result } = answered;
         idle.push(caller);
         if (from..until).contains(&ended) {
             match result {
-                Ok(operations) => observed.success_of(operations, (ended - due, ended - made)),
+                Ok(operations) => observed.success_of(operations, ended - due, ended - made),
                 Err(code) => observed.failure(&code),
             }
         }
@@ -160,9 +167,9 @@ async fn offer(
                 break;
             }
             number += 1;
-            let is_let_in = own.gateway().runtime.look_for_room(Urgency::Bulk).is_ok();
+            let is_let_in = own.gateway().runtime.check_admission(Urgency::Bulk).is_ok();
             match if is_let_in { idle.pop() } else { None } {
-                Some(caller) => drop(asked.spawn(ask(caller, Arc::clone(clock), (due, now)))),
+                Some(caller) => drop(asked.spawn(timed_call(caller, Arc::clone(clock), due, now))),
                 None => refused += u64::from(now >= from),
             }
         }

@@ -1,41 +1,44 @@
-//! What is to be measured.
+//! The parameters of a benchmark.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use node_app::{Environment, LakeConfig, StoreConfig};
-use node_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
+use node_client::Credentials;
+use node_client::tls::TlsConfig;
 use node_store_embedded::Execution;
+use schema_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 
 use crate::load::{Pace, Span};
-use crate::rpc::Door;
+use crate::patient_commands::PRINCIPAL;
 
-/// Whether commits reach the disk.
+/// Whether commits are synced to disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Durability {
-    /// As in production.
+    /// Commits are synced, as in production.
     #[default]
     Fsync,
-    /// Syncs do nothing: not durable, only to see what the disk costs.
+    /// Syncs are skipped. This is not durable and only shows the cost of syncing.
     None,
 }
 
-/// The outside world of a measurement.
+/// The environment and programs that a benchmark uses.
 #[derive(Clone)]
 pub struct World {
-    /// What nodes in this process stand on.
+    /// The environment of in-process nodes.
     pub environment: Environment,
-    /// `medulla`, for nodes in processes of their own.
+    /// The path of `medulla`, for nodes that run as child processes.
     pub medulla: PathBuf,
-    /// This program, for data that a process of its own makes.
+    /// The path of this program, for generating data in a child process.
     pub bench: PathBuf,
 }
 
 impl World {
-    /// The real one: files, clock, randomness, network and threads of this machine.
+    /// Creates the real environment, with this machine's files, clock, randomness, network and
+    /// threads.
     #[must_use]
     pub fn real(medulla: PathBuf, bench: PathBuf) -> Self {
-        node_env::process::install(node_env::real::process_figures);
+        schema_env::process::install(schema_env::real::process_figures);
         let environment = Environment {
             disk: Arc::new(RealDisk),
             clock: Arc::new(RealClock::new()),
@@ -47,50 +50,50 @@ impl World {
     }
 }
 
-/// What is to be measured.
+/// The parameters of a benchmark.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Known patients.
+    /// The number of existing patients.
     pub patients: u64,
-    /// Callers at once.
+    /// The number of concurrent callers.
     pub concurrency: usize,
-    /// Connections that callers of the RPC API share; their calls are pipelined.
+    /// The number of connections that RPC callers share. Their calls are pipelined.
     pub connections: usize,
-    /// Time that counts, milliseconds.
+    /// The measured time, in milliseconds.
     pub measure_ms: u64,
-    /// Time before that, milliseconds.
+    /// The warm-up time, in milliseconds.
     pub warm_up_ms: u64,
-    /// How requests come.
+    /// The arrival pattern of requests.
     pub pace: Pace,
-    /// Whether commits reach the disk.
+    /// Whether commits are synced to disk.
     pub durability: Durability,
-    /// Where the node keeps its data; a temporary folder when absent.
+    /// The node's data directory. If `None`, a temporary folder is used.
     pub data: Option<PathBuf>,
-    /// Where a node of our own has its data.
+    /// The store of the node that the benchmark starts.
     pub store: StoreConfig,
-    /// Whether the store of a node of our own is encrypted.
+    /// Whether the benchmark's node encrypts its store.
     pub encrypted: bool,
-    /// Whether a node of our own has TLS and policies and asks who its callers are.
+    /// Whether the benchmark's node uses TLS, authentication and policies.
     pub guarded: bool,
-    /// How a node of our own writes a lake; it writes none when absent.
+    /// The lake configuration of the benchmark's node. If `None`, it writes no lake.
     pub lake: Option<LakeConfig>,
-    /// Observations of a lake that is asked.
+    /// The number of observations in the queried lake.
     pub rows: u64,
     /// Whether the node is called without sockets.
     pub in_process: bool,
-    /// A running node; a node of our own when absent.
-    pub to: Option<Door>,
-    /// Operations in one call.
+    /// An external node to benchmark. If `None`, the benchmark starts its own.
+    pub to: Option<NodeEndpoint>,
+    /// The number of operations per call.
     pub batch: usize,
-    /// OBX segments in one message.
+    /// The number of OBX segments per message.
     pub results: u32,
-    /// Journal events that recovery has to read.
+    /// The number of journal events that recovery has to read.
     pub events: u64,
-    /// Sizes of the store that searches are measured at, the smallest first, in FHIR resources.
+    /// The store sizes at which searches are measured, in FHIR resources, smallest first.
     pub resources: Vec<u64>,
-    /// What generated FHIR resources are made from.
+    /// The seed for generated FHIR resources.
     pub seed: u64,
-    /// Whether every command gets a commit of its own.
+    /// Whether every command is committed separately.
     pub fsync_per_event: bool,
     /// Whether the reference implementations run too.
     pub compare: bool,
@@ -126,9 +129,28 @@ impl Default for Plan {
 }
 
 impl Plan {
-    /// The time that counts and the one before.
+    /// Returns the measured time and the warm-up time.
     #[must_use]
     pub const fn span(&self) -> Span {
         Span { warm_up_micros: self.warm_up_ms * 1_000, micros: self.measure_ms * 1_000 }
+    }
+}
+
+/// The address of a node and the settings for connecting to it.
+#[derive(Debug, Clone)]
+pub struct NodeEndpoint {
+    /// Host and port.
+    pub address: String,
+    /// The caller's credentials, for RPC.
+    pub credentials: Credentials,
+    /// The TLS settings for verifying the node, for RPC. `None` means plaintext.
+    pub tls: Option<Arc<TlsConfig>>,
+}
+
+impl NodeEndpoint {
+    /// Creates the settings for a development node, which does not authenticate callers.
+    #[must_use]
+    pub fn open(address: String) -> Self {
+        Self { address, credentials: Credentials::unproven(PRINCIPAL), tls: None }
     }
 }

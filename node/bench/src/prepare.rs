@@ -1,31 +1,31 @@
-//! Data to measure on: patients with a stay and ten vital signs, and journal events. In the folder
-//! that the plan names, so that a large one can be used again; what is there already is not made
-//! twice.
+//! Generates benchmark data: patients with an encounter and ten vital signs, and journal events.
+//! The data is written to the plan's folder, so that a large data set can be reused. Existing data
+//! is not generated again.
 
 use actors_runtime::SubmitError;
 use futures::stream::{self, TryStreamExt};
-use node_ingest::gateway::Gateway;
+use node_gateway::context::Gateway;
 
 use crate::error::BenchError;
 use crate::limits::PREPARE_CONCURRENCY;
 use crate::node::OwnNode;
-use crate::people::{self, admission, observation, patient_key, submit};
+use crate::patient_commands::{self, admission, observation, patient_key, submit};
 use crate::plan::{Plan, World};
 use crate::report::{Report, as_float, rounded};
 use crate::vitals::VITALS_COUNT;
 
-/// Tries of one command: a node that is full says so, and then it is asked again.
+/// The maximum number of retries per command while the node reports overload.
 const TRIES_MAX: u32 = 200;
 
-/// Makes patients and then single observations until so many events are in the journals. The node
-/// is still running: stop it, or kill the process to see what it comes back with.
+/// Generates patients, then single observations until the journals contain the planned number of
+/// events. The returned node is still running: stop it, or kill the process to test recovery.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the node does not start or a command fails.
 pub async fn run(world: &World, plan: &Plan) -> Result<(Report, OwnNode), BenchError> {
     let clock = &world.environment.clock;
     let in_process = Plan { in_process: true, ..plan.clone() };
-    let own = OwnNode::start_usual(world, &in_process).await?;
+    let own = OwnNode::start_with_defaults(world, &in_process).await?;
     let began = clock.monotonic_micros();
     patients(own.gateway(), plan.patients).await?;
     let made = clock.monotonic_micros();
@@ -44,23 +44,26 @@ pub async fn run(world: &World, plan: &Plan) -> Result<(Report, OwnNode), BenchE
     Ok((report, own))
 }
 
-/// Admits patients and gives each its first ten vital signs, in one message.
+/// Admits `count` patients and sends the first ten vital signs of each in one message.
 ///
 /// # Errors
-/// [`BenchError::Submit`].
+/// Returns [`BenchError::Submit`] if a command fails.
 pub async fn patients(gateway: &Gateway, count: u64) -> Result<(), BenchError> {
     stream::iter((0..count).map(Ok::<u64, SubmitError>))
         .try_for_each_concurrent(PREPARE_CONCURRENCY, |number| async move {
             let now = gateway.runtime.now();
-            insist(gateway, number, format!("admit-{number}"), || admission(number, now)).await?;
+            submit_with_retry(gateway, number, format!("admit-{number}"), || {
+                admission(number, now)
+            })
+            .await?;
             let vitals = || {
                 let one = |turn| observation(number, turn, &format!("first-{turn}"), now);
-                people::report((0..VITALS_COUNT).map(one).collect())
+                patient_commands::report((0..VITALS_COUNT).map(one).collect())
             };
-            insist(gateway, number, format!("first-{number}"), vitals).await
+            submit_with_retry(gateway, number, format!("first-{number}"), vitals).await
         })
         .await?;
-    people::settle(gateway).await;
+    patient_commands::wait_until_idle(gateway).await;
     Ok(())
 }
 
@@ -71,24 +74,24 @@ async fn observe(gateway: &Gateway, patients: u64, count: u64) -> Result<(), Ben
             let (number, turn) = (index % patients.max(1), index / patients.max(1));
             let id = format!("p{run:x}-{index:x}");
             let now = gateway.runtime.now();
-            let one = || people::report(vec![observation(number, turn, &id, now)]);
-            insist(gateway, number, id.clone(), one).await
+            let one = || patient_commands::report(vec![observation(number, turn, &id, now)]);
+            submit_with_retry(gateway, number, id.clone(), one).await
         })
         .await?;
     Ok(())
 }
 
-/// Submits until there is room.
-async fn insist(
+/// Submits a command, retrying while the node is overloaded.
+async fn submit_with_retry(
     gateway: &Gateway,
     number: u64,
     id: String,
     command: impl Fn() -> actors_patient::command::Command,
 ) -> Result<(), SubmitError> {
-    let (caller, name) = (people::caller(gateway), gateway.patient(&patient_key(number)));
+    let (caller, name) = (patient_commands::caller(gateway), gateway.patient(&patient_key(number)));
     let mut tries = 0;
     loop {
-        let done = submit(gateway, &caller, name.clone(), (id.clone(), command())).await;
+        let done = submit(gateway, &caller, name.clone(), id.clone(), command()).await;
         match done {
             Err(SubmitError::Overloaded { retry_after_ms, .. }) if tries < TRIES_MAX => {
                 tries += 1;

@@ -1,26 +1,26 @@
-//! What a process used, as Linux tells it: CPU time from `/proc/PID/stat` (in ticks of 10 ms) and
-//! memory from `/proc/PID/smaps_rollup`. Zeros elsewhere.
+//! Resource use of a process on Linux: CPU time from `/proc/PID/stat` (in ticks of 10 ms) and
+//! memory from `/proc/PID/smaps_rollup`. All values are zero on other systems.
 
 use std::fs;
 
-/// Microseconds in one tick of `/proc/PID/stat`; fixed by the kernel's interface.
+/// The length of a `/proc/PID/stat` tick in microseconds, which is fixed by the kernel ABI.
 const TICK_MICROS: u64 = 10_000;
 
-/// Whose numbers.
+/// The process to inspect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Process {
-    /// This one.
+    /// The current process.
     Own,
-    /// Another.
+    /// The process with this id.
     Other(u32),
 }
 
-/// Whether a process is at work.
+/// The run state of a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// It is.
+    /// The process is running.
     Running,
-    /// It ended, and nobody waited for it yet, or there is none.
+    /// The process has exited but has not been reaped, or does not exist.
     Ended,
 }
 
@@ -32,13 +32,14 @@ impl Process {
         }
     }
 
-    /// CPU time of all threads since the process started, user and system, microseconds.
+    /// Returns the user and system CPU time of all threads since the process started, in
+    /// microseconds.
     #[must_use]
     pub fn cpu_micros(self) -> u64 {
         fs::read_to_string(self.path("stat")).map_or(0, |text| cpu_micros_in(&text))
     }
 
-    /// CPU time of a process and of the children that it has now, microseconds.
+    /// Returns the CPU time of the process and its current children, in microseconds.
     #[must_use]
     pub fn cpu_micros_with_children(self) -> u64 {
         let Self::Other(parent) = self else { return self.cpu_micros() };
@@ -49,7 +50,7 @@ impl Process {
         self.cpu_micros() + children.map(|stat| cpu_micros_in(&stat)).sum::<u64>()
     }
 
-    /// Whether it still runs.
+    /// Returns whether the process is still running.
     #[must_use]
     pub fn state(self) -> State {
         let stat = fs::read_to_string(self.path("stat")).unwrap_or_default();
@@ -60,29 +61,30 @@ impl Process {
         }
     }
 
-    /// The most memory that it held at a time (`VmHWM`), bytes; 0 when it ended.
+    /// Returns the peak resident memory (`VmHWM`) in bytes, or 0 if the process has exited.
     #[must_use]
     pub fn memory_bytes_max(self) -> u64 {
         let status = fs::read_to_string(self.path("status"));
         status.map_or(0, |text| kilobytes_in(&text, "VmHWM:") * 1_024)
     }
 
-    /// Memory that only this process holds or shares proportionally (Pss), bytes.
+    /// Returns the proportional set size (Pss) of the process, in bytes.
     #[must_use]
     pub fn memory_bytes(self) -> u64 {
         fs::read_to_string(self.path("smaps_rollup")).map_or(0, |text| memory_bytes_in(&text))
     }
 }
 
-/// The fields after the name, which may contain anything but is the last thing in parentheses.
+/// Parses the CPU time from `stat`. The process name may contain any character, so the fields are
+/// read after the last closing parenthesis.
 fn cpu_micros_in(stat: &str) -> u64 {
     let Some((_, fields)) = stat.rsplit_once(')') else { return 0 };
-    // utime and stime are fields 14 and 15, the first of these is field 3.
+    // utime and stime are fields 14 and 15. The first field after the name is field 3.
     let ticks = fields.split_whitespace().skip(11).take(2);
     ticks.filter_map(|field| field.parse::<u64>().ok()).sum::<u64>() * TICK_MICROS
 }
 
-/// The second field after the name.
+/// Parses the parent process id, which is the second field after the name.
 fn parent_in(stat: &str) -> Option<u32> {
     let (_, fields) = stat.rsplit_once(')')?;
     fields.split_whitespace().nth(1)?.parse().ok()

@@ -1,20 +1,21 @@
-//! `query`: a filter, a group and a top 100 over all patients, in this process; each is asked
-//! several times, audited each time, and the slowest is told beside the median.
+//! The `query` benchmark: in-process filter, group and top-100 queries over all patients. Each
+//! query is run and audited several times, and the median and slowest times are reported.
 
 use actors_core::Authority;
-use node_query::{QueryCaller, QueryLimits, ask};
+use node_query::{QueryCaller, QueryLimits, execute};
 use schema_types::ids::{CommandId, PrincipalId, SourceId};
 
 use crate::error::BenchError;
 use crate::node::OwnNode;
-use crate::people::PRINCIPAL;
+use crate::patient_commands::PRINCIPAL;
 use crate::plan::{Plan, World};
 use crate::prepare;
+use crate::queries::execute::ask;
 use crate::report::{Report, as_float, rounded};
 
-/// How often each query is asked.
+/// The number of times each query is run.
 const TIMES: usize = 5;
-/// What is asked.
+/// The queries, as (name, SQL).
 const QUERIES: [(&str, &str); 4] = [
     ("filter", "select count(*) from patients where heart_rate > 75 and oxygen_saturation >= 97"),
     (
@@ -32,10 +33,10 @@ const QUERIES: [(&str, &str); 4] = [
 /// Measures the queries.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the node does not start or the patients cannot be prepared.
 pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let in_process = Plan { in_process: true, ..plan.clone() };
-    let own = OwnNode::start_usual(world, &in_process).await?;
+    let own = OwnNode::start_with_defaults(world, &in_process).await?;
     prepare::patients(own.gateway(), plan.patients).await?;
     let clock = &world.environment.clock;
     let mut report = Report::new("query");

@@ -1,38 +1,39 @@
-//! The result of a measurement: for programs the JSON object that the CLI promises, for people
-//! rows of a table. Figures that were not measured are null, never zero.
+//! Benchmark results, as the CLI's documented JSON object or as table rows. Values that were not
+//! measured are null, never zero.
 
 use serde_json::{Map, Value, json};
 
 use crate::counters::Counters;
 use crate::histogram::Observed;
 
-/// One measurement.
+/// The results of one benchmark run.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
     fields: Map<String, Value>,
 }
 
-/// A ratio with three digits after the point; null when there is nothing to divide by.
+/// Returns a ratio rounded to three decimal places, or null if the divisor is zero.
 #[must_use]
 pub fn ratio(amount: u64, by: u64) -> Value {
     if by == 0 { Value::Null } else { rounded(as_float(amount) / as_float(by)) }
 }
 
-/// A number with three digits after the point; null when it is none.
+/// Returns a number rounded to three decimal places, or null if it is not finite.
 #[must_use]
 pub fn rounded(number: f64) -> Value {
     if number.is_finite() { json!((number * 1_000.0).round() / 1_000.0) } else { Value::Null }
 }
 
-/// Counts below 2^53 are exact; larger ones lose digits that nobody reads.
+/// Converts a count to a float. Counts below 2^53 are exact, and larger ones lose only
+/// insignificant digits.
 #[must_use]
-#[expect(clippy::cast_precision_loss, reason = "figures for people")]
+#[expect(clippy::cast_precision_loss, reason = "the values are only for display")]
 pub const fn as_float(number: u64) -> f64 {
     number as f64
 }
 
 impl Report {
-    /// An empty report of a workload.
+    /// Creates an empty report for a workload.
     #[must_use]
     pub fn new(workload: &str) -> Self {
         let mut report = Self::default();
@@ -40,24 +41,24 @@ impl Report {
         report
     }
 
-    /// Sets a figure.
+    /// Sets a value.
     pub fn set(&mut self, name: &str, value: impl Into<Value>) {
         self.fields.insert(name.to_owned(), value.into());
     }
 
-    /// A figure; null when it was not measured.
+    /// Returns a value, or null if it was not measured.
     #[must_use]
     pub fn get(&self, name: &str) -> &Value {
         self.fields.get(name).unwrap_or(&Value::Null)
     }
 
-    /// A figure as a number, if it is one.
+    /// Returns a value as a number, if it is numeric.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<f64> {
         self.get(name).as_f64()
     }
 
-    /// Sets what callers saw in `micros`.
+    /// Sets the throughput, latencies and errors observed during `micros` microseconds.
     pub fn set_observed(&mut self, observed: &Observed, micros: u64) {
         self.set("seconds", rounded(as_float(micros) / 1e6));
         self.set("operations", observed.operations);
@@ -72,7 +73,7 @@ impl Report {
         self.set("errors_by_code", by_code.collect::<Map<_, _>>());
     }
 
-    /// Sets what a node in this process counted for `operations`.
+    /// Sets the counters of an in-process node, including their values per operation.
     pub fn set_counters(&mut self, counters: &Counters, operations: u64) {
         self.set("cpu_us_per_op", ratio(counters.cpu_micros, operations));
         let of_store = [
@@ -82,7 +83,7 @@ impl Report {
             ("bytes_per_op", ratio(counters.log_bytes, operations)),
         ];
         for (name, value) in of_store {
-            // What is not known is no zero.
+            // Report unknown values as null, not zero.
             self.set(name, if counters.store_is_elsewhere { Value::Null } else { value });
         }
         self.set("units_per_batch", ratio(counters.units, counters.batches));
@@ -92,13 +93,13 @@ impl Report {
         self.set("audit_records", counters.audit_records);
     }
 
-    /// The JSON object.
+    /// Converts the report to a JSON object.
     #[must_use]
     pub fn into_value(self) -> Value {
         Value::Object(self.fields)
     }
 
-    /// Names and values of the figures, for a table; one within another has a name with points.
+    /// Returns the names and values as table rows. Nested values have dotted names.
     #[must_use]
     pub fn rows(&self) -> Vec<(String, String)> {
         let mut rows = Vec::new();
@@ -130,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_within_figures_have_a_row_each() {
+    fn nested_values_have_a_row_each() {
         let mut report = Report::new("fhir");
         report.set("search", json!({ "code": { "p50_us": 7, "p99_us": null }, "errors": {} }));
         let rows = [

@@ -1,45 +1,25 @@
-//! Callers over the actor RPC API: observations and audited reads, one by one or many in a call.
+//! Callers that use the actor RPC API for observations and audited reads, singly or in batches.
 
 use std::sync::Arc;
 
-use node_client::tls::TlsConfig;
-use node_client::{Client, ClientConfig, ClientError, Credentials, NewObservation, RetryPolicy};
-use node_env::Clock;
+use node_client::{Client, ClientConfig, ClientError, NewObservation, RetryPolicy};
+use schema_env::Clock;
 
 use crate::error::BenchError;
 use crate::load::Caller;
 use crate::local::{Crowd, Share};
-use crate::people::{PRINCIPAL, patient_key};
-use crate::plan::Plan;
+use crate::patient_commands::patient_key;
+use crate::plan::{NodeEndpoint, Plan};
 use crate::vitals::vital;
 
-/// Clients: each has a thread.
+/// The number of clients. Each has its own thread.
 const CLIENTS: usize = 1;
 
-/// Where a node listens, and how callers get in.
-#[derive(Debug, Clone)]
-pub struct Door {
-    /// Host and port.
-    pub address: String,
-    /// Who calls, for RPC.
-    pub credentials: Credentials,
-    /// How the node is checked, for RPC; `None`: plain text.
-    pub tls: Option<Arc<TlsConfig>>,
-}
-
-impl Door {
-    /// Of a node for development, which believes everybody.
-    #[must_use]
-    pub fn open(address: String) -> Self {
-        Self { address, credentials: Credentials::unproven(PRINCIPAL), tls: None }
-    }
-}
-
-/// Clients with so many connections each, which callers share.
+/// Connects the clients that the callers share, each with the planned number of connections.
 ///
 /// # Errors
-/// [`BenchError::Outside`] when the node cannot be reached.
-pub async fn clients(door: &Door, plan: &Plan) -> Result<Vec<Client>, BenchError> {
+/// Returns [`BenchError::Outside`] if the node cannot be reached.
+pub async fn clients(door: &NodeEndpoint, plan: &Plan) -> Result<Vec<Client>, BenchError> {
     let mut clients = Vec::new();
     for _ in 0..CLIENTS {
         let config = ClientConfig {
@@ -47,7 +27,7 @@ pub async fn clients(door: &Door, plan: &Plan) -> Result<Vec<Client>, BenchError
             credentials: door.credentials.clone(),
             tls: door.tls.clone(),
             connections: plan.connections.clamp(1, plan.concurrency.max(1)),
-            // A retry would hide what the node refused.
+            // Retries would hide the requests that the node rejected.
             retry: RetryPolicy::NEVER,
             ..ClientConfig::default()
         };
@@ -68,8 +48,8 @@ fn code(error: &ClientError) -> String {
     }
 }
 
-/// Operations that were done, or the code of the first failure.
-fn settle<T>(results: Vec<Result<T, ClientError>>) -> Result<u32, String> {
+/// Returns the number of completed operations, or the code of the first failure.
+fn count_completed<T>(results: Vec<Result<T, ClientError>>) -> Result<u32, String> {
     let mut done = 0;
     for result in results {
         result.map_err(|error| code(&error))?;
@@ -88,7 +68,7 @@ pub struct RpcObserver {
 }
 
 impl RpcObserver {
-    /// Callers that share the clients and the patients between them.
+    /// Creates callers that share the clients and divide the patients between them.
     #[must_use]
     pub fn crowd(clients: &[Client], clock: &Arc<dyn Clock>, crowd: &Crowd) -> Vec<Self> {
         let mut clients = clients.iter().cycle().cloned();
@@ -123,11 +103,11 @@ impl Caller for RpcObserver {
             return done.map(|_| 1).map_err(|error| code(&error));
         }
         let items = (0..self.batch).map(|_| self.next_item()).collect();
-        settle(self.client.observe_many(items).await.map_err(|error| code(&error))?)
+        count_completed(self.client.observe_many(items).await.map_err(|error| code(&error))?)
     }
 }
 
-/// Reads live states, each with its audit record.
+/// Reads live patient states. Each read is audited.
 pub struct RpcReader {
     client: Client,
     share: Share,
@@ -135,7 +115,7 @@ pub struct RpcReader {
 }
 
 impl RpcReader {
-    /// Callers that share the clients and the patients between them.
+    /// Creates callers that share the clients and divide the patients between them.
     #[must_use]
     pub fn crowd(clients: &[Client], crowd: &Crowd) -> Vec<Self> {
         let mut clients = clients.iter().cycle().cloned();
@@ -154,6 +134,6 @@ impl Caller for RpcReader {
             return done.map(|_| 1).map_err(|error| code(&error));
         }
         let patients = (0..self.batch).map(|_| patient_key(self.share.next_turn().0)).collect();
-        settle(self.client.read_many(patients).await.map_err(|error| code(&error))?)
+        count_completed(self.client.read_many(patients).await.map_err(|error| code(&error))?)
     }
 }

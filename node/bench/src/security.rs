@@ -1,26 +1,28 @@
-//! `security`: what TLS, tokens, policies and encryption at rest cost together. A node with all of
-//! them and one with none do the same work in turns, so that both have the same machine.
+//! The `security` benchmark: the combined overhead of TLS, tokens, policies and encryption at rest.
+//! A node with all of them and a node with none run the same workload in alternation, so that both
+//! see the same machine conditions.
 
 use serde_json::Value;
 
-use crate::contest::{self, Contestant};
+use crate::comparison::steady::{Steady, TURN_MICROS, main_contestant};
+use crate::comparison::{self, Contestant};
 use crate::error::BenchError;
 use crate::node::OwnNode;
 use crate::plan::{Plan, World};
 use crate::prepare;
 use crate::report::{Report, ratio, rounded};
-use crate::steady::{Steady, TURN_MICROS, main_contestant};
 
-/// What is done with both nodes.
+/// The workloads that are run on both nodes.
 const WORK: [Steady; 2] = [Steady::Observe, Steady::Read];
 
 /// Measures both nodes.
 ///
 /// # Errors
-/// [`BenchError`].
+/// Returns a [`BenchError`] if the plan is invalid or a node fails.
 pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     if plan.data.is_some() || plan.to.is_some() {
-        let reason = "security: two nodes of our own are compared, each on a folder of its own";
+        let reason = "security: cannot be used with --to or --data; it starts two nodes, each in \
+            its own folder";
         return Err(BenchError::Usage(reason.to_owned()));
     }
     let plan = &Plan { compare: false, ..plan.clone() };
@@ -40,8 +42,8 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
             main_contestant(world, plan, what, Some(guarded)).await?,
             main_contestant(world, plan, what, Some(open)).await?,
         ];
-        contest::run(&mut both, &world.environment.clock, plan.span(), TURN_MICROS).await?;
-        tell(&mut report, what.name(), &both);
+        comparison::run(&mut both, &world.environment.clock, plan.span(), TURN_MICROS).await?;
+        report_comparison(&mut report, what.name(), &both);
     }
     for node in nodes {
         node.stop().await;
@@ -49,7 +51,7 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     Ok(report)
 }
 
-fn tell(report: &mut Report, work: &str, [guarded, open]: &[Contestant<'_>; 2]) {
+fn report_comparison(report: &mut Report, work: &str, [guarded, open]: &[Contestant<'_>; 2]) {
     let cpu = |one: &Contestant<'_>| ratio(one.counters.cpu_micros, one.observed.operations);
     let figures: [(&str, Value); 7] = [
         ("ops_per_second", rounded(guarded.rate())),

@@ -1,11 +1,11 @@
-//! Vital signs as a ward sends them: ten measures in turn, each slowly rising and falling around a
-//! healthy value, so that every one is scored and none keeps an alarm open.
+//! Generates vital signs as a ward sends them: ten measures in rotation, each oscillating slowly
+//! around a healthy value, so that all are scored but none keeps an alert open.
 
 use rust_decimal::Decimal;
 use schema_types::measure::Measure;
 
-/// Measures in the order in which a patient's monitor sends them: middle, swing (in the smallest
-/// step) and digits after the point.
+/// The measures in the order in which a monitor sends them, as (measure, centre, amplitude, decimal
+/// places). Centre and amplitude are in units of the last decimal place.
 const VITALS: [(Measure, i64, i64, u32); 10] = [
     (Measure::HeartRate, 72, 6, 0),
     (Measure::RespiratoryRate, 15, 2, 0),
@@ -19,18 +19,18 @@ const VITALS: [(Measure, i64, i64, u32); 10] = [
     (Measure::Glucose, 96, 8, 0),
 ];
 
-/// Measures of one round.
+/// The number of measures in one round.
 pub const VITALS_COUNT: u64 = 10;
 const _: () = assert!(VITALS.len() as u64 == VITALS_COUNT);
 
-/// The `turn`-th value that a patient's monitor sends.
+/// Returns the `turn`-th value that a patient's monitor sends.
 #[must_use]
 pub fn vital(patient: u64, turn: u64) -> (Measure, Decimal) {
     let place = usize::try_from(turn % VITALS_COUNT).unwrap_or(0);
     let (measure, middle, swing, digits) = VITALS[place];
     let period = (4 * swing).max(1);
     let phase = i64::try_from((turn / VITALS_COUNT + patient) % period.unsigned_abs()).unwrap_or(0);
-    // A triangle: 0, up to swing, down to -swing, back to 0.
+    // A triangle wave: from 0 up to `swing`, down to `-swing` and back to 0.
     let offset = match phase {
         up if up <= swing => up,
         down if down <= 3 * swing => 2 * swing - down,
@@ -43,7 +43,7 @@ pub fn vital(patient: u64, turn: u64) -> (Measure, Decimal) {
 mod tests {
     use super::*;
 
-    /// Where NEWS2 gives no points.
+    /// The ranges in which NEWS2 gives no points.
     const HEALTHY: [(Measure, (i64, i64)); 5] = [
         (Measure::HeartRate, (51, 90)),
         (Measure::RespiratoryRate, (12, 20)),

@@ -4,19 +4,19 @@ use std::io;
 use std::sync::Arc;
 
 use chrono::{DateTime, SecondsFormat, Utc};
-use node_env::Clock;
+use schema_env::Clock;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::http::{self, Connection, code_in};
 use crate::load::Caller;
 use crate::local::{Crowd, Share};
-use crate::people::{SOURCE, patient_key, record_number};
+use crate::patient_commands::{SOURCE, patient_key, record_number};
 use crate::vitals::vital;
 
 const FRAME_START: u8 = 0x0b;
 const FRAME_END: [u8; 2] = [0x1c, 0x0d];
-/// Bytes of one acknowledgement.
+/// The maximum size of an acknowledgement, in bytes.
 const ACK_BYTES_MAX: usize = 64 * 1024;
 
 /// Sends results as HL7 v2 over MLLP and waits for each acknowledgement.
@@ -27,13 +27,13 @@ pub struct MllpCaller {
     share: Share,
     name: String,
     calls: u64,
-    /// OBX segments of a message.
+    /// The number of OBX segments per message.
     results: u32,
     received: Vec<u8>,
 }
 
 impl MllpCaller {
-    /// Callers with `results` OBX segments in each message.
+    /// Creates callers that send `results` OBX segments in each message.
     #[must_use]
     pub fn crowd(address: &str, clock: &Arc<dyn Clock>, crowd: &Crowd, results: u32) -> Vec<Self> {
         crowd.make(|index, share| Self {
@@ -120,7 +120,7 @@ pub struct FhirCaller {
 }
 
 impl FhirCaller {
-    /// Callers that share the patients between them.
+    /// Creates callers that divide the patients between them.
     #[must_use]
     pub fn crowd(address: &str, clock: &Arc<dyn Clock>, crowd: &Crowd) -> Vec<Self> {
         crowd.make(|_, share| Self {
@@ -159,7 +159,7 @@ impl Caller for FhirCaller {
     }
 }
 
-/// Reads live states over HTTP, one after the other.
+/// Reads live patient states over HTTP, one at a time.
 pub struct HttpReader {
     address: String,
     connection: Option<Connection>,
@@ -167,7 +167,7 @@ pub struct HttpReader {
 }
 
 impl HttpReader {
-    /// Callers that share the patients between them.
+    /// Creates callers that divide the patients between them.
     #[must_use]
     pub fn crowd(address: &str, crowd: &Crowd) -> Vec<Self> {
         crowd.make(|_, share| Self { address: address.to_owned(), connection: None, share })
@@ -183,12 +183,13 @@ impl Caller for HttpReader {
     }
 }
 
-/// Asks on a connection that is kept until it breaks; gives the code of a broken one.
+/// Sends a request on a persistent connection, opening one if necessary. Returns an error code if
+/// the connection fails.
 pub(crate) async fn exchange(
     address: &str,
     kept: &mut Option<Connection>,
     request: &[u8],
-) -> Result<http::Answer, String> {
+) -> Result<http::RawResponse, String> {
     let work = async {
         let mut connection = match kept.take() {
             Some(connection) => connection,

@@ -1,5 +1,5 @@
-//! The objects of a bucket below a prefix. An object is there whole or not at all: what a store
-//! did not acknowledge is read by nobody.
+//! Operations on the objects under a prefix in a bucket. Writes are atomic: a partially written
+//! object is never visible to readers.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,7 +9,6 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue, IF_MATCH};
-use node_env::Network;
 use object_store::aws::AmazonS3Builder;
 use object_store::memory::InMemory;
 use object_store::path::Path;
@@ -17,46 +16,48 @@ use object_store::{
     BackoffConfig, ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions,
     PutPayload, PutResult, RetryConfig,
 };
+use schema_env::Network;
 
 use crate::error::BucketError;
+use crate::http_client::{StoreConfig, StoreHttpClient};
 use crate::limits::{
-    PART_BYTES, PARTS_AT_ONCE_MAX, PAUSE_MS, PAUSE_SECONDS_MAX, REPEATING_SECONDS_MAX,
+    BACKOFF_SECONDS_MAX, INITIAL_BACKOFF_MS, PART_BYTES, PARTS_AT_ONCE_MAX, RETRY_SECONDS_MAX,
 };
-use crate::line::{Line, StoreConfig};
 use crate::listing::{is_marked, to_display};
-use crate::place::Place;
+use crate::s3_uri::S3Uri;
 
-/// The condition on the source of a copy.
+/// The header that makes a copy conditional on the source's entity tag.
 const COPY_IF_MATCH: &str = "x-amz-copy-source-if-match";
 
-/// An object as a list has it.
+/// The metadata of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name below the prefix.
+    /// The object's name, relative to the prefix.
     pub name: String,
-    /// Its length.
+    /// The size, in bytes.
     pub bytes: u64,
-    /// When it was written, by the store's clock, milliseconds since 1970.
+    /// The last modification time by the store's clock, in milliseconds since the Unix epoch.
     pub written_at_ms: i64,
-    /// What the store names this content by; empty: it does not.
+    /// The entity tag (ETag). Empty if the store provides none.
     pub tag: String,
 }
 
 /// The objects directly below a prefix.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Listing {
-    /// Those that can be read, by name.
+    /// The addressable objects, sorted by name.
     pub entries: Vec<Entry>,
     /// Names of the prefixes one level below.
     pub folders: Vec<String>,
-    /// Names of objects and folders that cannot be addressed, with `?` at each fault.
+    /// The names of objects and folders that cannot be addressed, with `?` marking each invalid
+    /// position.
     pub unaddressable: Vec<String>,
 }
 
-/// What a store did with an object that it has now.
+/// The result of a successful write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Written {
-    /// The bucket keeps what is replaced or deleted as former versions.
+pub struct PutOutcome {
+    /// Whether the bucket is versioned, so that it retains replaced and deleted objects.
     pub keeps_former: bool,
 }
 
@@ -64,39 +65,39 @@ pub struct Written {
 #[derive(Clone)]
 pub struct Bucket {
     store: Arc<dyn ObjectStore>,
-    /// Builds clients for conditional requests; `None` for a store in memory.
+    /// The builder of clients for conditional requests. `None` for an in-memory store.
     builder: Option<Arc<AmazonS3Builder>>,
-    place: Place,
+    place: S3Uri,
 }
 
 impl std::fmt::Debug for Bucket {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // The client would show its keys.
+        // Omit the client, whose `Debug` output would reveal its keys.
         write!(formatter, "Bucket({})", self.place)
     }
 }
 
 impl Bucket {
-    /// Opens a place in the store that is configured. Asks nothing yet.
+    /// Opens a bucket and prefix in the configured store. Sends no request.
     ///
     /// # Errors
-    /// [`BucketError::Config`] when the configuration cannot be used.
+    /// Returns [`BucketError::Config`] if the configuration is invalid.
     pub fn open(
-        place: &Place,
+        place: &S3Uri,
         config: &StoreConfig,
         network: Arc<dyn Network>,
     ) -> Result<Self, BucketError> {
         config.check()?;
-        let line = Line::new(config, network)?;
+        let line = StoreHttpClient::new(config, network)?;
         let backoff = BackoffConfig {
-            init_backoff: Duration::from_millis(PAUSE_MS),
-            max_backoff: Duration::from_secs(PAUSE_SECONDS_MAX),
+            init_backoff: Duration::from_millis(INITIAL_BACKOFF_MS),
+            max_backoff: Duration::from_secs(BACKOFF_SECONDS_MAX),
             base: 2.0,
         };
         let retry = RetryConfig {
             backoff,
             max_retries: config.patience.repeats_max,
-            retry_timeout: Duration::from_secs(REPEATING_SECONDS_MAX),
+            retry_timeout: Duration::from_secs(RETRY_SECONDS_MAX),
         };
         let builder = AmazonS3Builder::new()
             .with_endpoint(config.endpoint.trim_end_matches('/'))
@@ -108,19 +109,19 @@ impl Bucket {
             .with_retry(retry)
             .with_http_connector(line);
         let store =
-            builder.clone().build().map_err(|_| BucketError::Config("its region is none"))?;
+            builder.clone().build().map_err(|_| BucketError::Config("its region is invalid"))?;
         Ok(Self { store: Arc::new(store), builder: Some(Arc::new(builder)), place: place.clone() })
     }
 
-    /// A store in memory that forgets everything at the end, for tests.
+    /// Creates a non-persistent in-memory store, for tests.
     #[must_use]
-    pub fn in_memory(place: &Place) -> Self {
+    pub fn in_memory(place: &S3Uri) -> Self {
         Self { store: Arc::new(InMemory::new()), builder: None, place: place.clone() }
     }
 
-    /// Where it is.
+    /// Returns the bucket and prefix.
     #[must_use]
-    pub const fn place(&self) -> &Place {
+    pub const fn place(&self) -> &S3Uri {
         &self.place
     }
 
@@ -128,22 +129,24 @@ impl Bucket {
         self.place.path(name).ok_or(BucketError::Name)
     }
 
-    /// Writes an object, in place of what has its name. It is durable when this ends.
+    /// Writes an object, replacing any object with the same name. The object is durable when this
+    /// returns.
     ///
     /// # Errors
-    /// [`BucketError`]; whether it is there is not known then.
-    pub async fn put(&self, name: &str, bytes: Bytes) -> Result<Written, BucketError> {
+    /// Returns a [`BucketError`] on failure. The object may or may not have been written.
+    pub async fn put(&self, name: &str, bytes: Bytes) -> Result<PutOutcome, BucketError> {
         let path = self.path(name)?;
         let result = if bytes.len() <= PART_BYTES {
             self.store.put(&path, PutPayload::from_bytes(bytes)).await
         } else {
             match self.put_parts(&path, &bytes).await {
-                // The answer to its end was lost, and the second one knows of no upload.
+                // The response to the completion request was lost, and the retry found no such
+                // upload. Upload again.
                 Err(object_store::Error::NotFound { .. }) => self.put_parts(&path, &bytes).await,
                 result => result,
             }
         };
-        Ok(written(&result?))
+        Ok(put_outcome(&result?))
     }
 
     async fn put_parts(&self, path: &Path, bytes: &Bytes) -> object_store::Result<PutResult> {
@@ -160,36 +163,38 @@ impl Bucket {
             Err(error) => Err(error),
         };
         if whole.is_err() {
-            // Nobody can read the parts; where this fails, too, a rule of the bucket removes them.
+            // Abort the failed upload. Readers cannot see its parts, so a failure of the abort is
+            // ignored; a lifecycle rule of the bucket then removes them.
             drop(upload.abort().await);
         }
         whole
     }
 
-    /// Writes a small object unless there is one of this name.
+    /// Writes a small object unless one with this name exists.
     ///
     /// # Errors
-    /// [`BucketError::Exists`], also when an answer was lost and the object is this one; or why it
-    /// cannot be written.
-    pub async fn put_new(&self, name: &str, bytes: Bytes) -> Result<Written, BucketError> {
+    /// Returns [`BucketError::Exists`] if the object exists, even if this call wrote it and the
+    /// response was lost. Returns another error if the write fails.
+    pub async fn put_new(&self, name: &str, bytes: Bytes) -> Result<PutOutcome, BucketError> {
         let options = PutOptions { mode: PutMode::Create, ..PutOptions::default() };
         let (path, payload) = (self.path(name)?, PutPayload::from_bytes(bytes));
-        Ok(written(&self.store.put_opts(&path, payload, options).await?))
+        Ok(put_outcome(&self.store.put_opts(&path, payload, options).await?))
     }
 
-    /// A whole object.
+    /// Reads an entire object.
     ///
     /// # Errors
-    /// [`BucketError`].
+    /// Returns a [`BucketError`] if the object is missing or the request fails.
     pub async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
         let found = self.store.get(&self.path(name)?).await?;
         Ok(found.bytes().await?)
     }
 
-    /// A range of an object; less where it is shorter.
+    /// Reads a byte range of an object. The result is shorter if the object ends within the range.
     ///
     /// # Errors
-    /// [`BucketError`], also when the object ends before the range begins.
+    /// Returns a [`BucketError`] if the request fails or the object ends before the start of the
+    /// range.
     pub async fn get_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
         let path = self.path(name)?;
         if range.is_empty() {
@@ -198,70 +203,76 @@ impl Bucket {
         Ok(self.store.get_range(&path, range).await?)
     }
 
-    /// Asks the store whether there is a bucket that this user may read.
+    /// Checks that the bucket exists and that the configured user may read it.
     ///
     /// # Errors
-    /// [`BucketError`].
+    /// Returns a [`BucketError`] if the bucket is missing, access is denied or the store is
+    /// unreachable.
     pub async fn check(&self) -> Result<(), BucketError> {
-        // A list, since of a single object stores do not say what is missing.
+        // Use a listing: for a single object, stores do not report whether the bucket or the object
+        // is missing.
         let nothing = self.path("is-there")?;
         self.store.list_with_delimiter(Some(&nothing)).await?;
         Ok(())
     }
 
-    /// An object as a list has it.
+    /// Returns the metadata of an object.
     ///
     /// # Errors
-    /// [`BucketError`].
-    pub async fn look(&self, name: &str) -> Result<Entry, BucketError> {
+    /// Returns a [`BucketError`] if the object is missing or the request fails.
+    pub async fn head_object(&self, name: &str) -> Result<Entry, BucketError> {
         let found = self.store.head(&self.path(name)?).await?;
         self.entry(found).ok_or(BucketError::Missing)
     }
 
-    /// Whether there is an object of this name.
+    /// Returns whether an object with this name exists.
     ///
     /// # Errors
-    /// [`BucketError`].
+    /// Returns a [`BucketError`] if the request fails.
     pub async fn has(&self, name: &str) -> Result<bool, BucketError> {
-        match self.look(name).await {
+        match self.head_object(name).await {
             Ok(_) => Ok(true),
             Err(BucketError::Missing) => Ok(false),
             Err(error) => Err(error),
         }
     }
 
-    /// The objects directly below the prefix, by name; not those with a slash in their name.
+    /// Lists the objects directly under the prefix, sorted by name. Objects with a slash in their
+    /// name are excluded.
     ///
     /// # Errors
-    /// [`BucketError`]; [`BucketError::Name`] when one of them cannot be addressed.
+    /// Returns `BucketError::Name` if an object cannot be addressed, or another [`BucketError`] if
+    /// the request fails.
     pub async fn list(&self) -> Result<Vec<Entry>, BucketError> {
         let Listing { entries, unaddressable, .. } = self.listing().await?;
         if unaddressable.is_empty() { Ok(entries) } else { Err(BucketError::Name) }
     }
 
-    /// The same, with the names that cannot be addressed apart from the others.
+    /// Like `list`, but reports unaddressable names separately instead of failing.
     ///
     /// # Errors
-    /// [`BucketError`].
+    /// Returns a [`BucketError`] if the request fails.
     pub async fn listing(&self) -> Result<Listing, BucketError> {
-        let found = self.store.list_with_delimiter(self.place.above().as_ref()).await?;
+        let found = self.store.list_with_delimiter(self.place.prefix_path().as_ref()).await?;
         let objects = found.objects.iter().map(|one| &one.location);
         let names =
-            objects.chain(&found.common_prefixes).filter_map(|path| self.place.own_part(path));
+            objects.chain(&found.common_prefixes).filter_map(|path| self.place.relative_name(path));
         let unaddressable = names.filter(|name| is_marked(name)).map(to_display).collect();
-        let folders = found.common_prefixes.iter().filter_map(|path| self.place.own_part(path));
+        let folders =
+            found.common_prefixes.iter().filter_map(|path| self.place.relative_name(path));
         let folders = folders.filter(|name| !is_marked(name)).map(str::to_owned).collect();
         let mut entries = self.entries(found.objects);
         entries.retain(|entry| !is_marked(&entry.name));
         Ok(Listing { entries, folders, unaddressable })
     }
 
-    /// All objects below the prefix, by name.
+    /// Lists all objects under the prefix recursively, sorted by name.
     ///
     /// # Errors
-    /// [`BucketError`]; [`BucketError::Name`] when one of them cannot be addressed.
+    /// Returns `BucketError::Name` if an object cannot be addressed, or another [`BucketError`] if
+    /// the request fails.
     pub async fn list_all(&self) -> Result<Vec<Entry>, BucketError> {
-        let found = self.store.list(self.place.above().as_ref()).try_collect().await?;
+        let found = self.store.list(self.place.prefix_path().as_ref()).try_collect().await?;
         let entries = self.entries(found);
         let is_complete = !entries.iter().any(|entry| is_marked(&entry.name));
         if is_complete { Ok(entries) } else { Err(BucketError::Name) }
@@ -273,30 +284,32 @@ impl Bucket {
         entries
     }
 
-    /// `None` for the object that some programs make to show an empty folder.
+    /// Converts an object's metadata. Returns `None` for the marker object that some programs
+    /// create for an empty folder.
     fn entry(&self, found: ObjectMeta) -> Option<Entry> {
-        let name = self.place.own_part(&found.location)?.to_owned();
+        let name = self.place.relative_name(&found.location)?.to_owned();
         let (bytes, written_at_ms) = (found.size, found.last_modified.timestamp_millis());
         Some(Entry { name, bytes, written_at_ms, tag: found.e_tag.unwrap_or_default() })
     }
 
-    /// Whether a listed object still exists and has not been replaced.
+    /// Returns whether a listed object still exists and has not been replaced.
     ///
     /// # Errors
-    /// [`BucketError`].
+    /// Returns a [`BucketError`] if the request fails.
     pub async fn is_unchanged(&self, entry: &Entry) -> Result<bool, BucketError> {
-        match self.look(&entry.name).await {
+        match self.head_object(&entry.name).await {
             Ok(now) => Ok(now.bytes == entry.bytes && now.tag == entry.tag),
             Err(BucketError::Missing) => Ok(false),
             Err(error) => Err(error),
         }
     }
 
-    /// Moves a listed object to the name `other`. An object that replaces it meanwhile stays.
+    /// Moves a listed object to the name `other`. An object that replaces it in the meantime is not
+    /// deleted.
     ///
     /// # Errors
-    /// [`BucketError::Missing`] if it was replaced or removed before the copy. After any other
-    /// error, both names can exist.
+    /// Returns `BucketError::Missing` if the object was replaced or removed before the copy. After
+    /// any other error, both names may exist.
     pub async fn rename(&self, entry: &Entry, other: &str) -> Result<(), BucketError> {
         let (from, to) = (&self.path(&entry.name)?, &self.path(other)?);
         let copy = |store: Arc<dyn ObjectStore>| async move { store.copy(from, to).await };
@@ -307,8 +320,9 @@ impl Bucket {
         self.if_unchanged(entry, IF_MATCH, delete).await.map(drop)
     }
 
-    /// Makes a request with the object's entity tag as its `condition`, and returns whether it took
-    /// effect. The object is also checked first, because some stores ignore or reject conditions.
+    /// Sends a request with the object's entity tag in the `condition` header, and returns whether
+    /// it took effect. The object is also checked first, because some stores ignore or reject
+    /// conditions.
     async fn if_unchanged<F: Future<Output = object_store::Result<()>>>(
         &self,
         entry: &Entry,
@@ -333,7 +347,7 @@ impl Bucket {
         }
     }
 
-    /// A client that adds a header to its requests, and does not retry them.
+    /// Returns a client that adds a header to its requests and does not retry them.
     fn with_header(&self, name: HeaderName, value: &str) -> Option<Arc<dyn ObjectStore>> {
         let value = HeaderValue::from_str(value).ok().filter(|value| !value.is_empty())?;
         let mut headers = HeaderMap::new();
@@ -344,10 +358,10 @@ impl Bucket {
         Some(Arc::new(builder.build().ok()?))
     }
 
-    /// Removes an object. One that is not there is fine.
+    /// Deletes an object. It is not an error if the object does not exist.
     ///
     /// # Errors
-    /// [`BucketError`]; whether it is there is not known then.
+    /// Returns a [`BucketError`] on failure. The object may or may not have been deleted.
     pub async fn delete(&self, name: &str) -> Result<(), BucketError> {
         match self.store.delete(&self.path(name)?).await.map_err(BucketError::from) {
             Ok(()) | Err(BucketError::Missing) => Ok(()),
@@ -356,8 +370,8 @@ impl Bucket {
     }
 }
 
-fn written(result: &PutResult) -> Written {
-    // Buckets whose versioning is suspended call every version `null`.
+fn put_outcome(result: &PutResult) -> PutOutcome {
+    // Buckets with suspended versioning report every version as `null`.
     let version = result.version.as_deref().filter(|version| *version != "null");
-    Written { keeps_former: version.is_some() }
+    PutOutcome { keeps_former: version.is_some() }
 }

@@ -1,37 +1,40 @@
-//! Why something cannot be done with an object. What a store answers can quote what it was sent, so
-//! that only its status and its own code are told.
+//! Object store errors. A store's response may echo the request, so only its status and error code
+//! are reported.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "stores have more errors each year")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "object_store keeps adding error variants")]
 
 use std::error::Error;
 
 use object_store::client::{HttpError, HttpErrorKind};
 use schema_types::error_code::ErrorCode;
 
-use crate::limits::REASON_LETTERS_MAX;
+use crate::limits::REASON_CHARACTERS_MAX;
 
-/// Why something cannot be done with an object.
+/// An error from an object store operation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BucketError {
     /// There is no such object.
     #[error("the object store has no such object")]
     Missing,
     /// There is no such bucket.
-    #[error("the object store has no such bucket: make it first")]
+    #[error("the object store has no such bucket: create it first")]
     NoBucket,
-    /// There is one of this name already.
-    #[error("the object store has an object of this name already")]
+    /// An object with this name already exists.
+    #[error("the object store already has an object with this name")]
     Exists,
-    /// The store does not let the node do it.
-    #[error("the object store refuses it ({0}): look at the keys and the rights of its user")]
+    /// The store denied access.
+    #[error(
+        "the object store denied access ({0}): check the access keys and the permissions of its \
+         user"
+    )]
     Refused(String),
-    /// The store cannot be reached, or cannot do it now.
-    #[error("the object store cannot do it now ({0})")]
+    /// The store is unreachable or temporarily unable to serve the request.
+    #[error("the object store is temporarily unavailable ({0})")]
     Away(String),
-    /// No object can have this name.
-    #[error("no object can have this name")]
+    /// The object name is invalid.
+    #[error("the object name is invalid")]
     Name,
-    /// The configuration of the store cannot be used.
+    /// The store's configuration is invalid.
     #[error("the object store cannot be used: {0}")]
     Config(&'static str),
 }
@@ -57,7 +60,7 @@ impl From<object_store::Error> for BucketError {
         let reason = reason(&error);
         let is_refused = reason.starts_with("401") || reason.starts_with("403");
         match error {
-            // Lists and uploads in parts tell of them by the answer alone.
+            // Listings and multipart uploads report these errors only in the response text.
             _ if reason.contains("NoSuchBucket") => Self::NoBucket,
             _ if is_refused => Self::Refused(reason),
             Theirs::NotFound { .. } => Self::Missing,
@@ -71,14 +74,14 @@ impl From<object_store::Error> for BucketError {
     }
 }
 
-/// What happened, in words of our own and the code of the store.
+/// Describes an error using only fixed text and the store's status and error code.
 fn reason(error: &(dyn Error + 'static)) -> String {
     let mut cause = Some(error);
     while let Some(found) = cause {
         if let Some(http) = found.downcast_ref::<HttpError>() {
             return match http.kind() {
-                HttpErrorKind::Connect => "there is no connection".to_owned(),
-                HttpErrorKind::Timeout => "there was no answer in time".to_owned(),
+                HttpErrorKind::Connect => "could not connect".to_owned(),
+                HttpErrorKind::Timeout => "timed out waiting for a response".to_owned(),
                 _ => "the connection broke".to_owned(),
             };
         }
@@ -88,10 +91,10 @@ fn reason(error: &(dyn Error + 'static)) -> String {
     let status = between(&whole, "status code: ", ":").filter(|text| text.len() < 40);
     let code = between(&whole, "<Code>", "</Code>");
     let code = code.filter(|code| code.bytes().all(|byte| byte.is_ascii_alphanumeric()));
-    match (status, code.filter(|code| code.len() <= REASON_LETTERS_MAX)) {
+    match (status, code.filter(|code| code.len() <= REASON_CHARACTERS_MAX)) {
         (Some(status), Some(code)) => format!("{status}, {code}"),
         (Some(one), None) | (None, Some(one)) => one.to_owned(),
-        (None, None) => "its answer makes no sense".to_owned(),
+        (None, None) => "its response could not be understood".to_owned(),
     }
 }
 
@@ -105,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_status_and_the_code_of_an_answer_are_told() {
+    fn only_the_status_and_code_of_a_response_are_reported() {
         let told = |body: &str| {
             let source = format!("status code: 403 Forbidden: {body}").into();
             BucketError::from(object_store::Error::Generic { store: "S3", source }).to_string()

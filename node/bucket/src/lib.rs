@@ -1,21 +1,22 @@
-//! Files in S3-compatible object stores: a bucket with a prefix stands where a folder could.
+//! File storage in S3-compatible object stores. A bucket with a prefix can be used in place of a
+//! folder.
 //!
-//! | module | what is in it |
+//! | module | content |
 //! |---|---|
-//! | `place` | how buckets are named: `s3://bucket/prefix` |
-//! | `bucket` | what can be done with the objects of one |
-//! | `line` | HTTP to the one store that is configured, and to nobody else |
-//! | `error` | why something cannot be done, without what was sent |
-//! | `limits` | every limit, by name |
+//! | `s3_uri` | S3 URIs: `s3://bucket/prefix` |
+//! | `bucket` | operations on the objects of a bucket |
+//! | `http_client` | the HTTP client, restricted to the configured store |
+//! | `error` | errors, which never include request data |
+//! | `limits` | the named limits |
 
 mod bucket;
 mod error;
+mod http_client;
 pub mod limits;
-mod line;
 mod listing;
-mod place;
+mod s3_uri;
 
-pub use bucket::{Bucket, Entry, Listing, Written};
+pub use bucket::{Bucket, Entry, Listing, PutOutcome};
 pub use error::BucketError;
-pub use line::{Patience, Secret, StoreConfig};
-pub use place::{NotAPlace, Place};
+pub use http_client::{Secret, StoreConfig, StoreTimeouts};
+pub use s3_uri::{InvalidS3Uri, S3Uri};

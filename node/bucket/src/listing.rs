@@ -1,29 +1,31 @@
-//! Keys that S3 allows and `object_store` cannot address: with an empty, `.` or `..` segment, or a
-//! control character. One of them would fail a whole listing, so they are marked in the response
-//! before it is parsed, and reported apart from the other objects.
+//! Handles keys that S3 allows but `object_store` cannot address: those with an empty, `.` or `..`
+//! segment, or a control character. A single such key would make the entire listing fail, so these
+//! keys are marked in the response before it is parsed, and reported separately from the other
+//! objects.
 
 use object_store::path::Path;
 use quick_xml::escape::{escape, unescape};
 
-/// Replaces what cannot be addressed. It is a Unicode noncharacter, so no real name contains it.
+/// The marker for the unaddressable parts of a key. It is a Unicode noncharacter, so no real name
+/// contains it.
 const MARK: char = '\u{FDD0}';
 
-/// Whether a listed name stands for a key that cannot be addressed.
+/// Returns whether a listed name represents a key that cannot be addressed.
 pub(crate) fn is_marked(name: &str) -> bool {
     name.contains(MARK)
 }
 
-/// A marked name for display, with `?` at each fault.
+/// Formats a marked name for display, with `?` at each invalid position.
 pub(crate) fn to_display(name: &str) -> String {
     name.replace(MARK, "?")
 }
 
-/// A `ListObjectsV2` response with such keys and prefixes marked.
+/// Marks the unaddressable keys and prefixes in a `ListObjectsV2` response.
 pub(crate) fn mark_keys(response: &str) -> String {
-    mark_elements(&mark_elements(response, ("<Key>", "</Key>")), ("<Prefix>", "</Prefix>"))
+    mark_elements(&mark_elements(response, "<Key>", "</Key>"), "<Prefix>", "</Prefix>")
 }
 
-fn mark_elements(mut rest: &str, (start, end): (&str, &str)) -> String {
+fn mark_elements(mut rest: &str, start: &str, end: &str) -> String {
     let mut marked = String::with_capacity(rest.len());
     while let Some((before, after)) = rest.split_once(start)
         && let Some((text, after)) = after.split_once(end)

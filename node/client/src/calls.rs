@@ -1,5 +1,5 @@
-//! The calls themselves: requests written, answers read. Everything here runs on the client's
-//! thread.
+//! RPC calls: encodes requests and decodes responses. Everything in this module runs on the
+//! client's worker thread.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,11 +14,14 @@ use crate::observation::NewObservation;
 use crate::read;
 use crate::worker::{Link, Worker};
 
-fn count(length: usize) -> u32 {
+fn list_length(length: usize) -> u32 {
     u32::try_from(length).unwrap_or(u32::MAX)
 }
 
-fn write(mut builder: wire::new_observation::Builder<'_>, observation: &NewObservation) {
+fn encode_observation(
+    mut builder: wire::new_observation::Builder<'_>,
+    observation: &NewObservation,
+) {
     if let Some(id) = &observation.id {
         builder.set_id(&id[..]);
     }
@@ -47,14 +50,15 @@ fn write(mut builder: wire::new_observation::Builder<'_>, observation: &NewObser
     }
 }
 
-/// What a capability that was held for long may have met: it is asked for anew next time.
-fn forget_on_failure<T>(
+/// Evicts the cached patient capability if the call failed. The capability may have become invalid,
+/// so the next call requests a new one.
+fn evict_on_failure<T>(
     link: &Link,
     patient: &str,
     result: Result<T, capnp::Error>,
 ) -> Result<T, ClientError> {
     result.map_err(|error| {
-        link.forget(patient);
+        link.evict_patient(patient);
         ClientError::from(error)
     })
 }
@@ -68,13 +72,13 @@ pub(crate) async fn observe(
     let command_id = observation.command_id.as_deref().unwrap_or_default();
     let mut request = link.patient(&session, key).observe_request();
     let mut params = request.get();
-    write(params.reborrow().init_observation(), observation);
+    encode_observation(params.reborrow().init_observation(), observation);
     params.set_command_id(command_id);
-    let answer = forget_on_failure(&link, key, request.send().promise.await)?;
+    let answer = evict_on_failure(&link, key, request.send().promise.await)?;
     read::receipt(answer.get()?.get_receipt()?, command_id)
 }
 
-/// One call for what is left, until nothing is left that may be tried again.
+/// Sends a batch, then resends the items that failed with a retryable error until none remain.
 pub(crate) async fn observe_many(
     worker: Rc<Worker>,
     items: Vec<(String, NewObservation)>,
@@ -88,13 +92,13 @@ pub(crate) async fn observe_many(
         let link = worker.link();
         let login = link.login().await;
         let sent = match &login {
-            Ok(login) => observe_some(&login.session, &items, &left).await,
+            Ok(login) => send_observation_batch(&login.session, &items, &left).await,
             Err(error) => Err(error.clone()),
         };
         let login = login.as_ref().ok();
         let mut hint = None;
         match sent {
-            Err(error) if worker.may_mend(login, &error, tries) => {
+            Err(error) if worker.should_retry(login, &error, tries) => {
                 hint = error.retry_after_ms();
             }
             Err(error) => return Err(error),
@@ -102,7 +106,7 @@ pub(crate) async fn observe_many(
                 let mut again = Vec::new();
                 for (place, result) in left.into_iter().zip(some) {
                     let failed = result.as_ref().err();
-                    if failed.is_some_and(|error| worker.may_mend(login, error, tries)) {
+                    if failed.is_some_and(|error| worker.should_retry(login, error, tries)) {
                         hint = hint.max(failed.and_then(ClientError::retry_after_ms));
                         again.push(place);
                     } else {
@@ -119,18 +123,18 @@ pub(crate) async fn observe_many(
     Ok(results.into_iter().map(|result| result.unwrap_or(Err(ClientError::Deadline))).collect())
 }
 
-async fn observe_some(
+async fn send_observation_batch(
     session: &session::Client,
     items: &[(String, NewObservation)],
     wanted: &[usize],
 ) -> Result<Vec<Result<Receipt, ClientError>>, ClientError> {
     let mut request = session.observe_many_request();
-    let mut list = request.get().init_items(count(wanted.len()));
+    let mut list = request.get().init_items(list_length(wanted.len()));
     for (place, (patient, observation)) in (0..).zip(wanted.iter().map(|index| &items[*index])) {
         let mut item = list.reborrow().get(place);
         item.set_patient(&patient[..]);
         item.set_command_id(observation.command_id.as_deref().unwrap_or_default());
-        write(item.init_observation(), observation);
+        encode_observation(item.init_observation(), observation);
     }
     let answer = request.send().promise.await?;
     let list = answer.get()?.get_results()?;
@@ -152,7 +156,7 @@ pub(crate) async fn read(
     key: Arc<str>,
 ) -> Result<LiveState, ClientError> {
     let request = link.patient(&session, &key).state_request();
-    let answer = forget_on_failure(&link, &key, request.send().promise.await)?;
+    let answer = evict_on_failure(&link, &key, request.send().promise.await)?;
     read::state(answer.get()?.get_state()?)
 }
 
@@ -161,7 +165,7 @@ pub(crate) async fn read_many(
     patients: Arc<Vec<String>>,
 ) -> Result<Vec<Result<LiveState, ClientError>>, ClientError> {
     let mut request = session.read_many_request();
-    let mut list = request.get().init_patients(count(patients.len()));
+    let mut list = request.get().init_patients(list_length(patients.len()));
     for (place, patient) in (0..).zip(&*patients) {
         list.set(place, &patient[..]);
     }
@@ -209,8 +213,8 @@ pub(crate) async fn explain(
     let (key, model) = &*asked;
     let mut request = link.patient(&session, key).explain_request();
     request.get().set_model(&model[..]);
-    let answer = forget_on_failure(&link, key, request.send().promise.await)?;
-    answer.get()?.get_explanations()?.iter().map(read::explained).collect()
+    let answer = evict_on_failure(&link, key, request.send().promise.await)?;
+    answer.get()?.get_explanations()?.iter().map(read::decode_explanation).collect()
 }
 
 pub(crate) async fn timeline(
@@ -223,7 +227,7 @@ pub(crate) async fn timeline(
     let mut params = request.get();
     params.set_limit(*limit);
     params.set_cursor(cursor);
-    let answer = forget_on_failure(&link, key, request.send().promise.await)?;
+    let answer = evict_on_failure(&link, key, request.send().promise.await)?;
     let answer = answer.get()?;
     let mut page = TimelinePage::default();
     for item in answer.get_items()? {

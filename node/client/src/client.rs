@@ -1,4 +1,4 @@
-//! The handle: what can be called, and how a call reaches the client's thread.
+//! The `Client` handle: its public methods, and the dispatch of calls to the worker thread.
 
 use std::future::Future;
 use std::rc::Rc;
@@ -24,8 +24,8 @@ use crate::stream::AlertStream;
 use crate::subscriber;
 use crate::worker::{self, Job, Worker};
 
-/// A client of one node. Cheap to clone; clones share connections. The last one that is dropped
-/// closes them. Calls are made from a tokio runtime with timers.
+/// A client for one node. Clones are cheap and share connections, which close when the last clone
+/// is dropped. Calls must be made from a Tokio runtime with timers enabled.
 #[derive(Clone)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -34,20 +34,20 @@ pub struct Client {
 struct Shared {
     jobs: mpsc::Sender<Job>,
     deadline_ms: u64,
-    /// Drawn once: names commands, together with a count.
+    /// A random value chosen once. Combined with a counter, it forms generated command IDs.
     nonce: u64,
     named: AtomicU64,
 }
 
 impl Client {
-    /// Connects and logs in. Later losses of the connection are mended behind the calls.
+    /// Connects and logs in. If the connection is lost later, the client reconnects transparently.
     ///
     /// # Errors
-    /// [`ClientError::Disconnected`] when nobody listens, [`ClientError::Refused`] when the login
-    /// is refused.
+    /// Returns [`ClientError::Disconnected`] if the node is unreachable, or
+    /// [`ClientError::Refused`] if the login is denied.
     ///
     /// # Panics
-    /// With [`Execution::Inline`] outside a [`LocalSet`].
+    /// Panics if [`Execution::Inline`] is used outside a [`LocalSet`].
     pub async fn connect(config: ClientConfig) -> Result<Self, ClientError> {
         let (jobs, queue) = mpsc::channel(CALLS_QUEUED_MAX);
         let shared = Shared {
@@ -57,7 +57,7 @@ impl Client {
             named: AtomicU64::new(0),
         };
         let (ready, is_ready) = oneshot::channel();
-        // What works ends with the last handle; nobody waits for it.
+        // The worker is detached. It exits when the last handle is dropped.
         match config.execution.clone() {
             Execution::Thread(spawner) => {
                 let body = Box::new(move || worker::run(config, queue, ready));
@@ -65,15 +65,16 @@ impl Client {
                 drop(thread.map_err(|error| ClientError::Disconnected { reason: error.reason })?);
             }
             Execution::Inline => drop(tokio::task::spawn_local(async move {
-                // A set of its own, so that connections end with the client as on a thread.
-                LocalSet::new().run_until(worker::work(config, queue, ready)).await;
+                // Use a separate `LocalSet` so that connections close with the client, as they do
+                // on a dedicated thread.
+                LocalSet::new().run_until(worker::run_jobs(config, queue, ready)).await;
             })),
         }
         is_ready.await.map_err(|_| ClientError::Closed)??;
         Ok(Self { shared: Arc::new(shared) })
     }
 
-    /// Runs work on the client's thread, within the deadline and with retries.
+    /// Runs `work` on the worker thread, with retries and within the deadline.
     async fn call<T, W, F>(&self, work: W) -> Result<T, ClientError>
     where
         T: Send + 'static,
@@ -84,7 +85,7 @@ impl Client {
             .await
     }
 
-    /// Like [`Client::call`], for calls to a patient.
+    /// Like [`Client::call`], but for calls that address a single patient.
     async fn call_patient<T, W, F>(&self, patient: &str, work: W) -> Result<T, ClientError>
     where
         T: Send + 'static,
@@ -111,7 +112,7 @@ impl Client {
                 let limit = Duration::from_millis(worker.deadline_ms());
                 let work = tokio::time::timeout(limit, work(worker));
                 tokio::select! {
-                    // Nobody waits for the result any more.
+                    // The caller has stopped waiting for the result.
                     () = reply.closed() => {}
                     result = work => {
                         let result = result.unwrap_or(Err(ClientError::Deadline));
@@ -137,25 +138,25 @@ impl Client {
         }
     }
 
-    /// Names a command that has no name, so that its retries share one.
-    fn name(&self, observation: &mut NewObservation) {
+    /// Generates a command ID if the observation has none, so that all retries use the same ID.
+    fn assign_command_id(&self, observation: &mut NewObservation) {
         if observation.command_id.is_none() {
             let count = self.shared.named.fetch_add(1, Ordering::Relaxed);
             observation.command_id = Some(format!("{:016x}-{count:x}", self.shared.nonce));
         }
     }
 
-    /// Records one observation; durable when this returns (ACK-1).
+    /// Records one observation. It is durable when this method returns (ACK-1).
     ///
     /// # Errors
-    /// [`ClientError`]; after [`ClientError::Deadline`] and [`ClientError::Disconnected`] ask again
-    /// with the same command id.
+    /// Returns [`ClientError`] if the call fails. After [`ClientError::Deadline`] or
+    /// [`ClientError::Disconnected`], retry with the same command ID.
     pub async fn observe(
         &self,
         patient: &str,
         mut observation: NewObservation,
     ) -> Result<Receipt, ClientError> {
-        self.name(&mut observation);
+        self.assign_command_id(&mut observation);
         let asked = Arc::new((patient.to_owned(), observation));
         self.call_patient(patient, move |link, session| {
             calls::observe(link, session, Arc::clone(&asked))
@@ -163,26 +164,26 @@ impl Client {
         .await
     }
 
-    /// Records many observations in one call; each has its own result. Items that failed for a
-    /// transient reason are tried again.
+    /// Records a batch of observations in one call and returns a result for each. Items that fail
+    /// with a transient error are retried.
     ///
     /// # Errors
-    /// [`ClientError`] when the call as a whole failed.
+    /// Returns [`ClientError`] if the entire call fails.
     pub async fn observe_many(
         &self,
         mut items: Vec<(String, NewObservation)>,
     ) -> Result<Vec<Result<Receipt, ClientError>>, ClientError> {
         check_batch(items.len())?;
         for (_, observation) in &mut items {
-            self.name(observation);
+            self.assign_command_id(observation);
         }
         self.run(move |worker| calls::observe_many(worker, items)).await
     }
 
-    /// The live state of a patient: an audited read.
+    /// Returns the live state of a patient. The read is audited.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the call fails.
     pub async fn read(&self, patient: &str) -> Result<LiveState, ClientError> {
         let asked: Arc<str> = patient.into();
         self.call_patient(patient, move |link, session| {
@@ -191,10 +192,10 @@ impl Client {
         .await
     }
 
-    /// The live states of many patients, each an audited read with its own result.
+    /// Returns the live state of several patients, with a result for each. Each read is audited.
     ///
     /// # Errors
-    /// [`ClientError`] when the call as a whole failed.
+    /// Returns [`ClientError`] if the entire call fails.
     pub async fn read_many(
         &self,
         patients: Vec<String>,
@@ -204,10 +205,10 @@ impl Client {
         self.call(move |_, session| calls::read_many(session, Arc::clone(&patients))).await
     }
 
-    /// Runs a query over all entities: column names, then rows, at most `rows_max`.
+    /// Runs a query over all entities. Returns the column names and at most `rows_max` rows.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the call fails.
     pub async fn query(
         &self,
         expression: &str,
@@ -217,11 +218,11 @@ impl Client {
         self.call(move |_, session| calls::query(session, Arc::clone(&expression), rows_max)).await
     }
 
-    /// Follows the alerts of all patients from a position on; `None`: from now on. The stream goes
-    /// on over lost connections, without gap or repeat.
+    /// Subscribes to the alerts of all patients, starting at `from`, or at the current position if
+    /// it is `None`. The stream resumes after a lost connection without gaps or duplicates.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the subscription cannot be started.
     pub async fn subscribe_alerts(
         &self,
         from: Option<Position>,
@@ -229,10 +230,11 @@ impl Client {
         self.run(move |worker| subscriber::subscribe(worker, from)).await
     }
 
-    /// Why a patient's scores are what they are; all models, or one by its label.
+    /// Returns the breakdown of a patient's scores, for all models or for the model with the given
+    /// label.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the call fails.
     pub async fn explain(
         &self,
         patient: &str,
@@ -245,10 +247,10 @@ impl Client {
         .await
     }
 
-    /// What happened to a patient, newest first.
+    /// Returns a page of a patient's timeline, most recent first.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the call fails.
     pub async fn timeline(
         &self,
         patient: &str,
@@ -262,19 +264,20 @@ impl Client {
         .await
     }
 
-    /// How many patients are in the beds of a facility.
+    /// Returns the bed occupancy of a facility.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the call fails.
     pub async fn census(&self, facility: &str) -> Result<CensusView, ClientError> {
         let facility: Arc<str> = facility.into();
         self.call(move |_, session| calls::census(session, Arc::clone(&facility))).await
     }
 
-    /// Takes an open alert; answered with the alert, or nothing when an earlier try took it.
+    /// Acknowledges an open alert. Returns the alert, or `None` if an earlier attempt already
+    /// acknowledged it.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the call fails.
     pub async fn acknowledge(
         &self,
         patient: &str,
@@ -286,10 +289,10 @@ impl Client {
         self.call(move |_, session| calls::acknowledge(session, Arc::clone(&asked))).await
     }
 
-    /// The node that answers, with its counters.
+    /// Returns the status and metrics of the connected node.
     ///
     /// # Errors
-    /// [`ClientError`].
+    /// Returns [`ClientError`] if the call fails.
     pub async fn status(&self) -> Result<NodeStatus, ClientError> {
         self.call(|_, session| calls::status(session)).await
     }
@@ -299,5 +302,5 @@ fn check_batch(length: usize) -> Result<(), ClientError> {
     if length <= BATCH_ITEMS_MAX {
         return Ok(());
     }
-    Err(ClientError::Protocol { reason: "a batch has at most 1024 items".to_owned() })
+    Err(ClientError::Protocol { reason: "a batch must contain at most 1024 items".to_owned() })
 }

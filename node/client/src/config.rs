@@ -1,33 +1,35 @@
-//! What a client is told when it is made.
+//! Client configuration.
 
 use std::sync::Arc;
 
-use node_env::{Network, Rng, Spawner};
+use schema_env::{Network, Rng, Spawner};
 
 use crate::tls::TlsConfig;
 
-/// Settings of a client. Everything has a default but the address.
+/// Client settings. Every field except the address has a usable default.
 #[derive(Clone)]
 pub struct ClientConfig {
     /// Host and port of the node's RPC listener, for example `127.0.0.1:7700`.
     pub address: String,
-    /// Who acts, and what proves it. Default: `client`, unproven.
+    /// The caller's identity and credentials. Default: the unauthenticated name `client`.
     pub credentials: Credentials,
-    /// How the node is checked; `None`: plain text, for nodes for development. Default `None`.
+    /// TLS settings for verifying the node. `None` uses plaintext, for development nodes. Default
+    /// `None`.
     pub tls: Option<Arc<TlsConfig>>,
     /// Purpose of use (HL7 v3 PurposeOfUse code). Default `TREAT`.
     pub purpose: String,
-    /// TCP connections; calls go round them in turn. Default 1.
+    /// The number of TCP connections. Calls are distributed round-robin. Default 1.
     pub connections: usize,
-    /// Milliseconds that a call may take, tries and waits included. Default 10 000.
+    /// The deadline of a call in milliseconds, including retries and backoff. Default 10 000.
     pub deadline_ms: u64,
-    /// When and how often to try again.
+    /// The retry policy.
     pub retry: RetryPolicy,
-    /// Who does the client's work. Default: a thread of the operating system.
+    /// Where the client's worker runs. Default: a dedicated OS thread.
     pub execution: Execution,
-    /// Carries the connections. Default: TCP of the machine.
+    /// The network used to open connections. Default: the operating system's TCP stack.
     pub network: Arc<dyn Network>,
-    /// Names commands that the caller did not name. Default: randomness of the operating system.
+    /// The random source for command IDs that the caller does not supply. Default: the operating
+    /// system's generator.
     pub rng: Arc<dyn Rng>,
 }
 
@@ -41,24 +43,24 @@ impl Default for ClientConfig {
             connections: 1,
             deadline_ms: 10_000,
             retry: RetryPolicy::default(),
-            execution: Execution::Thread(Arc::new(node_env::real::ThreadSpawner)),
-            network: Arc::new(node_env::real::TcpNetwork),
-            rng: Arc::new(node_env::real::RealRng),
+            execution: Execution::Thread(Arc::new(schema_env::real::ThreadSpawner)),
+            network: Arc::new(schema_env::real::TcpNetwork),
+            rng: Arc::new(schema_env::real::RealRng),
         }
     }
 }
 
-/// Who acts, as the audit log will name them.
+/// The caller's identity, as recorded in the audit log.
 #[derive(Clone)]
 pub enum Credentials {
-    /// A name that nobody vouches for: for nodes started with `--insecure-dev`.
+    /// An unauthenticated name, for nodes started with `--insecure-dev`.
     Unproven(String),
-    /// A bearer token, as HTTP takes it too.
+    /// A bearer token, the same as for the HTTP API.
     Bearer(Arc<dyn TokenSource>),
 }
 
 impl Credentials {
-    /// A name that nobody vouches for.
+    /// Creates credentials from an unauthenticated name.
     #[must_use]
     pub fn unproven(name: impl Into<String>) -> Self {
         Self::Unproven(name.into())
@@ -74,36 +76,36 @@ impl std::fmt::Debug for Credentials {
     }
 }
 
-/// Gives the token of each login. Tokens end after minutes and connections break: whoever keeps a
-/// fresh one here is logged in again behind the calls.
+/// Supplies the token for each login. Tokens expire within minutes and connections can drop. As
+/// long as the source returns a valid token, the client logs in again transparently.
 pub trait TokenSource: Send + Sync + 'static {
-    /// The token to show now. Called on the client's thread: it must not block.
+    /// Returns the current token. This is called on the worker thread and must not block.
     fn token(&self) -> String;
 }
 
-/// One token for as long as it lasts.
+/// A fixed token, usable until it expires.
 impl TokenSource for String {
     fn token(&self) -> String {
         self.clone()
     }
 }
 
-/// Who does the work of a client.
+/// Where a client's worker runs.
 #[derive(Clone)]
 pub enum Execution {
-    /// One thread of its own.
+    /// On a dedicated thread.
     Thread(Arc<dyn Spawner>),
-    /// A local task of the caller: for simulation, where everything is on one thread.
+    /// As a local task on the caller's thread. Intended for simulation, which is single-threaded.
     Inline,
 }
 
-/// When and how often a call is tried again. Only transient failures are: a lost connection, no
-/// room, a restarted entity. Writes keep their command id, so a retry has no second effect.
+/// The retry policy for calls. Only transient failures are retried: a lost connection, overload or
+/// a restarted entity. Writes keep their command ID, so retries are idempotent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetryPolicy {
-    /// Tries of one call, the first included. Default 8.
+    /// The maximum number of attempts per call, including the first. Default 8.
     pub tries_max: u32,
-    /// First wait between tries, milliseconds; doubles each time. Default 20.
+    /// The initial backoff in milliseconds. It doubles after each attempt. Default 20.
     pub backoff_ms: u64,
 }
 
@@ -114,6 +116,6 @@ impl Default for RetryPolicy {
 }
 
 impl RetryPolicy {
-    /// Never tries again.
+    /// A policy that never retries.
     pub const NEVER: Self = Self { tries_max: 1, backoff_ms: 0 };
 }

@@ -1,44 +1,44 @@
-//! Why a call got no result: the server's stable code, or what happened on the way to it.
+//! Client errors: stable error codes from the server, and transport failures.
 
 use schema_types::error_code::ErrorCode;
 
-/// Why a call got no result. The text never carries patient data (PHI-1).
+/// The error of a failed call. Its text never contains patient data (PHI-1).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
-    /// The server refused or failed; the code says what to do.
+    /// The server rejected the call or failed to process it. The code indicates how to react.
     #[error("{code}: {message}")]
     Refused {
         /// The stable code.
         code: ErrorCode,
-        /// For people.
+        /// A human-readable description.
         message: String,
-        /// When to try again, milliseconds; 0: no hint.
+        /// The suggested retry delay in milliseconds, or 0 if there is none.
         retry_after_ms: u64,
     },
-    /// The server answered with a code that this client does not know (a newer server).
+    /// The server returned a code that this client does not recognise, because the server is newer.
     #[error("{code}: {message}")]
     UnknownCode {
         /// The code as sent.
         code: String,
-        /// For people.
+        /// A human-readable description.
         message: String,
-        /// When to try again, milliseconds; 0: no hint.
+        /// The suggested retry delay in milliseconds, or 0 if there is none.
         retry_after_ms: u64,
     },
-    /// No connection could be made, or it was lost. The outcome of a write is unknown then: ask
-    /// again with the same command id.
+    /// The connection could not be established or was lost. The outcome of a write is unknown, so
+    /// retry with the same command ID.
     #[error("not connected: {reason}")]
     Disconnected {
-        /// What the system said.
+        /// The underlying error message.
         reason: String,
     },
-    /// The deadline passed. The outcome of a write is unknown: ask again with the same command id.
+    /// The deadline expired. The outcome of a write is unknown, so retry with the same command ID.
     #[error("deadline exceeded, outcome unknown")]
     Deadline,
-    /// What the server sent is not what the schema says.
-    #[error("the answer does not fit the schema: {reason}")]
+    /// The server's response does not conform to the schema.
+    #[error("the response does not match the schema: {reason}")]
     Protocol {
-        /// What is wrong with it.
+        /// A description of the mismatch.
         reason: String,
     },
     /// The client was closed.
@@ -47,7 +47,7 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// The stable code; what happened on the way has the nearest one.
+    /// Returns the stable error code. Client-side errors map to the closest code.
     #[must_use]
     pub const fn code(&self) -> ErrorCode {
         match self {
@@ -58,7 +58,7 @@ impl ClientError {
         }
     }
 
-    /// When to try again, milliseconds, if the server said so.
+    /// Returns the retry delay in milliseconds, if the server suggested one.
     #[must_use]
     pub const fn retry_after_ms(&self) -> Option<u64> {
         match self {
@@ -96,42 +96,42 @@ impl ClientError {
 }
 
 impl ClientError {
-    /// Whether the session is over: another login mends that.
-    pub(crate) const fn is_of_session(&self) -> bool {
+    /// Whether the session has expired or been revoked, so that a new login is required.
+    pub(crate) const fn is_session_error(&self) -> bool {
         matches!(
             self,
             Self::Refused { code: ErrorCode::CapabilityExpired | ErrorCode::CapabilityRevoked, .. }
         )
     }
 
-    /// Whether the login was refused: with other credentials the next may not be.
-    pub(crate) const fn is_of_login(&self) -> bool {
+    /// Whether the login was denied. A login with other credentials may succeed.
+    pub(crate) const fn is_login_error(&self) -> bool {
         use ErrorCode::{LoginRefused, NotAuthenticated, PurposeRefused};
         matches!(self, Self::Refused { code: LoginRefused | NotAuthenticated | PurposeRefused, .. })
     }
 
-    /// Whether a subscription can go on by itself after this.
-    pub(crate) const fn is_mendable(&self) -> bool {
+    /// Whether a subscription can resume automatically after this error.
+    pub(crate) const fn is_recoverable(&self) -> bool {
         let is_slow = matches!(self, Self::Refused { code: ErrorCode::SubscriberSlow, .. });
-        is_slow || self.is_transient() || self.is_of_session() || matches!(self, Self::Deadline)
+        is_slow || self.is_transient() || self.is_session_error() || matches!(self, Self::Deadline)
     }
 }
 
-/// Reads `<code> retryAfterMs=<n>: <text>` out of a reason, whatever stands before it.
-fn refusal(reason: &str) -> Option<ClientError> {
+/// Parses `<code> retryAfterMs=<n>: <text>` from an error reason, ignoring any prefix.
+fn parse_server_error(reason: &str) -> Option<ClientError> {
     let (_, rest) = reason.split_once("MED-")?;
     let (code, rest) = rest.split_once(" retryAfterMs=")?;
     let (retry_after_ms, message) = rest.split_once(": ")?;
     let retry_after_ms = retry_after_ms.parse().ok()?;
-    Some(crate::read::refused(&format!("MED-{code}"), message.to_owned(), retry_after_ms))
+    Some(error_from_code(&format!("MED-{code}"), message.to_owned(), retry_after_ms))
 }
 
 impl From<capnp::Error> for ClientError {
     fn from(error: capnp::Error) -> Self {
-        if let Some(refusal) = refusal(&error.extra) {
+        if let Some(refusal) = parse_server_error(&error.extra) {
             return refusal;
         }
-        // A message that ends early is what a connection looks like that was cut.
+        // A dropped connection shows up as a truncated message.
         let is_lost = matches!(
             error.kind,
             capnp::ErrorKind::Disconnected
@@ -153,7 +153,15 @@ impl From<capnp::NotInSchema> for ClientError {
 
 impl From<std::str::Utf8Error> for ClientError {
     fn from(_: std::str::Utf8Error) -> Self {
-        Self::Protocol { reason: "a text is not UTF-8".to_owned() }
+        Self::Protocol { reason: "a text field is not valid UTF-8".to_owned() }
+    }
+}
+
+/// Builds a `ClientError` from an error code sent by the server.
+pub(crate) fn error_from_code(code: &str, message: String, retry_after_ms: u64) -> ClientError {
+    match ErrorCode::ALL.iter().find(|known| known.as_str() == code) {
+        Some(code) => ClientError::Refused { code: *code, message, retry_after_ms },
+        None => ClientError::UnknownCode { code: code.to_owned(), message, retry_after_ms },
     }
 }
 
@@ -162,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reasons_are_read_wherever_the_layers_put_them() {
+    fn server_errors_are_parsed_despite_wrapper_prefixes() {
         let reason = "remote exception: MED-NODE-001 retryAfterMs=50: no room: none";
         let error = ClientError::from(capnp::Error::overloaded(reason.to_owned()));
         assert_eq!(error.code(), ErrorCode::Overloaded);

@@ -1,8 +1,8 @@
-//! The client of the actor RPC API: patients, devices and facilities as objects over Cap'n Proto,
-//! behind a handle that can be sent and cloned. It reconnects, retries by the same command id
-//! (ONCE-1), keeps calls within deadlines and never queues without a bound (LIM-1).
+//! The client for the actor RPC API. It exposes patients, devices and facilities as Cap'n Proto
+//! objects behind a handle that is `Send` and `Clone`. The client reconnects automatically, retries
+//! with the same command ID (ONCE-1), enforces deadlines and uses only bounded queues (LIM-1).
 //!
-//! Nothing here knows a clinical rule; what a call means is written in `rpc.capnp`.
+//! This crate contains no clinical logic. The semantics of each call are documented in `rpc.capnp`.
 
 mod calls;
 mod client;

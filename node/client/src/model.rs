@@ -1,11 +1,13 @@
-//! What calls answer, as plain values. Names are those of `rpc.capnp`, which says what they mean.
+//! Response types, as plain Rust values. The names follow `rpc.capnp`, which documents their
+//! meaning.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use schema_types::Decimal;
 
-/// A durable place in a subscription: after it nothing was seen yet. Keep it as bytes.
+/// A durable subscription cursor. Items after it have not been delivered yet. Store it as opaque
+/// bytes.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Position(pub Vec<u8>);
 
@@ -15,55 +17,55 @@ impl fmt::Debug for Position {
     }
 }
 
-/// What became of one observation.
+/// The outcome of recording one observation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Receipt {
-    /// The command id under which it was sent.
+    /// The command ID with which the observation was sent.
     pub command_id: String,
-    /// Journal sequence of the patient after it; 0 for a repeat whose first answer can no longer be
-    /// told.
+    /// The patient's journal sequence after the command, or 0 for a duplicate whose original
+    /// response is no longer available.
     pub sequence: u64,
-    /// Whether an earlier call with the same command id had the effect already (ONCE-1).
+    /// Whether an earlier call with the same command ID had already taken effect (ONCE-1).
     pub repeated: bool,
-    /// Whether it changed anything; false for an observation that was known already.
+    /// Whether the call changed anything. False if the observation was already stored.
     pub recorded: bool,
-    /// Results of models that changed.
+    /// The model results that changed.
     pub scores: Vec<ScoreView>,
     /// Alerts that were raised, changed or resolved.
     pub alerts: Vec<AlertSummary>,
 }
 
-/// The live state of a patient, in short.
+/// A summary of a patient's live state.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct LiveState {
-    /// The patient's key.
+    /// The patient's record key.
     pub patient: String,
     /// `unknown`, `provisional` or `registered`.
     pub registration: String,
-    /// Ward of the open stay; empty: none.
+    /// The ward of the open encounter, or empty if there is none.
     pub ward: String,
-    /// Bed of the open stay; empty: none.
+    /// The bed of the open encounter, or empty if there is none.
     pub bed: String,
-    /// The newest value of each measure.
+    /// The latest value of each measure.
     pub vitals: Vec<VitalView>,
     /// The current result of each model.
     pub scores: Vec<ScoreView>,
     /// Open alerts.
     pub alerts: Vec<AlertSummary>,
-    /// How many observations were ever recorded.
+    /// The total number of observations ever recorded.
     pub observations_total: u64,
 }
 
-/// The newest value of a measure.
+/// The latest value of a measure.
 #[derive(Debug, Clone, PartialEq)]
 pub struct VitalView {
     /// The measure's label, for example `heart-rate`.
     pub measure: String,
-    /// In `unit`.
+    /// The value, expressed in `unit`.
     pub value: Decimal,
-    /// UCUM.
+    /// The UCUM unit.
     pub unit: String,
-    /// When it was true of the patient, microseconds since the Unix epoch.
+    /// The clinically effective time, in microseconds since the Unix epoch.
     pub effective_at_unix_micros: i64,
 }
 
@@ -72,13 +74,13 @@ pub struct VitalView {
 pub struct ScoreView {
     /// The model's label, for example `news2`.
     pub model: String,
-    /// Version of its tables.
+    /// The version of the model's scoring tables.
     pub model_version: u16,
-    /// The instant for which it holds, microseconds since the Unix epoch.
+    /// The time to which the score applies, in microseconds since the Unix epoch.
     pub as_of_unix_micros: i64,
-    /// The lowest total that the missing parts allow.
+    /// The lowest possible total, given the missing parameters.
     pub minimum: Decimal,
-    /// The highest.
+    /// The highest possible total, given the missing parameters.
     pub maximum: Decimal,
     /// The band's label, for example `high`.
     pub band: String,
@@ -87,9 +89,9 @@ pub struct ScoreView {
 /// An alert.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AlertSummary {
-    /// Unique within the patient.
+    /// The alert ID, unique within the patient.
     pub id: String,
-    /// What it is about, for example `news2` or `critical-potassium`.
+    /// The condition that raised the alert, for example `news2` or `critical-potassium`.
     pub condition: String,
     /// `warning` or `critical`.
     pub severity: String,
@@ -101,83 +103,83 @@ pub struct AlertSummary {
     pub changed_at_unix_micros: i64,
 }
 
-/// What happened to an alert.
+/// The kind of change to an alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AlertChange {
-    /// Raised.
+    /// The alert was raised.
     Raised,
-    /// More or less urgent than before.
+    /// The severity increased or decreased.
     SeverityChanged,
-    /// Somebody took it.
+    /// The alert was acknowledged.
     Acknowledged,
-    /// Nobody took it in time.
+    /// The alert was escalated because it was not acknowledged in time.
     Escalated,
-    /// Over.
+    /// The alert was resolved.
     Resolved,
-    /// Something that this client does not know (a newer server).
+    /// A change that this client does not recognise, because the server is newer.
     Unknown,
 }
 
-/// One change of one alert: told once, in the order of its patient.
+/// One change to an alert. Changes are delivered once, and in order for each patient.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AlertItem {
-    /// The patient's key.
+    /// The patient's record key.
     pub patient: String,
     /// The patient's journal sequence of the change.
     pub sequence: u64,
-    /// What happened.
+    /// The kind of change.
     pub change: AlertChange,
     /// The condition, for example `news2`.
     pub condition: String,
     /// The alert as it was when the item was sent; it may have changed since.
     pub alert: Option<AlertSummary>,
-    /// Resume from here to see what comes after this item, and not this item again. Items that
-    /// were sent together share a place: it is set on the last of them.
+    /// The cursor for resuming after this item. Items that were pushed together share one cursor,
+    /// which is set only on the last of them.
     pub position: Option<Position>,
 }
 
-/// Why a score is what it is.
+/// The breakdown of a score.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Explained {
-    /// The result.
+    /// The score.
     pub score: ScoreView,
-    /// Points by parameter; `None`: no usable value.
+    /// The points for each parameter, or `None` if the parameter has no usable value.
     pub parts: Vec<(String, Option<i32>)>,
     /// The observations used: parameter, observation id, age in microseconds.
     pub inputs: Vec<(String, String, i64)>,
 }
 
-/// A part of a timeline, newest first.
+/// A page of a timeline, most recent first.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct TimelinePage {
-    /// When (microseconds since the Unix epoch), what kind, and one line for people.
+    /// The entries: time (microseconds since the Unix epoch), kind and a one-line description.
     pub items: Vec<(i64, String, String)>,
-    /// Pass it to get the next page; `None` at the end.
+    /// The cursor for the next page, or `None` on the last page.
     pub next: Option<Vec<u8>>,
 }
 
-/// How many patients are in beds.
+/// The bed occupancy of a facility.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CensusView {
     /// Occupied beds per ward.
     pub wards: BTreeMap<String, u32>,
 }
 
-/// One row of a query's answer: values as text, in the order of the columns.
+/// One row of a query result, as text values in column order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QueryRow {
     /// The values.
     pub values: Vec<String>,
 }
 
-/// The node that answers.
+/// The status of the connected node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeStatus {
     /// The node's name.
     pub node: String,
-    /// Its version.
+    /// The node's software version.
     pub version: String,
-    /// Whether it takes work.
+    /// Whether the node is ready to accept requests.
     pub ready: bool,
     /// Counters by name.
     pub metrics: BTreeMap<String, u64>,

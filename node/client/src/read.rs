@@ -1,10 +1,9 @@
-//! From answers to plain values.
+//! Decodes Cap'n Proto responses into plain values.
 
 use schema_types::Decimal;
-use schema_types::error_code::ErrorCode;
 use schema_wire::rpc_capnp as wire;
 
-use crate::error::ClientError;
+use crate::error::{ClientError, error_from_code};
 use crate::model::{AlertSummary, Explained, LiveState, QueryRow, Receipt, ScoreView, VitalView};
 
 type Result<T> = std::result::Result<T, ClientError>;
@@ -13,22 +12,16 @@ pub(crate) fn check_length(is: u32, wanted: usize) -> Result<()> {
     if usize::try_from(is) == Ok(wanted) {
         return Ok(());
     }
-    Err(ClientError::Protocol { reason: "a batch came back with another length".to_owned() })
+    Err(ClientError::Protocol {
+        reason: "the number of results differs from the size of the batch".to_owned(),
+    })
 }
 
-/// A failure of one item of a batch.
+/// Decodes the failure of one batch item.
 pub(crate) fn failure(reader: wire::failure::Reader<'_>) -> Result<ClientError> {
     let code = reader.get_code()?.to_str()?;
     let message = reader.get_message()?.to_string()?;
-    Ok(refused(code, message, reader.get_retry_after_ms()))
-}
-
-/// A refusal by its code as sent.
-pub(crate) fn refused(code: &str, message: String, retry_after_ms: u64) -> ClientError {
-    match ErrorCode::ALL.iter().find(|known| known.as_str() == code) {
-        Some(code) => ClientError::Refused { code: *code, message, retry_after_ms },
-        None => ClientError::UnknownCode { code: code.to_owned(), message, retry_after_ms },
-    }
+    Ok(error_from_code(code, message, reader.get_retry_after_ms()))
 }
 
 pub(crate) fn decimal(reader: wire::decimal::Reader<'_>) -> Result<Decimal> {
@@ -104,7 +97,7 @@ pub(crate) fn state(reader: wire::live_state::Reader<'_>) -> Result<LiveState> {
     Ok(state)
 }
 
-pub(crate) fn explained(reader: wire::explanation::Reader<'_>) -> Result<Explained> {
+pub(crate) fn decode_explanation(reader: wire::explanation::Reader<'_>) -> Result<Explained> {
     use wire::score_part::outcome::Which;
     let (mut parts, mut inputs) = (Vec::new(), Vec::new());
     for part in reader.get_parts()? {

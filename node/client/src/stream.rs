@@ -1,5 +1,5 @@
-//! A subscription as the application sees it: items one after the other, over reconnects, without
-//! gap or repeat.
+//! The application's side of a subscription: an ordered stream that survives reconnects without
+//! gaps or duplicates.
 
 use std::collections::VecDeque;
 
@@ -9,24 +9,24 @@ use crate::error::ClientError;
 use crate::model::{AlertItem, Position};
 
 /// The items of one push; the last one carries the position.
-pub(crate) type Pushed = Vec<AlertItem>;
+pub(crate) type PushBatch = Vec<AlertItem>;
 
-/// Changes of alerts. Dropping it ends the subscription.
+/// A stream of alert changes. Dropping it ends the subscription.
 pub struct AlertStream {
-    pushes: mpsc::Receiver<Result<Pushed, ClientError>>,
+    pushes: mpsc::Receiver<Result<PushBatch, ClientError>>,
     given: VecDeque<AlertItem>,
     position: Option<Position>,
 }
 
 impl AlertStream {
     pub(crate) const fn new(
-        pushes: mpsc::Receiver<Result<Pushed, ClientError>>,
+        pushes: mpsc::Receiver<Result<PushBatch, ClientError>>,
         position: Option<Position>,
     ) -> Self {
         Self { pushes, given: VecDeque::new(), position }
     }
 
-    /// The next change; `None` when the client was closed. After an error nothing more comes:
+    /// Returns the next change, or `None` if the client was closed. The stream ends after an error;
     /// subscribe again from [`AlertStream::position`].
     pub async fn next(&mut self) -> Option<Result<AlertItem, ClientError>> {
         loop {
@@ -43,7 +43,8 @@ impl AlertStream {
         }
     }
 
-    /// Where to resume: everything before it was given out by [`AlertStream::next`].
+    /// Returns the position to resume from. Every item before it has been returned by
+    /// [`AlertStream::next`].
     #[must_use]
     pub const fn position(&self) -> Option<&Position> {
         self.position.as_ref()

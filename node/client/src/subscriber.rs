@@ -1,5 +1,5 @@
-//! Subscriptions that mend themselves: after a lost connection they go on behind what was given to
-//! the application. A push is given as one, so what it holds comes wholly or not at all.
+//! Self-recovering subscriptions. After a lost connection, a subscription resumes after the last
+//! item delivered to the application. Each push is delivered atomically.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -12,20 +12,20 @@ use crate::error::ClientError;
 use crate::limits::{SILENCE_MS_MAX, SUBSCRIPTION_PUSHES_MAX};
 use crate::model::{AlertChange, AlertItem, Position};
 use crate::read;
-use crate::stream::{AlertStream, Pushed};
+use crate::stream::{AlertStream, PushBatch};
 use crate::worker::{Link, Worker};
 
-/// What the subscriber and the one who mends the subscription share.
+/// State shared between the subscriber and the task that resubscribes.
 struct Shared {
-    pushes: mpsc::Sender<Result<Pushed, ClientError>>,
-    /// After everything that was given to the application.
+    pushes: mpsc::Sender<Result<PushBatch, ClientError>>,
+    /// The position after the last push delivered to the application.
     position: RefCell<Option<Position>>,
     /// Set when the server ended the subscription.
     ended: RefCell<Option<ClientError>>,
     has_ended: Notify,
-    /// Pushes are given out one after the other, in the order in which they came. Held until it is
-    /// known where the stream starts: that place would lie behind what is given sooner, and who
-    /// resumes there would miss it.
+    /// Ensures that pushes are delivered in arrival order. It is also held until the stream's start
+    /// position has been read. Otherwise an early push would advance that position, and a caller
+    /// resuming from it would miss the push.
     turn: Mutex<()>,
 }
 
@@ -41,15 +41,19 @@ impl alert_subscriber::Server for Subscriber {
         let position = Position(params.get_position()?.to_vec());
         let mut items = Vec::new();
         for one in params.get_items()? {
-            items.push(item(one).map_err(|error| capnp::Error::failed(error.to_string()))?);
+            items.push(
+                decode_alert_item(one).map_err(|error| capnp::Error::failed(error.to_string()))?,
+            );
         }
         if let Some(last) = items.last_mut() {
             last.position = Some(position.clone());
         }
         let _turn = self.0.turn.lock().await;
-        // The return is the acknowledgement: a full buffer slows the server.
+        // Wait for buffer space before returning. Returning acknowledges the push, so a full buffer
+        // applies backpressure to the server.
         let room = self.0.pushes.reserve().await;
-        let room = room.map_err(|_| capnp::Error::disconnected("nobody listens".to_owned()))?;
+        let room = room
+            .map_err(|_| capnp::Error::disconnected("the alert stream was dropped".to_owned()))?;
         self.0.position.replace(Some(position));
         room.send(Ok(items));
         Ok(())
@@ -67,7 +71,7 @@ impl alert_subscriber::Server for Subscriber {
     }
 }
 
-fn item(reader: wire::alert_item::Reader<'_>) -> Result<AlertItem, ClientError> {
+fn decode_alert_item(reader: wire::alert_item::Reader<'_>) -> Result<AlertItem, ClientError> {
     let change = match reader.get_change() {
         Ok(wire::AlertChange::Raised) => AlertChange::Raised,
         Ok(wire::AlertChange::SeverityChanged) => AlertChange::SeverityChanged,
@@ -87,7 +91,7 @@ fn item(reader: wire::alert_item::Reader<'_>) -> Result<AlertItem, ClientError> 
     })
 }
 
-/// Subscribes and keeps the subscription until the stream is dropped.
+/// Subscribes, and maintains the subscription until the stream is dropped.
 pub(crate) async fn subscribe(
     worker: Rc<Worker>,
     from: Option<Position>,
@@ -102,24 +106,28 @@ pub(crate) async fn subscribe(
     });
     let turn = shared.turn.lock().await;
     let link = worker.link();
-    let first = begin(&link, &shared).await?;
+    let first = start_subscription(&link, &shared).await?;
     let start = shared.position.borrow().clone();
     drop(turn);
-    tokio::task::spawn_local(keep(worker, link, Rc::clone(&shared), first));
+    tokio::task::spawn_local(maintain_subscription(worker, link, Rc::clone(&shared), first));
     Ok(AlertStream::new(given, start))
 }
 
-/// Begins a subscription; a login that is worth nothing any more is left, so that the next try has
-/// another one.
-async fn begin(link: &Link, shared: &Rc<Shared>) -> Result<subscription::Client, ClientError> {
-    let begun = ask_to_begin(link, shared).await;
-    if begun.as_ref().err().is_some_and(|error| error.is_of_session() || error.is_of_login()) {
+/// Starts a subscription. If the session or login is invalid, logs out so that the next attempt
+/// logs in again.
+async fn start_subscription(
+    link: &Link,
+    shared: &Rc<Shared>,
+) -> Result<subscription::Client, ClientError> {
+    let begun = request_subscription(link, shared).await;
+    if begun.as_ref().err().is_some_and(|error| error.is_session_error() || error.is_login_error())
+    {
         link.log_out();
     }
     begun
 }
 
-async fn ask_to_begin(
+async fn request_subscription(
     link: &Link,
     shared: &Rc<Shared>,
 ) -> Result<subscription::Client, ClientError> {
@@ -135,16 +143,22 @@ async fn ask_to_begin(
     params.set_subscriber(capnp_rpc::new_client(Subscriber(Rc::clone(shared))));
     let answer = request.send().promise.await?;
     let subscription = answer.get()?.get_subscription()?;
-    // Where it began, so that a connection lost before the first push loses nothing.
+    // Record the start position, so that nothing is missed if the connection drops before the first
+    // push.
     let began = subscription.position_request().send().promise.await?;
     let began = Position(began.get()?.get_position()?.to_vec());
     shared.position.borrow_mut().get_or_insert(began);
     Ok(subscription)
 }
 
-/// Waits for the end of a subscription and begins it again, until nobody listens or there is a
-/// reason that another try cannot mend.
-async fn keep(worker: Rc<Worker>, link: Rc<Link>, shared: Rc<Shared>, first: subscription::Client) {
+/// Resubscribes whenever the subscription ends, until the stream is dropped or an unrecoverable
+/// error occurs.
+async fn maintain_subscription(
+    worker: Rc<Worker>,
+    link: Rc<Link>,
+    shared: Rc<Shared>,
+    first: subscription::Client,
+) {
     let mut current = Some(first);
     let mut tries = 0;
     loop {
@@ -153,23 +167,24 @@ async fn keep(worker: Rc<Worker>, link: Rc<Link>, shared: Rc<Shared>, first: sub
             tokio::select! {
                 () = shared.pushes.closed() => return,
                 () = shared.has_ended.notified() => {}
-                () = link.lost() => {}
-                () = falls_silent(&subscription) => link.log_out(),
+                () = link.wait_until_lost() => {}
+                () = wait_until_unresponsive(&subscription) => link.log_out(),
             }
             drop(subscription);
         }
-        // Too slow is no reason to end: the application sees everything, only later.
+        // Resubscribe even if the server ended the subscription because the consumer was slow. The
+        // application still receives every item, only later.
         let ended = shared.ended.borrow_mut().take();
-        if ended.as_ref().is_some_and(ClientError::is_of_session) {
+        if ended.as_ref().is_some_and(ClientError::is_session_error) {
             link.log_out();
         }
-        if let Some(reason) = ended.filter(|reason| !reason.is_mendable()) {
+        if let Some(reason) = ended.filter(|reason| !reason.is_recoverable()) {
             drop(shared.pushes.send(Err(reason)).await);
             return;
         }
-        match begin(&link, &shared).await {
+        match start_subscription(&link, &shared).await {
             Ok(subscription) => current = Some(subscription),
-            Err(error) if error.is_mendable() => {
+            Err(error) if error.is_recoverable() => {
                 tries += 1;
                 if shared.pushes.is_closed() {
                     return;
@@ -184,9 +199,9 @@ async fn keep(worker: Rc<Worker>, link: Rc<Link>, shared: Rc<Shared>, first: sub
     }
 }
 
-/// Waits until the server no longer answers. Nobody tells a client that only listens that the
-/// machine at the other end lost its power.
-async fn falls_silent(subscription: &subscription::Client) {
+/// Polls the server and returns when it stops responding. A client that only listens would
+/// otherwise not notice that the server has lost power.
+async fn wait_until_unresponsive(subscription: &subscription::Client) {
     let limit = Duration::from_millis(SILENCE_MS_MAX);
     loop {
         tokio::time::sleep(limit).await;
@@ -203,9 +218,9 @@ mod tests {
 
     use super::*;
 
-    /// A busy node pushes before the client knows where the subscription began.
+    /// A busy node can push before the client has received the subscription's start position.
     #[tokio::test]
-    async fn what_is_pushed_early_is_given_in_its_order_ord_1() {
+    async fn early_pushes_are_delivered_in_order_ord_1() {
         let (pushes, mut given) = mpsc::channel(SUBSCRIPTION_PUSHES_MAX);
         let shared = Rc::new(Shared {
             pushes,

@@ -1,6 +1,6 @@
-//! The writing end of a connection, for both sides of the RPC: messages that are written in one
-//! turn of the executor leave in one system call. Cap'n Proto flushes after every message, which
-//! costs more than the message itself when hundreds are answered by one commit.
+//! Write coalescing for RPC connections, used by both client and server. Messages written in one
+//! executor iteration are sent in a single system call. Cap'n Proto flushes after every message,
+//! which dominates the cost when one commit completes hundreds of calls.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker};
 use futures::io::AsyncWrite;
 use tokio::io::AsyncWriteExt;
 
-/// Bytes that wait for the socket; past it writers wait too (LIM-1).
+/// The maximum number of bytes buffered for the socket. Beyond this, writers wait (LIM-1).
 pub const WAITING_BYTES_MAX: usize = 256 << 10;
 
 #[derive(Default)]
@@ -21,9 +21,9 @@ struct Shared {
     is_writing: bool,
     is_closed: bool,
     failed: Option<ErrorKind>,
-    /// The task that writes, when it has nothing to write.
+    /// The waker of the socket-writing task while it is idle.
     writer: Option<Waker>,
-    /// Whoever waits for room or for the end.
+    /// The waker of a task that is waiting for buffer space or for the close to complete.
     blocked: Option<Waker>,
 }
 
@@ -45,17 +45,18 @@ impl Shared {
     }
 }
 
-/// Takes messages; dropping it lets what waits go out and ends [`GatheredWrites`].
+/// The half that buffers messages. Dropping it makes [`GatheredWrites`] send the remaining bytes
+/// and finish.
 pub struct Gather {
     shared: Rc<RefCell<Shared>>,
 }
 
-/// Writes to the socket what was gathered; must run as a task of the same thread.
+/// The half that writes buffered messages to the socket. It must run as a task on the same thread.
 pub struct GatheredWrites {
     shared: Rc<RefCell<Shared>>,
 }
 
-/// The two halves.
+/// Creates the two connected halves.
 #[must_use]
 pub fn gather() -> (Gather, GatheredWrites) {
     let shared = Rc::new(RefCell::new(Shared::default()));
@@ -75,7 +76,7 @@ impl AsyncWrite for Gather {
         Poll::Ready(Ok(bytes.len()))
     }
 
-    /// What was written is on its way at the end of this turn.
+    /// Does not wait: buffered bytes are sent at the end of this executor iteration.
     fn poll_flush(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<Result<()>> {
         Poll::Ready(self.shared.borrow().check())
     }
@@ -100,11 +101,11 @@ impl Drop for Gather {
 }
 
 impl GatheredWrites {
-    /// Writes until the other half is dropped and everything is out, or the socket fails.
+    /// Writes until the other half is dropped and the buffer is empty, or until the socket fails.
     pub async fn run(self, mut socket: impl tokio::io::AsyncWrite + Unpin) {
         let mut batch = Vec::new();
-        while self.something_waits().await {
-            // Everybody who is ready to write in this turn does so first.
+        while self.wait_for_data().await {
+            // Let all other ready tasks add their messages first.
             tokio::task::yield_now().await;
             {
                 let mut shared = self.shared.borrow_mut();
@@ -122,11 +123,12 @@ impl GatheredWrites {
                 return;
             }
         }
-        // The peer sees the end of the stream; one that is gone needs no farewell.
+        // Signal the end of the stream. Errors are ignored because the peer may already have
+        // disconnected.
         drop(socket.shutdown().await);
     }
 
-    async fn something_waits(&self) -> bool {
+    async fn wait_for_data(&self) -> bool {
         poll_fn(|cx| {
             let mut shared = self.shared.borrow_mut();
             if !shared.waiting.is_empty() {
@@ -151,7 +153,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_is_written_in_one_turn_leaves_together_and_in_order() {
+    async fn writes_in_one_iteration_are_coalesced_in_order() {
         let (near, mut far) = tokio::io::duplex(1 << 20);
         let local = LocalSet::new();
         let (mut gather, writes) = gather();
@@ -194,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_broken_socket_is_told_to_the_writer() {
+    async fn a_socket_error_is_reported_to_the_writer() {
         let (near, far) = tokio::io::duplex(64);
         drop(far);
         let local = LocalSet::new();

@@ -1,5 +1,5 @@
-//! The client's one thread: connections that mend themselves, and calls with retries. Capabilities
-//! stay on this thread; handles elsewhere send it work.
+//! The client's worker thread, which reconnects automatically and retries calls. Capabilities never
+//! leave this thread; handles on other threads send it jobs.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -13,8 +13,8 @@ use capnp::message::ReaderOptions;
 use capnp_rpc::{RpcSystem, rpc_twoparty_capnp, twoparty};
 use futures::future::LocalBoxFuture;
 use futures::io::BufReader;
-use node_env::Network;
-use node_env::net::{BoxedReader, BoxedWriter};
+use schema_env::Network;
+use schema_env::net::{BoxedReader, BoxedWriter};
 use schema_wire::rpc_capnp::{gateway, patient, session};
 use tokio::sync::{Mutex, Notify, Semaphore, mpsc, oneshot};
 use tokio::task::{AbortHandle, LocalSet};
@@ -28,39 +28,39 @@ use crate::limits::{
 use crate::tls::{TlsConfig, shake_hands};
 use crate::transport::gather;
 
-/// Bytes that a connection buffers in each direction.
+/// The buffer size of a connection in each direction, in bytes.
 const BUFFER_BYTES: usize = 64 * 1024;
-/// Nesting of pointers in a message.
+/// The maximum pointer nesting depth of a message.
 const NESTING_MAX: i32 = 64;
 
-/// Work for the client's thread.
+/// A job for the worker thread.
 pub(crate) type Job = Box<dyn FnOnce(Rc<Worker>) -> LocalBoxFuture<'static, ()> + Send>;
 
-/// What the thread holds.
+/// The state of the worker thread.
 pub(crate) struct Worker {
     config: ClientConfig,
     links: Vec<Rc<Link>>,
     turn: Cell<usize>,
 }
 
-/// One connection, made when it is needed.
+/// One connection, opened lazily.
 pub(crate) struct Link {
     network: Arc<dyn Network>,
     address: String,
     credentials: Credentials,
     tls: Option<Arc<TlsConfig>>,
     purpose: String,
-    /// Held while a connection is being made, so that only one is.
-    live: Mutex<Option<Live>>,
-    /// The same login for those who need not wait.
+    /// Locked while connecting, so that only one attempt runs at a time.
+    live: Mutex<Option<LiveConnection>>,
+    /// A copy of the current login that can be read without taking the lock.
     current: RefCell<Option<Login>>,
-    /// Told when a connection is lost.
+    /// Notified when a connection is lost.
     breaks: Rc<Notify>,
-    /// Capabilities of patients that were asked before, within the current connection.
+    /// The patient capabilities cached on the current connection.
     patients: RefCell<BTreeMap<String, patient::Client>>,
 }
 
-/// A session on the connection that it was begun on.
+/// A session, bound to the connection on which it was opened.
 #[derive(Clone)]
 pub(crate) struct Login {
     pub(crate) session: session::Client,
@@ -69,27 +69,28 @@ pub(crate) struct Login {
 }
 
 impl Login {
-    /// The next call logs in anew. Calls that began on another login are left alone.
-    pub(crate) fn leave(&self) {
+    /// Invalidates this login so that the next call logs in again. Calls that use another login are
+    /// unaffected.
+    pub(crate) fn invalidate(&self) {
         self.is_over.set(true);
         self.breaks.notify_waiters();
     }
 }
 
-struct Live {
+struct LiveConnection {
     login: Login,
     system: AbortHandle,
 }
 
-/// A connection that is replaced is closed.
-impl Drop for Live {
+/// Closes the connection when it is replaced.
+impl Drop for LiveConnection {
     fn drop(&mut self) {
         self.system.abort();
-        self.login.leave();
+        self.login.invalidate();
     }
 }
 
-/// The body of the thread.
+/// The entry point of the worker thread.
 pub(crate) fn run(
     config: ClientConfig,
     queue: mpsc::Receiver<Job>,
@@ -102,12 +103,11 @@ pub(crate) fn run(
             return;
         }
     };
-    LocalSet::new().block_on(&runtime, work(config, queue, ready));
+    LocalSet::new().block_on(&runtime, run_jobs(config, queue, ready));
 }
 
-/// Connects and does what is asked for, in the local set around it; ends when the last handle is
-/// gone.
-pub(crate) async fn work(
+/// Connects and runs jobs in the enclosing `LocalSet`. Returns when the last handle is dropped.
+pub(crate) async fn run_jobs(
     config: ClientConfig,
     mut queue: mpsc::Receiver<Job>,
     ready: oneshot::Sender<Result<(), ClientError>>,
@@ -150,7 +150,8 @@ impl Worker {
         Self { links, turn: Cell::new(0), config }
     }
 
-    /// Connects everywhere and waits for the logins, so that a refusal is told at once.
+    /// Opens all connections and waits for the logins, so that a denied login is reported
+    /// immediately.
     async fn connect_all(&self) -> Result<(), ClientError> {
         for link in &self.links {
             let session = link.login().await?.session;
@@ -167,16 +168,17 @@ impl Worker {
         self.config.deadline_ms
     }
 
-    /// The next connection in turn.
+    /// Returns the next connection in round-robin order.
     pub(crate) fn link(&self) -> Rc<Link> {
         let turn = self.turn.get();
         self.turn.set(turn.wrapping_add(1));
         Rc::clone(&self.links[turn % self.links.len()])
     }
 
-    /// The connection for calls to one patient: always the same, so that its capability is asked
-    /// for once and not by every connection; after a failure the others in turn.
-    fn link_of(&self, patient: &str, tries: u32) -> Rc<Link> {
+    /// Returns the connection for calls to a patient. The first attempt always uses the same
+    /// connection, so the capability is requested only once. Retries rotate through the other
+    /// connections.
+    fn link_for_patient(&self, patient: &str, tries: u32) -> Rc<Link> {
         let mut hasher = DefaultHasher::new();
         hasher.write(patient.as_bytes());
         let links = u64::try_from(self.links.len()).unwrap_or(1);
@@ -184,7 +186,7 @@ impl Worker {
         Rc::clone(&self.links[usize::try_from(turn).unwrap_or(0)])
     }
 
-    /// Makes a call, again after transient failures, as the policy says.
+    /// Makes a call and retries transient failures according to the retry policy.
     pub(crate) async fn with_retries<T, W, F>(
         &self,
         patient: Option<&str>,
@@ -196,7 +198,8 @@ impl Worker {
     {
         let mut tries = 0;
         loop {
-            let link = patient.map_or_else(|| self.link(), |patient| self.link_of(patient, tries));
+            let link = patient
+                .map_or_else(|| self.link(), |patient| self.link_for_patient(patient, tries));
             let login = link.login().await;
             let result = match &login {
                 Ok(login) => work(link, login.session.clone()).await,
@@ -204,7 +207,7 @@ impl Worker {
             };
             tries += 1;
             match result {
-                Err(error) if self.may_mend(login.as_ref().ok(), &error, tries) => {
+                Err(error) if self.should_retry(login.as_ref().ok(), &error, tries) => {
                     self.back_off(tries, error.retry_after_ms()).await;
                 }
                 result => return result,
@@ -212,17 +215,23 @@ impl Worker {
         }
     }
 
-    /// Whether another try may end better and the policy allows it. A session that is over is
-    /// left, so that the next call logs in anew.
-    pub(crate) fn may_mend(&self, login: Option<&Login>, error: &ClientError, tries: u32) -> bool {
-        let is_over = error.is_of_session();
-        if let Some(login) = login.filter(|_| is_over || error.is_of_login()) {
-            login.leave();
+    /// Returns whether the error is retryable and the policy allows another attempt. Invalidates an
+    /// ended session so that the next call logs in again.
+    pub(crate) fn should_retry(
+        &self,
+        login: Option<&Login>,
+        error: &ClientError,
+        tries: u32,
+    ) -> bool {
+        let is_over = error.is_session_error();
+        if let Some(login) = login.filter(|_| is_over || error.is_login_error()) {
+            login.invalidate();
         }
         (is_over || error.is_transient()) && tries < self.config.retry.tries_max
     }
 
-    /// Waits before the next try: twice as long each time, or as long as the server said.
+    /// Sleeps before the next attempt, using exponential backoff or the server's suggested delay if
+    /// that is longer.
     pub(crate) async fn back_off(&self, tries: u32, hint_ms: Option<u64>) {
         let doubled = self.config.retry.backoff_ms.saturating_mul(1 << tries.min(16));
         let ms = doubled.max(hint_ms.unwrap_or(0)).min(BACKOFF_MS_MAX);
@@ -231,8 +240,8 @@ impl Worker {
 }
 
 impl Link {
-    /// A live session; connects first if need be. The login of a new connection travels with the
-    /// first call, in one round trip.
+    /// Returns a live session, connecting first if necessary. On a new connection, the login is
+    /// pipelined with the first call in one round trip.
     pub(crate) async fn login(&self) -> Result<Login, ClientError> {
         let is_live = |login: &&Login| !login.is_over.get();
         if let Some(login) = self.current.borrow().as_ref().filter(is_live) {
@@ -244,9 +253,9 @@ impl Link {
         }
         self.patients.borrow_mut().clear();
         let limit = Duration::from_millis(CONNECT_MS_MAX);
-        // Rare and large, and every call has room for it: on the heap.
+        // Box this large, rarely used future so that it does not enlarge the future of every call.
         let connecting = tokio::time::timeout(limit, Box::pin(self.connect()));
-        let fresh = connecting.await.map_err(|_| disconnected("connecting took too long"))??;
+        let fresh = connecting.await.map_err(|_| disconnected("connection timed out"))??;
         let login = fresh.login.clone();
         self.current.replace(Some(login.clone()));
         *live = Some(fresh);
@@ -260,10 +269,10 @@ impl Link {
         Ok((Box::new(reader), Box::new(writer)))
     }
 
-    async fn connect(&self) -> Result<Live, ClientError> {
+    async fn connect(&self) -> Result<LiveConnection, ClientError> {
         let failed = |error: std::io::Error| match &self.tls {
             None => disconnected(&error.kind().to_string()),
-            // Says what is wrong with a certificate.
+            // The full message describes any certificate problem.
             Some(_) => disconnected(&error.to_string()),
         };
         let (reader, writer) = self.open().await.map_err(failed)?;
@@ -304,14 +313,14 @@ impl Link {
         let login = Login { session, is_over, breaks };
         let ending = login.clone();
         let running = tokio::task::spawn_local(async move {
-            // Why it ended is told by the calls that it took with it.
+            // The error is reported through the calls that were in flight.
             drop(system.await);
-            ending.leave();
+            ending.invalidate();
         });
-        Ok(Live { login, system: running.abort_handle() })
+        Ok(LiveConnection { login, system: running.abort_handle() })
     }
 
-    /// The capability of a patient, asked for once per connection.
+    /// Returns the capability for a patient, which is requested once per connection and cached.
     pub(crate) fn patient(&self, session: &session::Client, key: &str) -> patient::Client {
         let mut held = self.patients.borrow_mut();
         if let Some(patient) = held.get(key) {
@@ -327,13 +336,13 @@ impl Link {
         patient
     }
 
-    /// Forgets the capability of a patient, because a call to it failed.
-    pub(crate) fn forget(&self, key: &str) {
+    /// Evicts the cached capability for a patient after a failed call.
+    pub(crate) fn evict_patient(&self, key: &str) {
         self.patients.borrow_mut().remove(key);
     }
 
     /// Waits until the current connection is lost.
-    pub(crate) async fn lost(&self) {
+    pub(crate) async fn wait_until_lost(&self) {
         let lost = self.current.borrow().as_ref().map(|login| Rc::clone(&login.is_over));
         if let Some(is_over) = lost {
             while !is_over.get() {
@@ -342,10 +351,10 @@ impl Link {
         }
     }
 
-    /// The next call logs in anew.
+    /// Invalidates the current login so that the next call logs in again.
     pub(crate) fn log_out(&self) {
         if let Some(login) = &*self.current.borrow() {
-            login.leave();
+            login.invalidate();
         }
     }
 }

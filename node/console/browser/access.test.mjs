@@ -29,7 +29,7 @@ const signIn = async (name, path = "") => {
   await page.goto(`${site.url}/console/${path}`);
   await page.getByLabel("Name").fill(name);
   await page.getByLabel("Password").fill(site.password);
-  await page.getByLabel(/digits/).fill(site.code(name));
+  await page.getByLabel(/Six-digit code/).fill(site.code(name));
   await page.getByRole("button", { name: "Sign in" }).click();
   return page;
 };
@@ -39,14 +39,14 @@ test("nobody gets in with a wrong code, and who signs in is led back", async () 
   await page.goto(`${site.url}/console/patient/n1`);
   await page.getByLabel("Name").fill("ada");
   await page.getByLabel("Password").fill(site.password);
-  await page.getByLabel(/digits/).fill("000000");
+  await page.getByLabel(/Six-digit code/).fill("000000");
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByRole("alert").waitFor();
   page.wrong.length = 0;
   assert.deepEqual(await faults(page), []);
   await page.getByLabel("Name").fill("ada");
   await page.getByLabel("Password").fill(site.password);
-  await page.getByLabel(/digits/).fill(site.code("ada"));
+  await page.getByLabel(/Six-digit code/).fill(site.code("ada"));
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.waitForURL("**/console/patient/n1");
   await page.getByRole("region", { name: "Patient" }).filter({ hasText: "BROOK" }).waitFor();
@@ -72,20 +72,20 @@ test("two clinicians take one alert: one has it, the other reads who", async () 
   // A code counts once: the next one comes within half a minute.
   await new Promise((later) => setTimeout(later, 30_000 - (Date.now() % 30_000) + 500));
   const [ada, ben] = [await signIn("ada", "alerts"), await signIn("ben", "alerts")];
-  const take = (page) => page.getByRole("button", { name: "I take it" }).first();
+  const take = (page) => page.getByRole("button", { name: "Acknowledge" }).first();
   await Promise.all([take(ada).waitFor(), take(ben).waitFor()]);
   // Ben's page is no longer live when he presses.
   await ben.route("**/console/live**", (route) => route.abort());
-  const form = await ben.locator("form").filter({ hasText: "I take it" }).first().evaluate((form) => ({
+  const form = await ben.locator("form").filter({ hasText: "Acknowledge" }).first().evaluate((form) => ({
     to: form.action, body: new URLSearchParams(new FormData(form)).toString(),
   }));
   await take(ada).click();
-  await ada.getByRole("status").filter({ hasText: "You have it" }).waitFor();
+  await ada.getByRole("status").filter({ hasText: "Alert acknowledged" }).waitFor();
   const answer = await ben.evaluate(({ to, body }) => fetch(to, {
     method: "POST", body, headers: { "content-type": "application/x-www-form-urlencoded" },
   }).then((answer) => answer.text()), form);
   assert.match(answer, /ada/, "the other reads who has it");
-  assert.doesNotMatch(answer, /You have it/);
+  assert.doesNotMatch(answer, /Alert acknowledged/);
   await ada.context().close();
   await ben.context().close();
 });

@@ -22,9 +22,9 @@ test("an alert comes by itself, is explained, and one of two clinicians has it",
   const [ada, ben] = [await visitor(), await visitor()];
   for (const page of [ada, ben]) await page.goto(`${node.url}/console/alerts`);
   send(node, vitals("4711", "v1", 141, 82));
-  for (const page of [ada, ben]) await page.getByRole("button", { name: "I take it" }).first().waitFor();
-  await ada.getByRole("button", { name: "I take it" }).first().click();
-  await ada.getByRole("status").filter({ hasText: "You have it" }).waitFor();
+  for (const page of [ada, ben]) await page.getByRole("button", { name: "Acknowledge" }).first().waitFor();
+  await ada.getByRole("button", { name: "Acknowledge" }).first().click();
+  await ada.getByRole("status").filter({ hasText: "Alert acknowledged" }).waitFor();
   await ada.locator("main").getByRole("link", { name: "BROOK" }).first().click();
   await ada.getByText("141").first().waitFor();
   await ada.getByText(/pulse|heart rate/i).first().waitFor();
@@ -38,7 +38,7 @@ test("the past is shown as it was known, and nothing can be done there", async (
   await page.goto(`${node.url}/console/patient/NORTH.4711?as-of=${then.toISOString()}`);
   const text = await page.locator("main").innerText();
   assert.ok(text.includes("141") && !text.includes("133"), text);
-  assert.equal(await page.getByRole("button", { name: "I take it" }).count(), 0);
+  assert.equal(await page.getByRole("button", { name: "Acknowledge" }).count(), 0);
 });
 
 test("a node that is gone is told within five seconds, and all is back by itself", async () => {

@@ -31,7 +31,7 @@ test("a node that dies is seen at the others, and again when it is back", async 
   await row.getByText(/^up$/i).waitFor();
   assert.deepEqual(await faults(page), []);
   await nodes.b.kill();
-  await row.getByText(/down|gone|not heard/i).first().waitFor({ timeout: 15_000 });
+  await row.getByText(/down|unreachable/i).first().waitFor({ timeout: 15_000 });
   await nodes.b.again();
   await row.getByText(/^up$/i).waitFor();
 });
@@ -44,10 +44,10 @@ test("a shard goes where somebody sends it, for a reason", async () => {
     return (await shard.json()).owner;
   };
   const from = await owner();
-  const give = page.locator("form").filter({ has: page.getByRole("button", { name: "Give shard 0 away" }) });
+  const give = page.locator("form").filter({ has: page.getByRole("button", { name: "Move shard 0" }) });
   await give.getByLabel(/Reason/).fill("balance for the night");
   await give.getByRole("button").click();
-  await page.getByRole("status").filter({ hasText: "on its way" }).waitFor();
+  await page.getByRole("status").filter({ hasText: "Shard move started" }).waitFor();
   for (let tries = 0; tries < 100 && await owner() === from; tries++) await new Promise((later) => setTimeout(later, 100));
   assert.notEqual(await owner(), from);
   assert.deepEqual(await faults(page), []);
@@ -66,8 +66,8 @@ test("a refused message is seen, tried with a repair, and taken", async () => {
   assert.ok(text.includes("4,9 mmol/L") && !text.includes("4712"), "the fault is shown, the patient is not");
   assert.deepEqual(await faults(page), []);
   await page.getByRole("link", { name: /4\.9/ }).first().click();
-  await page.getByRole("button", { name: "Take this one" }).click();
-  await page.getByRole("status").filter({ hasText: "It was taken" }).waitFor();
+  await page.getByRole("button", { name: "Reprocess message" }).click();
+  await page.getByRole("status").filter({ hasText: "Message reprocessed" }).waitFor();
   await page.goto(`${nodes.b.url}/console/patient/NORTH.4712`);
   await page.getByText("Potassium").first().waitFor();
   await page.getByText("4.9").first().waitFor();

@@ -89,7 +89,7 @@ after(() => browser.close());
 const signIn = async (page, name) => {
   await page.getByLabel("Name").fill(name);
   await page.getByLabel("Password").fill(site.password);
-  await page.getByLabel(/digits/).fill(site.code(name));
+  await page.getByLabel(/Six-digit code/).fill(site.code(name));
   await page.getByRole("button", { name: "Sign in" }).click();
 };
 const standalone = async (page) => {

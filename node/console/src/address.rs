@@ -1,42 +1,43 @@
-//! Addresses of the console: encoding, parameters, and the check that a redirect stays here.
+//! Console URLs: percent-encoding, query parameters and protection against open redirects.
 
 use axum::extract::Query;
 use axum::http::Uri;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-/// The decoded parameters of a query or a form.
+/// Decodes the parameters of a query string or form body.
 pub(crate) fn pairs(text: &str) -> Vec<(String, String)> {
     let uri = Uri::builder().path_and_query(format!("/?{text}")).build();
     let pairs = uri.ok().and_then(|uri| Query::<Vec<(String, String)>>::try_from_uri(&uri).ok());
     pairs.map(|Query(pairs)| pairs).unwrap_or_default()
 }
 
-/// What stands for itself in an address (RFC 3986, unreserved).
-const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+/// The characters to percent-encode: all but the unreserved characters of RFC 3986.
+const ENCODE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// Text for a path or a query.
-pub(crate) fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, PLAIN).to_string()
+/// Percent-encodes text for a path or query string.
+pub(crate) fn url_encode(text: &str) -> String {
+    utf8_percent_encode(text, ENCODE_SET).to_string()
 }
 
-/// Text out of an address or a cookie.
-pub(crate) fn decoded(text: &str) -> String {
+/// Percent-decodes text from a URL or cookie.
+pub(crate) fn url_decode(text: &str) -> String {
     let pairs = pairs(&format!("x={}", text.replace('+', "%2B").replace('&', "%26")));
     pairs.into_iter().next().map_or_else(String::new, |(_, value)| value)
 }
 
-/// The address of a page with its parameters.
+/// Builds the URL of a page with its query parameters.
 pub(crate) fn address(path: &str, pairs: &[(String, String)]) -> String {
     let mut text = format!("/console/{path}");
     for (place, (name, value)) in pairs.iter().enumerate() {
         let mark = if place == 0 { '?' } else { '&' };
-        text.push_str(&format!("{mark}{}={}", encoded(name), encoded(value)));
+        text.push_str(&format!("{mark}{}={}", url_encode(name), url_encode(value)));
     }
     text
 }
 
-/// An address of the console, whatever was asked for: nobody is led elsewhere.
-pub(crate) fn own_address(wanted: &str) -> String {
+/// Returns `wanted` if it is a console URL, and the home page otherwise. This prevents open
+/// redirects.
+pub(crate) fn safe_redirect_target(wanted: &str) -> String {
     let is_plain = wanted.bytes().all(|byte| (0x21..0x7f).contains(&byte) && byte != b'\\');
     let is_ours = wanted.starts_with("/console/") && !wanted.contains("//") && is_plain;
     if is_ours { wanted.to_owned() } else { "/console/".to_owned() }
@@ -47,17 +48,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_is_led_elsewhere() {
+    fn redirects_stay_within_the_console() {
         for wanted in ["//evil.example", "https://evil.example/", "/console//evil", "/fhir", ""] {
-            assert_eq!(own_address(wanted), "/console/", "{wanted}");
+            assert_eq!(safe_redirect_target(wanted), "/console/", "{wanted}");
         }
-        assert_eq!(own_address("/console/wards?ward=MED1"), "/console/wards?ward=MED1");
+        assert_eq!(safe_redirect_target("/console/wards?ward=MED1"), "/console/wards?ward=MED1");
     }
 
     #[test]
-    fn names_in_addresses_come_back_as_they_were() {
+    fn url_encoding_round_trips() {
         for name in ["N000012", "a/b", "a+b&c=d", "ÄÖ ü", "100%"] {
-            assert_eq!(decoded(&encoded(name)), name);
+            assert_eq!(url_decode(&url_encode(name)), name);
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Calls to the node's own API, within the process: the same types, authorisation and audit as for
-//! any application.
+//! In-process calls to the node's own API. They use the same types, authorisation and auditing as
+//! calls from any other application.
 
 use std::sync::Arc;
 
@@ -14,24 +14,25 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tower::ServiceExt;
 
-use crate::limits::ANSWER_BYTES_MAX;
+use crate::limits::RESPONSE_BYTES_MAX;
 
-/// Access to the node's API with the rights of one visitor.
+/// A client for the node's API that acts with the permissions of one user.
 #[derive(Clone)]
 pub(crate) struct Api {
     pub(crate) router: Router,
-    /// Of the visitor's own request: they say where it came from.
+    /// The extensions of the user's own request, which identify its origin.
     pub(crate) extensions: Extensions,
-    /// The proof of who it is; nodes for development want none.
+    /// The bearer token. Development nodes do not require one.
     pub(crate) token: Option<String>,
-    /// Why somebody looks.
+    /// The purpose of use.
     pub(crate) purpose: &'static str,
-    /// The desks at which they may, as the node told; `None`: all are asked. What a page shows only
-    /// to others is not asked for, or each page would leave denials in the audit log.
+    /// The work areas (desks) that the node allows this user, or `None` to send every request.
+    /// Requests for other areas are not sent, because each page view would otherwise add denials to
+    /// the audit log.
     pub(crate) desks: Option<Arc<Vec<String>>>,
 }
 
-/// The desks of paths that show something, by how these begin.
+/// Maps the path prefixes of read endpoints to their work area (desk).
 const DESKS: [(&str, &str); 16] = [
     ("/api/v1/alerts", "alerts"),
     ("/api/v1/query", "query"),
@@ -51,14 +52,14 @@ const DESKS: [(&str, &str); 16] = [
     ("/metrics", "metrics"),
 ];
 
-/// Why the node did not answer as asked.
+/// A failed API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ApiFailure {
     /// HTTP status.
     pub(crate) status: u16,
-    /// The stable code; empty when there is none.
+    /// The stable error code, or empty if there is none.
     pub(crate) code: String,
-    /// In words.
+    /// The human-readable message.
     pub(crate) message: String,
 }
 
@@ -67,61 +68,65 @@ impl ApiFailure {
         Self { status, code: String::new(), message: message.into() }
     }
 
-    /// Whether nobody is signed in any more.
-    pub(crate) fn is_stranger(&self) -> bool {
+    /// Whether the user is no longer signed in (401).
+    pub(crate) fn is_unauthenticated(&self) -> bool {
         self.status == 401
     }
 
-    /// Whether it is there, but not for this visitor.
+    /// Whether access was denied to this user (403).
     pub(crate) fn is_denied(&self) -> bool {
         self.status == 403
     }
 }
 
 impl Api {
-    /// `GET` of an answer that has a type.
+    /// Sends a `GET` request and deserialises the response.
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiFailure> {
-        read(self.ask(Method::GET, path, Body::empty()).await?).await
+        parse_response(self.send_request(Method::GET, path, Body::empty()).await?).await
     }
 
-    /// `POST` of a body that has a type.
+    /// Sends a `POST` request with a JSON body and deserialises the response.
     pub(crate) async fn post<T: DeserializeOwned>(
         &self,
         path: &str,
         body: &impl Serialize,
     ) -> Result<T, ApiFailure> {
         let body = serde_json::to_vec(body).unwrap_or_default();
-        read(self.ask(Method::POST, path, Body::from(body)).await?).await
+        parse_response(self.send_request(Method::POST, path, Body::from(body)).await?).await
     }
 
-    /// The same for an answer that contains the node's own URL; see [`public_host`].
+    /// Sends a `POST` request whose response contains the node's own URL; see [`public_host`].
     pub(crate) async fn post_at<T: DeserializeOwned>(
         &self,
         host: &HeaderMap,
         path: &str,
         body: &Value,
     ) -> Result<T, ApiFailure> {
-        read(self.ask_with(host, (Method::POST, path), Body::from(body.to_string())).await?).await
+        parse_response(
+            self.send_with_headers(host, Method::POST, path, Body::from(body.to_string())).await?,
+        )
+        .await
     }
 
-    /// `POST` of bytes as they are.
+    /// Sends a `POST` request with a raw body.
     pub(crate) async fn send<T: DeserializeOwned>(
         &self,
         path: &str,
         bytes: Vec<u8>,
     ) -> Result<T, ApiFailure> {
-        read(self.ask(Method::POST, path, Body::from(bytes)).await?).await
+        parse_response(self.send_request(Method::POST, path, Body::from(bytes)).await?).await
     }
 
-    /// Whether the node still takes the session.
-    pub(crate) async fn is_known(&self) -> bool {
-        let asked = self.ask(Method::GET, "/api/v1/me", Body::empty()).await;
-        !asked.is_err_and(|trouble| trouble.is_stranger())
+    /// Whether the node still accepts the session.
+    pub(crate) async fn is_session_valid(&self) -> bool {
+        let asked = self.send_request(Method::GET, "/api/v1/me", Body::empty()).await;
+        !asked.is_err_and(|trouble| trouble.is_unauthenticated())
     }
 
-    fn may_ask(&self, path: &str) -> bool {
+    fn may_read(&self, path: &str) -> bool {
         let Some(mine) = &self.desks else { return true };
-        // The list of places; each place is judged by itself.
+        // Only the list of facilities needs the `facilities` work area (desk). Each individual
+        // facility is authorised separately.
         let is_list = path.split('?').next() == Some("/api/v1/facilities");
         let desk = match is_list {
             true => Some("facilities"),
@@ -130,26 +135,27 @@ impl Api {
         desk.is_none_or(|desk| mine.iter().any(|one| one == desk))
     }
 
-    /// Any call; an answer that is no success is trouble.
-    pub(crate) async fn ask(
+    /// Sends any request. A response with a non-success status becomes an error.
+    pub(crate) async fn send_request(
         &self,
         method: Method,
         path: &str,
         body: Body,
     ) -> Result<Response, ApiFailure> {
-        self.ask_with(&HeaderMap::new(), (method, path), body).await
+        self.send_with_headers(&HeaderMap::new(), method, path, body).await
     }
 
-    async fn ask_with(
+    async fn send_with_headers(
         &self,
         headers: &HeaderMap,
-        (method, path): (Method, &str),
+        method: Method,
+        path: &str,
         body: Body,
     ) -> Result<Response, ApiFailure> {
-        // A question is a read however it is sent.
+        // A query counts as a read regardless of the HTTP method.
         let is_question = ["/api/v1/query", "/api/v1/sql"].iter().any(|one| path.starts_with(one));
         let is_read = method == Method::GET || is_question;
-        if is_read && !self.may_ask(path) {
+        if is_read && !self.may_read(path) {
             let code = "MED-AUTH-006".to_owned();
             return Err(ApiFailure {
                 status: 403,
@@ -165,7 +171,7 @@ impl Api {
             .header(header::ACCEPT, "*/*")
             .header(header::CONTENT_TYPE, "application/json")
             .body(body)
-            .map_err(|_| ApiFailure::new(400, "This address cannot be asked for"))?;
+            .map_err(|_| ApiFailure::new(400, "Invalid request URL"))?;
         if let Some(token) = &self.token {
             let value = HeaderValue::from_str(&format!("Bearer {token}"))
                 .map_err(|_| ApiFailure::new(401, "Sign in again"))?;
@@ -175,7 +181,11 @@ impl Api {
         *request.extensions_mut() = self.extensions.clone();
         let answer = self.router.clone().oneshot(request).await;
         let response = answer.unwrap_or_else(|never| match never {});
-        if response.status().is_success() { Ok(response) } else { Err(trouble(response).await) }
+        if response.status().is_success() {
+            Ok(response)
+        } else {
+            Err(parse_failure(response).await)
+        }
     }
 }
 
@@ -194,20 +204,20 @@ pub(crate) fn public_host(headers: &HeaderMap, uri: &Uri) -> HeaderMap {
 }
 
 async fn bytes(response: Response) -> Option<Vec<u8>> {
-    let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX);
+    let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX);
     Some(body.collect().await.ok()?.to_bytes().to_vec())
 }
 
-async fn read<T: DeserializeOwned>(response: Response) -> Result<T, ApiFailure> {
+async fn parse_response<T: DeserializeOwned>(response: Response) -> Result<T, ApiFailure> {
     let bytes =
-        bytes(response).await.ok_or_else(|| ApiFailure::new(502, "The answer is too long"))?;
+        bytes(response).await.ok_or_else(|| ApiFailure::new(502, "The response is too large"))?;
     serde_json::from_slice(&bytes).map_err(|error| {
-        tracing::error!(line = error.line(), "an answer of the node is not of its type");
-        ApiFailure::new(502, "The node's answer cannot be read")
+        tracing::error!(line = error.line(), "cannot deserialise a response from the node");
+        ApiFailure::new(502, "The response from the node cannot be read")
     })
 }
 
-async fn trouble(response: Response) -> ApiFailure {
+async fn parse_failure(response: Response) -> ApiFailure {
     let status = response.status().as_u16();
     let body = bytes(response).await.unwrap_or_default();
     if let Ok(Refusal { error: Problem { code, message, .. } }) = serde_json::from_slice(&body) {
@@ -215,6 +225,6 @@ async fn trouble(response: Response) -> ApiFailure {
     }
     let outcome: Value = serde_json::from_slice(&body).unwrap_or_default();
     let text = outcome.pointer("/issue/0/diagnostics").and_then(Value::as_str).unwrap_or("");
-    let (code, message) = text.split_once(' ').unwrap_or(("", "The node refused"));
+    let (code, message) = text.split_once(' ').unwrap_or(("", "The node rejected the request"));
     ApiFailure { status, code: code.trim_end_matches(':').to_owned(), message: message.to_owned() }
 }

@@ -1,5 +1,5 @@
-//! Style, script and icon, built into the program. Their URLs contain a digest, so that browsers
-//! can cache them for ever.
+//! The stylesheet, script and icon, embedded in the binary. Their URLs contain a digest, so
+//! browsers can cache them indefinitely.
 
 use std::sync::LazyLock;
 
@@ -14,7 +14,8 @@ struct Asset {
     bytes: &'static [u8],
 }
 
-/// One file for browsers. The order counts: what a small screen or paper changes comes last.
+/// All stylesheets, served as one file. The order matters: overrides for small screens and print
+/// come last.
 const STYLE: &str = concat!(
     include_str!("assets/css/base.css"),
     include_str!("assets/css/care.css"),
@@ -40,7 +41,7 @@ const ASSETS: [Asset; 3] = [
 static DIGESTS: LazyLock<[String; 3]> =
     LazyLock::new(|| ASSETS.map(|asset| hex::encode(&Sha256::digest(asset.bytes)[..6])));
 
-/// The address of an asset.
+/// Returns the URL of an asset.
 pub(crate) fn address(name: &str) -> String {
     let place = ASSETS.iter().position(|asset| asset.name == name).unwrap_or_default();
     format!("/console/assets/{}-{name}", DIGESTS[place])

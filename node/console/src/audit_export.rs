@@ -1,5 +1,5 @@
-//! `GET /console/audit.csv`: the records that the audit page shows, all of them, for a spreadsheet.
-//! The node reads them page by page with the visitor's rights.
+//! `GET /console/audit.csv`: exports all records that match the audit page's filter as CSV. They
+//! are fetched page by page with the user's permissions.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use schema_api::audit::{AuditRecord, AuditReport};
 use crate::api::ApiFailure;
 use crate::export::cell;
 use crate::limits::{EXPORT_PAGE_ROWS, EXPORT_ROWS_MAX};
-use crate::pages::audit::question;
+use crate::pages::audit::records_api_path;
 use crate::shell::Shell;
 use crate::visit::Visit;
 
@@ -40,8 +40,8 @@ pub(crate) async fn audit(State(shell): State<Arc<Shell>>, request: Request) -> 
 }
 
 async fn table(visit: &Visit) -> Result<String, ApiFailure> {
-    let question = question(visit, EXPORT_PAGE_ROWS);
-    // Marks the text as UTF-8 for spreadsheets.
+    let question = records_api_path(visit, EXPORT_PAGE_ROWS);
+    // The byte order mark tells spreadsheets that the text is UTF-8.
     let (mut text, mut rows, mut after) = (format!("\u{feff}{HEAD}"), 0, String::new());
     loop {
         let page: AuditReport = visit.api.get(&format!("{question}{after}")).await?;
@@ -49,10 +49,10 @@ async fn table(visit: &Visit) -> Result<String, ApiFailure> {
         page.records.iter().for_each(|record| text.push_str(&row(record)));
         let Some(next) = page.next else { return Ok(text) };
         if rows >= EXPORT_ROWS_MAX {
-            text.push_str("There is more: choose a shorter time\r\n");
+            text.push_str("Export truncated: choose a shorter period\r\n");
             return Ok(text);
         }
-        after = format!("&after={}", crate::address::encoded(&next));
+        after = format!("&after={}", crate::address::url_encode(&next));
     }
 }
 
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_in_a_cell_is_run_or_ends_it() {
+    fn cells_are_quoted_and_formulas_are_escaped() {
         for (text, expected) in [
             ("ada", "\"ada\""),
             ("=1+1", "\"'=1+1\""),

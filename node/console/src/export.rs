@@ -1,5 +1,5 @@
-//! The rows of an answer as a file for a spreadsheet. Names and record keys are left out, unless
-//! the user asks for names and their role and purpose allow it.
+//! CSV export of query results. Names and record keys are omitted unless the user requests names
+//! and their role and purpose of use allow it.
 
 pub(crate) mod sql;
 
@@ -14,13 +14,13 @@ use serde_json::Value;
 use crate::api::{Api, ApiFailure};
 use crate::form::Form;
 use crate::pages::people::People;
-use crate::pages::ward::ask;
+use crate::pages::ward::run_live_query;
 use crate::shell::Shell;
 use crate::words::plain_name;
 
-/// Rows that leave with names.
+/// The maximum number of rows in an export that includes names.
 const NAMED_ROWS_MAX: usize = 1_000;
-/// Columns by which a record can be found.
+/// The columns that identify a record.
 const KEYS: [&str; 2] = ["key", "patient"];
 
 /// `POST /console/export`.
@@ -46,24 +46,25 @@ pub(crate) async fn rows(State(shell): State<Arc<Shell>>, request: Request) -> R
 }
 
 async fn file(api: &Api, question: &str, with_names: bool) -> Result<String, ApiFailure> {
-    let answer = ask(api, question).await?;
+    let answer = run_live_query(api, question).await?;
     if !with_names {
-        return Ok(written(&answer, None));
+        return Ok(to_csv(&answer, None));
     }
     if answer.rows.len() > NAMED_ROWS_MAX {
-        let reason = format!("At most {NAMED_ROWS_MAX} rows leave with names: narrow the question");
+        let reason =
+            format!("An export with names is limited to {NAMED_ROWS_MAX} rows: narrow the query");
         return Err(ApiFailure::new(413, reason));
     }
     let keys = answer.rows.iter().filter_map(|row| row.get("key").and_then(Value::as_str));
     let people = People::of(api, keys).await?;
     if people.is_empty() {
-        return Err(ApiFailure::new(403, "Your role or purpose does not let names leave"));
+        return Err(ApiFailure::new(403, "You are not authorised to export identifiable data"));
     }
-    Ok(written(&answer, Some(&people)))
+    Ok(to_csv(&answer, Some(&people)))
 }
 
-/// Rows with a number instead of their keys, or with keys and names.
-fn written(answer: &QueryAnswer, people: Option<&People>) -> String {
+/// Formats rows as CSV, with keys and names if `people` is given and with row numbers otherwise.
+fn to_csv(answer: &QueryAnswer, people: Option<&People>) -> String {
     let columns = answer.columns.iter().map(|column| column.name.as_str());
     let columns: Vec<&str> =
         columns.filter(|name| people.is_some() || !KEYS.contains(name)).collect();
@@ -90,7 +91,7 @@ fn written(answer: &QueryAnswer, people: Option<&People>) -> String {
     text
 }
 
-/// A text that no spreadsheet takes for a formula.
+/// Quotes a CSV cell and escapes it so that spreadsheets do not interpret it as a formula.
 pub(crate) fn cell(text: &str) -> String {
     let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']);
     format!("\"{}{}\"", if is_formula { "'" } else { "" }, text.replace('"', "\"\""))
@@ -103,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_names_no_key_leaves() {
+    fn an_export_without_names_contains_no_keys() {
         let column = |name: &str| json!({ "name": name, "holds": "text", "unit": "", "words": [] });
         let answer: QueryAnswer = serde_json::from_value(json!({
             "columns": [column("key"), column("unit"), column("news2")],
@@ -112,8 +113,8 @@ mod tests {
             "seconds": 0.1,
         }))
         .unwrap();
-        let text = written(&answer, None);
+        let text = to_csv(&answer, None);
         assert_eq!(text, "\u{feff}\"number\",\"unit\",\"news2\"\r\n1,\"'=1+1\",7\r\n2,,\r\n");
-        assert!(written(&answer, Some(&People::default())).contains("\"N1\""));
+        assert!(to_csv(&answer, Some(&People::default())).contains("\"N1\""));
     }
 }

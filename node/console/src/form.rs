@@ -1,5 +1,5 @@
-//! A form as a browser sent it. It is accepted only from a page of the same session. What forms do
-//! is in `actions`.
+//! Parses submitted forms. A form is accepted only from a page of the same session (CSRF
+//! protection). The handlers are in `actions`.
 
 use std::sync::Arc;
 
@@ -15,20 +15,20 @@ use crate::shell::Shell;
 use crate::upload::{Parts, boundary, parts};
 use crate::visit::Visit;
 
-/// A form that somebody sent.
+/// A submitted form.
 pub(crate) struct Form {
     pub(crate) fields: Vec<(String, String)>,
     file: Vec<u8>,
     api: Option<Api>,
 }
 
-/// The answer to a form that does not count.
-pub(crate) fn refused(reason: &'static str) -> Response {
+/// Returns the 403 response for a rejected form.
+pub(crate) fn forbidden(reason: &'static str) -> Response {
     (StatusCode::FORBIDDEN, reason).into_response()
 }
 
-/// Whether a browser says that the form comes from a page of this host.
-fn is_from_here(headers: &HeaderMap) -> bool {
+/// Whether the `Origin` header, if present, matches this host.
+fn is_same_origin(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = text(header::HOST).unwrap_or_default();
     text(header::ORIGIN)
@@ -36,24 +36,24 @@ fn is_from_here(headers: &HeaderMap) -> bool {
 }
 
 impl Form {
-    /// A form of a page, with the rights of whoever sent it.
+    /// Parses a form from a signed-in user and checks its CSRF token.
     pub(crate) async fn of(shell: &Arc<Shell>, request: Request) -> Result<Self, Response> {
         let who = (request.headers(), crate::shell::origin(request.extensions()));
         let door = || Redirect::to("/console/sign-in").into_response();
         let visit = Visit::of(shell, who, "/console/").await.ok_or_else(door)?;
-        let mut form = Self::of_stranger(request).await?;
-        let proof = visit.session.as_ref().map(|session| session.proof());
+        let mut form = Self::parse_anonymous(request).await?;
+        let proof = visit.session.as_ref().map(|session| session.csrf_token());
         if proof.is_some_and(|proof| proof != form.field("proof")) {
-            return Err(refused("This page is older than your session. Load it again."));
+            return Err(forbidden("This page has expired. Reload it."));
         }
         form.api = Some(visit.api);
         Ok(form)
     }
 
-    /// A form of somebody who is not signed in.
-    pub(crate) async fn of_stranger(request: Request) -> Result<Self, Response> {
-        if !is_from_here(request.headers()) {
-            return Err(refused("This form comes from another site."));
+    /// Parses a form without requiring a session.
+    pub(crate) async fn parse_anonymous(request: Request) -> Result<Self, Response> {
+        if !is_same_origin(request.headers()) {
+            return Err(forbidden("This form was submitted from another site."));
         }
         let kind = request.headers().get(header::CONTENT_TYPE).cloned();
         let boundary = kind.as_ref().and_then(|kind| boundary(kind.to_str().ok()?));
@@ -68,23 +68,24 @@ impl Form {
         Ok(Self { fields: pairs(&text), file: Vec::new(), api: None })
     }
 
-    /// The file that came with it; may be empty.
+    /// Returns the uploaded file, which may be empty.
     pub(crate) fn file(&self) -> &[u8] {
         &self.file
     }
 
-    /// The node, with the rights of whoever sent it; `None` if nobody is signed in.
+    /// Returns an API client with the submitter's permissions, or `None` if the user is not signed
+    /// in.
     pub(crate) fn api(&self) -> Option<&Api> {
         self.api.as_ref()
     }
 
-    /// All that was chosen under a name.
-    pub(crate) fn chosen(&self, name: &str) -> Vec<&str> {
+    /// Returns all non-empty values of a field.
+    pub(crate) fn values_of(&self, name: &str) -> Vec<&str> {
         let chosen = self.fields.iter().filter(|(known, value)| known == name && !value.is_empty());
         chosen.map(|(_, value)| value.as_str()).collect()
     }
 
-    /// What stands in a field; empty when it is not there.
+    /// Returns the value of a field, or an empty string if it is absent.
     pub(crate) fn field(&self, name: &str) -> &str {
         let found = self.fields.iter().find(|(known, _)| known == name);
         found.map_or("", |(_, value)| value.as_str())
@@ -98,14 +99,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn forms_of_other_sites_are_refused() {
+    fn cross_origin_forms_are_rejected() {
         let mut headers = HeaderMap::new();
         headers.insert(header::HOST, HeaderValue::from_static("node:8443"));
         for (origin, is_ours) in
             [("https://node:8443", true), ("https://evil.example", false), ("null", false)]
         {
             headers.insert(header::ORIGIN, HeaderValue::from_static(origin));
-            assert_eq!(is_from_here(&headers), is_ours, "{origin}");
+            assert_eq!(is_same_origin(&headers), is_ours, "{origin}");
         }
     }
 

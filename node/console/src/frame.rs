@@ -1,48 +1,48 @@
-//! The frame around every page: navigation, purpose of use, and whether the values are live.
+//! The layout shared by all pages: navigation, purpose of use and the live-update indicator.
 
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use chrono::{DateTime, Utc};
 use maud::{DOCTYPE, Markup, html};
 use schema_api::account::{Me, MyPurpose, Waiting};
 
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::assets::address;
-use crate::parts::{SIGNS, part, sign};
+use crate::parts::{ICON_SPRITE, part, sign};
 use crate::session::PURPOSES;
 use crate::visit::Visit;
 use crate::words::{capitalised, grouped, instant};
 
-/// A page before its frame is around it.
+/// A page before the layout is applied.
 pub(crate) struct Page {
-    /// What it is called.
+    /// The page title.
     pub(crate) title: String,
-    /// The page above it: name and address.
+    /// The name and URL of the parent page.
     pub(crate) above: Option<(&'static str, &'static str)>,
-    /// The entry of the navigation that it belongs to.
+    /// The navigation entry that the page belongs to.
     pub(crate) at: &'static str,
     /// The content.
     pub(crate) main: Markup,
-    /// What makes it look again.
+    /// The changes that trigger a refresh.
     pub(crate) follows: UpdateTrigger,
 }
 
-/// The entry of pages that hang on a wall: there is nothing around them.
+/// The navigation entry of wall displays, which are rendered without navigation.
 pub(crate) const WALL: &str = "wall";
 
-/// The address of a page that does not change: only its session is watched.
+/// The live-update URL of a static page, for which only the session is monitored.
 const SESSION_ONLY: &str = "/console/session";
 
-/// What a page changes with.
+/// The changes that cause a page to be refreshed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum UpdateTrigger {
-    /// Whoever changes: there may be somebody new.
+    /// A change to any patient, because the patient may need to be added to the page.
     Everybody,
-    /// Those who are on it.
+    /// A change to a patient who is shown on the page.
     Patients,
-    /// The state of the platform, looked at every few seconds.
+    /// The platform status, polled every few seconds.
     Platform,
-    /// Nothing: it shows what was asked for.
+    /// The page is static.
     Nothing,
 }
 
@@ -50,7 +50,8 @@ struct MenuEntry {
     name: &'static str,
     address: &'static str,
     title: &'static str,
-    /// Whoever may look at one of these desks has the entry; everybody where there is none.
+    /// The entry is shown to users who may access any of these work areas, or to all users if the
+    /// list is empty.
     desks: &'static [&'static str],
 }
 
@@ -70,8 +71,8 @@ const ENTRIES: [(&str, &[MenuEntry]); 4] = [
         &[
             entry("wards", "/console/wards", "Wards", &["facilities", "patients"]),
             entry("alerts", "/console/alerts", "Alerts", &["alerts"]),
-            entry("home", "/console/home", "At home", &["alerts"]),
-            entry("day", "/console/day", "Today", &["history"]),
+            entry("home", "/console/home", "Remote monitoring", &["alerts"]),
+            entry("day", "/console/day", "Patient flow", &["history"]),
             entry("population", "/console/population", "Population", &["query"]),
             entry("query", "/console/query", "Query", &["query"]),
             entry("sql", "/console/sql", "SQL", &["history"]),
@@ -81,15 +82,15 @@ const ENTRIES: [(&str, &[MenuEntry]); 4] = [
         "Platform",
         &[
             entry("sources", "/console/sources", "Sources", &["sources", "quarantine"]),
-            entry("receivers", "/console/receivers", "Receivers", &["sources"]),
+            entry("receivers", "/console/receivers", "Destinations", &["sources"]),
             entry("nodes", "/console/nodes", "Nodes", &["cluster"]),
             entry("shards", "/console/shards", "Shards", &["cluster"]),
         ],
     ),
     (
-        "Oversight",
+        "Administration",
         &[
-            entry("unpaid", "/console/unpaid", "Unpaid", &["patients"]),
+            entry("unpaid", "/console/unpaid", "Accounts receivable", &["patients"]),
             entry("history", "/console/corrections", "Corrections", &["patients"]),
             entry("audit", "/console/audit", "Audit", &["audit"]),
             entry("key", "/console/settings", "Settings", &[]),
@@ -98,42 +99,45 @@ const ENTRIES: [(&str, &[MenuEntry]); 4] = [
 ];
 
 impl MenuEntry {
-    fn is_for(&self, purpose: &MyPurpose) -> bool {
+    fn is_allowed_for(&self, purpose: &MyPurpose) -> bool {
         self.desks.is_empty()
             || self.desks.iter().any(|desk| purpose.desks.iter().any(|one| one == desk))
     }
 }
 
-/// The purposes for which somebody may open a page.
-pub(crate) fn allowing(path: &str, mine: &[MyPurpose]) -> Vec<(&'static str, &'static str)> {
+/// Returns the purposes of use under which the user may open a page.
+pub(crate) fn allowed_purposes(
+    path: &str,
+    mine: &[MyPurpose],
+) -> Vec<(&'static str, &'static str)> {
     let first = path.split('/').next().unwrap_or_default();
     let all = ENTRIES.iter().flat_map(|(_, entries)| *entries);
     let Some(entry) = all.into_iter().find(|entry| entry.address == format!("/console/{first}"))
     else {
         return Vec::new();
     };
-    let may = |code: &str| mine.iter().any(|one| one.purpose == code && entry.is_for(one));
+    let may = |code: &str| mine.iter().any(|one| one.purpose == code && entry.is_allowed_for(one));
     PURPOSES.into_iter().filter(|(code, _)| may(code)).collect()
 }
 
-/// What the frame says of whoever looks, and what waits for them.
+/// The data shown in the layout: the current user and the counts of their pending work.
 pub(crate) struct PageFrame {
     me: Option<Me>,
     purposes: Vec<MyPurpose>,
     waiting: Option<Waiting>,
-    /// When the session ends without further use, seconds since 1970.
+    /// When the session expires if idle, in seconds since the Unix epoch.
     until: Option<i64>,
 }
 
 impl PageFrame {
-    /// Asks the node; `renewed` is until when a session goes on that was just renewed. `None`:
-    /// whoever looks is not signed in any more.
+    /// Fetches the layout data from the node. `renewed` is the new expiry of a session that was
+    /// just renewed. Returns `None` if the user is no longer signed in.
     pub(crate) async fn of(visit: &Visit, renewed: Option<i64>) -> Option<Self> {
         let (me, waiting) = tokio::join!(
             visit.api.get::<Me>("/api/v1/me"),
             visit.api.get::<Waiting>("/api/v1/waiting"),
         );
-        if me.as_ref().is_err_and(ApiFailure::is_stranger) {
+        if me.as_ref().is_err_and(ApiFailure::is_unauthenticated) {
             return None;
         }
         let (me, waiting) = (me.ok(), waiting.ok());
@@ -142,8 +146,8 @@ impl PageFrame {
         Some(Self { me, purposes: visit.mine.clone(), waiting, until })
     }
 
-    fn has(&self, entry: &MenuEntry) -> bool {
-        entry.desks.is_empty() || self.purposes.iter().any(|purpose| entry.is_for(purpose))
+    fn shows_entry(&self, entry: &MenuEntry) -> bool {
+        entry.desks.is_empty() || self.purposes.iter().any(|purpose| entry.is_allowed_for(purpose))
     }
 
     fn ends_at(&self) -> Option<DateTime<Utc>> {
@@ -151,14 +155,15 @@ impl PageFrame {
     }
 }
 
-/// The counts as parts of a page that is live.
+/// Renders the navigation counts as live-updated fragments.
 pub(crate) async fn live_counts(visit: &Visit) -> String {
     let waiting = visit.api.get::<Waiting>("/api/v1/waiting").await.ok();
     let counts = counts(waiting.as_ref()).into_iter().map(|(_, count)| count);
     counts.chain([stalled_feeds(waiting.as_ref())]).map(Markup::into_string).collect()
 }
 
-/// The notice on every page while a feed is stalled: values may be missing from any chart.
+/// Renders the warning shown on every page while a feed is stalled, because values may be missing
+/// from any chart.
 fn stalled_feeds(waiting: Option<&Waiting>) -> Markup {
     let content = html! {
         @for stalled in waiting.iter().flat_map(|waiting| &waiting.stalled_feeds) {
@@ -174,7 +179,7 @@ fn stalled_feeds(waiting: Option<&Waiting>) -> Markup {
     part("stalled-feeds", content)
 }
 
-/// The counts beside the entries; they change with the page.
+/// Renders the count badges of the navigation entries. They are updated with the page.
 fn counts(waiting: Option<&Waiting>) -> [(&'static str, Markup); 3] {
     let count = |name, count: Option<u64>, (class, words): (&str, &str)| {
         let shown = count.filter(|count| *count > 0);
@@ -187,14 +192,14 @@ fn counts(waiting: Option<&Waiting>) -> [(&'static str, Markup); 3] {
         (name, part(&id, content))
     };
     [
-        count("alerts", waiting.and_then(|one| one.alerts), ("hot", "without an answer")),
-        count("sources", waiting.and_then(|one| one.quarantined), ("hot", "messages refused")),
-        count("audit", waiting.and_then(|one| one.emergencies), ("", "wait for a second look")),
+        count("alerts", waiting.and_then(|one| one.alerts), ("hot", "unacknowledged")),
+        count("sources", waiting.and_then(|one| one.quarantined), ("hot", "messages rejected")),
+        count("audit", waiting.and_then(|one| one.emergencies), ("", "awaiting review")),
     ]
 }
 
-/// The mark of Medulla.
-pub(crate) fn mark() -> Markup {
+/// Renders the Medulla logo.
+pub(crate) fn logo() -> Markup {
     html! {
         svg viewBox="0 0 28 28" aria-hidden="true" {
             g.mark {
@@ -208,7 +213,7 @@ pub(crate) fn mark() -> Markup {
     }
 }
 
-/// The head of every document.
+/// Renders the `head` element of every page.
 pub(crate) fn head(title: &str, site: &str) -> Markup {
     html! {
         head {
@@ -222,10 +227,10 @@ pub(crate) fn head(title: &str, site: &str) -> Markup {
     }
 }
 
-/// A page with its frame.
-pub(crate) fn framed(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
+/// Renders a page inside the layout.
+pub(crate) fn render_with_frame(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
     let site = &visit.shell.settings.site;
-    // A page that does not change is watched too: it is emptied when the session ends.
+    // Static pages are also monitored, so that they are cleared when the session ends.
     let live = match page.follows {
         UpdateTrigger::Everybody | UpdateTrigger::Patients | UpdateTrigger::Platform => {
             Some(visit.address())
@@ -241,10 +246,10 @@ pub(crate) fn framed(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
             (head(&page.title, site))
             body data-live=[live]
                 data-view=[(page.follows != UpdateTrigger::Nothing)
-                    .then(|| visit.shell.views.keep(visit))]
+                    .then(|| visit.shell.views.register_page(visit))]
                 data-now=(visit.now.at.timestamp_millis())
                 data-ends=[until.map(|until| until * 1_000)] data-last[is_last] {
-                (SIGNS)
+                (ICON_SPRITE)
                 @if page.at == WALL {
                     (stalled_feeds(frame.waiting.as_ref()))
                     main.wall id="main" { (page.main) }
@@ -252,7 +257,7 @@ pub(crate) fn framed(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
                     a.skip href="#main" { "Skip to content" }
                     (navigation(visit, page.at, frame))
                     div {
-                        (top(visit, page, frame))
+                        (top_bar(visit, page, frame))
                         (stalled_feeds(frame.waiting.as_ref()))
                         main id="main" { (page.main) }
                     }
@@ -267,12 +272,12 @@ fn navigation(visit: &Visit, at: &str, frame: &PageFrame) -> Markup {
     html! {
         nav.side aria-label="Console" {
             a.brand href="/console/" {
-                (mark())
+                (logo())
                 span { "Medulla " small { (visit.shell.settings.site) } }
             }
             @for (group, entries) in &ENTRIES {
                 @let mine: Vec<&MenuEntry> =
-                    entries.iter().filter(|entry| frame.has(entry)).collect();
+                    entries.iter().filter(|entry| frame.shows_entry(entry)).collect();
                 @if !group.is_empty() && !mine.is_empty() { h2 { (group) } }
                 @for MenuEntry { name, address, title, .. } in mine {
                     a href=(address) aria-current=[(*name == at).then_some("page")] {
@@ -281,17 +286,17 @@ fn navigation(visit: &Visit, at: &str, frame: &PageFrame) -> Markup {
                     }
                 }
             }
-            (me(visit, frame))
+            (user_panel(visit, frame))
         }
     }
 }
 
-fn me(visit: &Visit, frame: &PageFrame) -> Markup {
+fn user_panel(visit: &Visit, frame: &PageFrame) -> Markup {
     let Some(session) = &visit.session else {
         return html! {
             div.me {
-                b { "Nobody is signed in" } span { "Node for development" }
-                br; a href="/console/keys" { "Keys" }
+                b { "Not signed in" } span { "Development node" }
+                br; a href="/console/keys" { "Keyboard shortcuts" }
             }
         };
     };
@@ -308,15 +313,15 @@ fn me(visit: &Visit, frame: &PageFrame) -> Markup {
                 br; span { "Session ends " (visit.now.clock(end)) }
             }
             form.line method="post" action="/console/sign-out" {
-                (visit.proof())
+                (visit.csrf_field())
                 button.btn.bare { "Sign out" }
-                a href="/console/keys" { "Keys" }
+                a href="/console/keys" { "Keyboard shortcuts" }
             }
         }
     }
 }
 
-fn top(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
+fn top_bar(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
     let may = |code: &str| frame.purposes.iter().any(|mine| mine.purpose == code);
     let offered = PURPOSES.iter().filter(|(code, _)| *code == visit.api.purpose || may(code));
     html! {
@@ -332,11 +337,12 @@ fn top(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
                 kbd { "/" }
             }
             form.for method="post" action="/console/purpose"
-                title="Why you look. It is recorded with all you open." {
-                (visit.proof())
+                title="Purpose of use. Recorded in the audit log." {
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(visit.address());
                 span.wide { "Purpose" }
-                select name="purpose" aria-label="Purpose, recorded with all you open" data-send {
+                select name="purpose" aria-label="Purpose of use, recorded in the audit \
+                    log" data-send {
                     @for (code, words) in offered {
                         option value=(code) selected[*code == visit.api.purpose] { (words) }
                     }
@@ -353,16 +359,16 @@ fn top(visit: &Visit, page: &Page, frame: &PageFrame) -> Markup {
     }
 }
 
-/// A page that is made for a form, not for an address.
-pub(crate) async fn answered(visit: Visit, page: &Page) -> Response {
-    let visit = visit.informed().await;
+/// Renders a page as the response to a form submission. The page has no URL of its own.
+pub(crate) async fn respond_with_page(visit: Visit, page: &Page) -> Response {
+    let visit = visit.with_permissions().await;
     match PageFrame::of(&visit, None).await {
-        Some(frame) => Html(framed(&visit, page, &frame).into_string()).into_response(),
+        Some(frame) => Html(render_with_frame(&visit, page, &frame).into_string()).into_response(),
         None => redirect_to_sign_in("/console/"),
     }
 }
 
-/// Asks somebody to sign in, and leads them on to an address.
+/// Redirects to the sign-in page, which then returns the user to `address`.
 pub(crate) fn redirect_to_sign_in(address: &str) -> Response {
-    Redirect::to(&format!("/console/sign-in?to={}", encoded(address))).into_response()
+    Redirect::to(&format!("/console/sign-in?to={}", url_encode(address))).into_response()
 }

@@ -1,5 +1,5 @@
-//! The event stream of an open page: its whole state first, then the parts that changed, and a
-//! heartbeat every two seconds.
+//! Server-sent events for an open page: the full state first, then the fragments that changed, with
+//! a heartbeat every two seconds.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -12,10 +12,11 @@ use axum::response::{IntoResponse, Response};
 use tokio::sync::watch;
 use tokio::time::Interval;
 
-use crate::address::{own_address, pairs};
-use crate::limits::LIVE_BEAT_MS;
-use crate::open_pages::{PageState, PageWatcher};
+use crate::address::{pairs, safe_redirect_target};
+use crate::limits::LIVE_HEARTBEAT_MS;
+use crate::open_pages::PageWatcher;
 use crate::shell::Shell;
+use crate::shell::state::PageState;
 
 /// `GET /console/live?at=ADDRESS&view=NAME`.
 pub(crate) async fn stream(State(shell): State<Arc<Shell>>, request: Request) -> Response {
@@ -25,18 +26,19 @@ pub(crate) async fn stream(State(shell): State<Arc<Shell>>, request: Request) ->
         shell: Arc::clone(&shell),
         headers: request.headers().clone(),
         extensions: crate::shell::origin(request.extensions()),
-        address: said("at").map_or_else(|| "/console/".to_owned(), |at| own_address(at)),
+        address: said("at").map_or_else(|| "/console/".to_owned(), |at| safe_redirect_target(at)),
     };
     let Some(visit) = watcher.visit().await else {
-        // A page that was hidden while its session ended learns it when it comes back.
-        let ended = futures::stream::iter([Ok::<Event, Infallible>(plain("ended"))]);
+        // The session may have ended while the page was hidden. The browser is then sent an `ended`
+        // event when it reconnects.
+        let ended = futures::stream::iter([Ok::<Event, Infallible>(signal_event("ended"))]);
         return Sse::new(ended).into_response();
     };
-    let view = said("view").and_then(|name| shell.views.take(name, &visit));
+    let view = said("view").and_then(|name| shell.views.claim_page(name, &visit));
     let listener = PageListener {
-        shown: shell.rooms.enter(watcher, &visit, view),
+        shown: shell.rooms.subscribe_to_page(watcher, &visit, view),
         told: PageState::default(),
-        beat: tokio::time::interval(Duration::from_millis(LIVE_BEAT_MS)),
+        beat: tokio::time::interval(Duration::from_millis(LIVE_HEARTBEAT_MS)),
         is_over: false,
     };
     let events = futures::stream::unfold(listener, |mut listener| async {
@@ -45,10 +47,10 @@ pub(crate) async fn stream(State(shell): State<Arc<Shell>>, request: Request) ->
     Sse::new(events).into_response()
 }
 
-/// One browser.
+/// The event stream of one browser.
 struct PageListener {
     shown: watch::Receiver<PageState>,
-    /// What it was sent.
+    /// The state last sent to the browser.
     told: PageState,
     beat: Interval,
     is_over: bool,
@@ -65,28 +67,29 @@ impl PageListener {
                     let shown = self.shown.borrow_and_update().clone();
                     if changed.is_err() || shown.has_ended {
                         self.is_over = true;
-                        return Some(plain("ended"));
+                        return Some(signal_event("ended"));
                     }
-                    let event = self.news(&shown);
+                    let event = self.diff_event(&shown);
                     self.told = shown;
                     if event.is_some() {
                         return event;
                     }
                 }
                 _ = self.beat.tick() => {
-                    // Without a good look of late the page says that it is not live.
+                    // Omit the heartbeat if the last refresh failed, so that the page shows that it
+                    // is not live.
                     if self.shown.borrow().is_fresh {
-                        return Some(plain("beat"));
+                        return Some(signal_event("beat"));
                     }
                 }
             }
         }
     }
 
-    /// What differs from what the browser has.
-    fn news(&self, shown: &PageState) -> Option<Event> {
+    /// Returns an event with the fragments that differ from the browser's copy.
+    fn diff_event(&self, shown: &PageState) -> Option<Event> {
         if self.told.number > 0 && self.told.number + 1 == shown.number {
-            // Made once for all who follow.
+            // This diff was serialised once for all listeners.
             return Some(event(&shown.news));
         }
         if self.told.number == shown.number {
@@ -98,8 +101,9 @@ impl PageListener {
     }
 }
 
-/// An event that says nothing but its name. Browsers pass over one without data.
-fn plain(name: &str) -> Event {
+/// Builds an event that carries only its name. It has placeholder data because browsers ignore
+/// events without data.
+fn signal_event(name: &str) -> Event {
     Event::default().event(name).data("-")
 }
 

@@ -1,4 +1,4 @@
-//! Vital signs entered by hand: a form of the patient's page, as one FHIR transaction.
+//! Manual entry of vital signs. The form on the patient page is submitted as one FHIR transaction.
 
 use chrono::DateTime;
 use schema_api::Time;
@@ -11,19 +11,20 @@ use crate::shell::Shell;
 /// A vital sign that can be recorded.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RecordableSign {
-    /// The part of NEWS2, and the name of the field.
+    /// The NEWS2 parameter, which is also the name of the form field.
     pub(crate) parameter: &'static str,
     pub(crate) name: &'static str,
     /// LOINC code.
     code: &'static str,
-    /// UCUM unit; empty for words.
+    /// The UCUM unit, or empty for a coded value.
     pub(crate) unit: &'static str,
-    /// The words that there are; empty for numbers.
+    /// The allowed coded values, or empty for a numeric value.
     pub(crate) levels: &'static [&'static str],
 }
 
 const fn number(
-    (parameter, name): (&'static str, &'static str),
+    parameter: &'static str,
+    name: &'static str,
     code: &'static str,
     unit: &'static str,
 ) -> RecordableSign {
@@ -31,11 +32,11 @@ const fn number(
 }
 
 pub(crate) const SIGNS: [RecordableSign; 7] = [
-    number(("respiratory-rate", "Respiration"), "9279-1", "/min"),
-    number(("oxygen-saturation", "Oxygen saturation"), "2708-6", "%"),
-    number(("supplemental-oxygen", "Oxygen, 0 for air"), "3151-8", "L/min"),
-    number(("systolic-pressure", "Systolic pressure"), "8480-6", "mm[Hg]"),
-    number(("heart-rate", "Pulse"), "8867-4", "/min"),
+    number("respiratory-rate", "Respiratory rate", "9279-1", "/min"),
+    number("oxygen-saturation", "Oxygen saturation", "2708-6", "%"),
+    number("supplemental-oxygen", "Oxygen flow (0 for room air)", "3151-8", "L/min"),
+    number("systolic-pressure", "Systolic blood pressure", "8480-6", "mm[Hg]"),
+    number("heart-rate", "Pulse", "8867-4", "/min"),
     RecordableSign {
         parameter: "consciousness",
         name: "Consciousness",
@@ -49,10 +50,10 @@ pub(crate) const SIGNS: [RecordableSign; 7] = [
             "Unresponsive",
         ],
     },
-    number(("temperature", "Temperature"), "8310-5", "Cel"),
+    number("temperature", "Temperature", "8310-5", "Cel"),
 ];
 
-/// Records what a form says, all of it or nothing.
+/// Records all values of the form atomically.
 pub(crate) async fn record(form: &Form, api: &Api, shell: &Shell) -> Result<String, ApiFailure> {
     let at = DateTime::from_timestamp_micros((shell.settings.now)()).unwrap_or_default();
     let now = &Time(at.format("%Y-%m-%dT%H:%M:%SZ").to_string());
@@ -61,22 +62,23 @@ pub(crate) async fn record(form: &Form, api: &Api, shell: &Shell) -> Result<Stri
     for sign in &SIGNS {
         let said = form.field(sign.parameter).trim();
         if !said.is_empty() {
-            entries.push(entry(sign, said, (patient, now))?);
+            entries.push(entry(sign, said, patient, now)?);
         }
     }
     let count = entries.len();
     if count == 0 {
-        return Err(ApiFailure::new(400, "Nothing was filled in"));
+        return Err(ApiFailure::new(400, "Enter at least one value"));
     }
     let bundle = json!({ "resourceType": "Bundle", "type": "transaction", "entry": entries });
     let _stored: Value = api.post("/fhir", &bundle).await?;
-    Ok(format!("{} recorded", crate::words::count(count, "value is", "values are")))
+    Ok(format!("{} recorded", crate::words::count(count, "value", "values")))
 }
 
 fn entry(
     sign: &RecordableSign,
     said: &str,
-    (patient, now): (&str, &Time),
+    patient: &str,
+    now: &Time,
 ) -> Result<Value, ApiFailure> {
     let mut observation = json!({
         "resourceType": "Observation",
@@ -89,7 +91,7 @@ fn entry(
         "subject": { "reference": format!("Patient/{patient}") },
         "effectiveDateTime": now,
     });
-    let wrong = || ApiFailure::new(400, format!("{} is not understood", sign.name));
+    let wrong = || ApiFailure::new(400, format!("{} has an invalid value", sign.name));
     let (name, value) = if sign.levels.is_empty() {
         let number: Number = said.replace(',', ".").parse().map_err(|_| wrong())?;
         let system = "http://unitsofmeasure.org";
@@ -115,9 +117,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_typed_is_an_observation_or_nothing() {
+    fn input_becomes_an_observation_or_is_rejected() {
         let now = Time("2026-12-22T14:32:08Z".to_owned());
-        let of = |place: usize, said| entry(&SIGNS[place], said, ("p1", &now));
+        let of = |place: usize, said| entry(&SIGNS[place], said, "p1", &now);
         let temperature = of(6, "38,4").unwrap();
         assert_eq!(temperature["resource"]["valueQuantity"]["value"].to_string(), "38.4");
         assert_eq!(of(5, "Alert").unwrap()["resource"]["valueString"], "Alert");

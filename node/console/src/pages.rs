@@ -1,22 +1,22 @@
-//! The pages, one per file. Each calls the node's API and renders the answer.
+//! The console pages, one per file. Each calls the node's API and renders the response.
 
-mod alert_answers;
+mod alert_actions;
+mod alert_detail;
 mod alert_load;
-mod alert_story;
 pub(crate) mod alerts;
-pub(crate) mod answer;
+pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod banner;
 pub(crate) mod beds;
-pub(crate) mod changed;
 pub(crate) mod chart;
+pub(crate) mod cluster_actions;
+pub(crate) mod cluster_events;
 pub(crate) mod corrections;
 pub(crate) mod day;
 pub(crate) mod find;
 pub(crate) mod home;
 pub(crate) mod images;
 pub(crate) mod keys;
-mod mistake;
 pub(crate) mod nodes;
 pub(crate) mod overview;
 pub(crate) mod owners;
@@ -25,6 +25,8 @@ pub(crate) mod people;
 pub(crate) mod population;
 pub(crate) mod quarantine;
 pub(crate) mod query;
+mod query_error;
+pub(crate) mod query_result;
 pub(crate) mod raw;
 pub(crate) mod receivers;
 pub(crate) mod record;
@@ -36,7 +38,6 @@ pub(crate) mod shards;
 pub(crate) mod source;
 pub(crate) mod sources;
 pub(crate) mod sql;
-pub(crate) mod steps;
 mod strip;
 pub(crate) mod traffic;
 pub(crate) mod unpaid;

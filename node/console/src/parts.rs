@@ -1,5 +1,5 @@
-//! Building blocks of pages: icons, tags, scores, notes, bars. Each state has a shape and a word;
-//! colour only helps.
+//! Reusable page components: icons, tags, scores, notices and bars. Every state has an icon and a
+//! label, so colour is never the only cue.
 
 use maud::{Markup, PreEscaped, html};
 use schema_api::view::Score;
@@ -8,30 +8,30 @@ use crate::api::ApiFailure;
 use crate::visit::Visit;
 use crate::words;
 
-/// All signs once, for `use` to point at.
-pub(crate) const SIGNS: PreEscaped<&str> = PreEscaped(include_str!("assets/signs.svg"));
+/// The SVG sprite with all icons, referenced by `use` elements.
+pub(crate) const ICON_SPRITE: PreEscaped<&str> = PreEscaped(include_str!("assets/signs.svg"));
 
-/// A sign; the word for it stands beside it.
+/// Renders a decorative icon. The caller supplies the label next to it.
 pub(crate) fn sign(name: &str) -> Markup {
     html! { svg.i aria-hidden="true" { use href={ "#sign-" (name) } {} } }
 }
 
-/// A smaller one, within a line of text.
-pub(crate) fn small_sign(name: &str) -> Markup {
+/// Renders a smaller icon, for use within a line of text.
+pub(crate) fn small_icon(name: &str) -> Markup {
     html! { svg.i.s aria-hidden="true" { use href={ "#sign-" (name) } {} } }
 }
 
-/// How soon a person should act.
+/// How soon action is needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Urgency {
-    /// Now.
+    /// Action is needed now.
     Urgent,
-    /// Today.
+    /// Action is needed today.
     Soon,
 }
 
 impl Urgency {
-    /// Octagon or triangle, with its word for those who do not see it.
+    /// Renders an octagon or a triangle, with a label for screen readers.
     pub(crate) fn sign(self) -> Markup {
         let (class, name, word) = match self {
             Self::Urgent => ("crit", "crit", "Urgent"),
@@ -41,17 +41,17 @@ impl Urgency {
     }
 }
 
-/// A word with a shape.
+/// Renders a label with an icon.
 pub(crate) fn tag(class: &str, name: &str, word: &str) -> Markup {
     html! { span class={ "tag " (class) } { (sign(name)) (word) } }
 }
 
-/// A range of points: 9, or 9–12 when something is missing.
+/// Formats a score: 9, or 9–12 if parameters are missing.
 pub(crate) fn range(minimum: &str, maximum: &str) -> String {
     if minimum == maximum { minimum.to_owned() } else { format!("{minimum}–{maximum}") }
 }
 
-/// The class and the words of a band of NEWS2.
+/// Returns the CSS class and the label of a NEWS2 band.
 pub(crate) fn band(band: &str) -> (&'static str, &'static str) {
     match band {
         "high" => ("high", "high risk"),
@@ -63,32 +63,32 @@ pub(crate) fn band(band: &str) -> (&'static str, &'static str) {
     }
 }
 
-/// The sign of a score. Its fill grows with the risk, so that it reads without colour too.
+/// Renders a score badge. Its fill increases with the risk, so it is readable without colour.
 pub(crate) fn score(score: Option<&Score>) -> Markup {
     match score {
         Some(score) => {
             let points = range(&score.minimum.to_string(), &score.maximum.to_string());
-            score_sign(&points, &score.band)
+            score_badge(&points, &score.band)
         }
-        None => score_sign("–", ""),
+        None => score_badge("–", ""),
     }
 }
 
-pub(crate) fn score_sign(points: &str, name: &str) -> Markup {
+pub(crate) fn score_badge(points: &str, name: &str) -> Markup {
     let (class, words) = band(name);
     html! { span class={ "sc " (class) } { (points) span.vh { " " (words) } } }
 }
 
-/// NEWS2 of the last day, small: how many minutes ago, and the points.
+/// Renders a sparkline of NEWS2 over the last 24 hours, from pairs of minutes ago and score.
 pub(crate) fn spark(hours: &[(i64, u32)]) -> Markup {
     const DAY_MINUTES: i64 = 24 * 60;
-    /// Points that reach the top.
+    /// The score at the top of the scale.
     const TOP: u32 = 14;
     let x = |back: i64| 84 - back.clamp(0, DAY_MINUTES) * 84 / DAY_MINUTES;
     let y = |points: u32| 20 - points.min(TOP) * 18 / TOP;
     let place = |(back, points): &(i64, u32)| format!("{},{}", x(*back), y(*points));
     let mut places: Vec<String> = hours.iter().map(place).collect();
-    // The last result holds until now.
+    // Extend the last score to the present.
     places.extend(hours.last().map(|(_, points)| place(&(0, *points))));
     let least = hours.iter().map(|(_, points)| *points).min();
     let most = hours.iter().map(|(_, points)| *points).max();
@@ -104,17 +104,17 @@ pub(crate) fn spark(hours: &[(i64, u32)]) -> Markup {
     }
 }
 
-/// How much of something is taken; amber when hardly any is left.
+/// Renders a utilisation bar, which turns amber when almost full.
 pub(crate) fn bar(part: u64, whole: u64, words: &str) -> Markup {
-    filled(part, whole, (words, 95))
+    render_bar(part, whole, words, 95)
 }
 
-/// How large a part of something is.
+/// Renders a proportion as a bar.
 pub(crate) fn share(part: u64, whole: u64, words: &str) -> Markup {
-    filled(part, whole, (words, u64::MAX))
+    render_bar(part, whole, words, u64::MAX)
 }
 
-fn filled(part: u64, whole: u64, (words, full_percent): (&str, u64)) -> Markup {
+fn render_bar(part: u64, whole: u64, words: &str, full_percent: u64) -> Markup {
     let percent = (part.min(whole) * 100).checked_div(whole).unwrap_or(0);
     let class = if percent >= full_percent { "fw" } else { "fa" };
     html! {
@@ -124,18 +124,18 @@ fn filled(part: u64, whole: u64, (words, full_percent): (&str, u64)) -> Markup {
     }
 }
 
-/// Nothing is there: says that it looked.
-pub(crate) fn blank(name: &str, title: &str, more: &str) -> Markup {
+/// Renders an empty state, which shows that the data was loaded and there is none.
+pub(crate) fn empty_state(name: &str, title: &str, more: &str) -> Markup {
     html! { div.blank { (sign(name)) b { (title) } span { (more) } } }
 }
 
-/// A part that could not be shown: what, why, and the page of the code.
-pub(crate) fn failed(what: &str, trouble: &ApiFailure) -> Markup {
+/// Renders an error in place of a section, with the section's name, the reason and the error code.
+pub(crate) fn error_state(what: &str, trouble: &ApiFailure) -> Markup {
     if trouble.is_denied() {
-        return blank(
+        return empty_state(
             "lock",
-            &format!("{what}: not for you"),
-            "Your role or purpose does not cover it.",
+            &format!("{what}: access restricted"),
+            "Your role or purpose of use does not allow access.",
         );
     }
     html! {
@@ -148,22 +148,22 @@ pub(crate) fn failed(what: &str, trouble: &ApiFailure) -> Markup {
     }
 }
 
-/// The note under a list of which only the first `shown` items are displayed.
-pub(crate) fn shortened(shown: usize, total: usize) -> Markup {
+/// Renders the note under a list of which only the first `shown` items are displayed.
+pub(crate) fn truncation_note(shown: usize, total: usize) -> Markup {
     html! { @if total > shown { footer { "Showing " (shown) " of " (total) "." } } }
 }
 
-/// A section with a title; `more` stands at its right.
+/// Renders a section with a title. `more` is placed to the right of the title.
 pub(crate) fn panel(title: &str, more: Markup, body: Markup) -> Markup {
     html! { section.panel { header { h2 { (title) } (more) } (body) } }
 }
 
-/// A table that scrolls by itself where it is too wide.
+/// Wraps a table so that it scrolls horizontally if it is too wide.
 pub(crate) fn scroll(label: &str, table: Markup) -> Markup {
     html! { div.scroll tabindex="0" role="region" aria-label=(label) { (table) } }
 }
 
-/// Links of which one is chosen.
+/// Renders links as tabs, one of which is selected.
 pub(crate) fn tabs(items: &[(&str, String, bool)]) -> Markup {
     html! {
         span.tabs.no-print {
@@ -174,12 +174,12 @@ pub(crate) fn tabs(items: &[(&str, String, bool)]) -> Markup {
     }
 }
 
-/// An element that is replaced when what it shows has changed.
+/// Wraps content in a fragment that live updates replace when it changes.
 pub(crate) fn part(id: &str, content: Markup) -> Markup {
     html! { div.part id=(id) { (content) } (PreEscaped("<!--part-->")) }
 }
 
-/// What became of the last step.
+/// Renders the outcome of the user's last action.
 pub(crate) fn outcome(visit: &Visit) -> Markup {
     html! {
         @match &visit.said {
@@ -188,7 +188,7 @@ pub(crate) fn outcome(visit: &Visit) -> Markup {
             },
             Some(said) => {
                 div."note crit" role="alert" {
-                    (sign("warn")) div { b { "Not done. " } (said.words) }
+                    (sign("warn")) div { b { "Action failed. " } (said.words) }
                 }
             },
             None => {},

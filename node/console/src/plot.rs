@@ -1,50 +1,51 @@
-//! Curves as SVG: texts and dots are placed in percent, lines stand in a box that stretches, so
-//! that they fit any width without a script.
+//! Trend charts as SVG. Text and dots are positioned in percent and lines are drawn in a
+//! stretchable box, so charts fit any width without JavaScript.
 
 use maud::{Markup, html};
 
-/// Width of the box that stretches.
+/// The width of the stretchable box.
 const WIDTH: f64 = 1_000.0;
-/// Dots of one curve; more are only a line.
+/// A chart with more points than this is drawn as a line without dots.
 const DOTS_MAX: usize = 120;
 
-/// A value at a place between 0 (left) and 1 (right).
+/// A value at a horizontal position between 0 (left) and 1 (right).
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Point {
     pub(crate) x: f64,
     pub(crate) value: f64,
 }
 
-/// Values from `low` up to below `high` have a field of this class.
+/// A shaded band with a CSS class, from `low` (inclusive) to `high` (exclusive).
 pub(crate) struct ValueBand {
     pub(crate) low: f64,
     pub(crate) high: f64,
     pub(crate) class: &'static str,
 }
 
-/// A curve on its own fields.
-pub(crate) struct CurveLane<'a> {
+/// A trend line drawn over its shaded bands.
+pub(crate) struct TrendLane<'a> {
     pub(crate) low: f64,
     pub(crate) high: f64,
     pub(crate) height: u32,
     pub(crate) fields: &'a [ValueBand],
     pub(crate) points: &'a [Point],
-    /// What it shows, for those who do not see it.
+    /// The description for screen readers.
     pub(crate) label: String,
-    /// A pause between two values that is no line any more, as a part of the width.
+    /// The largest distance between two values that is still joined by a line, as a fraction of the
+    /// width.
     pub(crate) gap: f64,
-    /// Parts of the width of which nothing can be known: a device was silent.
+    /// The intervals without device data, as fractions of the width.
     pub(crate) silent: &'a [(f64, f64)],
-    /// The part of the width that lies after the moment that is shown.
+    /// The interval after the as-of time, as fractions of the width.
     pub(crate) unknown: Option<(f64, f64)>,
-    /// Values that came later than the moment that is shown.
+    /// The values received after the as-of time.
     pub(crate) later: &'a [Point],
 }
 
-/// A silence as wide as that has room for its word.
-const SILENT_WORD: f64 = 0.08;
+/// The minimum width of a no-data interval that has space for a label.
+const GAP_LABEL_WIDTH_MIN: f64 = 0.08;
 
-impl CurveLane<'_> {
+impl TrendLane<'_> {
     fn y(&self, value: f64) -> f64 {
         let height = f64::from(self.height);
         let part = (value.clamp(self.low, self.high) - self.low) / (self.high - self.low);
@@ -66,7 +67,7 @@ impl CurveLane<'_> {
         lines
     }
 
-    pub(crate) fn shown(&self) -> Markup {
+    pub(crate) fn render_lane(&self) -> Markup {
         let (height, box_size) = (self.height, format!("0 0 {WIDTH} {}", self.height));
         html! {
             svg.c height=(height) role="img" aria-label=(self.label) {
@@ -85,9 +86,9 @@ impl CurveLane<'_> {
                 @for (from, to) in self.silent {
                     rect x=(format!("{:.2}%", from * 100.0)) height=(height)
                         width=(format!("{:.2}%", (to - from) * 100.0)) class="f0" {}
-                    @if to - from > SILENT_WORD && self.height >= 40 {
+                    @if to - from > GAP_LABEL_WIDTH_MIN && self.height >= 40 {
                         text.m x=(format!("{:.2}%", (from + to) * 50.0)) y=(self.height / 2 + 4) {
-                            "silent"
+                            "no data"
                         }
                     }
                 }
@@ -114,9 +115,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn silence_breaks_the_line_and_values_stay_in_their_lane() {
+    fn a_gap_breaks_the_line_and_values_are_clamped() {
         let points = [(0.0, 10.0), (0.1, 20.0), (0.9, 99.0)].map(|(x, value)| Point { x, value });
-        let lane = CurveLane {
+        let lane = TrendLane {
             low: 0.0,
             high: 40.0,
             height: 40,
@@ -129,8 +130,8 @@ mod tests {
             later: &[Point { x: 0.5, value: 20.0 }],
         };
         assert_eq!(lane.lines(), ["0,30.0 100,20.0 ", "900,0.0 "]);
-        let shown = lane.shown().into_string();
+        let shown = lane.render_lane().into_string();
         assert!(shown.contains(r#"y="0.0" height="10.0" class="f3""#), "{shown}");
-        assert!(shown.contains("silent") && shown.contains("dot later"), "{shown}");
+        assert!(shown.contains("no data") && shown.contains("dot later"), "{shown}");
     }
 }

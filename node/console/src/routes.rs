@@ -1,4 +1,4 @@
-//! Which page an address shows, and what stands there when it does not open.
+//! Routes URLs to pages, and renders error pages.
 
 use std::sync::Arc;
 
@@ -7,19 +7,19 @@ use axum::http::{StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 use maud::{Markup, html};
 
-use crate::address::decoded;
+use crate::address::url_decode;
 use crate::api::ApiFailure;
-use crate::frame::{Page, PageFrame, UpdateTrigger, framed, redirect_to_sign_in};
+use crate::frame::{Page, PageFrame, UpdateTrigger, redirect_to_sign_in, render_with_frame};
 use crate::pages;
-use crate::parts::failed;
-use crate::session::{StepNotice, is_by_itself, with_cookie};
+use crate::parts::error_state;
+use crate::session::{ActionNotice, is_automatic_reload, with_cookie};
 use crate::shell::Shell;
 use crate::visit::Visit;
 
 impl Visit {
-    /// The page of this address.
+    /// Renders the page for this request's URL.
     pub(crate) async fn page(&self) -> Result<Page, ApiFailure> {
-        Ok(pages::runbook::with_quorum(self, self.content().await?).await)
+        Ok(pages::runbook::with_quorum_banner(self, self.content().await?).await)
     }
 
     async fn content(&self) -> Result<Page, ApiFailure> {
@@ -29,7 +29,7 @@ impl Visit {
             ("", "") => pages::overview::page(self).await,
             ("wards", "") => pages::wards::page(self).await,
             ("wall", "") => pages::wall::page(self).await,
-            ("patient", id) if !id.is_empty() => pages::patient::page(self, &decoded(id)).await,
+            ("patient", id) if !id.is_empty() => pages::patient::page(self, &url_decode(id)).await,
             ("alerts", "") => pages::alerts::page(self).await,
             ("home", "") => pages::home::page(self).await,
             ("day", "") => pages::day::page(self).await,
@@ -37,7 +37,7 @@ impl Visit {
             ("query", "") => pages::query::page(self).await,
             ("sql", "") => pages::sql::page(self).await,
             ("sources", "") => pages::sources::page(self).await,
-            ("sources", item) => pages::quarantine::page(self, &decoded(item)).await,
+            ("sources", item) => pages::quarantine::page(self, &url_decode(item)).await,
             ("receivers", "") => pages::receivers::page(self).await,
             ("nodes", "") => pages::nodes::page(self).await,
             ("shards", "") => pages::shards::page(self).await,
@@ -45,36 +45,36 @@ impl Visit {
             ("unpaid", "") => pages::unpaid::page(self).await,
             ("corrections", "") => pages::corrections::page(self).await,
             ("audit", "") => pages::audit::page(self).await,
-            // Pages that do not change have nothing but their session watched.
+            // Static pages subscribe to this URL so that only their session is monitored.
             ("session", "") => Ok(pages::keys::page()),
             ("keys", "") => Ok(pages::keys::page()),
             ("settings", "") => pages::settings::page(self).await,
             ("find", "") => pages::find::page(self).await,
-            _ => Err(ApiFailure::new(404, "There is nothing at this address")),
+            _ => Err(ApiFailure::new(404, "Page not found")),
         }
     }
 }
 
-/// Every page.
-pub(crate) async fn show(State(shell): State<Arc<Shell>>, request: Request) -> Response {
+/// Handles `GET` requests for all pages.
+pub(crate) async fn serve_page(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let address = request.uri().path_and_query().map_or("/console/", |whole| whole.as_str());
     let who = (request.headers(), crate::shell::origin(request.extensions()));
     let Some(visit) = Visit::of(&shell, who, address).await else {
         return redirect_to_sign_in(address);
     };
-    let visit = visit.informed().await;
+    let visit = visit.with_permissions().await;
     let (status, page) = match visit.page().await {
         Ok(page) => (200, page),
-        Err(trouble) if trouble.is_stranger() => return redirect_to_sign_in(address),
+        Err(trouble) if trouble.is_unauthenticated() => return redirect_to_sign_in(address),
         Err(trouble) if visit.path.starts_with("patient/") && visit.session.is_some() => {
-            (trouble.status, closed(&visit, &trouble))
+            (trouble.status, break_glass_page(&visit, &trouble))
         }
         Err(trouble) => (trouble.status, error_page(&visit, &trouble)),
     };
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
     let renewed = match &visit.session {
-        Some(session) if !is_by_itself(request.headers()) => {
-            session.renewed(&visit.api, &visit.shell.settings).await
+        Some(session) if !is_automatic_reload(request.headers()) => {
+            session.renew_if_due(&visit.api, &visit.shell.settings).await
         }
         Some(_) | None => None,
     };
@@ -82,11 +82,16 @@ pub(crate) async fn show(State(shell): State<Arc<Shell>>, request: Request) -> R
     let Some(frame) = PageFrame::of(&visit, until).await else {
         return redirect_to_sign_in(address);
     };
-    let mut response = (status, Html(framed(&visit, &page, &frame).into_string())).into_response();
+    let mut response =
+        (status, Html(render_with_frame(&visit, &page, &frame).into_string())).into_response();
     if let Some((kept, _)) = renewed {
         response.headers_mut().append(header::SET_COOKIE, kept);
     }
-    if visit.said.is_some() { with_cookie(response, StepNotice::told()) } else { response }
+    if visit.said.is_some() {
+        with_cookie(response, ActionNotice::clearing_cookie())
+    } else {
+        response
+    }
 }
 
 fn error_page(visit: &Visit, trouble: &ApiFailure) -> Page {
@@ -95,20 +100,20 @@ fn error_page(visit: &Visit, trouble: &ApiFailure) -> Page {
     } else {
         html! {}
     };
-    let main = html! { section.panel { (failed("This page", trouble)) (others) } };
-    let title = if trouble.is_denied() { "Not allowed" } else { "Trouble" };
+    let main = html! { section.panel { (error_state("This page", trouble)) (others) } };
+    let title = if trouble.is_denied() { "Access denied" } else { "Error" };
     Page { title: title.to_owned(), above: None, at: "", main, follows: UpdateTrigger::Nothing }
 }
 
-/// Where another purpose may open the page that this one does not.
+/// Offers the other purposes of use that may allow access to the page.
 fn other_purposes(visit: &Visit) -> Markup {
-    let others = crate::frame::allowing(&visit.path, &visit.mine);
+    let others = crate::frame::allowed_purposes(&visit.path, &visit.mine);
     html! {
         @if !others.is_empty() {
             form."pad line" method="post" action="/console/purpose" {
-                (visit.proof())
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(visit.address());
-                "Look at it for another purpose: "
+                "Open with another purpose of use: "
                 @for (code, words) in others {
                     button.btn name="purpose" value=(code) { (words) }
                 }
@@ -117,8 +122,9 @@ fn other_purposes(visit: &Visit) -> Markup {
     }
 }
 
-/// A record that does not open: the same words whether or not there is one.
-fn closed(visit: &Visit, trouble: &ApiFailure) -> Page {
+/// Renders the break-glass page for a record that cannot be opened. It is the same whether or not
+/// the record exists.
+fn break_glass_page(visit: &Visit, trouble: &ApiFailure) -> Page {
     if !matches!(trouble.status, 403 | 404) {
         return error_page(visit, trouble);
     }
@@ -127,21 +133,21 @@ fn closed(visit: &Visit, trouble: &ApiFailure) -> Page {
             div.blank {
                 (crate::parts::sign("lock"))
                 b { "You may not open this record" }
-                span { "In an emergency you can, for one hour, with a reason." }
+                span { "In an emergency, you can get access for one hour by giving a reason." }
             }
             form."pad stack" method="post" action="/console/emergency" {
-                (visit.proof())
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(visit.address());
-                label { "Reason; somebody else will judge it"
+                label { "Reason (will be reviewed by another user)"
                     input name="reason" required maxlength="120";
                 }
                 div.line {
-                    button."btn risky" { (crate::parts::sign("key")) "Open for one hour" }
-                    a."btn bare" href="/console/" { "Leave it closed" }
+                    button."btn risky" { (crate::parts::sign("key")) "Break the glass (1 hour)" }
+                    a."btn bare" href="/console/" { "Cancel" }
                 }
             }
         }
     };
-    let (title, follows) = ("Not allowed".to_owned(), UpdateTrigger::Nothing);
+    let (title, follows) = ("Access denied".to_owned(), UpdateTrigger::Nothing);
     Page { title, above: None, at: "wards", main, follows }
 }

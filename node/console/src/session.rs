@@ -1,5 +1,5 @@
-//! The session of a browser: the node's own token, encrypted in a cookie that only the
-//! console can open: it is no credential for the API, and every node of the site accepts it.
+//! Browser sessions. The node's token is encrypted in a cookie that only the console can decrypt.
+//! The cookie is not a credential for the API, and every node of the site accepts it.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use axum::http::{HeaderMap, HeaderValue, header};
@@ -10,19 +10,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-use crate::address::{decoded, encoded};
+use crate::address::{url_decode, url_encode};
 use crate::api::Api;
 use crate::limits::RENEW_AFTER_SECONDS;
 use crate::settings::Settings;
 
-/// Browsers take a cookie with this beginning over TLS only, from this host and for all its paths.
+/// The session cookie. With the `__Host-` prefix, browsers accept it only over TLS, only from this
+/// host, and for all paths.
 pub(crate) const COOKIE: &str = "__Host-medulla";
-const SAID_COOKIE: &str = "medulla-said";
+const NOTICE_COOKIE: &str = "medulla-said";
 const QUIET_COOKIE: &str = "medulla-quiet";
 const PURPOSE_COOKIE: &str = "medulla-purpose";
-const BOUND_TO: &[u8] = b"medulla console session 1";
+const COOKIE_AAD: &[u8] = b"medulla console session 1";
 
-/// Purposes that somebody can choose (HL7 v3 PurposeOfUse).
+/// The purposes of use that a user can select (HL7 v3 PurposeOfUse).
 pub(crate) const PURPOSES: [(&str, &str); 6] = [
     ("TREAT", "Treatment"),
     ("HOPERAT", "Hospital operations"),
@@ -32,36 +33,36 @@ pub(crate) const PURPOSES: [(&str, &str); 6] = [
     ("ETREAT", "Emergency treatment"),
 ];
 
-/// Somebody who is signed in.
+/// The session of a signed-in user.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct BrowserSession {
     /// The node's token.
     token: String,
-    /// Whose it is.
+    /// The user's name.
     pub(crate) name: String,
-    /// When it was given, seconds since 1970.
+    /// When the token was issued, in seconds since the Unix epoch.
     given_at: i64,
-    /// Stays the same when the token is renewed; forms prove that they were made for it. Nobody
-    /// reads it in a sealed cookie.
+    /// The session ID, which survives token renewal. CSRF tokens are derived from it. It is secret
+    /// because the cookie is encrypted.
     id: String,
 }
 
-/// What the node answers who signs in.
+/// The node's response to a successful sign-in.
 #[derive(Deserialize)]
-pub(crate) struct TokenAnswer {
+pub(crate) struct TokenResponse {
     pub(crate) access_token: String,
     principal: String,
     expires_in: i64,
 }
 
 impl BrowserSession {
-    pub(crate) fn new(issued: TokenAnswer, settings: &Settings) -> Self {
+    pub(crate) fn new(issued: TokenResponse, settings: &Settings) -> Self {
         let mut drawn = [0; 16];
         settings.rng.fill(&mut drawn);
-        Self::going_on(issued, settings, BASE64.encode(drawn))
+        Self::with_session_id(issued, settings, BASE64.encode(drawn))
     }
 
-    fn going_on(issued: TokenAnswer, settings: &Settings, id: String) -> Self {
+    fn with_session_id(issued: TokenResponse, settings: &Settings, id: String) -> Self {
         let given_at = (settings.now)() / 1_000_000;
         let (token, name) = (issued.access_token, issued.principal);
         Self { token, name, given_at, id }
@@ -71,39 +72,39 @@ impl BrowserSession {
         &self.token
     }
 
-    /// What a form carries that was made for this session.
-    pub(crate) fn proof(&self) -> String {
+    /// Returns the CSRF token for this session's forms.
+    pub(crate) fn csrf_token(&self) -> String {
         let digest = Sha256::new().chain_update(b"form").chain_update(&self.id).finalize();
         BASE64.encode(&digest[..16])
     }
 
-    /// The session of a request.
+    /// Decrypts the session from a request's cookie.
     pub(crate) async fn of(settings: &Settings, headers: &HeaderMap) -> Option<Self> {
         let cookie = cookie(headers, COOKIE)?;
         let sealed = BASE64.decode(&cookie).ok()?;
         let (nonce, sealed) = sealed.split_first_chunk::<NONCE_LEN>()?;
         let mut bytes = sealed.to_vec();
         let nonce = Nonce::assume_unique_for_key(*nonce);
-        let opened = key(settings).await?.open_in_place(nonce, Aad::from(BOUND_TO), &mut bytes);
+        let opened = key(settings).await?.open_in_place(nonce, Aad::from(COOKIE_AAD), &mut bytes);
         serde_json::from_slice(opened.ok()?).ok()
     }
 
-    /// The header that keeps it in the browser.
-    pub(crate) async fn kept(&self, settings: &Settings) -> Option<HeaderValue> {
+    /// Encrypts the session into a `Set-Cookie` header value.
+    pub(crate) async fn to_set_cookie(&self, settings: &Settings) -> Option<HeaderValue> {
         let mut nonce = [0; NONCE_LEN];
         settings.rng.fill(&mut nonce);
         let mut bytes = serde_json::to_vec(self).ok()?;
         let number = Nonce::assume_unique_for_key(nonce);
         let key = key(settings).await?;
-        key.seal_in_place_append_tag(number, Aad::from(BOUND_TO), &mut bytes).ok()?;
+        key.seal_in_place_append_tag(number, Aad::from(COOKIE_AAD), &mut bytes).ok()?;
         let sealed = BASE64.encode([&nonce[..], &bytes].concat());
         let text = format!("{COOKIE}={sealed}; Path=/; Secure; HttpOnly; SameSite=Strict");
         HeaderValue::from_str(&text).ok()
     }
 
-    /// Goes on with a new token when the old one is used for a while: a session ends by silence.
-    /// Gives the cookie, and when it ends without further use, seconds since 1970.
-    pub(crate) async fn renewed(
+    /// Renews the token if it is old enough, so that a session expires only when idle. Returns the
+    /// new cookie and the idle expiry in seconds since the Unix epoch.
+    pub(crate) async fn renew_if_due(
         &self,
         api: &Api,
         settings: &Settings,
@@ -113,15 +114,18 @@ impl BrowserSession {
     }
 
     pub(crate) async fn renew(&self, api: &Api, settings: &Settings) -> Option<(HeaderValue, i64)> {
-        let issued: TokenAnswer = api.post("/auth/renew", &json!({})).await.ok()?;
+        let issued: TokenResponse = api.post("/auth/renew", &json!({})).await.ok()?;
         let until = (settings.now)() / 1_000_000 + issued.expires_in;
-        let kept = Self::going_on(issued, settings, self.id.clone()).kept(settings).await?;
+        let kept = Self::with_session_id(issued, settings, self.id.clone())
+            .to_set_cookie(settings)
+            .await?;
         Some((kept, until))
     }
 }
 
-/// Whether a page was loaded by its script when a session ended, not by a person: that is no use.
-pub(crate) fn is_by_itself(headers: &HeaderMap) -> bool {
+/// Whether this request is a reload that the page's script made because the session ended. Such a
+/// reload does not count as user activity.
+pub(crate) fn is_automatic_reload(headers: &HeaderMap) -> bool {
     cookie(headers, QUIET_COOKIE).is_some()
 }
 
@@ -136,44 +140,44 @@ pub(crate) fn cookie(headers: &HeaderMap, name: &str) -> Option<String> {
     pairs.find(|(known, _)| known.trim() == name).map(|(_, value)| value.trim().to_owned())
 }
 
-/// The purpose that the browser was told to keep.
+/// Returns the purpose of use stored in the browser's cookie, or the default.
 pub(crate) fn purpose(headers: &HeaderMap) -> &'static str {
     let kept = cookie(headers, PURPOSE_COOKIE).unwrap_or_default();
     let known = PURPOSES.iter().find(|(code, _)| *code == kept);
     known.map_or(PURPOSES[0].0, |(code, _)| *code)
 }
 
-/// The cookie that keeps a purpose.
-pub(crate) fn kept_purpose(code: &str, secure: &str) -> String {
+/// Builds the cookie that stores a purpose of use.
+pub(crate) fn purpose_cookie(code: &str, secure: &str) -> String {
     format!("{PURPOSE_COOKIE}={code}; Path=/console; HttpOnly; SameSite=Strict{secure}")
 }
 
-/// What became of a step, for the next page alone. It stands in a cookie and not in the address,
-/// where anybody could write it.
-pub(crate) struct StepNotice {
+/// The outcome of an action, shown once on the next page. It is passed in a cookie because a URL
+/// parameter could be forged.
+pub(crate) struct ActionNotice {
     pub(crate) is_done: bool,
     pub(crate) words: String,
 }
 
-impl StepNotice {
+impl ActionNotice {
     pub(crate) fn of(headers: &HeaderMap) -> Option<Self> {
-        let kept = cookie(headers, SAID_COOKIE)?;
+        let kept = cookie(headers, NOTICE_COOKIE)?;
         let (name, words) = kept.split_once('.')?;
-        Some(Self { is_done: name == "done", words: decoded(words) })
+        Some(Self { is_done: name == "done", words: url_decode(words) })
     }
 
-    /// The cookie that tells it.
-    pub(crate) fn kept(&self) -> String {
+    /// Builds the cookie that carries the notice.
+    pub(crate) fn to_cookie(&self) -> String {
         let name = if self.is_done { "done" } else { "not" };
-        let words = encoded(&self.words);
+        let words = url_encode(&self.words);
         format!(
-            "{SAID_COOKIE}={name}.{words}; Path=/console; HttpOnly; SameSite=Strict; Max-Age=60"
+            "{NOTICE_COOKIE}={name}.{words}; Path=/console; HttpOnly; SameSite=Strict; Max-Age=60"
         )
     }
 
-    /// The cookie once it was told.
-    pub(crate) fn told() -> String {
-        format!("{SAID_COOKIE}=; Path=/console; HttpOnly; SameSite=Strict; Max-Age=0")
+    /// Builds the cookie that clears the notice after it has been shown.
+    pub(crate) fn clearing_cookie() -> String {
+        format!("{NOTICE_COOKIE}=; Path=/console; HttpOnly; SameSite=Strict; Max-Age=0")
     }
 }
 

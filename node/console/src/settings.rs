@@ -1,41 +1,41 @@
-//! What the console has to know of its node.
+//! The configuration and services that the node provides to the console.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chrono_tz::Tz;
 use futures::future::BoxFuture;
-use node_env::Rng;
+use schema_env::Rng;
 use schema_types::ids::EntityId;
 use tokio::sync::mpsc;
 
-/// Where the secret comes from under which sessions are kept in cookies; the same on all nodes of a
-/// site.
+/// Supplies the key that encrypts session cookies. It is the same on all nodes of a site.
 pub type SecretSource = Arc<dyn Fn() -> BoxFuture<'static, Option<[u8; 32]>> + Send + Sync>;
 
-/// Whom commits at any node change, each with its place in the journal; `None`: nobody can say.
+/// The entities changed by commits on any node, each with its journal sequence. `None` means that
+/// the changed entities are unknown.
 pub type Commits = mpsc::Receiver<Option<BTreeMap<EntityId, u64>>>;
-/// Begins to follow commits.
+/// Subscribes to commits.
 pub type CommitSource = Arc<dyn Fn() -> Commits + Send + Sync>;
 
-/// What the console has to know of its node.
+/// The configuration and services that the node provides to the console.
 #[derive(Clone)]
 pub struct Settings {
-    /// What the site is called.
+    /// The name of the site.
     pub site: String,
-    /// The zone in which times are shown.
+    /// The time zone in which times are displayed.
     pub zone: Tz,
-    /// Whether people have to sign in; nodes for development ask nobody.
+    /// Whether users must sign in. It is false on development nodes.
     pub asks: bool,
-    /// Microseconds since 1970.
+    /// Returns the current time in microseconds since the Unix epoch.
     pub now: Arc<dyn Fn() -> i64 + Send + Sync>,
     /// Randomness for sessions.
     pub rng: Arc<dyn Rng>,
-    /// Seals sessions.
+    /// The source of the session encryption key.
     pub secret: SecretSource,
-    /// Tells whom commits change, while somebody has a page open.
+    /// Reports which entities commits change. It is used only while a page is open.
     pub commits: CommitSource,
-    /// Grows when something happens to the cluster.
+    /// Returns a counter that increases with each cluster event.
     pub happened: Arc<dyn Fn() -> u64 + Send + Sync>,
 }
 

@@ -1,27 +1,28 @@
-//! What all pages share: the settings, the node's API, and the pages that are open.
+//! State shared by all pages: the settings, the node's API and the open pages.
+
+pub(crate) mod state;
 
 use axum::Router;
 use axum::http::Extensions;
 
-use crate::open_pages::OpenPages;
 use crate::settings::Settings;
-use crate::views::Views;
+use crate::shell::state::{OpenPages, Views};
 
-/// What all pages share.
+/// State shared by all pages.
 pub(crate) struct Shell {
     pub(crate) settings: Settings,
-    /// The interface of the node.
+    /// The node's API router.
     pub(crate) api: Router,
     pub(crate) rooms: OpenPages,
     pub(crate) views: Views,
 }
 
-/// What a connection says of a visitor. What routing notes for the console's own paths would
-/// mislead those of the interface.
+/// The connection's request extensions, captured before console routing. The extensions that
+/// routing adds for console paths would confuse the API's routes.
 #[derive(Clone)]
 pub(crate) struct VisitorConnection(pub(crate) Extensions);
 
-/// The notes of a request that go with the calls made for it.
+/// Returns the extensions to pass on to the API calls made for a request.
 pub(crate) fn origin(request: &Extensions) -> Extensions {
     request
         .get::<VisitorConnection>()

@@ -1,5 +1,7 @@
-//! Signing in and out, changing the purpose, and opening a record in an emergency. What a session
-//! is and how the browser keeps it is in `session`.
+//! Signing in and out, changing the purpose of use, and break-glass access. Sessions and their
+//! cookies are in `session`.
+
+pub(crate) mod provider_login;
 
 use std::sync::Arc;
 
@@ -10,21 +12,21 @@ use maud::{DOCTYPE, Markup, html};
 use schema_api::account::{AccountChanged, MyPurposes};
 use serde_json::json;
 
-use crate::address::{own_address, pairs};
+use crate::address::{pairs, safe_redirect_target};
 use crate::api::{Api, ApiFailure};
 use crate::form::Form;
-use crate::frame::{head, mark};
-use crate::parts::SIGNS;
-use crate::provider_login::{anonymous, links};
+use crate::frame::{head, logo};
+use crate::parts::ICON_SPRITE;
 use crate::session::{
-    BrowserSession, COOKIE, PURPOSES, TokenAnswer, kept_purpose, purpose, with_cookie,
+    BrowserSession, COOKIE, PURPOSES, TokenResponse, purpose, purpose_cookie, with_cookie,
 };
 use crate::settings::Settings;
 use crate::shell::Shell;
+use crate::sign_in::provider_login::{anonymous, links};
 
-/// `POST /console/stay`: somebody goes on without loading a page again. Answers until when, in
-/// milliseconds since 1970.
-pub(crate) async fn stay(State(shell): State<Arc<Shell>>, request: Request) -> Response {
+/// Handles `POST /console/stay`: renews the session without reloading the page. Responds with the
+/// new expiry in milliseconds since the Unix epoch.
+pub(crate) async fn extend_session(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let session = BrowserSession::of(&shell.settings, request.headers()).await;
     let form = match Form::of(&shell, request).await {
         Ok(form) => form,
@@ -52,64 +54,66 @@ pub(crate) async fn choose_purpose(State(shell): State<Arc<Shell>>, request: Req
     };
     let secure = if shell.settings.asks { "; Secure" } else { "" };
     with_cookie(
-        Redirect::to(&own_address(form.field("to"))).into_response(),
-        kept_purpose(code, secure),
+        Redirect::to(&safe_redirect_target(form.field("to"))).into_response(),
+        purpose_cookie(code, secure),
     )
 }
 
-/// The purpose for somebody who signs in: the one that the browser kept, if they may look at
-/// anything for it, else the first for which they may.
+/// Chooses the purpose of use at sign-in. If the user has no access under the purpose stored in the
+/// browser, returns a cookie for the first purpose under which they have access.
 async fn first_purpose(api: &Api, kept: &str) -> Option<String> {
     let mine: MyPurposes = api.get("/api/v1/me/purposes").await.ok()?;
     let may = |code: &str| mine.purposes.iter().any(|one| one.purpose == code);
     let first = PURPOSES.iter().find(|(code, _)| may(code)).filter(|_| !may(kept));
-    first.map(|(code, _)| kept_purpose(code, "; Secure"))
+    first.map(|(code, _)| purpose_cookie(code, "; Secure"))
 }
 
 /// `GET /console/sign-in`.
 pub(crate) async fn form(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let query = request.uri().query().unwrap_or_default();
     let to = pairs(query).into_iter().find(|(name, _)| name == "to");
-    let to = to.map_or_else(|| "/console/".to_owned(), |(_, to)| own_address(&to));
+    let to = to.map_or_else(|| "/console/".to_owned(), |(_, to)| safe_redirect_target(&to));
     let api = anonymous(&shell, request.extensions());
     let providers = links(&api, &to).await;
-    Html(sign_in_page(&shell.settings, (&to, &providers), None).into_string()).into_response()
+    Html(sign_in_page(&shell.settings, &to, &providers, None).into_string()).into_response()
 }
 
-/// `POST /console/sign-in`. Whatever was wrong, the answer is the same.
+/// Handles `POST /console/sign-in`. The response does not reveal which credential was wrong.
 pub(crate) async fn sign_in(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let (api, before) = (anonymous(&shell, request.extensions()), purpose(request.headers()));
-    let form = match Form::of_stranger(request).await {
+    let form = match Form::parse_anonymous(request).await {
         Ok(form) => form,
         Err(response) => return response,
     };
-    let to = own_address(form.field("to"));
+    let to = safe_redirect_target(form.field("to"));
     let code: String = form.field("code").chars().filter(|c| !c.is_whitespace()).collect();
     let proof = json!({
         "name": form.field("name"), "password": form.field("password"), "code": code,
     });
-    let started = match api.post::<TokenAnswer>("/auth/login", &proof).await {
+    let started = match api.post::<TokenResponse>("/auth/login", &proof).await {
         Ok(issued) => {
-            start_session(&shell, (&api, before), issued, Redirect::to(&to).into_response()).await
+            start_session(&shell, &api, before, issued, Redirect::to(&to).into_response()).await
         }
         Err(trouble) => Err(trouble),
     };
     match started {
         Ok(response) => response,
-        Err(problem) => refused(&shell, &api, &to, &problem).await,
+        Err(problem) => sign_in_failure(&shell, &api, &to, &problem).await,
     }
 }
 
-/// Adds the cookies of a new session to a response. `before` is the purpose that the browser kept.
+/// Adds the cookies of a new session to a response. `before` is the purpose of use stored in the
+/// browser.
 pub(crate) async fn start_session(
     shell: &Shell,
-    (api, before): (&Api, &str),
-    issued: TokenAnswer,
+    api: &Api,
+    before: &str,
+    issued: TokenResponse,
     mut response: Response,
 ) -> Result<Response, ApiFailure> {
     let api = Api { token: Some(issued.access_token.clone()), ..api.clone() };
-    let kept = BrowserSession::new(issued, &shell.settings).kept(&shell.settings).await;
-    let unavailable = || ApiFailure::new(503, "The node cannot keep a session yet. Try again.");
+    let kept = BrowserSession::new(issued, &shell.settings).to_set_cookie(&shell.settings).await;
+    let unavailable = || ApiFailure::new(503, "The node cannot create a session yet. Try again.");
     response.headers_mut().append(header::SET_COOKIE, kept.ok_or_else(unavailable)?);
     Ok(match first_purpose(&api, before).await {
         Some(purpose) => with_cookie(response, purpose),
@@ -117,28 +121,34 @@ pub(crate) async fn start_session(
     })
 }
 
-/// The sign-in page after a failure.
-pub(crate) async fn refused(shell: &Shell, api: &Api, to: &str, problem: &ApiFailure) -> Response {
+/// Renders the sign-in page with an error.
+pub(crate) async fn sign_in_failure(
+    shell: &Shell,
+    api: &Api,
+    to: &str,
+    problem: &ApiFailure,
+) -> Response {
     let status = StatusCode::from_u16(problem.status).unwrap_or_default();
     let providers = links(api, to).await;
-    let page = sign_in_page(&shell.settings, (to, &providers), Some(problem));
+    let page = sign_in_page(&shell.settings, to, &providers, Some(problem));
     (status, Html(page.into_string())).into_response()
 }
 
-/// `POST /console/emergency`: the record of somebody in danger opens for an hour; the reason stands
-/// in the audit log, and somebody else judges it.
+/// Handles `POST /console/emergency`: grants break-glass access for one hour. The reason is written
+/// to the audit log, and another user reviews it.
 pub(crate) async fn break_glass(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let form = match Form::of(&shell, request).await {
         Ok(form) => form,
         Err(response) => return response,
     };
-    let to = own_address(form.field("to"));
+    let to = safe_redirect_target(form.field("to"));
     let Some(api) = form.api() else { return Redirect::to(&to).into_response() };
     let reason = json!({ "reason": form.field("reason") });
-    let issued: Result<TokenAnswer, ApiFailure> = api.post("/auth/emergency", &reason).await;
+    let issued: Result<TokenResponse, ApiFailure> = api.post("/auth/emergency", &reason).await;
     let mut response = Redirect::to(&to).into_response();
     if let Ok(issued) = issued
-        && let Some(kept) = BrowserSession::new(issued, &shell.settings).kept(&shell.settings).await
+        && let Some(kept) =
+            BrowserSession::new(issued, &shell.settings).to_set_cookie(&shell.settings).await
     {
         response.headers_mut().append(header::SET_COOKIE, kept);
     }
@@ -151,7 +161,8 @@ pub(crate) async fn sign_out(State(shell): State<Arc<Shell>>, request: Request) 
         Ok(form) => form,
         Err(response) => return response,
     };
-    // A copy of the cookie is worth nothing from now on either; where that fails silence ends it.
+    // Revoke the session so that copies of the cookie stop working too. If this fails, the idle
+    // timeout ends it.
     if let Some(api) = form.api() {
         let _left: Result<AccountChanged, ApiFailure> =
             api.post("/api/v1/me/leave", &json!({})).await;
@@ -162,7 +173,8 @@ pub(crate) async fn sign_out(State(shell): State<Arc<Shell>>, request: Request) 
 
 fn sign_in_page(
     settings: &Settings,
-    (to, providers): (&str, &Markup),
+    to: &str,
+    providers: &Markup,
     problem: Option<&ApiFailure>,
 ) -> Markup {
     html! {
@@ -170,17 +182,17 @@ fn sign_in_page(
         html lang="en-GB" {
             (head("Sign in", &settings.site))
             body {
-                (SIGNS)
+                (ICON_SPRITE)
                 main.door id="main" {
                     div."stack gate" {
-                        div."brand big" { (mark()) span { "Medulla" small { (settings.site) } } }
+                        div."brand big" { (logo()) span { "Medulla" small { (settings.site) } } }
                         section.panel {
                             form method="post" action="/console/sign-in" {
                                 h1 { "Sign in" }
                                 @if let Some(problem) = problem {
                                     div."note crit" role="alert" {
                                         (crate::parts::sign("warn"))
-                                        div { (refusal(problem)) }
+                                        div { (sign_in_error_text(problem)) }
                                     }
                                 }
                                 input type="hidden" name="to" value=(to);
@@ -195,7 +207,7 @@ fn sign_in_page(
                                         autocomplete="current-password" maxlength="1000";
                                 }
                                 label {
-                                    "Six digits from your authenticator"
+                                    "Six-digit code from your authenticator"
                                     span.otp {
                                         input name="code" inputmode="numeric" required
                                             autocomplete="one-time-code" maxlength="7"
@@ -207,8 +219,8 @@ fn sign_in_page(
                             }
                         }
                         p."small soft" {
-                            "What you open is recorded with your name and purpose. "
-                            "Every session ends after 15 minutes without use."
+                            "All access is logged with your name and purpose of use. "
+                            "Sessions end after 15 minutes of inactivity."
                         }
                     }
                 }
@@ -217,9 +229,11 @@ fn sign_in_page(
     }
 }
 
-fn refusal(problem: &ApiFailure) -> &str {
+fn sign_in_error_text(problem: &ApiFailure) -> &str {
     match problem.status {
-        401 | 403 => "Name, password or digits are wrong. After five tries a name waits a minute.",
+        401 | 403 => {
+            "Incorrect name, password or code. After five failed attempts, wait one minute."
+        }
         _ => &problem.message,
     }
 }

@@ -1,4 +1,5 @@
-//! Forms with a file (RFC 7578), as browsers send them: fields as text, the file as it is.
+//! Parses `multipart/form-data` uploads (RFC 7578). Fields are decoded as text and the file is left
+//! unchanged.
 
 /// The fields and the file of a form.
 pub(crate) struct Parts {
@@ -6,23 +7,23 @@ pub(crate) struct Parts {
     pub(crate) file: Vec<u8>,
 }
 
-/// What separates the parts, by the type that a browser states.
+/// Extracts the multipart boundary from a `Content-Type` value.
 pub(crate) fn boundary(content_type: &str) -> Option<&str> {
     let parameters = content_type.strip_prefix("multipart/form-data")?;
     let boundary = parameters.split(';').find_map(|one| one.trim().strip_prefix("boundary="))?;
     Some(boundary.trim_matches('"')).filter(|boundary| !boundary.is_empty())
 }
 
-/// The parts of a body. What is no part is left out.
+/// Splits a body into its parts. Malformed parts are skipped.
 pub(crate) fn parts(body: &[u8], boundary: &str) -> Parts {
     let mut found = Parts { fields: Vec::new(), file: Vec::new() };
     let between = format!("\r\n--{boundary}");
     let mut rest = body.strip_prefix(between.as_bytes().get(2..).unwrap_or_default());
     while let Some(part) = rest {
-        let end = place(part, between.as_bytes());
+        let end = find_bytes(part, between.as_bytes());
         let whole = &part[..end.unwrap_or(part.len())];
         rest = end.map(|end| &part[end + between.len()..]);
-        let Some(head) = place(whole, b"\r\n\r\n") else { continue };
+        let Some(head) = find_bytes(whole, b"\r\n\r\n") else { continue };
         let (head, content) = (String::from_utf8_lossy(&whole[..head]), &whole[head + 4..]);
         let name = head.split("name=\"").nth(1).and_then(|rest| rest.split('"').next());
         if head.contains("filename=\"") {
@@ -35,7 +36,7 @@ pub(crate) fn parts(body: &[u8], boundary: &str) -> Parts {
     found
 }
 
-fn place(text: &[u8], wanted: &[u8]) -> Option<usize> {
+fn find_bytes(text: &[u8], wanted: &[u8]) -> Option<usize> {
     text.windows(wanted.len()).position(|window| window == wanted)
 }
 
@@ -44,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_comes_as_it_is_beside_its_fields() {
+    fn a_file_is_parsed_unchanged_alongside_its_fields() {
         let body = b"--x1\r\nContent-Disposition: form-data; name=\"proof\"\r\n\r\nabc\r\n\
             --x1\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.hl7\"\r\n\
             Content-Type: application/octet-stream\r\n\r\nMSH|\xE4\r\n\r\nPID|\r\n--x1--\r\n";

@@ -1,4 +1,4 @@
-//! One request to the console: user, purpose, URL and time; and the page for it.
+//! The context of one console request: user, purpose of use, URL and time.
 
 use std::sync::Arc;
 
@@ -10,33 +10,34 @@ use schema_api::account::{MyPurpose, MyPurposes};
 
 use crate::address::{address, pairs};
 use crate::api::Api;
-use crate::saved_questions::{QueryLanguage, SavedQuestion};
-use crate::session::{BrowserSession, StepNotice, purpose};
+use crate::saved_queries::{QueryLanguage, SavedQuery};
+use crate::session::{ActionNotice, BrowserSession, purpose};
 use crate::shell::Shell;
 use crate::words::Now;
 
-/// Who looks at what.
+/// The context of one console request.
 pub(crate) struct Visit {
     pub(crate) shell: Arc<Shell>,
     pub(crate) api: Api,
-    /// What one page shows is one access of each record in it.
+    /// The audit scope of this page view, which counts as one access to each record shown.
     pub(crate) view: Arc<PageView>,
-    /// What they may look at, and for what, once the node was asked (`informed`).
+    /// The user's purposes of use and the work areas that each allows. Empty until
+    /// `with_permissions` is called.
     pub(crate) mine: Vec<MyPurpose>,
     pub(crate) session: Option<BrowserSession>,
-    /// What became of the step before.
-    pub(crate) said: Option<StepNotice>,
+    /// The outcome of the previous action.
+    pub(crate) said: Option<ActionNotice>,
     pub(crate) now: Now,
-    /// Questions that the visitor kept, in the language of the page.
-    pub(crate) kept: Vec<SavedQuestion>,
-    /// Without `/console/`.
+    /// The user's saved queries in the language of this page.
+    pub(crate) kept: Vec<SavedQuery>,
+    /// The URL path without the `/console/` prefix.
     pub(crate) path: String,
     /// Decoded parameters, in order.
     pub(crate) pairs: Vec<(String, String)>,
 }
 
 impl Visit {
-    /// Who sent a request, and what for. `None`: somebody has to sign in.
+    /// Builds the context of a request. Returns `None` if the user must sign in.
     pub(crate) async fn of(
         shell: &Arc<Shell>,
         (headers, mut extensions): (&HeaderMap, axum::http::Extensions),
@@ -59,8 +60,8 @@ impl Visit {
             api: Api { router, extensions, token, purpose, desks: None },
             mine: Vec::new(),
             session,
-            said: StepNotice::of(headers),
-            kept: SavedQuestion::of(headers, QueryLanguage::of_page(&path)),
+            said: ActionNotice::of(headers),
+            kept: SavedQuery::of(headers, QueryLanguage::of_page(&path)),
             now: Now { at: at.unwrap_or_default(), zone: shell.settings.zone },
             path,
             pairs: pairs(query),
@@ -68,8 +69,8 @@ impl Visit {
         })
     }
 
-    /// The same with what the node says that they may look at.
-    pub(crate) async fn informed(mut self) -> Self {
+    /// Loads the user's permitted purposes and work areas from the node.
+    pub(crate) async fn with_permissions(mut self) -> Self {
         let mine = self.api.get::<MyPurposes>("/api/v1/me/purposes").await;
         if let Ok(MyPurposes { purposes }) = mine {
             let of_now = purposes.iter().find(|one| one.purpose == self.api.purpose);
@@ -79,25 +80,25 @@ impl Visit {
         self
     }
 
-    /// The same as a part of what was seen before.
-    pub(crate) fn within(mut self, view: Arc<PageView>) -> Self {
+    /// Makes this request part of an earlier page view, for auditing.
+    pub(crate) fn with_page_view(mut self, view: Arc<PageView>) -> Self {
         self.api.extensions.insert(Arc::clone(&view));
         self.view = view;
         self
     }
 
-    /// A parameter of the address; empty ones are none.
+    /// Returns a URL parameter. An empty value counts as absent.
     pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
         let found = self.pairs.iter().find(|(known, value)| known == name && !value.is_empty());
         found.map(|(_, value)| value.as_str())
     }
 
-    /// This address.
+    /// Returns the current URL.
     pub(crate) fn address(&self) -> String {
         address(&self.path, &self.pairs)
     }
 
-    /// This address with another value of one parameter; an empty one takes it out.
+    /// Returns the current URL with one parameter replaced. An empty value removes it.
     pub(crate) fn with(&self, name: &str, value: &str) -> String {
         let mut pairs: Vec<(String, String)> =
             self.pairs.iter().filter(|(known, _)| known != name).cloned().collect();
@@ -107,15 +108,15 @@ impl Visit {
         address(&self.path, &pairs)
     }
 
-    /// This address without some parameters.
+    /// Returns the current URL without the given parameters.
     pub(crate) fn without(&self, names: &[&str]) -> String {
         let kept = self.pairs.iter().filter(|(known, _)| !names.contains(&known.as_str()));
         address(&self.path, &kept.cloned().collect::<Vec<_>>())
     }
 
-    /// What a form carries to show that this page sent it.
-    pub(crate) fn proof(&self) -> Markup {
-        let proof = self.session.as_ref().map(BrowserSession::proof).unwrap_or_default();
+    /// Renders the hidden field that contains the CSRF token.
+    pub(crate) fn csrf_field(&self) -> Markup {
+        let proof = self.session.as_ref().map(BrowserSession::csrf_token).unwrap_or_default();
         html! { input type="hidden" name="proof" value=(proof); }
     }
 }

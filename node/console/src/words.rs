@@ -1,5 +1,5 @@
-//! Times, ages, numbers, units and names in a readable form. What is unknown is written as a word,
-//! never as a zero.
+//! Formats times, ages, numbers, units and names for display. An unknown value is shown as text,
+//! never as zero.
 
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, Utc};
 use chrono_tz::Tz;
@@ -7,20 +7,21 @@ use maud::{Markup, html};
 use schema_api::Time;
 use schema_api::view::{Demographics, PersonName};
 
-/// The moment at which a page is made, and the zone in which it tells times.
+/// The time at which a page is rendered, and the display time zone.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Now {
     pub(crate) at: DateTime<Utc>,
     pub(crate) zone: Tz,
 }
 
-/// An instant of the interface.
+/// Parses a timestamp from the API.
 pub(crate) fn instant(time: &Time) -> Option<DateTime<Utc>> {
     DateTime::parse_from_rfc3339(time.as_str()).ok().map(|at| at.with_timezone(&Utc))
 }
 
 impl Now {
-    /// `14:32` today, `20-Dec 19:40` this year, else with the year.
+    /// Formats a time as `14:32` for today, as `20-Dec 19:40` for this year, and with the year
+    /// otherwise.
     pub(crate) fn clock(&self, at: DateTime<Utc>) -> String {
         let (local, today) = (at.with_timezone(&self.zone), self.at.with_timezone(&self.zone));
         let form = match local.date_naive() {
@@ -31,8 +32,8 @@ impl Now {
         local.format(form).to_string()
     }
 
-    /// `14:32:08` today, else as [`Self::clock`].
-    pub(crate) fn second(&self, at: DateTime<Utc>) -> String {
+    /// Formats a time as `14:32:08` for today, and like [`Self::clock`] otherwise.
+    pub(crate) fn clock_with_seconds(&self, at: DateTime<Utc>) -> String {
         let (local, today) = (at.with_timezone(&self.zone), self.at.with_timezone(&self.zone));
         if local.date_naive() == today.date_naive() {
             return local.format("%H:%M:%S").to_string();
@@ -40,14 +41,14 @@ impl Now {
         self.clock(at)
     }
 
-    /// An instant with its full form for whoever points at it.
+    /// Renders a time, with the full timestamp as a tooltip.
     pub(crate) fn time(&self, time: &Time) -> Markup {
         let Some(at) = instant(time) else { return html! { (time) } };
         let full = at.with_timezone(&self.zone).format("%d-%b-%Y %H:%M:%S %Z").to_string();
         html! { time.nowrap datetime=(time) title=(full) { (self.clock(at)) } }
     }
 
-    /// How long ago something was; the script keeps it right.
+    /// Renders the time elapsed since `time`. The page's script keeps it up to date.
     pub(crate) fn age(&self, time: &Time) -> Markup {
         let Some(at) = instant(time) else { return html! { (time) } };
         let full = at.with_timezone(&self.zone).format("%d-%b-%Y %H:%M:%S %Z").to_string();
@@ -56,7 +57,8 @@ impl Now {
         html! { time.nowrap datetime=(time) title=(full) data-age { (words) } }
     }
 
-    /// How old something was at a moment of the past; without one how old it is.
+    /// Renders the age of `time` at the as-of time `moment`, or its current age if `moment` is
+    /// `None`.
     pub(crate) fn age_at(&self, moment: Option<DateTime<Utc>>, time: &Time) -> Markup {
         let Some((moment, at)) = moment.zip(instant(time)) else { return self.age(time) };
         let full = at.with_timezone(&self.zone).format("%d-%b-%Y %H:%M:%S %Z").to_string();
@@ -65,7 +67,7 @@ impl Now {
         }
     }
 
-    /// Completed years since a date of birth, days and months for the youngest.
+    /// Formats an age in completed years, or in days or weeks for infants.
     pub(crate) fn years(&self, born: &str) -> Option<String> {
         let today = self.at.with_timezone(&self.zone).date_naive();
         let date = NaiveDate::parse_from_str(born, "%Y-%m-%d").ok()?;
@@ -79,7 +81,7 @@ impl Now {
     }
 }
 
-/// A sentence of the node that ends with a minute in UTC, with the hour of the visitor's clock.
+/// Replaces the UTC timestamp at the end of a message from the node with the local time of day.
 pub(crate) fn local_minute(sentence: &str, zone: Tz) -> String {
     let minute_at = sentence.len().checked_sub("2026-01-31 08:05 UTC".len());
     let parts = minute_at.and_then(|at| sentence.split_at_checked(at));
@@ -90,7 +92,7 @@ pub(crate) fn local_minute(sentence: &str, zone: Tz) -> String {
     read.unwrap_or_else(|| sentence.to_owned())
 }
 
-/// A length of time: `now`, `40 s`, `11 min`, `3 h 12 min`, `2 d 4 h`.
+/// Formats a duration: `now`, `40 s`, `11 min`, `3 h 12 min`, `2 d 4 h`.
 pub(crate) fn span(seconds: i64) -> String {
     let (sign, seconds) = if seconds < -5 { ("in ", -seconds) } else { ("", seconds.max(0)) };
     let (minutes, hours) = (seconds / 60, seconds / 3_600);
@@ -105,7 +107,7 @@ pub(crate) fn span(seconds: i64) -> String {
     format!("{sign}{words}")
 }
 
-/// `14-Mar-1948`, or as much of it as is known.
+/// Formats a full or partial date, for example `14-Mar-1948`.
 pub(crate) fn date(text: &str) -> String {
     let form = match text.len() {
         10 => NaiveDate::parse_from_str(text, "%Y-%m-%d").map(|date| date.format("%d-%b-%Y")),
@@ -117,10 +119,10 @@ pub(crate) fn date(text: &str) -> String {
     form.map_or_else(|_| text.to_owned(), |shown| shown.to_string())
 }
 
-/// `FAMILY, Given (Title)`, as text in the direction of its own script.
+/// Renders a name as `FAMILY, Given (Title)`, isolated so that it keeps its own text direction.
 pub(crate) fn name(name: Option<&PersonName>) -> Markup {
     let Some(name) = name.filter(|name| !name.family.is_empty() || !name.given.is_empty()) else {
-        return html! { bdi { b { "Name not known" } } };
+        return html! { bdi { b { "Name unknown" } } };
     };
     let given = name.given.join(" ");
     html! {
@@ -132,18 +134,18 @@ pub(crate) fn name(name: Option<&PersonName>) -> Markup {
     }
 }
 
-/// The same without marks, for titles.
+/// Formats a name as plain text, for titles.
 pub(crate) fn plain_name(name: Option<&PersonName>) -> String {
     name.map_or_else(
-        || "Name not known".to_owned(),
+        || "Name unknown".to_owned(),
         |name| format!("{}, {}", name.family.to_uppercase(), name.given.join(" ")),
     )
 }
 
-/// `78 y, Female`.
+/// Formats age and sex, for example `78 y, Female`.
 pub(crate) fn age_and_sex(now: &Now, person: &Demographics) -> String {
     let years = person.birth_date.as_deref().and_then(|born| now.years(born));
-    let years = years.unwrap_or_else(|| "Age not known".to_owned());
+    let years = years.unwrap_or_else(|| "Age unknown".to_owned());
     format!("{years}, {}", sex(person.sex.as_deref()))
 }
 
@@ -152,18 +154,18 @@ pub(crate) fn sex(sex: Option<&str>) -> &'static str {
         Some("female") => "Female",
         Some("male") => "Male",
         Some("other") => "Other",
-        Some(_) | None => "Sex not known",
+        Some(_) | None => "Sex unknown",
     }
 }
 
-/// `heart-rate` as people on a ward say it.
+/// Returns the clinical display name for a measure label such as `heart-rate`.
 pub(crate) fn measure(label: &str) -> String {
     let known = match label.replace('_', "-").as_str() {
-        "respiratory-rate" => "Respiration",
+        "respiratory-rate" => "Respiratory rate",
         "heart-rate" => "Pulse",
         "oxygen-flow" | "supplemental-oxygen" => "Air or oxygen",
         "body-temperature" => "Temperature",
-        "urine-output-hourly" => "Urine in an hour",
+        "urine-output-hourly" => "Hourly urine output",
         "inr" => "INR",
         "news2" => "NEWS2",
         "mews" => "MEWS",
@@ -175,13 +177,13 @@ pub(crate) fn measure(label: &str) -> String {
     known.to_owned()
 }
 
-/// The first letter large.
+/// Capitalises the first letter.
 pub(crate) fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// A UCUM unit as it is written on charts; empty for what has none.
+/// Formats a UCUM unit as it is written on charts. Dimensionless units give an empty string.
 pub(crate) fn unit(code: &str) -> String {
     match code {
         "mm[Hg]" => "mmHg".to_owned(),
@@ -194,7 +196,7 @@ pub(crate) fn unit(code: &str) -> String {
     }
 }
 
-/// A value with its unit and a space that does not break.
+/// Formats a value and its unit, separated by a non-breaking space.
 pub(crate) fn value(label: &str, number: &str, code: &str) -> String {
     if label == "consciousness" {
         return consciousness(number).to_owned();
@@ -203,7 +205,7 @@ pub(crate) fn value(label: &str, number: &str, code: &str) -> String {
     if unit.is_empty() { number.to_owned() } else { format!("{number}\u{a0}{unit}") }
 }
 
-/// The words for levels of consciousness (ACVPU).
+/// Returns the label of a consciousness level (ACVPU).
 fn consciousness(level: &str) -> &'static str {
     match level.trim_end_matches(".0") {
         "0" => "Alert",
@@ -211,11 +213,11 @@ fn consciousness(level: &str) -> &'static str {
         "2" => "Responds to voice",
         "3" => "Responds to pain",
         "4" => "Unresponsive",
-        _ => "Not known",
+        _ => "Unknown",
     }
 }
 
-/// A whole number in groups of three.
+/// Formats an integer with thousands separators.
 pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut shown = String::new();
@@ -228,7 +230,7 @@ pub(crate) fn grouped(number: u64) -> String {
     shown
 }
 
-/// `1 bed`, `3 beds`.
+/// Formats a count with a singular or plural noun: `1 bed`, `3 beds`.
 pub(crate) fn count(number: usize, one: &str, more: &str) -> String {
     let word = if number == 1 { one } else { more };
     format!("{}\u{a0}{word}", grouped(u64::try_from(number).unwrap_or(u64::MAX)))
@@ -244,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_as_short_as_they_can_be() {
+    fn times_use_the_shortest_unambiguous_format() {
         let clock = |text: &str| now().clock(instant(&Time(text.to_owned())).unwrap());
         assert_eq!(clock("2026-12-22T13:32:00Z"), "14:32");
         assert_eq!(clock("2026-12-21T23:30:00Z"), "00:30", "today in Berlin");
@@ -253,14 +255,14 @@ mod tests {
     }
 
     #[test]
-    fn a_minute_is_told_by_the_clock_of_the_ward() {
+    fn a_trailing_utc_time_is_converted_to_local_time() {
         let said = "ada has it since 2026-12-22 13:31 UTC";
         assert_eq!(local_minute(said, Tz::Europe__Berlin), "ada has it since 14:31");
         assert_eq!(local_minute("no such alert", Tz::UTC), "no such alert");
     }
 
     #[test]
-    fn lengths_have_units() {
+    fn durations_have_units() {
         let spans = [
             (2, "now"),
             (40, "40 s"),
@@ -276,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn ages_and_dates_fit_the_youngest_too() {
+    fn infant_ages_and_partial_dates_are_formatted() {
         assert_eq!(now().years("1948-03-14").as_deref(), Some("78 y"));
         assert_eq!(now().years("2026-12-20").as_deref(), Some("2 d"));
         assert_eq!(now().years("2026-06-22").as_deref(), Some("26 w"));
@@ -288,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn values_say_what_they_are() {
+    fn values_are_formatted_with_their_units() {
         let shown = |label, number, unit| value(label, number, unit).replace('\u{a0}', " ");
         assert_eq!(shown("systolic-pressure", "104", "mm[Hg]"), "104 mmHg");
         assert_eq!(shown("white-cells", "9.1", "10*9/L"), "9.1 ×10⁹/L");
@@ -298,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_text_whatever_it_says() {
+    fn names_are_html_escaped() {
         let person = PersonName {
             family: "<script>alert(1)</script>".to_owned(),
             given: vec!["Bobby".to_owned()],

@@ -1,7 +1,7 @@
-//! DICOM files without the people in them. The table of attributes is in `profile`; here are the
-//! walk through a file, the refusal of images that may show who they are of, and the new head.
+//! De-identification of DICOM files. The attribute table is in `profile`. This module traverses a
+//! file, rejects images that may identify the patient and writes a new file meta header.
 //!
-//! Pixels are not looked at: they stay byte by byte, or the file is refused.
+//! Pixel data is never inspected. It is either copied byte for byte or the file is rejected.
 
 mod pixels;
 mod profile;
@@ -14,65 +14,69 @@ use dicom_object::{FileMetaTable, FileMetaTableBuilder, InMemDicomObject, OpenFi
 use dicom_parser::dataset::{DataSetReader, DataToken};
 use dicom_transfer_syntax_registry::{TransferSyntaxIndex, TransferSyntaxRegistry};
 use profile::{Action, action};
-use values::{Codes, Own};
+use values::{Codes, IdentifyingTerms};
 
 use crate::dates::Dates;
 use crate::{DEPTH_MAX, Export, Mode};
 
-/// What stands before the head of a file; anything may be in it.
+/// The length of the preamble, which precedes the file meta header and may contain anything.
 const PREAMBLE_BYTES: usize = 128;
-/// Objects that are stored; directories and messages have other UIDs.
-const STORED: &str = "1.2.840.10008.5.1.4.1.1.";
-/// UIDs that the standard gave: kinds of objects, not objects.
-const STANDARD: &str = "1.2.840.10008.";
+/// The UID prefix of storage SOP classes. Directories and messages have other UIDs.
+const STORAGE_CLASS_PREFIX: &str = "1.2.840.10008.5.1.4.1.1.";
+/// The prefix of UIDs defined by the standard, which identify classes and not instances.
+const STANDARD_UID_PREFIX: &str = "1.2.840.10008.";
 
 type Element = dicom_object::mem::InMemElement;
 
-/// What to do with images into which names may be burned.
+/// How to handle images that may contain burned-in identifying text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BurnedIn {
-    /// Refuse them.
+    /// Reject them.
     Refused,
-    /// Somebody looked at them, and they show nobody.
+    /// Accept them: they have been reviewed manually and identify no one.
     Checked,
 }
 
-/// Why a file is not passed on.
+/// The reason why a file is not exported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
-    /// It is no DICOM file (PS3.10) that can be read, or says nowhere what it holds.
+    /// The file is not a readable DICOM file (PS3.10), or lacks a storage SOP class or instance
+    /// UID.
     Unreadable,
-    /// Its pixels or sounds may tell who the patient is.
+    /// Its pixel or audio data may identify the patient.
     MayShowPatient,
 }
 
-/// A file that can be passed on.
+/// A de-identified file.
 #[derive(Debug)]
 pub struct Image {
-    /// Its UID in this export, fit for the name of a file.
+    /// The file's UID in this export. It is safe to use as a file name.
     pub uid: String,
-    /// The whole file.
+    /// The contents of the file.
     pub bytes: Vec<u8>,
 }
 
-/// Whom a file is of.
+/// The date rules and identifying terms for the patient whom a file is about.
 struct Person {
     dates: Dates,
-    own: Own,
+    own: IdentifyingTerms,
 }
 
 impl Export {
-    /// The DICOM file without its person. Needs memory for about three times the file.
+    /// De-identifies a DICOM file. Needs about three times the file's size in memory.
     ///
     /// # Errors
-    /// [`Refusal`], which never quotes the file.
+    /// Returns [`Refusal`] if the file is unreadable or may identify the patient. The error never
+    /// quotes the file.
     pub fn dicom(&mut self, file: &[u8], burned_in: BurnedIn) -> Result<Image, Refusal> {
-        check(file).ok_or(Refusal::Unreadable)?;
+        check_limits(file).ok_or(Refusal::Unreadable)?;
         let file = OpenFileOptions::new().from_reader(file).map_err(|_| Refusal::Unreadable)?;
         let syntax = file.meta().transfer_syntax().to_owned();
         let object = file.into_inner();
         let kind = text(&object, tags::SOP_CLASS_UID).unwrap_or_default();
-        if !kind.starts_with(STORED) || text(&object, tags::SOP_INSTANCE_UID).is_none() {
+        if !kind.starts_with(STORAGE_CLASS_PREFIX)
+            || text(&object, tags::SOP_INSTANCE_UID).is_none()
+        {
             return Err(Refusal::Unreadable);
         }
         if burned_in == BurnedIn::Refused && pixels::may_show_patient(&object, &kind) {
@@ -83,9 +87,9 @@ impl Export {
         let patient = patient.unwrap_or_default();
         let shift_days = self.shift(format!("Patient/{patient}"));
         let dates = Dates { mode: self.mode, today: self.today, shift_days };
-        let person = Person { dates, own: Own::of(&object) };
+        let person = Person { dates, own: IdentifyingTerms::of(&object) };
         let mut kept = self.items(object, &person, 0);
-        self.sign(&mut kept);
+        self.record_method(&mut kept);
         let uid = text(&kept, tags::SOP_INSTANCE_UID).ok_or(Refusal::Unreadable)?;
         let head = FileMetaTableBuilder::new().transfer_syntax(syntax);
         let file = kept.with_meta(head).map_err(|_| Refusal::Unreadable)?;
@@ -94,8 +98,8 @@ impl Export {
         Ok(Image { uid, bytes })
     }
 
-    /// Says what was done, as PS3.15 E.1.1 asks.
-    fn sign(&self, object: &mut InMemDicomObject) {
+    /// Records the de-identification method, as PS3.15 E.1.1 requires.
+    fn record_method(&self, object: &mut InMemDicomObject) {
         let method = match self.mode {
             Mode::SafeHarbor => "Safe Harbor, 45 CFR 164.514(b)(2); dates are years",
             Mode::ShiftedDates => "shifted dates, NOT Safe Harbor",
@@ -107,7 +111,7 @@ impl Export {
         object.put(text(modified, VR::CS, "MODIFIED"));
     }
 
-    /// A data set, or an item of a sequence.
+    /// De-identifies a data set or a sequence item.
     fn items(
         &mut self,
         object: InMemDicomObject,
@@ -117,7 +121,7 @@ impl Export {
         let codes = Codes::of(&object);
         let mut kept = Vec::new();
         for element in object {
-            kept.extend(self.element(element, person, (&codes, depth)));
+            kept.extend(self.element(element, person, &codes, depth));
         }
         InMemDicomObject::from_element_iter(kept)
     }
@@ -126,7 +130,8 @@ impl Export {
         &mut self,
         element: Element,
         person: &Person,
-        (codes, depth): (&Codes, usize),
+        codes: &Codes,
+        depth: usize,
     ) -> Option<Element> {
         let (tag, vr) = (element.header().tag, element.vr());
         let action = action(tag, vr);
@@ -135,16 +140,18 @@ impl Export {
             Action::Keep => return Some(element),
             Action::Items => return self.sequence(element, person, depth),
             Action::Empty => PrimitiveValue::Empty,
-            Action::Patient => values::each(&element, |id| Some(self.id("Patient", id))),
-            Action::Uid => values::each(&element, |uid| Some(self.uid(uid))),
-            Action::Date => values::each(&element, |text| values::date(&person.dates, vr, text)),
-            Action::Time => values::each(&element, |text| values::time(&person.dates, text)),
-            Action::Age => values::each(&element, values::age),
-            Action::Number => values::each(&element, values::number),
-            Action::Word => values::each(&element, |text| values::word(&person.own, text)),
-            Action::Label => values::each(&element, |text| values::label(&person.own, text)),
-            Action::Code => values::each(&element, |text| codes.part(text)),
-            Action::Meaning => values::each(&element, |_| codes.value()),
+            Action::Patient => values::map_values(&element, |id| Some(self.id("Patient", id))),
+            Action::Uid => values::map_values(&element, |uid| Some(self.uid(uid))),
+            Action::Date => {
+                values::map_values(&element, |text| values::date(&person.dates, vr, text))
+            }
+            Action::Time => values::map_values(&element, |text| values::time(&person.dates, text)),
+            Action::Age => values::map_values(&element, values::age),
+            Action::Number => values::map_values(&element, values::number),
+            Action::Word => values::map_values(&element, |text| values::word(&person.own, text)),
+            Action::Label => values::map_values(&element, |text| values::label(&person.own, text)),
+            Action::Code => values::map_values(&element, |text| codes.part(text)),
+            Action::Meaning => values::map_values(&element, |_| codes.value()),
         };
         Some(DataElement::new(tag, vr, value))
     }
@@ -158,22 +165,22 @@ impl Export {
         Some(DataElement::new(tag, VR::SQ, value))
     }
 
-    /// The UID under which an object stands in this export.
+    /// Returns the replacement for a UID in this export.
     fn uid(&mut self, uid: &str) -> String {
         let is_plain = uid.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-        if uid.starts_with(STANDARD) && is_plain {
+        if uid.starts_with(STANDARD_UID_PREFIX) && is_plain {
             return uid.to_owned();
         }
         let id = self.id("uid", uid);
-        // UIDs that are random numbers stand below this root (PS3.5, B.2).
+        // `2.25` is the root for UIDs made from random numbers (PS3.5, B.2).
         format!("2.25.{}", u128::from_str_radix(&id, 16).unwrap_or_default())
     }
 }
 
-/// A file must nest no deeper than is followed, and no value may claim to be longer than the file.
-/// What builds the object calls itself for each level and makes room for what is claimed, so a file
-/// made for it could end the process.
-fn check(file: &[u8]) -> Option<()> {
+/// Checks that nesting is within the depth limit and that no value declares a length greater than
+/// the file. The parser recurses for each level and allocates the declared length, so a crafted
+/// file could otherwise crash the process.
+fn check_limits(file: &[u8]) -> Option<()> {
     let mut rest = file.get(PREAMBLE_BYTES..)?;
     let head = FileMetaTable::from_reader(&mut rest).ok()?;
     let syntax = TransferSyntaxRegistry.get(head.transfer_syntax())?;
@@ -204,7 +211,7 @@ fn check(file: &[u8]) -> Option<()> {
     Some(())
 }
 
-/// The text of an attribute, if it has one.
+/// Returns the text of an attribute, if it has any.
 fn text(object: &InMemDicomObject, tag: Tag) -> Option<String> {
     let text = object.get(tag)?.to_str().ok()?;
     Some(text.trim_matches(['\0', ' ']).to_owned())

@@ -1,54 +1,56 @@
-//! FHIR resources and DICOM files without the people in them: the Safe Harbor method of HIPAA, 45
-//! CFR 164.514(b)(2), and a mode with shifted dates, which is *not* Safe Harbor and says so in each
-//! resource and file.
+//! De-identification of FHIR resources and DICOM files. Implements the HIPAA Safe Harbor method, 45
+//! CFR 164.514(b)(2), and a date-shifting mode. Date shifting is *not* Safe Harbor, and each
+//! resource and file is labelled accordingly.
 //!
-//! What is kept is listed, everything else goes: free text, names, identifiers and whatever a later
-//! release of FHIR adds. Nothing here reads a store: what cannot reach patients cannot leak them.
+//! The crate uses an allowlist. Everything else is removed, including free text, names, identifiers
+//! and any element that a later FHIR release adds. The crate has no access to a store, so it cannot
+//! leak patient data that it was not given.
 
+mod allowlist;
 mod dates;
 mod dicom;
-mod keep;
-mod places;
+mod postal_address;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use allowlist::{Field, field};
 use chrono::NaiveDate;
 use dates::Dates;
-use keep::{Field, field};
-use node_env::Rng;
+use schema_env::Rng;
 use serde_json::{Map, Value, json};
 
 pub use dicom::{BurnedIn, Image, Refusal};
 
-/// Nesting of a resource that is followed; what is deeper goes.
+/// The maximum nesting depth processed. Deeper content is removed.
 const DEPTH_MAX: usize = 32;
 
-/// What becomes of dates.
+/// How dates are de-identified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Years only, and no year of birth of who is older than 89.
+    /// Keep only the year, and remove the birth year of anyone older than 89.
     SafeHarbor,
-    /// Whole dates, each patient's moved by a number of days of his own. **Not** Safe Harbor: it
-    /// needs an expert's determination, 164.514(b)(1).
+    /// Keep full dates, shifted by a number of days chosen per patient. This is **not** Safe Harbor
+    /// and requires an expert determination, 164.514(b)(1).
     ShiftedDates,
 }
 
-/// One export. Ids are drawn, not derived, and are the same within the export, so that resources
-/// still refer to each other; with the export its table of ids is gone.
+/// One de-identified export. Replacement IDs are random, not derived from the originals. They are
+/// consistent within the export, so references between resources remain valid. The ID mapping is
+/// discarded with the export.
 pub struct Export {
     mode: Mode,
     today: NaiveDate,
     rng: Arc<dyn Rng>,
     ids: BTreeMap<String, String>,
-    /// `Type/id` by the address that a bundle gives a resource.
+    /// Maps each `fullUrl` in a bundle to its `Type/id`.
     addresses: BTreeMap<String, String>,
-    /// Days by which the dates of a patient move.
+    /// The date shift of each patient, in days.
     shifts: BTreeMap<String, i64>,
 }
 
 impl Export {
-    /// An export of this day; ages are as of it.
+    /// Creates an export. Ages are calculated as of `today`.
     #[must_use]
     pub fn new(mode: Mode, today: NaiveDate, rng: Arc<dyn Rng>) -> Self {
         Self {
@@ -61,12 +63,12 @@ impl Export {
         }
     }
 
-    /// The resource, or bundle, without its person; nothing when it is none.
+    /// De-identifies a resource or bundle. Returns `None` if the value is not a resource.
     #[must_use]
     pub fn resource(&mut self, resource: &Value) -> Option<Value> {
         let fields = resource.as_object()?;
         let kind = fields.get("resourceType")?.as_str()?;
-        self.note_addresses(fields);
+        self.record_full_urls(fields);
         let shift_days = self.shift_of(kind, fields);
         let dates = Dates { mode: self.mode, today: self.today, shift_days };
         let mut kept = self.object(fields, &dates, 0);
@@ -84,8 +86,9 @@ impl Export {
         Some(Value::Object(kept))
     }
 
-    /// Resources of a bundle refer to each other by `fullUrl` while they have no place yet.
-    fn note_addresses(&mut self, bundle: &Map<String, Value>) {
+    /// Records the `fullUrl` of each entry. Resources in a bundle use it to refer to each other
+    /// before they have a permanent URL.
+    fn record_full_urls(&mut self, bundle: &Map<String, Value>) {
         for entry in bundle.get("entry").and_then(Value::as_array).into_iter().flatten() {
             let text = |path: &str| entry.pointer(path).and_then(Value::as_str);
             let parts = (text("/fullUrl"), text("/resource/resourceType"), text("/resource/id"));
@@ -95,14 +98,14 @@ impl Export {
         }
     }
 
-    /// The id under which a resource stands in this export.
+    /// Returns the replacement ID of a resource in this export.
     fn id(&mut self, kind: &str, id: &str) -> String {
         let rng = &self.rng;
         let drawn = || format!("{:016x}{:016x}", rng.next_u64(), rng.next_u64());
         self.ids.entry(format!("{kind}/{id}")).or_insert_with(drawn).clone()
     }
 
-    /// The days of the patient whom a resource is about.
+    /// Returns the date shift of the patient whom a resource is about.
     fn shift_of(&mut self, kind: &str, fields: &Map<String, Value>) -> i64 {
         let of = |name: &str| {
             let named = fields.get(name)?.get("reference")?.as_str()?;
@@ -125,7 +128,7 @@ impl Export {
         depth: usize,
     ) -> Map<String, Value> {
         let mut kept = Map::new();
-        if depth >= DEPTH_MAX || dates::is_great_age(fields) {
+        if depth >= DEPTH_MAX || dates::is_age_over_limit(fields) {
             return kept;
         }
         for (name, value) in fields {
@@ -134,7 +137,7 @@ impl Export {
                 Field::Kept => self.nested(value, dates, depth + 1, true),
                 Field::Date => dates.value(value),
                 Field::Samples => fields.get("dimensions").map(|_| value.clone()),
-                Field::Address => Some(places::addresses(value)),
+                Field::Address => Some(postal_address::addresses(value)),
                 Field::Reference => self.reference(value),
                 Field::Resource => self.resource(value),
                 Field::Nested => self.nested(value, dates, depth + 1, false),
@@ -146,8 +149,8 @@ impl Export {
         kept
     }
 
-    /// What lies in an element. A text stays where codes are expected; where an object is, it is
-    /// free text.
+    /// De-identifies the content of an element. A string is kept where a code is expected. Where an
+    /// object is expected, it is free text and is removed.
     fn nested(
         &mut self,
         value: &Value,
@@ -170,7 +173,7 @@ impl Export {
         }
     }
 
-    /// `Type/id` of this export; what points elsewhere goes.
+    /// Rewrites a `Type/id` reference for this export. Other references are removed.
     fn reference(&mut self, value: &Value) -> Option<Value> {
         let named = value.as_str()?;
         let named = self.addresses.get(named).map_or(named, String::as_str).to_owned();

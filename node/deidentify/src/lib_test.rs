@@ -1,6 +1,6 @@
-//! All eighteen kinds of identifiers, planted wherever a resource has room for them.
+//! Tests that plant all eighteen identifier types in every element that can hold one.
 
-use node_env::fake::SeededRng;
+use schema_env::fake::SeededRng;
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn export(mode: Mode) -> Export {
     Export::new(mode, today, Arc::new(SeededRng::new(3)))
 }
 
-/// The kinds of 164.514(b)(2)(i), A to R, each as a word that occurs nowhere else.
+/// The identifier types of 164.514(b)(2)(i), A to R, each as a value that occurs nowhere else.
 const PLANTED: [&str; 20] = [
     "Zzname",
     "Zzstreet",
@@ -71,7 +71,7 @@ fn observation() -> Value {
 }
 
 #[test]
-fn nothing_of_the_eighteen_kinds_stays() {
+fn all_eighteen_identifier_types_are_removed() {
     let mut export = export(Mode::SafeHarbor);
     let bundle = json!({
         "resourceType": "Bundle", "type": "collection",
@@ -89,7 +89,7 @@ fn nothing_of_the_eighteen_kinds_stays() {
 }
 
 #[test]
-fn what_research_needs_stays_and_still_fits_together() {
+fn research_data_and_references_are_preserved() {
     let mut export = export(Mode::SafeHarbor);
     let (patient, observation) =
         (export.resource(&patient()).unwrap(), export.resource(&observation()).unwrap());
@@ -107,7 +107,7 @@ fn what_research_needs_stays_and_still_fits_together() {
 }
 
 #[test]
-fn references_within_a_bundle_still_lead_somewhere() {
+fn references_within_a_bundle_still_resolve() {
     let mut observation = observation();
     observation["subject"]["reference"] = json!("urn:uuid:1");
     let entry = [json!({ "fullUrl": "urn:uuid:1", "resource": patient() })];
@@ -120,7 +120,7 @@ fn references_within_a_bundle_still_lead_somewhere() {
 }
 
 #[test]
-fn years_of_long_ago_go_and_signals_stay() {
+fn very_old_dates_are_removed_and_sampled_data_is_kept() {
     let mut export = export(Mode::SafeHarbor);
     let mut observation = observation();
     observation["effectiveDateTime"] = json!("1931-02-03");
@@ -131,9 +131,10 @@ fn years_of_long_ago_go_and_signals_stay() {
 }
 
 #[test]
-fn small_areas_and_great_ages_are_hidden() {
+fn small_areas_and_ages_over_89_are_suppressed() {
     let mut export = export(Mode::SafeHarbor);
-    // By the census of 2020: few, many since the one of 2000, few since then, nobody, an island.
+    // Cases from the 2020 census: small areas, one that has grown since 2000, one that has shrunk,
+    // an unpopulated prefix and an island.
     let codes = [
         ("03601", "000"),
         ("89301-1234", "000"),
@@ -159,7 +160,7 @@ fn small_areas_and_great_ages_are_hidden() {
 }
 
 #[test]
-fn a_great_age_is_hidden_as_a_number_too() {
+fn an_age_over_89_is_also_removed_from_quantities() {
     let mut export = export(Mode::SafeHarbor);
     for (age, stays) in [(89, true), (90, false)] {
         let mut observation = observation();
@@ -170,7 +171,7 @@ fn a_great_age_is_hidden_as_a_number_too() {
 }
 
 #[test]
-fn shifted_dates_keep_their_distances_and_say_what_they_are() {
+fn shifted_dates_keep_their_intervals_and_are_labelled() {
     let mut export = export(Mode::ShiftedDates);
     let mut later = observation();
     later["effectiveDateTime"] = json!("2026-05-06T08:00:00Z");

@@ -1,8 +1,8 @@
-//! The archive: stores DICOM objects, finds them by what is in them, and gives them back. C-STORE
-//! and STOW-RS, C-FIND and QIDO-RS, C-MOVE, C-GET and WADO-RS are forms of these three.
+//! The DICOM archive, which stores, queries and retrieves instances. These three operations back
+//! C-STORE and STOW-RS, C-FIND and QIDO-RS, and C-MOVE, C-GET and WADO-RS.
 //!
-//! Every access is judged as a look into the record of the patient, and audited there before the
-//! answer goes out (AUD-1).
+//! Every access is authorised as an access to the patient's record, and is audited there before the
+//! response is sent (AUD-1).
 
 pub(crate) mod access;
 mod admit;
@@ -10,10 +10,11 @@ mod commitment;
 mod filing;
 mod find;
 mod get;
+mod procedure_steps;
 mod put;
 mod reject;
 mod renumbering;
-mod steps;
+pub(crate) mod studies;
 mod summary;
 
 use std::collections::BTreeMap;
@@ -21,27 +22,27 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use node_ingest::error::ApiError;
-use node_ingest::foreign::{Change, ForeignFile, KeepsImages, TakenFile, TakenResource};
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::resources;
+use node_files::file::{Change, IngestedFile, IngestedResource, InputFile};
+use node_files::images::ImageSink;
+use node_gateway::context::{Caller, Gateway};
+use node_gateway::error::ApiError;
+use node_repository::resources;
+use schema_conversion::SkippedItem;
 use schema_dicom::Attributes;
-use schema_drafts::LeftOut;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, SourceId, TenantId};
 use schema_types::phi::Phi;
 
+use crate::archive::studies::GrowingStudies;
 use crate::index::InstanceRecord;
 use crate::objects::{ObjectError, Objects};
-use crate::studies::GrowingStudies;
-
-pub use find::{Found, Page};
-pub use get::Selection;
-pub use reject::RejectedInstance;
 
 pub(crate) use filing::{ENTERED_IN_ERROR, FiledStudy, IMAGING_STUDY};
+pub use find::{FindResult, Page};
+pub use get::Selection;
 pub(crate) use get::not_rewritable;
-pub(crate) use steps::{StepError, ToldStep};
+pub(crate) use procedure_steps::{StepError, StepReport};
+pub use reject::RejectedInstance;
 pub(crate) use summary::summarize;
 
 /// Settings of an archive.
@@ -53,7 +54,7 @@ pub struct ArchiveOptions {
     pub issuers: BTreeMap<String, String>,
 }
 
-/// The archive of a node. Cheap to clone.
+/// A node's DICOM archive. It is cheap to clone.
 #[derive(Clone)]
 pub struct Archive {
     pub(crate) gateway: Gateway,
@@ -73,39 +74,39 @@ impl std::fmt::Debug for Archive {
 }
 
 impl Archive {
-    /// An archive over a place for objects.
+    /// Creates an archive on an object store.
     #[must_use]
     pub fn new(gateway: Gateway, objects: Arc<dyn Objects>) -> Self {
         let (growing, options, renumberings) = Default::default();
         Self { gateway, objects, growing, options, renumberings }
     }
 
-    /// The same archive with other settings.
+    /// Returns this archive with different options.
     #[must_use]
     pub fn with_options(self, options: ArchiveOptions) -> Self {
         Self { options: Arc::new(options), ..self }
     }
 
-    /// The same archive for the callers of another organisation.
+    /// Returns a handle to this archive for another tenant.
     #[must_use]
     pub fn of_tenant(&self, tenant: &TenantId) -> Self {
         Self { gateway: self.gateway.of_tenant(tenant), ..self.clone() }
     }
 
-    /// The gateway that it works with.
+    /// Returns the archive's gateway.
     #[must_use]
     pub const fn gateway(&self) -> &Gateway {
         &self.gateway
     }
 }
 
-impl KeepsImages for Archive {
+impl ImageSink for Archive {
     fn keep<'a>(
         &'a self,
         gateway: &'a Gateway,
         caller: &'a Caller,
-        file: &'a ForeignFile,
-    ) -> BoxFuture<'a, Result<TakenFile, ApiError>> {
+        file: &'a InputFile,
+    ) -> BoxFuture<'a, Result<IngestedFile, ApiError>> {
         Box::pin(async move {
             let issuer = self.options.issuers.get(file.source.as_str()).cloned();
             let (source, issuer) = (file.source.clone(), issuer.unwrap_or_default());
@@ -114,10 +115,10 @@ impl KeepsImages for Archive {
             let change = if stored.is_repeat { Change::None } else { Change::Updated };
             let place = format!("object {}", stored.instance);
             let (reference, body) = (stored.resource, Phi::default());
-            let resources = vec![TakenResource { reference, place, change, body }];
-            let cut = LeftOut::new(ErrorCode::FileCut, "", stored.warning);
+            let resources = vec![IngestedResource { reference, place, change, body }];
+            let cut = SkippedItem::new(ErrorCode::FileCut, "", stored.warning);
             let left = if cut.reason.is_empty() { Vec::new() } else { vec![cut] };
-            Ok(TakenFile { resources, left, quarantined: Vec::new() })
+            Ok(IngestedFile { resources, left, quarantined: Vec::new() })
         })
     }
 
@@ -138,14 +139,14 @@ impl KeepsImages for Archive {
     }
 }
 
-/// A file that is to be stored.
+/// A file to store.
 #[derive(Clone)]
 pub struct SentInstance {
     /// The sending system.
     pub source: SourceId,
-    /// Who numbers its patients, where the file does not say it; may be empty.
+    /// The default issuer of the Patient ID, used if the file specifies none. May be empty.
     pub issuer: String,
-    /// The whole file. It is stored as it is.
+    /// The complete file. It is stored unchanged.
     pub file: Vec<u8>,
 }
 
@@ -156,51 +157,51 @@ impl std::fmt::Debug for SentInstance {
     }
 }
 
-/// What became of a file that was stored.
+/// The result of storing a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredInstance {
     /// UID of the study.
     pub study: String,
     /// UID of the series.
     pub series: String,
-    /// UID of the object.
+    /// The SOP Instance UID.
     pub instance: String,
-    /// UID of its class.
+    /// The SOP Class UID.
     pub sop_class: String,
-    /// The ImagingStudy of its study: type and id.
+    /// A reference (type and ID) to the study's ImagingStudy.
     pub resource: String,
-    /// Whether it was there already, in this or another encoding.
+    /// Whether the instance was already stored, in this or another encoding.
     pub is_repeat: bool,
-    /// What of it is damaged, in words; empty: nothing. It was stored all the same.
+    /// A description of any corruption in the file, or empty. The file was stored regardless.
     pub warning: String,
 }
 
-/// An object of the archive that somebody may read: he was judged, and the access is on record.
+/// An instance that the caller may read. The access has already been authorised and audited.
 #[derive(Clone)]
 pub struct Instance {
     /// UID of the study.
     pub study: String,
     /// UID of the series.
     pub series: String,
-    /// UID of the object.
+    /// The SOP Instance UID.
     pub instance: String,
-    /// UID of its class.
+    /// The SOP Class UID.
     pub sop_class: String,
-    /// How its data set is encoded.
+    /// The transfer syntax of the data set.
     pub syntax: String,
-    /// Bytes of the file.
+    /// The file size in bytes.
     pub length: u64,
-    /// Where the data set begins in the file.
+    /// The offset of the data set in the file.
     pub data_set_at: u64,
-    /// Whose it is.
+    /// The patient to whom the instance belongs.
     pub patient: EntityId,
-    /// Of the object itself, such as its number and the size of its frames.
+    /// The instance-level attributes, such as the instance number and frame size.
     pub attributes: Attributes,
     record: InstanceRecord,
-    /// The issuer of a Patient ID that names none.
+    /// The default issuer for a Patient ID that has none.
     issuer: String,
     current: Arc<filing::CurrentPatient>,
-    /// Whether the purpose of use hides who the patient is.
+    /// Whether the purpose of use requires the patient's identity to be hidden.
     is_anonymous: bool,
 }
 
@@ -215,20 +216,23 @@ impl std::fmt::Debug for Instance {
 }
 
 impl Instance {
-    /// Identifies the bytes that [`Archive::read`] returns: the SHA-256 of the stored file, and the
-    /// Patient ID of a copy without identity.
+    /// Identifies the bytes that [`Archive::read`] returns: the SHA-256 of the stored file and, for
+    /// a copy with the identity removed, its Patient ID.
     pub(crate) fn content_key(&self) -> ContentKey {
         (self.record.digest, self.is_anonymous.then(|| self.current.record.key.clone()))
     }
 }
 
-/// Bytes of an image: nothing prints them.
+/// Image bytes, wrapped so that they are never printed.
 pub type ImageBytes = Phi<Bytes>;
 
-pub(crate) fn failed(error: &ObjectError) -> ApiError {
+pub(crate) fn object_api_error(error: &ObjectError) -> ApiError {
     ApiError::new(error.code(), error.to_string())
 }
 
-fn too_many(limit: usize, what: &str) -> ApiError {
+fn limit_exceeded(limit: usize, what: &str) -> ApiError {
     ApiError::new(ErrorCode::QueryLimit, format!("there are more than {limit} {what}"))
 }
+
+/// Maximum length of a UID, in characters (PS3.5, 9.1).
+pub const UID_LENGTH_MAX: usize = 64;

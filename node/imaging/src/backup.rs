@@ -1,5 +1,5 @@
-//! Copies image files for backups and restores. Files stay encrypted; the index of the same backup
-//! says which must be there, and has the keys by which each is verified.
+//! Copies image files for backup and restore. Files stay encrypted. The index in the same backup
+//! lists the required files and contains the keys used to verify them.
 
 use std::collections::BTreeSet;
 
@@ -8,25 +8,26 @@ use actors_runtime::{SubmitError, load};
 use actors_store::Snapshot;
 use dicom_dictionary_std::tags;
 use futures::stream::{self, StreamExt as _};
-use node_ingest::resources;
+use node_repository::resources;
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::EntityKind;
 
 use crate::archive::{ENTERED_IN_ERROR, IMAGING_STUDY};
 use crate::index::{self, IndexedFile, InstanceRecord, Scan};
 use crate::limits::{FILES_COPIED_AT_ONCE_MAX, INSTANCE_BYTES_MAX};
-use crate::objects::{ObjectError, ObjectName, Objects, Piece};
+use crate::objects::{ChunkRanges, ObjectError, ObjectName, Objects};
 
 /// The result of [`copy_images`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct CopiedImages {
-    /// Files that are at the destination and were verified there.
+    /// The number of files present and verified at the destination.
     pub files: u64,
-    /// Their size.
+    /// The total size of those files, in bytes.
     pub bytes: u64,
-    /// Instances whose file is missing or corrupt at the source.
+    /// The number of instances whose file is missing or corrupt at the source.
     pub missing: u64,
-    /// The same for replaced versions and for rejected, deleted or retracted instances.
+    /// The number of missing or corrupt files of replaced versions and of rejected, deleted or
+    /// retracted instances.
     pub missing_inactive: u64,
 }
 
@@ -41,11 +42,12 @@ pub enum CopyError {
     Objects(#[from] ObjectError),
 }
 
-/// Makes sure that `to` has an intact file for everything in the index, copying from `from` where
-/// it has none. Files of erased patients are not copied.
+/// Ensures that `to` has an intact file for every entry in the index, copying from `from` as
+/// needed. Files of erased patients are not copied.
 ///
 /// # Errors
-/// [`CopyError`]. A file that is missing or corrupt at the source is counted instead.
+/// Returns [`CopyError`] if the index, the source or the destination cannot be used. A file that is
+/// missing or corrupt at the source is counted instead.
 pub async fn copy_images(
     index: &dyn Snapshot,
     from: &dyn Objects,
@@ -82,7 +84,8 @@ async fn is_retracted(snapshot: &dyn Snapshot, file: &IndexedFile) -> Result<boo
     let Some(owner) = owner.filter(|owner| owner.kind() == EntityKind::Patient) else {
         return Ok(false);
     };
-    // A study that had no instance left keeps that status until its new ones are counted.
+    // A study that became empty keeps the status `entered-in-error` until its new instances are
+    // counted, so that status alone does not mean that it was retracted.
     let is_empty = study.attributes.first(tags::NUMBER_OF_STUDY_RELATED_INSTANCES) == "0";
     let key = ResourceKey { resource_type: IMAGING_STUDY.to_owned(), id: study.resource };
     let loaded = load::load::<Patient>(snapshot, &owner).await?;
@@ -105,12 +108,12 @@ async fn copy_file(
     Ok((file, true))
 }
 
-/// An encrypted file, if it is there and every piece of it authenticates.
+/// Returns an encrypted file if it exists and every chunk passes authentication.
 async fn read_intact(
     objects: &dyn Objects,
     record: &InstanceRecord,
 ) -> Result<Option<bytes::Bytes>, ObjectError> {
-    let end = Piece::of(&(0..record.length), record.length).tags.end;
+    let end = ChunkRanges::of(&(0..record.length), record.length).tags.end;
     match objects.get(record.object(), 0..end).await {
         Ok(sealed) => Ok(record.key.authenticates(&sealed, record.length).then_some(sealed)),
         Err(ObjectError::Missing | ObjectError::Damaged) => Ok(None),
@@ -118,19 +121,19 @@ async fn read_intact(
     }
 }
 
-/// Copies new files to a followed backup. It works by listing, because the backup's index is only
-/// readable after its log has been replayed; a restore verifies the files.
+/// Copies new files to a continuous backup. It compares listings because the backup's index is
+/// readable only after its log has been replayed. The files are verified on restore.
 #[derive(Debug, Default)]
 pub struct Mirror {
-    /// The files of the destination, once it has been listed.
+    /// The files at the destination, once it has been listed.
     copied: Option<BTreeSet<ObjectName>>,
 }
 
 impl Mirror {
-    /// Copies the files that the destination lacks; returns their number.
+    /// Copies the files that the destination lacks and returns their number.
     ///
     /// # Errors
-    /// When the source or the destination cannot be used. The next call continues.
+    /// Fails if the source or the destination cannot be used. The next call resumes the copy.
     pub async fn update(
         &mut self,
         from: &dyn Objects,

@@ -1,26 +1,27 @@
-//! The DICOM services over TCP (PS3.7, PS3.8): verification, storage, query and retrieve, storage
-//! commitment, the modality worklist and performed steps. Each association is served in order.
+//! The DICOM network services (DIMSE; PS3.7, PS3.8): verification, storage, query/retrieve, storage
+//! commitment, modality worklist and performed procedure steps. The messages of each association
+//! are handled in order.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `peers` | who may call, where others are, and in whose name a caller acts |
-//! | `association`, `negotiate`, `request` | an association, accepted or asked for |
-//! | `wire`, `room` | bytes on a connection, and how many wait for the rest |
-//! | `command`, `status` | commands and the codes of their answers |
-//! | `answer` | which service a command is for |
+//! | `peers` | known peers, their addresses and the accounts that they act as |
+//! | `association`, `negotiate`, `request` | accepted and requested associations |
+//! | `wire`, `memory_budget` | PDU I/O, and the memory budget for incomplete messages |
+//! | `command`, `status` | command sets and response status codes |
+//! | `dispatch` | routes each command to its service |
 //! | `store`, `find`, `retrieve`, `commitment`, `worklist`, `performed` | the services |
 
-mod answer;
 mod association;
 mod command;
 mod commitment;
+mod dispatch;
 mod find;
+mod memory_budget;
 mod negotiate;
 mod peers;
 mod performed;
 mod request;
 mod retrieve;
-mod room;
 mod status;
 mod store;
 mod wire;
@@ -30,25 +31,25 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use answer::Served;
-use node_env::{BoxedStream, Listener, Network};
-use room::Room;
+use dispatch::ConnectionHandler;
+use memory_budget::MemoryBudget;
+use schema_env::{BoxedStream, Listener, Network};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
 use crate::archive::Archive;
-use crate::limits::{ACCEPT_PAUSE_MS, ASSOCIATIONS_MAX, REFUSALS_MAX};
+use crate::limits::{ACCEPT_BACKOFF_MS, ASSOCIATIONS_MAX, REFUSALS_MAX};
 
 pub use peers::{Peer, Peers};
 
-/// What the services need.
+/// The dependencies of the DICOM services.
 #[derive(Clone)]
 pub struct Services {
     /// The archive.
     pub archive: Archive,
-    /// Who may call, and where others are.
+    /// The known peers and their addresses.
     pub peers: Arc<Peers>,
-    /// How other systems are reached.
+    /// The network for outgoing associations.
     pub network: Arc<dyn Network>,
 }
 
@@ -58,7 +59,7 @@ impl std::fmt::Debug for Services {
     }
 }
 
-/// Serves associations until `shutdown` is ready, then lets each finish the message in hand.
+/// Serves associations until `shutdown` completes, then lets each finish its current message.
 /// Returns when all are closed.
 pub async fn serve(
     listener: Box<dyn Listener>,
@@ -67,35 +68,38 @@ pub async fn serve(
 ) {
     let places = Arc::new(Semaphore::new(ASSOCIATIONS_MAX));
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
-    let (room, stop) = (Room::default(), watch::Sender::new(false));
+    let (room, stop) = (MemoryBudget::default(), watch::Sender::new(false));
     let (mut tasks, mut shutdown) = (JoinSet::new(), pin!(shutdown));
     loop {
         tokio::select! {
             () = &mut shutdown => break,
             accepted = listener.accept() => match accepted {
                 Ok(stream) => {
-                    let served = Served::new(services.clone(), room.clone(), stop.subscribe());
-                    admit(&mut tasks, (&places, &refusals), (stream, served));
+                    let served =
+                        ConnectionHandler::new(services.clone(), room.clone(), stop.subscribe());
+                    admit(&mut tasks, &places, &refusals, stream, served);
                 }
                 Err(error) => {
                     tracing::warn!(kind = ?error.kind(), "a connection could not be accepted");
-                    tokio::time::sleep(Duration::from_millis(ACCEPT_PAUSE_MS)).await;
+                    tokio::time::sleep(Duration::from_millis(ACCEPT_BACKOFF_MS)).await;
                 }
             },
-            Some(ended) = tasks.join_next() => note_end(&ended),
+            Some(ended) = tasks.join_next() => log_if_panicked(&ended),
         }
     }
     drop(listener);
     stop.send_replace(true);
     while let Some(ended) = tasks.join_next().await {
-        note_end(&ended);
+        log_if_panicked(&ended);
     }
 }
 
 fn admit(
     tasks: &mut JoinSet<()>,
-    (places, refusals): (&Arc<Semaphore>, &Arc<Semaphore>),
-    (stream, served): (BoxedStream, Served),
+    places: &Arc<Semaphore>,
+    refusals: &Arc<Semaphore>,
+    stream: BoxedStream,
+    served: ConnectionHandler,
 ) {
     if let Ok(place) = Arc::clone(places).try_acquire_owned() {
         tasks.spawn(async move {
@@ -105,14 +109,14 @@ fn admit(
     } else if let Ok(place) = Arc::clone(refusals).try_acquire_owned() {
         tasks.spawn(async move {
             let _place = place;
-            negotiate::refuse_for_now(stream).await;
+            negotiate::reject_transiently(stream).await;
         });
     }
 }
 
-/// An association that panicked took only itself along.
-fn note_end(ended: &Result<(), tokio::task::JoinError>) {
+/// Logs a panicked association task. Other associations are unaffected.
+fn log_if_panicked(ended: &Result<(), tokio::task::JoinError>) {
     if ended.is_err() {
-        tracing::warn!("an association ended by a panic");
+        tracing::warn!("an association task panicked");
     }
 }

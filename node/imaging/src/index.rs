@@ -1,19 +1,20 @@
-//! Rows by which images are found. Each ends with whose it is, so that it is sealed with the key of
-//! that patient and gone when that is destroyed (KEY-1); with it the keys of the objects are gone.
+//! The image index. Each row key ends with the ID of the patient, so the row is encrypted with that
+//! patient's key and becomes unreadable when the key is destroyed (KEY-1). The encryption keys of
+//! the stored objects are lost with the rows.
 //!
-//! | index | after the organisation | value |
+//! | index | key after the tenant | value |
 //! |---|---|---|
 //! | `image-study` | study | [`StudyRecord`] |
 //! | `image-series` | study, series | [`SeriesRecord`] |
 //! | `image` | study, series, instance | [`InstanceRecord`], [`Context`] |
-//! | `image-former` | instance, digest | what another object with the same UID replaced |
+//! | `image-former` | instance, digest | a replaced version of the instance |
 //! | `image-uid` | instance, study | study and series |
-//! | `image-found` | which attribute, its value, study | nothing |
-//! | `image-day` | day of the study, study | nothing |
+//! | `image-found` | attribute, attribute value, study | empty |
+//! | `image-day` | study date, study | empty |
 //! | `image-rejected` | study, instance, note | [`Rejection`] |
 //! | `image-barred` | instance, study | the study, if it rejected the instance as misfiled |
-//! | `image-refused` | instance, digest; of no patient | [`RefusedFile`] |
-//! | `image-news` | study | when something came that its record does not count yet |
+//! | `image-refused` | instance, digest (no patient ID) | [`RefusedFile`] |
+//! | `image-news` | study | time of a change that the study record does not reflect yet |
 
 mod context;
 mod refile;
@@ -52,23 +53,23 @@ const SERIES: &str = "image-series";
 const INSTANCE: &str = "image";
 const FORMER: &str = "image-former";
 const UID: &str = "image-uid";
-const FOUND: &str = "image-found";
+const BY_ATTRIBUTE: &str = "image-found";
 const DAY: &str = "image-day";
 const REJECTION: &str = "image-rejected";
 const BARRED: &str = "image-barred";
 const REFUSED: &str = "image-refused";
-const NEWS: &str = "image-news";
+const OUTDATED_STUDY: &str = "image-news";
 
-/// Attributes by whose whole value studies are found.
+/// Attributes by which studies can be looked up with an exact match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FoundBy {
+pub(crate) enum LookupAttribute {
     /// PatientID.
     Patient,
     /// AccessionNumber.
     Accession,
 }
 
-impl FoundBy {
+impl LookupAttribute {
     const fn number(self) -> u64 {
         match self {
             Self::Patient => 1,
@@ -80,13 +81,13 @@ impl FoundBy {
 /// A study.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct StudyRecord {
-    /// Of the patient and the study; counts are as of the last look.
+    /// Patient and study attributes. The counts are as of the last refresh.
     pub(crate) attributes: Attributes,
-    /// The id of its ImagingStudy.
+    /// The ID of the study's ImagingStudy resource.
     pub(crate) resource: String,
-    /// The system whose object came first.
+    /// The source system that sent the first instance.
     pub(crate) source: String,
-    /// Who numbers its patients.
+    /// The issuer of the patient ID.
     pub(crate) issuer: String,
 }
 
@@ -96,32 +97,32 @@ pub(crate) struct SeriesRecord {
     pub(crate) attributes: Attributes,
 }
 
-/// An object.
+/// An instance.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct InstanceRecord {
     pub(crate) attributes: Attributes,
     /// SHA-256 of the file.
     pub(crate) digest: [u8; 32],
-    /// Bytes of the file.
+    /// Length of the file in bytes.
     pub(crate) length: u64,
-    /// Where the data set begins in it.
+    /// Offset of the data set in the file.
     pub(crate) data_set_at: u64,
-    /// How the data set is encoded.
+    /// The transfer syntax of the data set.
     pub(crate) syntax: String,
-    /// Opens the object, and names it together with the digest.
+    /// Decrypts the stored object. The object name is derived from this key and the digest.
     pub(crate) key: ObjectKey,
-    /// When it came, microseconds since 1970.
+    /// Time of receipt, in microseconds since 1970.
     pub(crate) received_at: i64,
 }
 
 impl InstanceRecord {
-    /// Logs that its file is missing or corrupt.
+    /// Logs that the instance's file is missing or corrupt.
     pub(crate) fn report_lost(&self) {
         let (code, file) = (ErrorCode::DicomFileLost, self.object());
         tracing::error!(%code, ?file, "the file of an image is missing or corrupt");
     }
 
-    /// The name of its file.
+    /// Returns the object name of the instance's file.
     pub(crate) fn object(&self) -> ObjectName {
         self.key.name(&self.digest)
     }
@@ -139,11 +140,12 @@ pub(crate) struct InstanceRow {
     pub(crate) owner: EntityId,
     pub(crate) at: Address,
     pub(crate) record: InstanceRecord,
-    /// Encoded, because few readers need it; see [`InstanceRow::context`].
+    /// The instance's study and series attributes. They are left encoded because few readers need
+    /// them; see [`InstanceRow::context`].
     context: Bytes,
 }
 
-/// The UIDs that lead to an object.
+/// The UIDs that identify an instance.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Address {
     pub(crate) study: String,
@@ -165,36 +167,37 @@ fn of(writer: TupleWriter, owner: &EntityId) -> Bytes {
     writer.unsigned(u64::from(owner.kind().number())).text(owner.key()).finish()
 }
 
-fn damaged(place: &str) -> SubmitError {
+fn corrupt_error(place: &str) -> SubmitError {
     SubmitError::Damaged { place: place.to_owned() }
 }
 
 fn decode<T: DeserializeOwned>(value: &[u8]) -> Result<T, SubmitError> {
-    postcard::from_bytes(value).map_err(|_| damaged("row of an image"))
+    postcard::from_bytes(value).map_err(|_| corrupt_error("image index row"))
 }
 
 fn set(key: Bytes, value: &impl Serialize) -> Result<Mutation, SubmitError> {
-    let value = postcard::to_stdvec(value).map_err(|_| damaged("row of an image"))?;
+    let value = postcard::to_stdvec(value).map_err(|_| corrupt_error("image index row"))?;
     Ok(Mutation::set(key, value))
 }
 
-/// Some texts, then whose it is.
+/// Parses the rest of a key: `texts` strings, followed by the ID of the owning patient.
 fn parse(
     tenant: &TenantId,
     rest: &[u8],
     texts: usize,
 ) -> Result<(Vec<String>, EntityId), SubmitError> {
-    let wrong = |_| damaged("key of an image");
+    let wrong = |_| corrupt_error("image index key");
     let mut reader = TupleReader::new(rest);
     let found: Result<Vec<_>, _> = (0..texts).map(|_| reader.text()).collect();
     let found = found.map_err(wrong)?;
     let kind = u8::try_from(reader.unsigned().map_err(wrong)?).unwrap_or(0);
-    let kind = EntityKind::from_number(kind).ok_or_else(|| damaged("key of an image"))?;
+    let kind = EntityKind::from_number(kind).ok_or_else(|| corrupt_error("image index key"))?;
     let key = reader.text().map_err(wrong)?;
     Ok((found, EntityId::new(tenant.clone(), kind, &key)))
 }
 
-/// All rows with a prefix: more than the limit is an error, never a shorter list (LOSS-1).
+/// Reads all rows with a prefix. Exceeding the limit is an error; the result is never truncated
+/// (LOSS-1).
 async fn all_rows(
     snapshot: &dyn Snapshot,
     prefix: &[u8],
@@ -202,32 +205,37 @@ async fn all_rows(
     let all = RangeQuery::forward(KeyRange::prefix(prefix), INDEX_ROWS_MAX + 1);
     let rows = all.read(snapshot).await?;
     if rows.len() > INDEX_ROWS_MAX {
-        return Err(damaged("a study has more index rows than its limit allows"));
+        return Err(corrupt_error("a study has more index rows than its limit allows"));
     }
     Ok(rows)
 }
 
-/// The day of a study in the index; 0 when it is not known.
+/// Returns the day number under which a study date is indexed, or 0 if the date is missing or
+/// invalid.
 pub(crate) fn day_number(date: &str) -> i64 {
     let day = NaiveDate::parse_from_str(&date.trim().replace('.', ""), "%Y%m%d").ok();
     day.map_or(0, |day| i64::from(day.num_days_from_ce()))
 }
 
-/// The keys by which a study is found: its day, and the Patient ID and Accession Number received.
+/// Returns the lookup keys of a study: its date, and the Patient ID and Accession Number as
+/// received.
 pub(crate) fn lookup_keys(owner: &EntityId, uid: &str, record: &StudyRecord) -> Vec<Bytes> {
     let (tenant, day) = (owner.tenant(), day_number(record.attributes.first(tags::STUDY_DATE)));
     let mut keys = vec![of(index(DAY, tenant).signed(day).text(uid), owner)];
     let found = [
-        (FoundBy::Patient, record.attributes.first(tags::PATIENT_ID)),
-        (FoundBy::Accession, record.attributes.first(tags::ACCESSION_NUMBER)),
+        (LookupAttribute::Patient, record.attributes.first(tags::PATIENT_ID)),
+        (LookupAttribute::Accession, record.attributes.first(tags::ACCESSION_NUMBER)),
     ];
     for (by, value) in found.into_iter().filter(|(_, value)| !value.is_empty()) {
-        keys.push(of(index(FOUND, tenant).unsigned(by.number()).text(value).text(uid), owner));
+        keys.push(of(
+            index(BY_ATTRIBUTE, tenant).unsigned(by.number()).text(value).text(uid),
+            owner,
+        ));
     }
     keys
 }
 
-/// The rows of a study.
+/// Builds the rows of a study.
 pub(crate) fn study_rows(
     owner: &EntityId,
     uid: &str,
@@ -239,21 +247,22 @@ pub(crate) fn study_rows(
     Ok(lookups.chain([row]).collect())
 }
 
-/// The range of a study's own row, under whichever patient.
+/// Returns the key range that contains a study's own row, regardless of the patient.
 pub(crate) fn study_range(tenant: &TenantId, uid: &str) -> KeyRange {
     KeyRange::prefix(&index(STUDY, tenant).text(uid).finish())
 }
 
-/// The row of a series.
+/// Builds the row of a series.
 pub(crate) fn series_row(
     owner: &EntityId,
-    (study, series): (&str, &str),
+    study: &str,
+    series: &str,
     record: &SeriesRecord,
 ) -> Result<Mutation, SubmitError> {
     set(of(index(SERIES, owner.tenant()).text(study).text(series), owner), record)
 }
 
-/// The rows of an object.
+/// Builds the rows of an instance.
 pub(crate) fn instance_rows(
     owner: &EntityId,
     at: &Address,
@@ -273,7 +282,8 @@ fn instance_keys(owner: &EntityId, Address { study, series, instance }: &Address
     [of(key, owner), of(index(UID, owner.tenant()).text(instance).text(study), owner)]
 }
 
-/// Keeps what another object with the same UID replaces.
+/// Builds the row that retains the previous version of an instance after a new file with the same
+/// UID has replaced it.
 pub(crate) fn former_row(
     owner: &EntityId,
     at: &Address,
@@ -283,49 +293,55 @@ pub(crate) fn former_row(
     set(of(key, owner), &(at, record))
 }
 
-/// The row that marks a study's counts and ImagingStudy as outdated since a time.
-pub(crate) fn news_row(owner: &EntityId, study: &str, at: i64) -> Result<Mutation, SubmitError> {
-    set(of(index(NEWS, owner.tenant()).text(study), owner), &at)
+/// Builds the row that marks a study's counts and ImagingStudy as outdated since `at`.
+pub(crate) fn outdated_marker_row(
+    owner: &EntityId,
+    study: &str,
+    at: i64,
+) -> Result<Mutation, SubmitError> {
+    set(of(index(OUTDATED_STUDY, owner.tenant()).text(study), owner), &at)
 }
 
-/// Clears the marks of a study; also returns the range in which a new mark would conflict.
-pub(crate) async fn settle(
+/// Returns the range in which a new marker would conflict, and the mutations that clear a study's
+/// outdated markers.
+pub(crate) async fn clear_outdated_markers(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     study: &str,
 ) -> Result<(Vec<KeyRange>, Vec<Mutation>), SubmitError> {
-    let prefix = index(NEWS, tenant).text(study).finish();
+    let prefix = index(OUTDATED_STUDY, tenant).text(study).finish();
     let marks = all_rows(snapshot, &prefix).await?.into_iter();
     Ok((vec![KeyRange::prefix(&prefix)], marks.map(|(key, _)| Mutation::clear(key)).collect()))
 }
 
-/// When a study last changed, if its counts are outdated.
+/// Returns the time at which a study last changed, if its counts are outdated.
 pub(crate) async fn changed_at(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     study: &str,
 ) -> Result<Option<i64>, SubmitError> {
-    let marks = all_rows(snapshot, &index(NEWS, tenant).text(study).finish()).await?;
+    let marks = all_rows(snapshot, &index(OUTDATED_STUDY, tenant).text(study).finish()).await?;
     marks.first().map(|(_, value)| decode(value)).transpose()
 }
 
-/// Studies of all tenants that are marked as outdated, and since when.
-pub(crate) async fn news(
+/// Returns the studies of all tenants that are marked as outdated, with the time of each marker.
+pub(crate) async fn outdated_studies(
     snapshot: &dyn Snapshot,
     studies_max: usize,
 ) -> Result<Vec<(EntityId, String, i64)>, SubmitError> {
-    let rows = RangeQuery::forward(keys::index_range(NEWS), studies_max).read(snapshot).await?;
+    let rows =
+        RangeQuery::forward(keys::index_range(OUTDATED_STUDY), studies_max).read(snapshot).await?;
     let mut found = Vec::with_capacity(rows.len());
     for (key, value) in rows {
         let (tenant, [study]) = scan::texts(&key)?;
-        let start = index(NEWS, &tenant).finish().len();
+        let start = index(OUTDATED_STUDY, &tenant).finish().len();
         let (_, owner) = parse(&tenant, key.get(start..).unwrap_or_default(), 1)?;
         found.push((owner, study, decode(&value)?));
     }
     Ok(found)
 }
 
-/// A study and whose it is.
+/// Reads a study and the ID of its patient.
 pub(crate) async fn study(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -338,11 +354,12 @@ pub(crate) async fn study(
     Ok(Some((owner, decode(value)?)))
 }
 
-/// The series of a study, or one of them, by UID.
+/// Reads all series of a study, or the one with the given UID.
 pub(crate) async fn series(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
-    (study, series): (&str, Option<&str>),
+    study: &str,
+    series: Option<&str>,
 ) -> Result<Vec<SeriesRow>, SubmitError> {
     let start = index(SERIES, tenant).text(study).finish();
     let prefix = match series {
@@ -358,7 +375,7 @@ pub(crate) async fn series(
     Ok(found)
 }
 
-/// The instances of a study, of a series, or one, without those that are rejected.
+/// Reads the instances of a study or a series, or a single instance, excluding rejected instances.
 pub(crate) async fn instances(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -372,7 +389,7 @@ pub(crate) async fn instances(
     Ok(found)
 }
 
-/// The same, rejected or not.
+/// Like `instances`, but includes rejected instances.
 pub(crate) async fn stored_instances(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -399,7 +416,7 @@ pub(crate) async fn stored_instances(
     Ok(found)
 }
 
-/// The instance with the UID of `at` in its study, rejected or not, in whichever series.
+/// Finds the instance with the UID of `at` in any series of its study, even if it is rejected.
 pub(crate) async fn instance_in_study(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -418,8 +435,8 @@ pub(crate) async fn instance_in_study(
     Ok(None)
 }
 
-/// Where the instances with a UID are. The keys of earlier releases have no study and are never
-/// cleared, so an address may be outdated.
+/// Returns the addresses of the instances with a UID. Keys written by earlier releases contain no
+/// study and are never cleared, so an address may be outdated.
 pub(crate) async fn addresses(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -433,19 +450,20 @@ pub(crate) async fn addresses(
     addresses.collect()
 }
 
-/// Studies that have a value of an attribute.
-pub(crate) async fn found(
+/// Returns the studies that have the given attribute value.
+pub(crate) async fn studies_by_attribute(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
-    (by, value): (FoundBy, &str),
+    by: LookupAttribute,
+    value: &str,
     studies_max: usize,
 ) -> Result<Vec<String>, SubmitError> {
-    let prefix = index(FOUND, tenant).unsigned(by.number()).text(value).finish();
-    texts(snapshot, tenant, (&prefix, KeyRange::prefix(&prefix)), studies_max).await
+    let prefix = index(BY_ATTRIBUTE, tenant).unsigned(by.number()).text(value).finish();
+    texts(snapshot, tenant, &prefix, KeyRange::prefix(&prefix), studies_max).await
 }
 
-/// Studies of a range of days, the newest first.
-pub(crate) async fn of_days(
+/// Returns the studies in a date range, latest first.
+pub(crate) async fn studies_in_date_range(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     (first, last): (i64, i64),
@@ -459,7 +477,7 @@ pub(crate) async fn of_days(
     for (key, _) in rows {
         let mut reader = TupleReader::new(key.get(start.len()..).unwrap_or_default());
         let uid = reader.signed().and_then(|_| reader.text());
-        found.push(uid.map_err(|_| damaged("key of an image"))?);
+        found.push(uid.map_err(|_| corrupt_error("image index key"))?);
     }
     Ok(found)
 }
@@ -467,7 +485,8 @@ pub(crate) async fn of_days(
 async fn texts(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
-    (prefix, range): (&Bytes, KeyRange),
+    prefix: &Bytes,
+    range: KeyRange,
     rows_max: usize,
 ) -> Result<Vec<String>, SubmitError> {
     let rows = RangeQuery::forward(range, rows_max).read(snapshot).await?;

@@ -1,17 +1,17 @@
-//! Images: the archive that keeps them, and the DICOM services over it.
+//! The image archive and the DICOM services built on it.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `archive` | stores objects, finds them, gives them back: what every service stands on |
+//! | `archive` | stores, queries and retrieves instances; used by every service |
 //! | `dimse` | the DICOM services over TCP |
-//! | `objects` | where the bytes are: a folder, or whoever else keeps objects |
-//! | `index` | rows by which objects are found, in the store that all nodes share |
-//! | `studies` | one ImagingStudy for each study, which grows with it |
+//! | `objects` | file storage: a folder or an object store |
+//! | `index` | lookup rows for instances, in the store that all nodes share |
+//! | `archive::studies` | maintains one ImagingStudy for each study as instances arrive |
 //! | `verify` | reconciliation of index, files and ImagingStudy resources |
 //! | `backup` | copies and verifies files for backups and restores |
 //! | `web` | DICOMweb |
-//! | `render` | pixels as numbers and as pictures |
-//! | `limits` | every limit, by name |
+//! | `render` | pixel data decoding and image rendering |
+//! | `limits` | named constants for all limits |
 
 // Proving that the future of an association is `Send` exceeds the default depth.
 #![recursion_limit = "256"]
@@ -23,11 +23,10 @@ mod index;
 pub mod limits;
 pub mod objects;
 pub mod render;
-mod studies;
 pub mod verify;
 pub mod web;
 
 pub use archive::{
-    Archive, ArchiveOptions, Found, Instance, Page, RejectedInstance, Selection, SentInstance,
+    Archive, ArchiveOptions, FindResult, Instance, Page, RejectedInstance, Selection, SentInstance,
     StoredInstance,
 };

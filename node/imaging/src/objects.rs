@@ -1,6 +1,6 @@
-//! Where bytes of images are kept: written once under a name, durable before anybody is told so.
-//! What is kept is encrypted already, each object with a key of its own, which lies in the index
-//! under the key of its patient (KEY-1).
+//! Object storage for image files. Each object is written once under a name, and is durable before
+//! the write is acknowledged. Objects are passed in already encrypted, each with its own key, which
+//! is stored in the index and encrypted with the patient's key (KEY-1).
 
 mod bucket;
 mod cipher;
@@ -12,16 +12,16 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use schema_types::error_code::ErrorCode;
 
-pub use bucket::InBucket;
-pub(crate) use cipher::{ObjectKey, Piece};
+pub use bucket::BucketObjects;
+pub(crate) use cipher::{ChunkRanges, ObjectKey};
 pub use folder::Folder;
 
-/// The name of an object: made of its content and its key, so that it tells neither.
+/// The name of an object: a hash of its content digest and its key, which reveals neither.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectName(pub [u8; 32]);
 
 impl ObjectName {
-    /// The name of a file; `None` for any other, such as a temporary one.
+    /// Parses a file name. Returns `None` if it is not an object name, as with temporary files.
     fn parse(text: &str) -> Option<Self> {
         let mut name = [0; 32];
         hex::decode_to_slice(text, &mut name).ok().map(|()| Self(name))
@@ -34,25 +34,25 @@ impl std::fmt::Debug for ObjectName {
     }
 }
 
-/// Why bytes cannot be kept or given back.
+/// An error in storing or reading an object.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ObjectError {
     /// There is no such object.
-    #[error("the bytes of an image are missing")]
+    #[error("the image file is missing")]
     Missing,
     /// No space is left.
     #[error("there is no space left for images")]
     NoSpace,
-    /// It is not what was written.
-    #[error("the bytes of an image are damaged")]
+    /// The content differs from what was written.
+    #[error("the image file is corrupt")]
     Damaged,
-    /// The place cannot be used now.
-    #[error("images cannot be kept or read now: {0}")]
+    /// The storage location is currently unavailable.
+    #[error("image storage is unavailable: {0}")]
     Failed(String),
 }
 
 impl ObjectError {
-    /// The stable code.
+    /// Returns the stable error code.
     #[must_use]
     pub const fn code(&self) -> ErrorCode {
         match self {
@@ -63,22 +63,23 @@ impl ObjectError {
     }
 }
 
-/// The result of an operation, later.
+/// The future returned by a storage operation.
 pub type ObjectFuture<'a, T> = BoxFuture<'a, Result<T, ObjectError>>;
 
-/// A place for objects.
+/// A storage backend for objects.
 pub trait Objects: Send + Sync + 'static {
-    /// Keeps an object; it is durable when this ends. It replaces one with the same name, which
-    /// differs only if it is corrupt.
+    /// Stores an object, which is durable when the future completes. Replaces any object with the
+    /// same name, which can differ only if it is corrupt.
     fn put(&self, name: ObjectName, bytes: Bytes) -> ObjectFuture<'_, ()>;
 
-    /// A range of an object; less where it is shorter.
+    /// Reads a byte range of an object. Returns fewer bytes if the object ends before the range
+    /// does.
     fn get(&self, name: ObjectName, range: Range<u64>) -> ObjectFuture<'_, Bytes>;
 
-    /// Removes an object. One that is not there is fine.
+    /// Removes an object. Succeeds if the object does not exist.
     fn delete(&self, name: ObjectName) -> ObjectFuture<'_, ()>;
 
-    /// The names of all objects that are completely written.
+    /// Lists the names of all completely written objects.
     fn list(&self) -> ObjectFuture<'_, Vec<ObjectName>> {
         Box::pin(async { Err(ObjectError::Failed("this location cannot be listed".to_owned())) })
     }

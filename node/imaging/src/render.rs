@@ -1,13 +1,14 @@
-//! Pixels: frames as they are stored, decoded samples, and pictures for people without a viewer.
-//! What cannot be decoded for certain is refused: a wrong picture harms a person.
+//! Pixel data: stored frames, decoded samples, and rendered images for users without a DICOM
+//! viewer. Data that cannot be decoded with certainty is rejected, because an incorrect image can
+//! harm a patient.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `form` | how the pixels of an object are laid out |
-//! | `frames` | finds the bytes of a frame |
-//! | `samples`, `codecs` | from these bytes to numbers |
-//! | `gray`, `colours` | from numbers to what eyes see |
-//! | `picture`, `scale`, `png`, `jpeg` | a picture in a size and a format |
+//! | `form` | the pixel layout of an instance |
+//! | `frames` | locates the bytes of a frame |
+//! | `samples`, `codecs` | decode frame bytes to sample values |
+//! | `gray`, `colours` | convert sample values to display values |
+//! | `picture`, `scale`, `png`, `jpeg` | produce an image of a given size and format |
 
 mod codecs;
 mod colours;
@@ -21,28 +22,28 @@ mod png;
 mod samples;
 mod scale;
 
-pub use form::{Photometric, PixelForm};
+pub use form::{Photometric, PixelLayout};
 pub use frames::{StoredFrames, is_packed};
 pub use gray::{Window, WindowShape};
-pub use picture::{Picture, PictureRequest, picture};
+pub use picture::{RenderRequest, RenderedImage, render_image};
 pub use samples::{Samples, decode};
 
-/// Why there is no picture.
+/// An error in rendering an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RenderError {
-    /// The object has no pixels.
+    /// The instance has no pixel data.
     #[error("the object has no pixels")]
     NoPixels,
-    /// The object has fewer frames.
+    /// The requested frame does not exist.
     #[error("the object has no such frame")]
     NoFrame,
-    /// Nobody here can decode it.
-    #[error("the pixels cannot be decoded here: {0}")]
+    /// The encoding is not supported.
+    #[error("unsupported pixel data: {0}")]
     Unsupported(&'static str),
-    /// The pixels are not what the object says.
-    #[error("the pixels are damaged: {0}")]
+    /// The pixel data does not match the attributes of the instance.
+    #[error("corrupt pixel data: {0}")]
     Damaged(&'static str),
 }
 
-/// What rendering gives.
-pub type Rendered<T> = Result<T, RenderError>;
+/// The result of a rendering operation.
+pub type RenderResult<T> = Result<T, RenderError>;

@@ -1,34 +1,35 @@
 //! Reconciliation: compares the index with the files and with the ImagingStudy resources.
 //!
-//! A file without an index row is no difference: an erasure leaves the files of its patient behind,
-//! without the keys that open them.
+//! A file without an index row is not reported as a difference, because erasing a patient leaves
+//! the files behind without their decryption keys.
 
-use node_ingest::error::ApiError;
-use node_ingest::resources;
+use node_gateway::error::ApiError;
+use node_repository::resources;
 use schema_dicom::{RejectionTitle, StoredFile};
 
-use crate::archive::{Archive, IMAGING_STUDY, failed, summarize};
+use crate::archive::studies::{internal_caller, resource_matches_index};
+use crate::archive::{Archive, IMAGING_STUDY, object_api_error, summarize};
 use crate::index::{self, IndexedFile, Scan};
 use crate::objects::ObjectError;
-use crate::studies::{internal_caller, lists};
 
-/// What differs.
+/// The kind of a difference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DifferenceKind {
     /// An instance has no file. Repaired by sending it again or restoring the file.
     Missing,
-    /// The file of an instance is not what was written. Repaired like a missing one.
+    /// The file of an instance is corrupt. Repaired like a missing file.
     Corrupt,
-    /// The ImagingStudy is absent, or lists other instances than the index.
+    /// The ImagingStudy is absent, or its instances differ from those in the index.
     ResourceDiffers,
-    /// Index rows are encrypted with the key of another patient than the ImagingStudy's.
+    /// Index rows are encrypted with the key of a patient other than the subject of the
+    /// ImagingStudy.
     Misfiled,
     /// A stored rejection note has not taken effect, for example one from an earlier release.
     RejectionNotApplied,
 }
 
 impl DifferenceKind {
-    /// A stable name.
+    /// Returns the stable name of the kind.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -41,16 +42,16 @@ impl DifferenceKind {
     }
 }
 
-/// One difference.
+/// A difference found by reconciliation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
-    /// What differs.
+    /// The kind of difference.
     pub kind: DifferenceKind,
-    /// The name of the file; for a difference of a study, as `study`.
+    /// The name of the file. For a study-level difference, the same as `study`.
     pub object: String,
     /// `ImagingStudy/ID`.
     pub study: String,
-    /// SOP Instance UID; empty for a difference of a study.
+    /// SOP Instance UID; empty for a study-level difference.
     pub instance: String,
     /// Whether it was repaired.
     pub is_repaired: bool,
@@ -62,7 +63,7 @@ impl Archive {
     /// checked. The caller is responsible for the access check.
     ///
     /// # Errors
-    /// When the store or the image location cannot be read.
+    /// Fails if the store or the image location cannot be read.
     pub async fn verify(
         &self,
         repair: bool,
@@ -110,7 +111,8 @@ impl Archive {
             }
             None => return Ok(None),
         };
-        // The instance may have been replaced, applied or erased since its page was read.
+        // Read the index again: since the scan read this row, the instance may have been replaced
+        // or erased. If it is a rejection note, it may have been applied.
         let snapshot = self.gateway.runtime.snapshot().await?;
         let now = index::instance_in_study(&*snapshot, tenant, at).await?;
         let is_note = kind == DifferenceKind::RejectionNotApplied;
@@ -125,14 +127,17 @@ impl Archive {
         }
         let mut is_repaired = false;
         if is_note && repair {
-            let file = self.open(record, 0..record.length).await.map_err(|error| failed(&error))?;
+            let file = self
+                .open(record, 0..record.length)
+                .await
+                .map_err(|error| object_api_error(&error))?;
             // A note that would be quarantined today is reported as not repaired.
             if let Ok(StoredFile { rejection: Some(note), .. }) = StoredFile::read(&file) {
-                match self.check_note(&internal_caller(), &study, (&at.instance, &note)).await {
+                match self.check_note(&internal_caller(), &study, &at.instance, &note).await {
                     Err(error) if error.concerns_content() => {}
                     checked => {
                         checked?;
-                        self.apply_note(&internal_caller(), &study, (at, &note)).await?;
+                        self.apply_note(&internal_caller(), &study, at, &note).await?;
                         is_repaired = true;
                     }
                 }
@@ -154,7 +159,7 @@ impl Archive {
     ) -> Result<Option<(DifferenceKind, String)>, ApiError> {
         let (snapshot, tenant) = (self.gateway.runtime.snapshot().await?, &self.gateway.tenant);
         let Some(study) = self.study(&*snapshot, uid).await? else { return Ok(None) };
-        let summary = summarize(&*snapshot, tenant, (uid, &study.record)).await?;
+        let summary = summarize(&*snapshot, tenant, uid, &study.record).await?;
         let reference = format!("{IMAGING_STUDY}/{}", study.record.resource);
         if summary.owners.iter().chain([&study.row_owner]).any(|one| *one != study.patient) {
             return Ok(Some((DifferenceKind::Misfiled, reference)));
@@ -163,9 +168,14 @@ impl Archive {
         if study.is_retracted || since.is_some_and(|since| !self.is_overdue(since)) {
             return Ok(None);
         }
-        let name = (IMAGING_STUDY, study.record.resource.as_str());
-        let resource = resources::anywhere(&self.gateway, &*snapshot, name).await?;
-        let differs = !lists(resource.as_ref(), &summary.study);
+        let resource = resources::current_by_id(
+            &self.gateway,
+            &*snapshot,
+            IMAGING_STUDY,
+            study.record.resource.as_str(),
+        )
+        .await?;
+        let differs = !resource_matches_index(resource.as_ref(), &summary.study);
         Ok(differs.then_some((DifferenceKind::ResourceDiffers, reference)))
     }
 }

@@ -1,65 +1,65 @@
-//! DICOMweb (PS3.18) under `/dicom-web`: images stored, found and shown over HTTP. Callers are let
-//! in, judged and recorded as everywhere else.
+//! DICOMweb (PS3.18) under `/dicom-web`: stores, searches and retrieves images over HTTP. Requests
+//! are authenticated, authorised and audited as in the rest of the API.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `store` | STOW-RS: takes objects |
-//! | `search` | QIDO-RS: finds studies, series and objects |
-//! | `retrieve`, `frames`, `pictures` | WADO-RS: objects, what is said in them, pixels, previews |
+//! | `store` | STOW-RS: stores instances |
+//! | `search` | QIDO-RS: searches for studies, series and instances |
+//! | `retrieve`, `frames`, `pictures` | WADO-RS: instances, metadata, frames, rendered images |
 //! | `reject` | DELETE, and listing and restoring what was deleted or rejected |
-//! | `by_uri` | WADO-URI: the older form of the same |
-//! | `accept`, `multipart`, `answer` | what clients want, and the form that they get it in |
-//! | `files`, `turns` | files that are kept open, and work on their pixels |
-//! | `looks` | a study that a viewer has open is one access |
+//! | `by_uri` | WADO-URI: the older retrieval interface |
+//! | `accept`, `multipart`, `responses`, `partial` | content negotiation and message bodies |
+//! | `files`, `decode_pool` | file cache and concurrency limit for pixel decoding |
+//! | `open_studies` | audits a viewer's requests for one study as a single access |
 
 mod accept;
-mod answer;
 mod by_uri;
+mod decode_pool;
 mod files;
 mod frames;
 pub mod limits;
-mod looks;
 mod multipart;
+mod open_studies;
 mod partial;
 mod pictures;
 mod reject;
+mod responses;
 mod retrieve;
 mod search;
 mod store;
-mod turns;
 
 use std::sync::Arc;
 
 use axum::response::Response;
 use axum::routing::{delete, get, post};
+use decode_pool::DecodePool;
 use files::OpenFiles;
 use limits::{BUDGET_UNIT_BYTES, STORED_BYTES_IN_FLIGHT_MAX};
-use looks::OpenStudies;
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Gateway;
-use node_ingest::http::{MorePaths, OwnUrl, RouteTable, Routes};
+use node_gateway::context::Gateway;
+use node_gateway::error::ApiError;
+use node_rest::{ExtraRoutes, OwnUrl, RouteTable, Routes};
+use open_studies::OpenStudies;
 use schema_types::error_code::ErrorCode;
 use tokio::sync::Semaphore;
-use turns::Turns;
 
 use crate::archive::Archive;
 
-/// Shared by all handlers of an organisation.
+/// State shared by all DICOMweb handlers of a tenant.
 pub(crate) struct Web {
     archive: Archive,
     own_url: OwnUrl,
     looks: Arc<OpenStudies>,
     files: Arc<OpenFiles>,
-    turns: Turns,
-    /// Bytes of objects that are on their way in (LIM-1).
+    turns: DecodePool,
+    /// Memory budget for instances that are being uploaded (LIM-1).
     room: Arc<Semaphore>,
 }
 
-/// The paths of DICOMweb over an archive, for the router of a node.
+/// Returns the DICOMweb routes for an archive, to be added to a node's router.
 #[must_use]
-pub fn paths(archive: Archive) -> MorePaths {
+pub fn paths(archive: Archive) -> ExtraRoutes {
     let (looks, files) = (Arc::<OpenStudies>::default(), Arc::<OpenFiles>::default());
-    let turns = Turns::new(archive.gateway().offload);
+    let turns = DecodePool::new(archive.gateway().offload);
     let room = Arc::new(Semaphore::new(STORED_BYTES_IN_FLIGHT_MAX / BUDGET_UNIT_BYTES));
     Arc::new(move |gateway: &Gateway, own_url: OwnUrl| {
         routes().with_state(Arc::new(Web {
@@ -73,7 +73,7 @@ pub fn paths(archive: Archive) -> MorePaths {
     })
 }
 
-/// The routes of DICOMweb.
+/// Returns the table of DICOMweb routes.
 #[must_use]
 pub fn route_table() -> RouteTable {
     routes().into_table()
@@ -112,6 +112,6 @@ fn routes() -> Routes<Arc<Web>> {
 }
 
 fn unknown_method() -> Response {
-    let reason = "this path does not take the method";
+    let reason = "this method is not allowed for this path";
     ApiError::new(ErrorCode::BadRequest, reason).with_status(405).into_json()
 }

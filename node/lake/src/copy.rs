@@ -1,105 +1,37 @@
-//! A copy of the lake in a bucket, for engines elsewhere. What is written and removed in the folder
-//! is noted there and done again in the bucket in the same order, so that the copy is always what
-//! the lake was a moment ago: data before the log that names them, erasures too. After a start,
-//! both are compared once.
+//! Replication of the data lake to an S3 bucket, for external query engines. Writes and removals in
+//! the lake folder are queued and replayed in the bucket in the same order, so the copy always
+//! equals a recent state of the lake. Data files arrive before the log entries that refer to them,
+//! and erasures are replicated too. After startup, folder and bucket are compared once.
 //!
-//! One lake has one copy: a mark says whose it is, and a commit is never written over another.
+//! A bucket location holds the copy of a single lake: a marker file identifies the lake, and commit
+//! files are never overwritten.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use node_bucket::{Bucket, BucketError, Written};
-use node_env::{DiskError, Offload};
+use node_bucket::{Bucket, BucketError, PutOutcome};
+use schema_env::{DiskError, Offload};
 use schema_types::error_code::ErrorCode;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
+use crate::changes::{Change, Changes};
 use crate::delta::read_state;
 use crate::error::LakeError;
 use crate::files::Files;
-use crate::limits::{COPY_CHANGES_MAX, COPY_RETRY_SECONDS, REPLACED_BYTES_MAX};
+use crate::limits::COPY_RETRY_SECONDS;
 use crate::tables;
 
-/// Where the bucket says whose copy it has.
-const MARK: &str = "copy.json";
+/// The marker file that identifies which lake the bucket holds.
+const OWNER_MARKER_FILE: &str = "copy.json";
 const LOG: &str = "_delta_log";
 const LAST_CHECKPOINT: &str = "_last_checkpoint";
-/// The folder whose tables say which versions of the others agree.
+/// The folder of the tables that record which versions of the other tables are consistent.
 const ABOUT: &str = "about";
 
-/// What happened to a file of the lake.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Change {
-    /// It was written. What is small may be replaced later, and is here as it was.
-    Written(String, Option<Bytes>),
-    Removed(String),
-}
-
-/// What is still to be done in the bucket.
-#[derive(Debug, Default)]
-struct Owed {
-    changes: VecDeque<Change>,
-    /// Folders of tables that are open. Each is compared as a whole before its changes count.
-    tables: BTreeSet<String>,
-    /// There were too many: all tables have to be compared.
-    is_lost: bool,
-}
-
-/// Notes what happens in the folder of a lake.
-#[derive(Debug)]
-pub struct Changes {
-    root: PathBuf,
-    owed: Mutex<Owed>,
-    news: Notify,
-}
-
-impl Changes {
-    fn owed(&self) -> MutexGuard<'_, Owed> {
-        self.owed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn note(&self, path: &Path, change: impl FnOnce(String) -> Change) {
-        let name = path.strip_prefix(&self.root).ok().and_then(Path::to_str);
-        let Some(name) = name.filter(|name| is_of_table(name)) else { return };
-        let mut owed = self.owed();
-        if owed.changes.len() >= COPY_CHANGES_MAX {
-            owed.changes.clear();
-            owed.is_lost = true;
-        }
-        owed.changes.push_back(change(name.to_owned()));
-        drop(owed);
-        self.news.notify_one();
-    }
-
-    /// A folder is that of a table, which is written from now on.
-    pub(crate) fn opened(&self, path: &Path) {
-        if let Some(folder) = path.strip_prefix(&self.root).ok().and_then(Path::to_str) {
-            self.owed().tables.insert(folder.to_owned());
-            self.news.notify_one();
-        }
-    }
-
-    /// A file was written whole.
-    pub(crate) fn written(&self, path: &Path, bytes: &[u8]) {
-        let small = (bytes.len() <= REPLACED_BYTES_MAX).then(|| Bytes::copy_from_slice(bytes));
-        self.note(path, |name| Change::Written(name, small));
-    }
-
-    /// A file was removed.
-    pub(crate) fn removed(&self, path: &Path) {
-        self.note(path, Change::Removed);
-    }
-}
-
-/// Whether outside engines read a file. The others are the node's own notes.
-fn is_of_table(name: &str) -> bool {
-    name.ends_with(".parquet") || name.contains("/_delta_log/")
-}
-
-/// Why the copy is not what the lake is.
+/// An error while replicating the lake.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
     /// The bucket cannot be used.
@@ -108,22 +40,22 @@ pub enum CopyError {
     /// The lake cannot be read.
     #[error(transparent)]
     Lake(#[from] LakeError),
-    /// The bucket has something else.
+    /// The bucket contains something other than this lake.
     #[error(
-        "the bucket has the lake of another node, or an earlier one of this node: empty it, or \
-         name another prefix"
+        "the bucket contains the lake of another node, or an earlier lake of this node: empty it, \
+         or use another prefix"
     )]
     Foreign,
-    /// What is deleted would stay.
+    /// The bucket has versioning enabled, so deleted files would be retained.
     #[error(
-        "the bucket keeps former versions, which erasures do not reach: switch its versioning off \
-         and remove them"
+        "the bucket keeps former versions of objects, which erasure cannot remove: disable \
+         versioning and delete those versions"
     )]
     KeepsFormer,
 }
 
 impl CopyError {
-    /// The stable code.
+    /// Returns the stable error code.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {
@@ -140,22 +72,23 @@ impl From<DiskError> for CopyError {
     }
 }
 
-/// Whose copy a bucket has.
+/// Content of the marker file, which identifies the replicated lake.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Mark {
-    /// The id of the lake's table of versions, which no other lake has.
+struct OwnerMarker {
+    /// The id of the lake's snapshot table, which is unique to the lake.
     lake: String,
 }
 
-/// A table as it lies in its folder. Its data were looked at after its log, so that they are there.
+/// The files in a table's folder. Data files are listed after the log, so that every file the log
+/// refers to is included.
 #[derive(Debug)]
-struct Listed {
+struct TableListing {
     last_checkpoint: Option<Vec<u8>>,
     log: Vec<String>,
     data: Vec<String>,
 }
 
-/// Brings the bucket to where the lake is.
+/// Keeps the bucket in sync with the lake.
 #[derive(Debug)]
 pub struct Copier {
     files: Files,
@@ -166,16 +99,18 @@ pub struct Copier {
 }
 
 impl Copier {
-    /// What copies a lake, and its folder, of which it is told what happens there.
+    /// Creates the copier. Also returns a handle to the lake folder that reports changes to the
+    /// copier.
     #[must_use]
     pub fn new(files: Files, bucket: Bucket, offload: Offload) -> (Self, Files) {
         let (owed, news) = (Mutex::default(), Notify::new());
         let changes = Arc::new(Changes { root: files.path().to_owned(), owed, news });
-        let watched = files.clone().watched(Arc::clone(&changes));
+        let watched = files.clone().with_change_queue(Arc::clone(&changes));
         (Self { files, bucket, changes, offload, compared: BTreeSet::new() }, watched)
     }
 
-    /// Copies until the node stops. What is owed then is found after the next start.
+    /// Replicates until the node stops. Changes still pending then are found by the comparison
+    /// after the next start.
     pub async fn run(mut self, stopped: impl Future<Output = ()>) {
         tokio::pin!(stopped);
         loop {
@@ -184,7 +119,8 @@ impl Copier {
                 () = &mut stopped => return,
             };
             let (code, place) = (failed.code(), self.bucket.place());
-            tracing::warn!(%code, error = %failed, %place, "the copy of the lake waits");
+            tracing::warn!(%code, error = %failed, %place, "lake replication failed and will be \
+                retried");
             let pause = Duration::from_secs(COPY_RETRY_SECONDS);
             if tokio::time::timeout(pause, &mut stopped).await.is_ok() {
                 return;
@@ -192,56 +128,60 @@ impl Copier {
         }
     }
 
-    /// Copies for as long as all goes well.
+    /// Replicates until an error occurs, and returns that error.
     async fn copy(&mut self) -> CopyError {
         loop {
-            if let Err(error) = self.settle().await {
+            if let Err(error) = self.sync_pending().await {
                 return error;
             }
             self.changes.news.notified().await;
         }
     }
 
-    /// Copies all that has happened until now.
+    /// Applies all changes recorded so far to the bucket.
     ///
     /// # Errors
-    /// [`CopyError`]; nothing is forgotten then.
-    pub async fn settle(&mut self) -> Result<(), CopyError> {
+    /// Returns [`CopyError`] on failure. Pending changes stay queued.
+    pub async fn sync_pending(&mut self) -> Result<(), CopyError> {
         loop {
-            let tables = self.uncompared();
+            let tables = self.uncompared_tables();
             if !tables.is_empty() {
                 let snapshots = tables::lake_snapshot().folder();
-                // It is opened last: all are known then.
+                // The snapshot table is opened last, so wait for it: only then are all tables
+                // registered.
                 if !tables.contains(&snapshots) && !self.compared.contains(&snapshots) {
                     return Ok(());
                 }
                 self.compare(&tables).await?;
                 self.compared.extend(tables);
             }
-            let Some(change) = self.changes.owed().changes.front().cloned() else { return Ok(()) };
+            let Some(change) = self.changes.lock_pending().changes.front().cloned() else {
+                return Ok(());
+            };
             match &change {
                 Change::Written(name, Some(bytes)) => self.put(name, bytes.clone()).await?,
                 Change::Written(name, None) => self.send(name).await?,
                 Change::Removed(name) => self.bucket.delete(name).await?,
             }
-            let mut owed = self.changes.owed();
-            // Unless it was among those that were too many.
+            let mut owed = self.changes.lock_pending();
+            // The change may already have been dropped by a queue overflow.
             if owed.changes.front() == Some(&change) {
                 owed.changes.pop_front();
             }
         }
     }
 
-    /// Tables of which it is not known how far the copy is.
-    fn uncompared(&mut self) -> BTreeSet<String> {
-        let mut owed = self.changes.owed();
+    /// Returns the tables that have not yet been compared with the bucket.
+    fn uncompared_tables(&mut self) -> BTreeSet<String> {
+        let mut owed = self.changes.lock_pending();
         if std::mem::take(&mut owed.is_lost) {
             self.compared.clear();
         }
         owed.tables.difference(&self.compared).cloned().collect()
     }
 
-    /// Copies a file as it is now. One that is gone has its removal among the changes.
+    /// Uploads the current content of a file. A missing file is skipped, because its removal is
+    /// already queued.
     async fn send(&self, name: &str) -> Result<(), CopyError> {
         let (files, path) = (self.files.clone(), name.to_owned());
         let read = self.offload.run(move || files.get(&path)).await;
@@ -254,9 +194,10 @@ impl Copier {
 
     async fn put(&self, name: &str, bytes: Bytes) -> Result<(), CopyError> {
         let is_commit = name.contains("/_delta_log/") && name.ends_with(".json");
-        let Written { keeps_former } = if is_commit {
+        let PutOutcome { keeps_former } = if is_commit {
             match self.bucket.put_new(name, bytes.clone()).await {
-                // It was written before, or by somebody else.
+                // The commit already exists: either from an earlier attempt, or from another
+                // writer.
                 Err(BucketError::Exists) if self.bucket.get(name).await? == bytes => return Ok(()),
                 Err(BucketError::Exists) => return Err(CopyError::Foreign),
                 written => written?,
@@ -267,27 +208,29 @@ impl Copier {
         if keeps_former { Err(CopyError::KeepsFormer) } else { Ok(()) }
     }
 
-    /// Sees to it that the bucket has this lake and no other.
-    async fn own(&self, is_empty: bool) -> Result<(), CopyError> {
+    /// Verifies that the bucket belongs to this lake, and claims the bucket if it is empty.
+    async fn claim_bucket(&self, is_empty: bool) -> Result<(), CopyError> {
         let snapshots = self.files.within(&tables::lake_snapshot().folder());
         let state = self.offload.run(move || read_state(&snapshots, None)).await;
         let state = state.map_err(|_| LakeError::Unfinished)??;
-        let own = Mark { lake: state.ok_or(LakeError::Unfinished)?.meta.id };
-        match self.bucket.get(MARK).await {
+        let own = OwnerMarker { lake: state.ok_or(LakeError::Unfinished)?.meta.id };
+        match self.bucket.get(OWNER_MARKER_FILE).await {
             Ok(mark) => {
-                let is_own = serde_json::from_slice::<Mark>(&mark).is_ok_and(|mark| mark == own);
+                let is_own =
+                    serde_json::from_slice::<OwnerMarker>(&mark).is_ok_and(|mark| mark == own);
                 if is_own { Ok(()) } else { Err(CopyError::Foreign) }
             }
             Err(BucketError::Missing) if is_empty => {
                 let mark = serde_json::to_vec(&own);
                 let mark = mark.map_err(|error| LakeError::Rows(error.to_string()))?;
-                match self.bucket.put_new(MARK, Bytes::from(mark)).await {
-                    Ok(Written { keeps_former: false }) => Ok(()),
-                    Ok(Written { keeps_former: true }) => {
-                        self.bucket.delete(MARK).await?;
+                match self.bucket.put_new(OWNER_MARKER_FILE, Bytes::from(mark)).await {
+                    Ok(PutOutcome { keeps_former: false }) => Ok(()),
+                    Ok(PutOutcome { keeps_former: true }) => {
+                        self.bucket.delete(OWNER_MARKER_FILE).await?;
                         Err(CopyError::KeepsFormer)
                     }
-                    // Another node was faster, or this one: that is seen with the next try.
+                    // Another node, or an earlier attempt of this one, wrote the marker first. The
+                    // next attempt determines which.
                     Err(error) => Err(error.into()),
                 }
             }
@@ -296,12 +239,12 @@ impl Copier {
         }
     }
 
-    /// Compares tables with what the bucket has of them, and copies the difference.
+    /// Compares the tables with their copies in the bucket, and applies the differences.
     async fn compare(&self, tables: &BTreeSet<String>) -> Result<(), CopyError> {
         let there = self.bucket.list_all().await?;
         let there: BTreeSet<String> = there.into_iter().map(|entry| entry.name).collect();
-        self.own(there.iter().all(|name| name == MARK)).await?;
-        // The tables that speak of the others come last.
+        self.claim_bucket(there.iter().all(|name| name == OWNER_MARKER_FILE)).await?;
+        // Copy the metadata tables last, because they refer to the others.
         let (about, others): (Vec<_>, Vec<_>) =
             tables.iter().partition(|folder| folder.starts_with(ABOUT));
         for folder in others.into_iter().chain(about) {
@@ -314,13 +257,18 @@ impl Copier {
 
     async fn compare_table(&self, folder: &str, there: BTreeSet<String>) -> Result<(), CopyError> {
         let (files, table, known) = (self.files.clone(), folder.to_owned(), there.clone());
-        let here = self.offload.run(move || listed(&files, &table, &known)).await;
-        let Listed { last_checkpoint, log, data } = here.map_err(|_| LakeError::Unfinished)??;
+        let here = self.offload.run(move || list_table_files(&files, &table, &known)).await;
+        let TableListing { last_checkpoint, log, data } =
+            here.map_err(|_| LakeError::Unfinished)??;
         let commits = format!("{folder}/{LOG}/");
-        let newest = there.iter().filter_map(|name| commit(name.strip_prefix(&commits)?)).max();
+        let newest = there
+            .iter()
+            .filter_map(|name| parse_commit_version(name.strip_prefix(&commits)?))
+            .max();
         for name in &data {
-            // A batch that was begun twice wrote some of the newer ones twice.
-            let is_settled = written_for(name) <= newest && there.contains(name);
+            // A restarted batch may have rewritten data files that are newer than the last
+            // replicated commit, so upload those again even if the bucket has them.
+            let is_settled = parse_data_file_version(name) <= newest && there.contains(name);
             if !is_settled {
                 self.send(name).await?;
             }
@@ -340,19 +288,23 @@ impl Copier {
     }
 }
 
-/// The version of a commit, by its name.
-fn commit(name: &str) -> Option<u64> {
+/// Parses the version from the name of a commit file.
+fn parse_commit_version(name: &str) -> Option<u64> {
     name.strip_suffix(".json")?.parse().ok()
 }
 
-/// The version that a file was written for, by its name.
-fn written_for(name: &str) -> Option<u64> {
+/// Parses a data file's name and returns the table version for which the file was written.
+fn parse_data_file_version(name: &str) -> Option<u64> {
     let (_, name) = name.rsplit_once("/part-")?;
     name.split('-').next()?.parse().ok()
 }
 
-/// What lies in the folder of a table; `there`: what the bucket has of it.
-fn listed(files: &Files, table: &str, there: &BTreeSet<String>) -> Result<Listed, LakeError> {
+/// Lists the files in a table's folder. `there` is the set of the table's files in the bucket.
+fn list_table_files(
+    files: &Files,
+    table: &str,
+    there: &BTreeSet<String>,
+) -> Result<TableListing, LakeError> {
     let last_checkpoint = files.get(&format!("{table}/{LOG}/{LAST_CHECKPOINT}"))?;
     let commits = files.list(&format!("{table}/{LOG}"))?.into_iter();
     let commits = commits.filter(|name| is_finished(name) && name != LAST_CHECKPOINT);
@@ -367,10 +319,10 @@ fn listed(files: &Files, table: &str, there: &BTreeSet<String>) -> Result<Listed
         let names = files.list(&folder)?.into_iter().filter(|name| is_finished(name));
         data.extend(names.map(|name| format!("{folder}/{name}")));
     }
-    Ok(Listed { last_checkpoint, log, data })
+    Ok(TableListing { last_checkpoint, log, data })
 }
 
-/// Files are written under another name first.
+/// Returns `false` for the temporary name that a file has while it is being written.
 fn is_finished(name: &str) -> bool {
     !name.ends_with(".new")
 }

@@ -1,5 +1,6 @@
-//! The log of one table, as Delta Lake defines it: one JSON file for each commit, which names the
-//! files that belong to the table from then on. Every engine reads it without asking the node.
+//! The Delta Lake transaction log of a table: one JSON file per commit, which lists the files added
+//! to and removed from the table. Query engines read it without contacting the node. See
+//! <https://github.com/delta-io/delta/blob/master/PROTOCOL.md>.
 
 pub mod action;
 mod checkpoint;
@@ -12,13 +13,9 @@ use self::action::{Action, Add, CommitInfo, FileFormat, MetaData, Protocol, Remo
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::limits::COMMITS_TO_CHECKPOINT;
-use crate::privacy::PROPERTY;
+use crate::protection::{PROPERTY, Protection};
 use crate::shape::Shape;
 
-/// The column of tables with a folder for each day.
-pub const DAY: &str = "day";
-/// The same of tables with a folder for each month.
-pub const MONTH: &str = "month";
 /// The writer's name in the log.
 const WRITER: &str = "medulla";
 const LOG: &str = "_delta_log";
@@ -33,38 +30,38 @@ fn checkpoint_name(version: u64) -> String {
     format!("{LOG}/{version:020}.checkpoint.parquet")
 }
 
-/// The lines of a commit.
+/// Parses the actions of a commit file, one per line.
 fn actions(table: &str, lines: &[u8]) -> Result<Vec<Action>, LakeError> {
     let lines = lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
     let read =
-        |line| serde_json::from_slice(line).map_err(|error| LakeError::damaged(table, error));
+        |line| serde_json::from_slice(line).map_err(|error| LakeError::corrupt(table, error));
     lines.map(read).collect()
 }
 
-/// Where the newest checkpoint is.
+/// Content of `_last_checkpoint`, which points to the latest checkpoint.
 #[derive(Debug, Serialize, Deserialize)]
 struct LastCheckpoint {
     version: u64,
     size: usize,
 }
 
-/// What a table is made of at a version.
+/// The state of a table at one version.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TableState {
-    /// The version.
+    /// The table version.
     pub version: u64,
-    /// The columns.
+    /// The table metadata, including the schema.
     pub meta: MetaData,
-    /// The files by place.
+    /// The current data files, by path.
     pub files: BTreeMap<String, Add>,
-    /// Files that earlier versions had and that are still there.
+    /// Files that were removed from the table but are still on disk.
     pub removed: BTreeMap<String, Remove>,
-    /// How far each writer is.
+    /// The latest transaction of each writer.
     pub transactions: BTreeMap<String, Transaction>,
 }
 
 impl TableState {
-    fn take(&mut self, version: u64, actions: Vec<Action>) {
+    fn apply_actions(&mut self, version: u64, actions: Vec<Action>) {
         self.version = version;
         for action in actions {
             match action {
@@ -91,24 +88,24 @@ impl TableState {
         head.into_iter().chain(transactions).chain(files).chain(removed).collect()
     }
 
-    /// The last batch that was written.
+    /// Returns the number of the last batch written.
     #[must_use]
     pub fn batch(&self) -> Option<i64> {
         self.transactions.get(WRITER).map(|txn| txn.version)
     }
 
-    /// How many rows it has.
+    /// Returns the number of rows in the table.
     #[must_use]
     pub fn rows(&self) -> u64 {
         self.files.values().map(Add::rows).sum()
     }
 }
 
-/// The state of a table as its log tells it; `None`: there is no table. At a version, or the
-/// newest.
+/// Reads the state of a table from its log, at `version` or else at the latest version. Returns
+/// `None` if the table does not exist.
 ///
 /// # Errors
-/// [`LakeError::NoVersion`] for a version that is gone or not there yet.
+/// Returns [`LakeError::NoVersion`] if the version has expired or does not exist yet.
 pub fn read_state(files: &Files, version: Option<u64>) -> Result<Option<TableState>, LakeError> {
     let table = files.path().display().to_string();
     let mut state = TableState::default();
@@ -125,13 +122,13 @@ pub fn read_state(files: &Files, version: Option<u64>) -> Result<Option<TableSta
     };
     if let Some(newest) = newest {
         let bytes = files.get(&checkpoint_name(newest))?;
-        let bytes = bytes.ok_or_else(|| LakeError::damaged(&table, "a checkpoint is missing"))?;
-        state.take(newest, checkpoint::read(&table, bytes)?);
+        let bytes = bytes.ok_or_else(|| LakeError::corrupt(&table, "a checkpoint is missing"))?;
+        state.apply_actions(newest, checkpoint::read(&table, bytes)?);
         next = newest + 1;
     }
     while version.is_none_or(|version| next <= version) {
         let Some(lines) = files.get(&commit_name(next))? else { break };
-        state.take(next, actions(&table, &lines)?);
+        state.apply_actions(next, actions(&table, &lines)?);
         next += 1;
     }
     match version {
@@ -140,7 +137,7 @@ pub fn read_state(files: &Files, version: Option<u64>) -> Result<Option<TableSta
     }
 }
 
-/// Versions that have a checkpoint, oldest first.
+/// Returns the versions that have a checkpoint, oldest first.
 fn checkpoints(files: &Files) -> Result<Vec<u64>, LakeError> {
     let names = files.list(LOG)?;
     let of = |name: &String| name.strip_suffix(".checkpoint.parquet")?.parse().ok();
@@ -152,21 +149,21 @@ fn checkpoints(files: &Files) -> Result<Vec<u64>, LakeError> {
 pub struct DeltaLog {
     files: Files,
     state: TableState,
-    /// Whether it had other columns, or none, before it was opened.
+    /// Whether opening the table created it or changed its schema.
     is_new: bool,
 }
 
 impl DeltaLog {
-    /// Opens a table, or makes it. Columns that a shape has gained since are added: older files say
-    /// nothing in them.
+    /// Opens or creates a table. Columns that were added to `shape` are added to the table, and are
+    /// null in older files.
     ///
     /// # Errors
-    /// [`LakeError`].
+    /// Returns [`LakeError`] if the log cannot be read or written.
     pub fn open(files: Files, shape: &Shape, (id, at): (&str, i64)) -> Result<Self, LakeError> {
         let schema_string = shape.delta_schema();
         let protection = (PROPERTY.to_owned(), shape.protection.label().to_owned());
         let configuration = BTreeMap::from([protection]);
-        files.opened();
+        files.register_table();
         let state = read_state(&files, None)?;
         let is_new = state.is_none();
         let mut log = Self { files, state: state.unwrap_or_default(), is_new: false };
@@ -189,45 +186,49 @@ impl DeltaLog {
             actions.insert(0, Action::Protocol(PROTOCOL));
         }
         log.is_new = true;
-        log.write(if is_new { 0 } else { log.state.version + 1 }, ("CREATE TABLE", at), actions)?;
+        log.write(if is_new { 0 } else { log.state.version + 1 }, "CREATE TABLE", at, actions)?;
         Ok(log)
     }
 
-    /// Opens a table as it is; `None` unless a node has written rows to it.
+    /// Opens a table without changing its schema. Returns `None` unless a node has written rows to
+    /// it.
     pub(crate) fn existing(files: Files) -> Result<Option<Self>, LakeError> {
         let state = read_state(&files, None)?.filter(|state| state.batch().is_some());
         Ok(state.map(|state| {
-            files.opened();
+            files.register_table();
             Self { files, state, is_new: false }
         }))
     }
 
-    /// Whether it had other columns, or none, before it was opened: what came before says nothing
-    /// in them.
+    /// Returns whether opening the table created it or changed its schema. If so, the new columns
+    /// have no values for earlier data.
     #[must_use]
     pub const fn is_new(&self) -> bool {
         self.is_new
     }
 
-    /// The table as it is.
+    /// Returns the current state of the table.
     #[must_use]
     pub const fn state(&self) -> &TableState {
         &self.state
     }
 
-    /// The folder of the table.
+    /// Returns the folder of the table.
     #[must_use]
     pub const fn files(&self) -> &Files {
         &self.files
     }
 
-    /// Commits files; `batch` names what was done, so that it is done once. Gives the version.
+    /// Commits the actions and returns the new version. `batch` is recorded in the log so that each
+    /// batch is applied only once.
     ///
     /// # Errors
-    /// [`LakeError::Disk`]; the table is then as before, or has the commit.
+    /// Returns [`LakeError::Disk`] if writing fails. The table is then either unchanged or has the
+    /// complete commit.
     pub fn commit(
         &mut self,
-        (operation, at): (&str, i64),
+        operation: &str,
+        at: i64,
         batch: Option<i64>,
         mut actions: Vec<Action>,
     ) -> Result<u64, LakeError> {
@@ -236,9 +237,9 @@ impl DeltaLog {
             Action::Txn(Transaction { app_id, version, last_updated: Some(at) })
         }));
         let version = self.state.version + 1;
-        self.write(version, (operation, at), actions)?;
+        self.write(version, operation, at, actions)?;
         if version.is_multiple_of(COMMITS_TO_CHECKPOINT) {
-            self.check_point()?;
+            self.write_checkpoint()?;
         }
         Ok(version)
     }
@@ -246,7 +247,8 @@ impl DeltaLog {
     fn write(
         &mut self,
         version: u64,
-        (operation, timestamp): (&str, i64),
+        operation: &str,
+        timestamp: i64,
         mut actions: Vec<Action>,
     ) -> Result<(), LakeError> {
         let info = CommitInfo {
@@ -263,11 +265,11 @@ impl DeltaLog {
             lines.push(b'\n');
         }
         self.files.put(&commit_name(version), &lines)?;
-        self.state.take(version, actions);
+        self.state.apply_actions(version, actions);
         Ok(())
     }
 
-    pub(crate) fn check_point(&self) -> Result<(), LakeError> {
+    pub(crate) fn write_checkpoint(&self) -> Result<(), LakeError> {
         let (version, actions) = (self.state.version, self.state.actions());
         self.files.put(&checkpoint_name(version), &checkpoint::write(&actions)?)?;
         let last = LastCheckpoint { version, size: actions.len() };
@@ -275,11 +277,13 @@ impl DeltaLog {
         Ok(self.files.put(LAST_CHECKPOINT, &last)?)
     }
 
-    /// Removes files that no version after `before_ms` needs, and the commits before that.
+    /// Deletes the data files that no version after `before_ms` needs, and the commits before that
+    /// time.
     ///
     /// # Errors
-    /// [`LakeError::Disk`]; the rest is removed the next time.
-    pub fn forget(&mut self, before_ms: i64) -> Result<(), LakeError> {
+    /// Returns [`LakeError::Disk`] on an I/O error. The remaining files are deleted by the next
+    /// call.
+    pub fn vacuum(&mut self, before_ms: i64) -> Result<(), LakeError> {
         let is_old = |remove: &&Remove| remove.deletion_timestamp < before_ms;
         let old: Vec<_> =
             self.state.removed.values().filter(is_old).map(|one| one.path.clone()).collect();
@@ -308,13 +312,22 @@ impl DeltaLog {
         Ok(())
     }
 
-    /// Removes a file at once that was taken out of the table: nobody may read it any more.
+    /// Immediately deletes a file that was removed from the table and must no longer be readable.
     ///
     /// # Errors
-    /// [`LakeError::Disk`].
+    /// Returns [`LakeError::Disk`] if the file cannot be deleted.
     pub fn destroy(&mut self, path: &str) -> Result<(), LakeError> {
         self.files.remove(path)?;
         self.state.removed.remove(path);
         Ok(())
+    }
+}
+
+impl Protection {
+    /// Returns the protection that a table declares in its log.
+    #[must_use]
+    pub fn of(state: &TableState) -> Option<Self> {
+        let label = state.meta.configuration.get(PROPERTY)?;
+        Self::ALL.into_iter().find(|one| one.label() == label)
     }
 }

@@ -6,22 +6,23 @@ use std::sync::Arc;
 
 use actors_core::ERASE;
 use actors_runtime::trail;
-use node_ingest::gateway::Gateway;
-use node_ingest::resources::RenewedSnapshot;
+use node_gateway::context::Gateway;
+use node_gateway::renewed_snapshot::RenewedSnapshot;
 use schema_types::audit::AuditOutcome;
 use schema_types::time::Timestamp;
 use tokio::sync::Mutex;
 
+use crate::cdc::{log_ends, record_row};
 use crate::error::LakeError;
 use crate::files::Files;
-use crate::harvest::{Names, log_ends, record_row};
 use crate::lake::snapshot_rows;
 use crate::limits::BATCH_RECORDS_MAX;
-use crate::position;
+use crate::pseudonyms::Pseudonymiser;
 use crate::table::{Table, TableChange};
-use crate::tables::{self, LAKE_SNAPSHOT};
+use crate::tables::LAKE_SNAPSHOT;
+use crate::{position, tables};
 
-/// The position in the audit logs up to which erasures have been applied.
+/// The file that stores the audit log position up to which erasures have been applied.
 const FILE: &str = "about/erased.json";
 const MICROS_PER_MS: i64 = 1000;
 
@@ -36,7 +37,7 @@ pub struct DormantLake {
 }
 
 impl DormantLake {
-    /// The lake in a folder.
+    /// Creates a handle for the dormant lake in `files`.
     #[must_use]
     pub fn new(gateway: Gateway, files: Files) -> Self {
         Self { gateway, files, position: Mutex::default() }
@@ -53,7 +54,7 @@ impl DormantLake {
     /// Applies every erasure that is in the audit logs.
     ///
     /// # Errors
-    /// [`LakeError`]; the next call repeats the work.
+    /// Returns [`LakeError`] on failure. The next call repeats the work.
     pub async fn catch_up(&self) -> Result<(), LakeError> {
         let mut known = self.position.lock().await;
         let mut position = match known.clone() {
@@ -63,7 +64,8 @@ impl DormantLake {
         let snapshot = RenewedSnapshot::begin(&self.gateway.runtime).await?;
         let (mut erased, mut is_worth_saving) = (Vec::new(), false);
         for (shard, end) in log_ends(&snapshot).await? {
-            // A position beyond the end belongs to a store that has since been restored.
+            // A position beyond the end of the log means that the store has since been restored to
+            // an earlier state, so start again from 0.
             let mut next = position.get(&shard).copied().filter(|at| *at <= end).unwrap_or(0);
             is_worth_saving |= next / BATCH_RECORDS_MAX != end / BATCH_RECORDS_MAX;
             while next < end {
@@ -78,9 +80,10 @@ impl DormantLake {
         }
         erased.retain(|entity| *entity.tenant() == self.gateway.tenant);
         if !erased.is_empty() {
-            let (names, now) = (Names::of(&self.gateway).await?, self.gateway.runtime.now());
+            let (names, now) =
+                (Pseudonymiser::of(&self.gateway).await?, self.gateway.runtime.now());
             let keys = erased.iter().map(|entity| names.entity(entity)).collect();
-            self.on_files(move |files| erase(files, (&names, &keys), now)).await?;
+            self.on_files(move |files| erase(files, &names, &keys, now)).await?;
         }
         if is_worth_saving || !erased.is_empty() {
             let json = serde_json::to_vec(&position);
@@ -92,8 +95,9 @@ impl DormantLake {
     }
 }
 
-/// The later of the harvester's position and that of earlier erasures. Also opens every table, so
-/// that a copy in a bucket is compared with it.
+/// Returns, for each shard, the later of two positions: that of the lake writer and the saved
+/// erasure position. Also opens every table, which makes replication compare the table with its
+/// copy in the bucket.
 fn read_position(files: &Files) -> Result<Position, LakeError> {
     Table::all_in(files, &[])?;
     let mut position = position::read(files)?.unwrap_or_default().0.from;
@@ -108,7 +112,8 @@ fn read_position(files: &Files) -> Result<Position, LakeError> {
 /// Removes patients from every table, and publishes the last version again without them.
 fn erase(
     files: &Files,
-    (names, patients): (&Names, &BTreeSet<Arc<str>>),
+    names: &Pseudonymiser,
+    patients: &BTreeSet<Arc<str>>,
     now: Timestamp,
 ) -> Result<(), LakeError> {
     let at = now.unix_micros() / MICROS_PER_MS;
@@ -125,7 +130,8 @@ fn erase(
         if !status.is_partial && snapshots.state().batch() == Some(plan.number) {
             snapshots.shape = tables::lake_snapshot();
             let mut rows = snapshot_rows(tables.iter(), &plan, now);
-            // These supplement the rows of the batch: the later version of a table counts.
+            // Negate the keys, so that these rows are added to the batch's snapshot rows instead of
+            // replacing them. Readers use the later version of each table.
             rows.iter_mut().for_each(|row| row.key = -row.key);
             snapshots.amend(TableChange { rows, ..TableChange::default() }, at)?;
         }

@@ -1,44 +1,44 @@
-//! Why the lake cannot be written or read.
+//! Errors from reading and writing the lake.
 
 use actors_runtime::SubmitError;
 use arrow_schema::ArrowError;
-use node_env::DiskError;
-use node_ingest::error::ApiError;
+use node_gateway::error::ApiError;
 use parquet::errors::ParquetError;
+use schema_env::DiskError;
 use schema_types::error_code::ErrorCode;
 
-/// A failure of the lake. The record of the patients does not depend on it.
+/// A lake error. Patient records are not affected by it.
 #[derive(Debug, thiserror::Error)]
 pub enum LakeError {
-    /// Its files cannot be used.
-    #[error("the lake's files cannot be used: {0}")]
+    /// An I/O error on the lake's files.
+    #[error("cannot access the lake's files: {0}")]
     Disk(#[from] DiskError),
-    /// A file is not what was written.
-    #[error("the table {table} of the lake is damaged: {reason}")]
+    /// A file is corrupt.
+    #[error("lake table {table} is corrupt: {reason}")]
     Damaged {
         /// The table.
         table: String,
-        /// What is wrong.
+        /// A description of the corruption.
         reason: String,
     },
-    /// A version is older than what is kept, or not there yet.
+    /// The version is outside the retention period or does not exist yet.
     #[error("the table {table} has no version {version}")]
     NoVersion {
         /// The table.
         table: String,
-        /// The version asked for.
+        /// The requested version.
         version: u64,
     },
-    /// Rows do not fit into their table.
+    /// Rows do not match the schema of their table.
     #[error("rows cannot be written: {0}")]
     Rows(String),
-    /// What is to be written cannot be read.
+    /// The source data cannot be read from the store.
     #[error(transparent)]
     Store(#[from] SubmitError),
     /// A resource cannot be read from the store.
     #[error("{message}")]
     Resource {
-        /// The stable code.
+        /// The stable error code.
         code: ErrorCode,
         /// The reason.
         message: String,
@@ -47,16 +47,16 @@ pub enum LakeError {
     #[error("the lake is being rebuilt from the journals and is incomplete; retry later")]
     Rebuilding,
     /// The node is stopping.
-    #[error("the work on the lake was not finished")]
+    #[error("the lake operation did not complete")]
     Unfinished,
 }
 
 impl LakeError {
-    pub(crate) fn damaged(table: &str, reason: impl ToString) -> Self {
+    pub(crate) fn corrupt(table: &str, reason: impl ToString) -> Self {
         Self::Damaged { table: table.to_owned(), reason: reason.to_string() }
     }
 
-    /// The stable code.
+    /// Returns the stable error code.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {

@@ -1,21 +1,22 @@
-//! The folder of the lake. A file is written whole and is durable before anybody reads of it.
+//! File access to the lake folder. Each file is written atomically and is durable before anything
+//! refers to it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use node_env::{Disk, DiskError, read_file, replace_file};
+use schema_env::{Disk, DiskError, read_file, replace_file};
 
-use crate::copy::Changes;
+use crate::changes::Changes;
 
-/// A folder of a disk.
+/// A handle to a folder on a disk.
 #[derive(Clone)]
 pub struct Files {
     disk: Arc<dyn Disk>,
     root: PathBuf,
-    /// Folders that are known to be there.
+    /// Cache of folders that are known to exist.
     made: Arc<Mutex<BTreeSet<PathBuf>>>,
-    /// Who is told what happens here.
+    /// The change queue that is notified of writes and removals, if any.
     changes: Option<Arc<Changes>>,
 }
 
@@ -26,51 +27,51 @@ impl std::fmt::Debug for Files {
 }
 
 impl Files {
-    /// A folder, which is created with its first file.
+    /// Creates a handle. The folder itself is created when its first file is written.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, root: impl Into<PathBuf>) -> Self {
         Self { disk, root: root.into(), made: Arc::default(), changes: None }
     }
 
-    /// The same folder, of which somebody is told what happens there.
-    pub(crate) fn watched(self, changes: Arc<Changes>) -> Self {
+    /// Returns a handle to the same folder that reports changes to `changes`.
+    pub(crate) fn with_change_queue(self, changes: Arc<Changes>) -> Self {
         Self { changes: Some(changes), ..self }
     }
 
-    /// Tells whoever watches that this is the folder of a table.
-    pub(crate) fn opened(&self) {
+    /// Registers this folder as a table with the change queue, if there is one.
+    pub(crate) fn register_table(&self) {
         if let Some(changes) = &self.changes {
-            changes.opened(&self.root);
+            changes.record_table_opened(&self.root);
         }
     }
 
-    /// A folder within.
+    /// Returns a handle to a subfolder.
     #[must_use]
     pub fn within(&self, folder: &str) -> Self {
         Self { root: self.root.join(folder), ..self.clone() }
     }
 
-    /// Where it is.
+    /// Returns the path of the folder.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.root
     }
 
-    fn place(&self, name: &str) -> (PathBuf, String) {
+    fn split_path(&self, name: &str) -> (PathBuf, String) {
         match name.rsplit_once('/') {
             Some((folder, file)) => (self.root.join(folder), file.to_owned()),
             None => (self.root.clone(), name.to_owned()),
         }
     }
 
-    fn make(&self, folder: &Path) -> Result<(), DiskError> {
+    fn ensure_folder(&self, folder: &Path) -> Result<(), DiskError> {
         let is_made = |made: &BTreeSet<PathBuf>| made.contains(folder);
         if is_made(&self.made.lock().unwrap_or_else(PoisonError::into_inner)) {
             return Ok(());
         }
         self.disk.create_dir(folder)?;
         for above in folder.ancestors().skip(1).take(3) {
-            // Up to where the data directory begins; what lies above it is not ours.
+            // Sync only up to the data directory. Folders above it do not belong to the node.
             if above.as_os_str().is_empty() || self.disk.sync_dir(above).is_err() {
                 break;
             }
@@ -84,32 +85,32 @@ impl Files {
         self.made.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
-    /// Writes a file whole, over an earlier one of its name.
+    /// Writes a file atomically, replacing any existing file of that name.
     ///
     /// # Errors
-    /// [`DiskError`].
+    /// Returns [`DiskError`] if the file cannot be written.
     pub fn put(&self, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
-        let (folder, file) = self.place(name);
-        self.make(&folder)?;
+        let (folder, file) = self.split_path(name);
+        self.ensure_folder(&folder)?;
         replace_file(&*self.disk, &folder, &file, bytes)?;
         if let Some(changes) = &self.changes {
-            changes.written(&folder.join(&file), bytes);
+            changes.record_written(&folder.join(&file), bytes);
         }
         Ok(())
     }
 
-    /// The whole of a file, if it is there.
+    /// Returns the content of a file, or `None` if it does not exist.
     ///
     /// # Errors
-    /// [`DiskError`].
+    /// Returns [`DiskError`] if the file cannot be read.
     pub fn get(&self, name: &str) -> Result<Option<Vec<u8>>, DiskError> {
         read_file(&*self.disk, &self.root.join(name))
     }
 
-    /// Names of the files in a folder within; none when there is no such folder.
+    /// Lists the files in a subfolder. The list is empty if the subfolder does not exist.
     ///
     /// # Errors
-    /// [`DiskError`].
+    /// Returns [`DiskError`] if the folder cannot be read.
     pub fn list(&self, folder: &str) -> Result<Vec<String>, DiskError> {
         match self.disk.list(&self.root.join(folder)) {
             Err(DiskError::NotFound { .. }) => Ok(Vec::new()),
@@ -117,7 +118,7 @@ impl Files {
         }
     }
 
-    /// Names of the folders in a folder within; none when there is no such folder.
+    /// Lists the folders in a subfolder. The list is empty if the subfolder does not exist.
     pub(crate) fn list_folders(&self, folder: &str) -> Result<Vec<String>, DiskError> {
         match self.disk.list_dirs(&self.root.join(folder)) {
             Err(DiskError::NotFound { .. }) => Ok(Vec::new()),
@@ -125,8 +126,9 @@ impl Files {
         }
     }
 
-    /// Stem and content of the configuration files with an extension. Unreadable files are logged:
-    /// their tables or results then do not exist, rather than being incomplete.
+    /// Returns the stem and content of each configuration file with the given extension. Unreadable
+    /// files are logged and skipped, so that their tables or results are absent rather than
+    /// incomplete.
     pub(crate) fn read_all(&self, extension: &str) -> Vec<(String, Vec<u8>)> {
         let warn = |error: &DiskError| tracing::warn!(%error, "a lake definition cannot be read");
         let names = self.list("").inspect_err(warn).unwrap_or_default();
@@ -137,12 +139,12 @@ impl Files {
         names.iter().filter_map(read).collect()
     }
 
-    /// Removes a file for good. One that is not there is fine.
+    /// Removes a file durably. A missing file is not an error.
     ///
     /// # Errors
-    /// [`DiskError`].
+    /// Returns [`DiskError`] if the file cannot be removed.
     pub fn remove(&self, name: &str) -> Result<(), DiskError> {
-        let (folder, file) = self.place(name);
+        let (folder, file) = self.split_path(name);
         let path = folder.join(file);
         match self.disk.remove(&path) {
             Ok(()) => self.disk.sync_dir(&folder)?,
@@ -150,7 +152,7 @@ impl Files {
             Err(error) => return Err(error),
         }
         if let Some(changes) = &self.changes {
-            changes.removed(&path);
+            changes.record_removed(&path);
         }
         Ok(())
     }

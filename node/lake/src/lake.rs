@@ -1,48 +1,26 @@
-//! All tables of a lake, which agree at every version that `lake_snapshot` names. What a batch
-//! covers is noted before it is written, so that a crash amid it repeats the same one, and a table
-//! that has it already takes nothing twice. A version is published only when it contains every
-//! commit up to it (LOSS-1).
+//! The set of all lake tables, which are consistent with each other at every version listed in
+//! `lake_snapshot`. The plan of a batch is saved before the batch is written. After a crash the
+//! same batch is therefore repeated, and tables that already contain the batch skip it. A version
+//! is published only when it contains every commit up to that version (LOSS-1).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use node_env::Rng;
+use schema_env::Rng;
 use schema_types::time::Timestamp;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use crate::date::Day;
 use crate::error::LakeError;
 use crate::files::Files;
-use crate::limits::FORGET_INTERVAL_MS;
-use crate::position::{self, FORMAT, Phase, Status, ViewSet};
-use crate::rows::{Cell, Day, Row};
+use crate::limits::VACUUM_INTERVAL_MS;
+use crate::position::{self, FORMAT, Phase, Plan, Status, ViewSet};
+use crate::rows::{Cell, Row};
 use crate::shape::Shape;
 use crate::table::{BatchMark, Table, TableChange};
 use crate::tables;
 
 const MICROS_PER_MS: i64 = 1000;
-
-/// What a batch covers: records of the audit log, by shard.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Plan {
-    /// Counts up.
-    pub number: i64,
-    /// The version of the store that the lake has with it.
-    pub version: i64,
-    /// The first record of each shard.
-    pub from: BTreeMap<u16, u64>,
-    /// The record behind the last one.
-    pub to: BTreeMap<u16, u64>,
-}
-
-impl Plan {
-    /// How many records it covers.
-    #[must_use]
-    pub fn records(&self) -> u64 {
-        let first = |shard| self.from.get(shard).copied().unwrap_or_default();
-        self.to.iter().map(|(shard, end)| end.saturating_sub(first(shard))).sum()
-    }
-}
 
 /// The tables of one lake.
 #[derive(Debug)]
@@ -56,7 +34,7 @@ pub struct Lake {
     history_ms: i64,
 }
 
-/// A name for a new table that no other has.
+/// Generates a unique id for a new table.
 fn new_id(rng: &dyn Rng) -> String {
     let mut bytes = [0; 16];
     rng.fill(&mut bytes);
@@ -65,14 +43,14 @@ fn new_id(rng: &dyn Rng) -> String {
     parts.join("-")
 }
 
-/// Changes when a table is recreated or its columns change.
+/// Returns a digest that changes when the table is recreated or its columns change.
 fn fingerprint(table: &Table) -> String {
     let meta = &table.state().meta;
     let digest = Sha256::new().chain_update(&meta.id).chain_update(&meta.schema_string).finalize();
     hex::encode(&digest[..8])
 }
 
-/// The rows of `lake_snapshot` that publish the tables as they are.
+/// Returns the `lake_snapshot` rows that publish the current version of each table.
 pub(crate) fn snapshot_rows<'a>(
     tables: impl Iterator<Item = &'a Table>,
     plan: &Plan,
@@ -100,7 +78,7 @@ impl Lake {
     /// reset, so that it is rebuilt from the journals.
     ///
     /// # Errors
-    /// [`LakeError`].
+    /// Returns [`LakeError`] if a table or the position cannot be read or written.
     pub fn open(
         files: Files,
         shapes: Vec<Shape>,
@@ -113,7 +91,8 @@ impl Lake {
             let name = shape.name.clone();
             opened.insert(name, Table::open(&files, shape, (&new_id(rng), at))?);
         }
-        // Neither corrections nor erasures would reach a table that is no longer written (KEY-1).
+        // Empty the tables that are no longer written, because neither corrections nor erasures
+        // would reach them (KEY-1).
         let current = opened.values().map(|table: &Table| table.shape.folder());
         let current: Vec<String> = current.chain([tables::lake_snapshot().folder()]).collect();
         for mut former in Table::all_in(&files, &current)? {
@@ -135,7 +114,8 @@ impl Lake {
         } else {
             None
         };
-        // Tables ignore batch numbers that they have already seen.
+        // Tables ignore batch numbers that they have already seen, so continue from the highest
+        // one.
         plan.number = plan.number.max(last_batch);
         (status.format, status.tables) = (FORMAT, tables);
         let history_ms = i64::try_from(history_hours.saturating_mul(3_600_000)).unwrap_or(i64::MAX);
@@ -172,7 +152,8 @@ impl Lake {
         self.status.census_since.map(Timestamp::from_unix_micros)
     }
 
-    /// Sets that time. It becomes durable when the position next advances.
+    /// Sets the time after which census hours may be unwritten. It becomes durable when the
+    /// position next advances.
     pub(crate) const fn set_census_since(&mut self, since: Timestamp) {
         self.status.census_since = Some(since.unix_micros());
     }
@@ -182,23 +163,23 @@ impl Lake {
         self.tables.values().chain([&self.snapshots])
     }
 
-    /// The last batch, and whether it still has to be written.
+    /// Returns the plan of the last batch, and whether that batch still has to be written.
     #[must_use]
     pub fn plan(&self) -> (&Plan, bool) {
         let written = self.snapshots.state().batch();
         (&self.plan, self.plan.number > 0 && written.is_none_or(|done| done < self.plan.number))
     }
 
-    /// A table.
+    /// Returns the table with the given name.
     #[must_use]
     pub fn table(&self, name: &str) -> Option<&Table> {
         self.tables.get(name)
     }
 
-    /// Notes what the next batch covers.
+    /// Saves the plan of the next batch.
     ///
     /// # Errors
-    /// [`LakeError`].
+    /// Returns [`LakeError`] if the plan cannot be saved.
     pub fn begin(&mut self, plan: Plan) -> Result<(), LakeError> {
         self.begin_batch(plan, false)
     }
@@ -238,17 +219,18 @@ impl Lake {
         self.write(changes, now)
     }
 
-    /// Writes what the batch says that was begun.
+    /// Writes the changes of the current batch.
     ///
     /// # Errors
-    /// [`LakeError`]; the same batch can be given again.
+    /// Returns [`LakeError`] on failure. The same batch can be retried.
     pub fn write(
         &mut self,
         changes: BTreeMap<String, TableChange>,
         now: Timestamp,
     ) -> Result<(), LakeError> {
         let mark = BatchMark { number: self.plan.number, at: now.unix_micros() / MICROS_PER_MS };
-        // An erasure destroys files that the last published version needs.
+        // An erasure destroys files that the last published version needs, so a new version must be
+        // published even if the batch is partial.
         let replaces_version =
             self.has_version() && changes.values().any(|change| !change.erased.is_empty());
         for (name, change) in changes {
@@ -265,22 +247,22 @@ impl Lake {
         self.advance_phase(mark.at)
     }
 
-    /// Merges files, and removes what no version needs that is kept. Gives whether there is more to
-    /// merge.
+    /// Compacts files and deletes those that no retained version needs. Returns whether more
+    /// compaction remains.
     ///
     /// # Errors
-    /// [`LakeError`]; the tables stay as they were.
-    pub fn tidy(&mut self, now: Timestamp) -> Result<bool, LakeError> {
+    /// Returns [`LakeError`] on failure. The content of the tables is unchanged.
+    pub fn compact_and_vacuum(&mut self, now: Timestamp) -> Result<bool, LakeError> {
         let (today, at) = (Day::of(now), now.unix_micros() / MICROS_PER_MS);
         let mut has_more = false;
         for table in self.tables.values_mut().chain([&mut self.snapshots]) {
             has_more |= table.merge(today, at)?;
         }
-        if at - self.forgotten_at > FORGET_INTERVAL_MS {
+        if at - self.forgotten_at > VACUUM_INTERVAL_MS {
             self.forgotten_at = at;
             let before = at.saturating_sub(self.history_ms);
             for table in self.tables.values_mut().chain([&mut self.snapshots]) {
-                table.forget(before)?;
+                table.vacuum(before)?;
             }
             let first = Timestamp::from_unix_micros(before.saturating_mul(MICROS_PER_MS));
             self.snapshots.drop_before(Day::of(first), at)?;
@@ -288,10 +270,11 @@ impl Lake {
         Ok(has_more)
     }
 
-    /// Empties every table: the store is an earlier one than the lake was made from.
+    /// Empties every table. Used when the store is older than the state from which the lake was
+    /// built.
     ///
     /// # Errors
-    /// [`LakeError`].
+    /// Returns [`LakeError`] if the position or a table cannot be written.
     pub fn start_over(&mut self, now: Timestamp) -> Result<(), LakeError> {
         self.reset(Phase::ClearingAll, now)
     }
@@ -303,8 +286,8 @@ impl Lake {
         self.reset(if is_all { Phase::ClearingAll } else { Phase::ClearingDerived }, now)
     }
 
-    /// Rebuilds the lake after files were lost or corrupted. `unreadable` lists table and path of
-    /// the data files concerned.
+    /// Rebuilds the lake after files were lost or corrupted. `unreadable` lists the table and path
+    /// of each affected data file.
     pub(crate) fn recover(
         &mut self,
         unreadable: &[(String, String)],
@@ -323,8 +306,8 @@ impl Lake {
         Ok(())
     }
 
-    /// The position is rewound durably before any row is removed, so a crash cannot leave empty
-    /// tables behind an advanced position.
+    /// Resets the lake. The position is rewound durably before any row is removed, so a crash
+    /// cannot leave empty tables with an advanced position.
     fn reset(&mut self, phase: Phase, now: Timestamp) -> Result<(), LakeError> {
         let plan = Plan { number: self.plan.number, ..Plan::default() };
         self.save(plan, Status { phase, is_partial: true, ..self.status.clone() })?;

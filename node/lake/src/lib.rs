@@ -1,33 +1,35 @@
-//! The lake: everything that ever came in, as Parquet files under a Delta Lake log. Any engine
-//! reads them as they lie there, without asking the node.
+//! The data lake: all ingested data as Parquet files with a Delta Lake log. Any query engine can
+//! read the files directly, without contacting the node.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `delta` | the log of a table, which says what files it is made of at each version |
-//! | `shape`, `rows` | tables in words, and rows on their way into them |
-//! | `tables`, `lake` | the tables of every lake, which agree at each version |
-//! | `position` | how far the lake is, and whether it is being rebuilt |
+//! | `delta` | the transaction log of a table, which lists its files at each version |
+//! | `shape`, `rows` | table schemas, and rows to be written |
+//! | `tables`, `lake` | the built-in tables, which are consistent at each version |
+//! | `position` | the progress of the lake, and whether it is being rebuilt |
 //! | `rejected` | the table `lake_error`: input that cannot be turned into rows |
-//! | `copy` | the same in a bucket, for engines elsewhere |
-//! | `harvest` | brings in what commits changed, and reconciles the tables with the journals |
+//! | `copy` | replication to a bucket, for external engines |
+//! | `cdc` | change data capture, and reconciliation of the tables with the journals |
 //! | `privacy` | which rows a caller may see |
-//! | `dormant` | erasure in a lake that is switched off |
-//! | `views` | tables that a definition makes of FHIR resources |
-//! | `measures` | quality measures and registries as questions in SQL |
+//! | `dormant` | erasure in a disabled lake |
+//! | `views` | tables derived from FHIR resources by view definitions |
+//! | `measures` | quality measures and registries as SQL queries |
 //! | `omop` | tables of the OMOP common data model |
-//! | `sql` | questions in SQL, which a program of its own answers |
-//! | `table` | one table: batches, corrections, erasures, merging |
-//! | `read`, `day` | tables read back, and the hospital's day made of them |
-//! | `research` | a copy without the people in it |
-//! | `limits` | every limit, by name |
+//! | `sql` | SQL queries, which a separate program executes |
+//! | `table` | one table: batches, corrections, erasures, compaction |
+//! | `read`, `day` | reading tables, and the daily hospital overview computed from them |
+//! | `research` | de-identified export for research |
+//! | `limits` | named constants for all limits |
 
+pub mod cdc;
+mod changes;
 pub mod copy;
+pub mod date;
 pub mod day;
 pub mod delta;
 pub mod dormant;
 pub mod error;
 pub mod files;
-pub mod harvest;
 pub mod lake;
 pub mod limits;
 pub mod measures;
@@ -35,6 +37,8 @@ pub mod omop;
 mod parquet_file;
 pub mod position;
 pub mod privacy;
+pub mod protection;
+mod pseudonyms;
 pub mod read;
 pub mod rejected;
 pub mod research;

@@ -1,8 +1,9 @@
-//! Questions about populations: quality measures and registries, each a file of SQL with a header.
+//! Population queries: clinical quality measures and disease registries, each defined by an SQL
+//! file with a header.
 //!
-//! A definition says in `SELECT`s who belongs to each of its populations. [`Definition::sql`] makes
-//! one question of them, which gives a row for each person or stay of the initial population. The
-//! warehouse answers it where a question names `measure_NAME(period)` or `registry_NAME(period)`.
+//! A definition specifies each of its populations with a `SELECT`. [`Definition::sql`] combines
+//! them into one query that returns a row per person or encounter of the initial population. The
+//! warehouse runs it when a query refers to `measure_NAME(period)` or `registry_NAME(period)`.
 
 mod codes;
 mod compose;
@@ -56,17 +57,17 @@ static BUILT_IN: LazyLock<Vec<Definition>> = LazyLock::new(|| {
     let measures = MEASURES.iter().map(|one| (Kind::Measure, one));
     let registries = REGISTRIES.iter().map(|one| (Kind::Registry, one));
     let read = |(kind, (name, text)): (Kind, &(&str, &str))| Definition::read(kind, name, text);
-    // A test reads each of them.
+    // A test verifies that every built-in definition parses.
     measures.chain(registries).filter_map(|one| read(one).ok()).collect()
 });
 
-/// The definitions that every warehouse has, by name within their kind.
+/// Returns the built-in definitions, sorted by name within each kind.
 #[must_use]
 pub fn built_in() -> &'static [Definition] {
     &BUILT_IN
 }
 
-/// The definition of a table function, such as `measure_statin_at_discharge`.
+/// Returns the definition behind a table function, such as `measure_statin_at_discharge`.
 #[must_use]
 pub fn of_function(function: &str) -> Option<&'static Definition> {
     built_in().iter().find(|one| one.function() == function)
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_definition_that_is_built_in_can_be_asked() {
+    fn every_built_in_definition_can_be_queried() {
         assert_eq!(built_in().len(), MEASURES.len() + REGISTRIES.len());
         let period = Period::read("2026").unwrap();
         for definition in built_in() {

@@ -1,21 +1,20 @@
-//! Tables of the OMOP common data model in the lake, for those who ask with research tools. Ids fit
-//! `bigint`, concepts are 0 where a site's vocabularies would say them, and the codes stand in the
-//! columns for source values.
+//! Tables of the OMOP common data model in the lake, for use with research tools. Ids fit in
+//! `bigint`. Concept ids that would need a site's vocabularies are 0, and the original codes are in
+//! the source value columns.
 
 use schema_types::time::Timestamp;
 use schema_views::omop::{Kind, OmopRow, Table, tables};
 use serde_json::Value;
 
-use crate::privacy::Protection;
-use crate::rows::{Cell, Day};
-use crate::shape::{CONTEXT_KEYS, ColumnKind, Period, Shape};
+use crate::date::Day;
+use crate::protection::Protection;
+use crate::rows::Cell;
+use crate::shape::{CONTEXT_KEYS, ColumnKind, Period, Shape, name};
 use crate::tables::{FINDINGS, PEOPLE};
 
-/// What tables are called here: their names, behind this.
-const PREFIX: &str = "omop_";
-/// Tables by which somebody may be known: where they live, and the day of their birth.
-const OF_PEOPLE: [&str; 2] = ["person", "location"];
-/// The tables in which rows of a type of resource can stand.
+/// Tables that can identify a person, by address or date of birth.
+const IDENTIFYING_TABLES: [&str; 2] = ["person", "location"];
+/// The tables in which each resource type can have rows.
 const BY_TYPE: [(&str, &[&str]); 17] = [
     ("Patient", &["person", "death", "location"]),
     ("Practitioner", &["provider"]),
@@ -36,21 +35,15 @@ const BY_TYPE: [(&str, &[&str]); 17] = [
     ("Immunization", &["drug_exposure"]),
 ];
 
-/// The tables, by their official names, that a type of resource can have rows in; none for a type
-/// that the model has no table for.
+/// Returns the official names of the tables in which a resource type can have rows. The list is
+/// empty if the model has no table for the type.
 #[must_use]
 pub fn of_type(resource_type: &str) -> &'static [&'static str] {
     let found = BY_TYPE.iter().find(|(known, _)| *known == resource_type);
     found.map_or(&[], |(_, tables)| tables)
 }
 
-/// What a table is called in the lake.
-#[must_use]
-pub fn name(table: &str) -> String {
-    format!("{PREFIX}{table}")
-}
-
-/// Every table that resources have rows in.
+/// Returns the schema of every table in which resources can have rows.
 #[must_use]
 pub fn shapes() -> Vec<Shape> {
     let is_filled = |table: &&Table| BY_TYPE.iter().any(|(_, names)| names.contains(&table.name));
@@ -61,7 +54,7 @@ fn shape(table: &Table) -> Shape {
     let mut columns: Vec<(&str, ColumnKind)> =
         table.fields.iter().map(|field| (field.name, kind(field.kind))).collect();
     columns.extend([("committed_version", ColumnKind::Whole), (CONTEXT_KEYS, ColumnKind::Text)]);
-    let area = match OF_PEOPLE.contains(&table.name) {
+    let area = match IDENTIFYING_TABLES.contains(&table.name) {
         true => (PEOPLE, Protection::Identifying),
         false => (FINDINGS, Protection::Row),
     };
@@ -78,7 +71,7 @@ const fn kind(of: Kind) -> ColumnKind {
     }
 }
 
-/// The cells of a row.
+/// Converts an OMOP row to cells.
 #[must_use]
 pub fn cells(row: &OmopRow, version: i64, context: &str) -> Vec<Cell> {
     let table = tables().iter().find(|table| table.name == row.table);
@@ -99,7 +92,8 @@ fn cell(of: Kind, value: &Value) -> Cell {
     found.unwrap_or(Cell::Empty)
 }
 
-/// The model has no zones: a time is told as the clock on the wall showed it.
+/// Parses a datetime. The model has no time zones, so local wall-clock time is stored as if it were
+/// UTC.
 fn time(text: &str) -> Option<Timestamp> {
     let time = chrono::NaiveDateTime::parse_from_str(text, "%Y-%m-%d %H:%M:%S").ok()?;
     Some(Timestamp::from_unix_micros(time.and_utc().timestamp_micros()))
@@ -142,7 +136,7 @@ mod tests {
             }
         }
         let seen: Vec<Cell> = seen.into_iter().flatten().collect();
-        // 20487 days after the first of January 1970.
+        // Day 20487, counted from 1970-01-01.
         let expected = [Cell::Whole(1961), Cell::Number(72.5), Cell::Date(Day(20_487))];
         assert!(expected.iter().all(|cell| seen.contains(cell)), "{seen:?}");
     }

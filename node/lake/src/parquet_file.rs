@@ -1,5 +1,5 @@
-//! Parquet files as bytes. Statistics are kept of no column but those that are named: the smallest
-//! and largest value of a column of findings tell of people.
+//! Reading and writing Parquet files in memory. Statistics are written only for the named columns,
+//! because the minimum and maximum of a clinical column can disclose patient data.
 
 use std::sync::Arc;
 
@@ -18,10 +18,10 @@ use crate::error::LakeError;
 const GROUP_ROWS_MAX: usize = 128 * 1024;
 const BATCH_ROWS: usize = 64 * 1024;
 
-/// The rows as a file.
+/// Encodes the rows as a Parquet file.
 ///
 /// # Errors
-/// [`LakeError::Rows`].
+/// Returns [`LakeError::Rows`] if encoding fails.
 pub(crate) fn write(batch: &RecordBatch, with_statistics: &[&str]) -> Result<Vec<u8>, LakeError> {
     let mut properties = WriterProperties::builder()
         .set_compression(Compression::ZSTD(ZstdLevel::try_new(1)?))
@@ -37,10 +37,10 @@ pub(crate) fn write(batch: &RecordBatch, with_statistics: &[&str]) -> Result<Vec
     Ok(writer.into_inner()?)
 }
 
-/// The rows of a file, of all columns or some.
+/// Decodes the rows of a file, optionally only the given columns.
 ///
 /// # Errors
-/// [`LakeError::Rows`] when it is no such file.
+/// Returns [`LakeError::Rows`] if the bytes are not a valid Parquet file.
 pub(crate) fn read(
     bytes: Vec<u8>,
     columns: Option<&[&str]>,
@@ -54,11 +54,11 @@ pub(crate) fn read(
     Ok(reader.collect::<Result<_, _>>()?)
 }
 
-/// The rows of a file as one batch.
+/// Decodes the rows of a file into a single batch.
 ///
 /// # Errors
-/// [`LakeError::Rows`] when it is no such file, or has no rows.
-pub(crate) fn read_whole(bytes: Vec<u8>) -> Result<RecordBatch, LakeError> {
+/// Returns [`LakeError::Rows`] if the bytes are not a valid Parquet file or contain no rows.
+pub(crate) fn read_single_batch(bytes: Vec<u8>) -> Result<RecordBatch, LakeError> {
     let batches = read(bytes, None)?;
     let schema = batches.first().map(RecordBatch::schema);
     let schema = schema.ok_or_else(|| LakeError::Rows("a file without rows".to_owned()))?;

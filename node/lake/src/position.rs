@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use crate::error::LakeError;
 use crate::files::Files;
-use crate::lake::Plan;
 
 const FILE: &str = "about/harvest.json";
 
@@ -39,7 +38,7 @@ pub(crate) struct Status {
     pub(crate) phase: Phase,
     /// Whether the batch ends before the end of the audit logs.
     pub(crate) is_partial: bool,
-    /// A digest of id and schema for each table that received every batch.
+    /// For each table that received every batch, a digest of the table's id and schema.
     pub(crate) tables: BTreeMap<String, String>,
     pub(crate) views: ViewSet,
     /// The census may be unwritten for hours after this time, in Unix microseconds.
@@ -59,7 +58,8 @@ pub(crate) fn read(lake: &Files) -> Result<Option<(Plan, Status)>, LakeError> {
     Ok(serde_json::from_slice(&bytes).ok().zip(serde_json::from_slice(&bytes).ok()))
 }
 
-/// Writes both parts as one object, so that earlier releases can still read the plan.
+/// Writes the plan and the status as one flat JSON object, so that earlier releases can still read
+/// the plan.
 pub(crate) fn write(lake: &Files, plan: &Plan, status: &Status) -> Result<(), LakeError> {
     let failed = |error: serde_json::Error| LakeError::Rows(error.to_string());
     let mut all = serde_json::to_value(plan).map_err(failed)?;
@@ -74,7 +74,7 @@ pub(crate) fn write(lake: &Files, plan: &Plan, status: &Status) -> Result<(), La
 /// Checks that the tables of a lake contain the full history.
 ///
 /// # Errors
-/// [`LakeError::Rebuilding`] while the lake is being built or rebuilt.
+/// Returns [`LakeError::Rebuilding`] while the lake is being built or rebuilt.
 pub fn check_complete(lake: &Files) -> Result<(), LakeError> {
     match read(lake)? {
         Some((_, status)) if status.phase != Phase::Ready => Err(LakeError::Rebuilding),
@@ -91,15 +91,37 @@ pub struct Layout {
     pub has_site_views: bool,
 }
 
-/// The layout of the lake in a folder; `None` if no lake was written there.
+/// Returns the layout of the lake in a folder, or `None` if no lake was written there.
 ///
 /// # Errors
-/// [`LakeError::Disk`].
+/// Returns [`LakeError::Disk`] if the folder cannot be read.
 pub fn layout(lake: &Files) -> Result<Option<Layout>, LakeError> {
     let Some((_, status)) = read(lake)? else {
         let is_empty = lake.list("")?.is_empty() && lake.list_folders("")?.is_empty();
         return Ok((!is_empty).then(Layout::default));
     };
-    let has_omop = status.tables.contains_key(&crate::omop::name("person"));
+    let has_omop = status.tables.contains_key(&crate::shape::name("person"));
     Ok(Some(Layout { has_omop, has_site_views: status.views.has_site_views }))
+}
+
+/// The audit log records that a batch covers, by shard.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// The batch number, which increases with each batch.
+    pub number: i64,
+    /// The store version that the lake reflects after this batch.
+    pub version: i64,
+    /// The index of the first record, by shard.
+    pub from: BTreeMap<u16, u64>,
+    /// The index after the last record, by shard.
+    pub to: BTreeMap<u16, u64>,
+}
+
+impl Plan {
+    /// Returns the number of records covered.
+    #[must_use]
+    pub fn records(&self) -> u64 {
+        let first = |shard| self.from.get(shard).copied().unwrap_or_default();
+        self.to.iter().map(|(shard, end)| end.saturating_sub(first(shard))).sum()
+    }
 }

@@ -1,73 +1,14 @@
 //! Row-level protection of the lake: what each table declares, and which rows a caller may see.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `filter` | the rows that a query or a copy may read |
-//! | `index` | the table that says which patients need a decision of their own |
+//! | `filter` | the rows that a query or a research export may read |
+//! | `index` | the table that lists which patients need an individual access decision |
 
 mod filter;
 pub mod index;
 
-use crate::delta::TableState;
-
 pub use filter::{Parts, Restriction, RowFilter};
 
-/// The property of a Delta table that contains its [`Protection`].
-pub(crate) const PROPERTY: &str = "medulla.protection";
-
-/// How the rows of a table are protected. Every table declares one, and a table without one cannot
-/// be queried through a node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Protection {
-    /// No row is about a patient.
-    Public,
-    /// A row is shown if its patient is shown and its resource, value or stay is not withheld.
-    Row,
-    /// Like [`Protection::Row`], but unavailable for purposes that need no identities.
-    Identifying,
-    /// A row may depend on any part of the record, so it is shown only if nothing is withheld.
-    Record,
-    /// The audit log, which auditors see in full.
-    AuditLog,
-    /// Read by the node alone.
-    Internal,
-}
-
-impl Protection {
-    const ALL: [Self; 6] =
-        [Self::Public, Self::Row, Self::Identifying, Self::Record, Self::AuditLog, Self::Internal];
-
-    pub(crate) const fn label(self) -> &'static str {
-        match self {
-            Self::Public => "public",
-            Self::Row => "row",
-            Self::Identifying => "identifying",
-            Self::Record => "record",
-            Self::AuditLog => "audit-log",
-            Self::Internal => "internal",
-        }
-    }
-
-    /// What a table declares in its log.
-    #[must_use]
-    pub fn of(state: &TableState) -> Option<Self> {
-        let label = state.meta.configuration.get(PROPERTY)?;
-        Self::ALL.into_iter().find(|one| one.label() == label)
-    }
-
-    /// Whether rows are filtered by patient, and recorded as disclosures when they are returned.
-    #[must_use]
-    pub const fn is_per_patient(self) -> bool {
-        matches!(self, Self::Row | Self::Identifying | Self::Record)
-    }
-
-    /// Whether the table can be queried at all.
-    #[must_use]
-    pub const fn is_available(self, hides_identity: bool) -> bool {
-        match self {
-            Self::Public | Self::Row | Self::Record | Self::AuditLog => true,
-            Self::Identifying => !hides_identity,
-            Self::Internal => false,
-        }
-    }
-}
+/// The lake folder for consents and security labels, which only the node reads.
+pub const PRIVACY: &str = "privacy";

@@ -7,41 +7,17 @@ use std::sync::Arc;
 
 use schema_types::error_code::ErrorCode;
 
+use crate::date::Day;
 use crate::delta::read_state;
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::parquet_file;
-use crate::privacy::Protection;
 use crate::read::text;
-use crate::rows::{Cell, Day, Row};
-use crate::shape::ColumnKind::{Text, Whole};
-use crate::shape::{Period, Shape};
-use crate::tables::FINDINGS;
+use crate::rows::{Cell, Row};
+use crate::tables::{LAKE_ERROR, TABLE_NAME, shape};
 
-/// The name of the table.
-pub const LAKE_ERROR: &str = "lake_error";
 /// The value of `table_name` when any table may lack rows.
 pub const ALL_TABLES: &str = "*";
-/// The column that names the affected table.
-pub(crate) const TABLE_NAME: &str = "table_name";
-/// The column that contains the [`Source`].
-pub(crate) const SOURCE: &str = "source";
-/// The column that contains the error code.
-pub(crate) const CODE: &str = "code";
-
-/// The table.
-#[must_use]
-pub fn shape() -> Shape {
-    let columns = [
-        (TABLE_NAME, Text),
-        (SOURCE, Text),
-        ("resource", Text),
-        (CODE, Text),
-        ("reason", Text),
-        ("committed_version", Whole),
-    ];
-    Shape::new((FINDINGS, Protection::Row), LAKE_ERROR, Period::Ever, &columns)
-}
 
 /// The kind of input that was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +51,7 @@ pub(crate) struct Rejection {
     /// `Type/id`, or empty.
     pub(crate) resource: String,
     pub(crate) code: ErrorCode,
-    /// Contains no patient data.
+    /// A description, which contains no patient data.
     pub(crate) reason: String,
 }
 
@@ -91,7 +67,7 @@ impl Rejection {
         Self { code: error.code(), ..Self::new(table, source, error.to_string()) }
     }
 
-    pub(crate) fn into_row(self, (key, order): (i64, u64), patient: Arc<str>, version: i64) -> Row {
+    pub(crate) fn into_row(self, key: i64, order: u64, patient: Arc<str>, version: i64) -> Row {
         let cells = vec![
             Cell::text(self.table),
             Cell::text(self.source.label()),
@@ -104,16 +80,16 @@ impl Rejection {
     }
 }
 
-/// The tables that lack rows according to a Delta version of `lake_error`. May contain
-/// [`ALL_TABLES`].
+/// Returns the tables that lack rows according to a Delta version of `lake_error`. The set may
+/// contain [`ALL_TABLES`].
 ///
 /// # Errors
-/// [`LakeError`] when the table cannot be read.
+/// Returns [`LakeError`] if the table cannot be read.
 pub fn incomplete_tables(lake: &Files, delta_version: u64) -> Result<BTreeSet<String>, LakeError> {
     let files = lake.within(&shape().folder());
     let mut tables = BTreeSet::new();
     for path in read_state(&files, Some(delta_version))?.unwrap_or_default().files.keys() {
-        let missing = || LakeError::damaged(LAKE_ERROR, "a file is missing");
+        let missing = || LakeError::corrupt(LAKE_ERROR, "a file is missing");
         for rows in parquet_file::read(files.get(path)?.ok_or_else(missing)?, Some(&[TABLE_NAME]))?
         {
             tables.extend((0..rows.num_rows()).map(|at| text(&rows, TABLE_NAME, at).to_owned()));

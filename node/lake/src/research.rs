@@ -1,72 +1,76 @@
-//! A copy of a lake without the people in it, for research. What is kept is listed, everything else
-//! goes: names, numbers, free text, places, and whatever a later version adds. The copy is a lake
-//! of its own, with keys that only its secret can make.
+//! De-identified export of a lake for research. Only allowlisted columns are copied. Everything
+//! else is dropped: names, identifiers, free text, locations, and any column that a later release
+//! adds. The export is a separate lake, whose keys are derived from its own secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use Keep::{Code, Key, Same, Time, Unit};
 use arrow_array::cast::AsArray as _;
 use arrow_array::{Array as _, RecordBatch};
 use chrono::Datelike as _;
-use node_env::{DiskError, Rng};
+use schema_env::{DiskError, Rng};
 use schema_types::time::{MICROS_PER_DAY, MICROS_PER_SECOND, Timestamp};
 use schema_types::units::unit_code;
 
+use crate::date::Day;
 use crate::delta::read_state;
 use crate::error::LakeError;
 use crate::files::Files;
-use crate::harvest::Names;
-use crate::lake::{Lake, Plan};
+use crate::lake::Lake;
 use crate::limits::{HISTORY_HOURS, RESEARCH_ROWS_AT_ONCE};
 use crate::parquet_file;
+use crate::position::Plan;
+use crate::privacy::RowFilter;
 use crate::privacy::index::research_filter;
-use crate::privacy::{Protection, RowFilter};
-use crate::read::{instant, number, text, whole};
-use crate::rows::{Cell, Day, Row};
+use crate::protection::Protection;
+use crate::pseudonyms::Pseudonymiser;
+use crate::read::{instant, integer_cell, number, text};
+use crate::rows::{Cell, Row};
 use crate::shape::ColumnKind::{Flag, Instant, Number, Text, Whole};
 use crate::shape::{PATIENT_KEY, Period, ROW_KEY, Shape};
 use crate::table::TableChange;
 use crate::tables::{ABOUT, FINDINGS, PEOPLE};
 
-/// How the files begin that record a copy in its source.
-const COPY_NOTE: &str = "research-copy-";
-/// Bytes of a text that can be a code.
+/// The name prefix of the files that record an export in the source lake.
+const EXPORT_MARKER_PREFIX: &str = "research-copy-";
+/// Maximum length of a text that is treated as a code, in bytes.
 const CODE_BYTES_MAX: usize = 64;
-/// Ages above it are those of few people, and are not told.
+/// Maximum exported age, in years. Higher ages are rare enough to identify a person, and are
+/// suppressed.
 const AGE_MAX: i64 = 89;
-/// Codes of observations that are an age in years (LOINC).
+/// LOINC codes of observations whose value is an age in years.
 const AGES: [&str; 4] = ["30525-0", "21612-7", "29553-5", "63900-5"];
 
-/// What becomes of dates.
+/// How dates are de-identified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dates {
-    /// Only their years are left, as Safe Harbor wants it (45 CFR 164.514(b)(2)).
+    /// Only the year is kept, as Safe Harbor requires (45 CFR 164.514(b)(2)).
     Years,
-    /// Each person's move by a number of days of their own. **Not** Safe Harbor: it needs an
-    /// expert's determination.
+    /// Dates are shifted by a number of days specific to each person. This is **not** Safe Harbor
+    /// and requires an expert determination.
     Shifted,
 }
 
-/// How a column is kept.
+/// How a column is copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Keep {
-    /// A word of our own, or a number.
+    /// Copied unchanged: a value that Medulla defines, or a number.
     Same,
-    /// A text, if it can be a code.
+    /// Text, copied only if it looks like a code.
     Code,
-    /// A unit, as its code.
+    /// A unit, converted to its code.
     Unit,
-    /// A time.
+    /// A timestamp, de-identified as configured.
     Time,
-    /// A name that joins tables.
+    /// A key that joins tables, replaced by a new pseudonym.
     Key,
 }
-use Keep::{Code, Key, Same, Time, Unit};
 
 type KeptColumns = &'static [(&'static str, crate::shape::ColumnKind, Keep)];
 
-/// Tables of findings with the columns that are kept. The first time says to which day a row
-/// belongs.
+/// The clinical tables with their allowlisted columns. The first timestamp of a row determines its
+/// day.
 const TABLES: [(&str, Period, KeptColumns); 13] = [
     (
         "encounter",
@@ -244,7 +248,8 @@ const TABLES: [(&str, Period, KeptColumns); 13] = [
     ),
 ];
 
-/// The people of a copy: when they were born, as a year, and their sex.
+/// Returns the schema of the export's `person` table: birth year, sex and whether the person is
+/// deceased.
 fn person() -> Shape {
     let columns = [("birth_year", Whole), ("sex", Text), ("is_deceased", Flag)];
     Shape::new((FINDINGS, Protection::Row), "person", Period::Ever, &columns)
@@ -255,71 +260,77 @@ fn shape((name, period, columns): (&str, Period, KeptColumns)) -> Shape {
     Shape::new((FINDINGS, Protection::Row), name, period, &columns)
 }
 
-/// What a copy has.
+/// A summary of an export.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Copied {
-    /// Rows of each table.
+pub struct ExportSummary {
+    /// The number of rows in each table.
     pub rows: BTreeMap<String, u64>,
-    /// How many people they are about.
+    /// The number of distinct people.
     pub people: usize,
 }
 
 struct Copier {
     lake: Lake,
-    names: Names,
+    names: Pseudonymiser,
     filter: RowFilter,
     dates: Dates,
     now: Timestamp,
     number: i64,
-    copied: Copied,
+    copied: ExportSummary,
     people: BTreeSet<Arc<str>>,
 }
 
-/// Copies a lake into a folder without one, with keys made by a secret: of two copies with one
-/// secret the same people have the same keys. Labelled data and patients who refuse research are
-/// left out.
+/// Exports a lake to a folder that does not contain one yet. Keys are derived from `secret`, so a
+/// person has the same key in all exports with that secret. Data with security labels and patients
+/// who refuse research are omitted.
 ///
 /// # Errors
-/// [`LakeError`].
+/// Returns [`LakeError`] if the source cannot be read or the export cannot be written.
 pub fn copy(
     from: &Files,
     to: Files,
-    (dates, secret): (Dates, &[u8]),
+    dates: Dates,
+    secret: &[u8],
     (rng, now): (&dyn Rng, Timestamp),
-) -> Result<Copied, LakeError> {
+) -> Result<ExportSummary, LakeError> {
     let filter = research_filter(from, now)?;
-    note_copy(from, now)?;
+    record_export(from, now)?;
     let shapes = TABLES.into_iter().map(shape).chain([person()]).collect();
     let lake = Lake::open(to, shapes, (rng, now), HISTORY_HOURS)?;
-    let (names, copied, people) = (Names::new(secret), Copied::default(), BTreeSet::new());
+    let (names, copied, people) =
+        (Pseudonymiser::new(secret), ExportSummary::default(), BTreeSet::new());
     let mut copier = Copier { lake, names, filter, dates, now, number: 0, copied, people };
     for (name, _, columns) in TABLES {
-        let read = |copier: &Copier, rows: &RecordBatch, at| copier.row(rows, at, (name, columns));
-        copier.table(from, (FINDINGS, name), &read)?;
+        let read = |copier: &Copier, rows: &RecordBatch, at| copier.row(rows, at, name, columns);
+        copier.table(from, FINDINGS, name, &read)?;
     }
     let read = |copier: &Copier, rows: &RecordBatch, at| copier.person(rows, at);
-    copier.table(from, (PEOPLE, "patient"), &read)?;
+    copier.table(from, PEOPLE, "patient", &read)?;
     copier.copied.people = copier.people.len();
     Ok(copier.copied)
 }
 
-/// Leaves an empty file in the source, so that erasures can report the copy. A source that may not
-/// be written is copied without it.
-fn note_copy(from: &Files, now: Timestamp) -> Result<(), DiskError> {
+/// Writes an empty marker file in the source lake, so that erasures can report the export. A
+/// read-only source is exported without the marker.
+fn record_export(from: &Files, now: Timestamp) -> Result<(), DiskError> {
     let seconds = now.unix_micros() / MICROS_PER_SECOND;
-    match from.put(&format!("{ABOUT}/{COPY_NOTE}{seconds}"), &[]) {
+    match from.put(&format!("{ABOUT}/{EXPORT_MARKER_PREFIX}{seconds}"), &[]) {
         Err(DiskError::Permission { .. }) => Ok(()),
         noted => noted,
     }
 }
 
-/// The times at which research copies of a lake were made, in Unix seconds.
+/// Returns the times at which research exports of a lake were made, in Unix seconds.
 ///
 /// # Errors
-/// [`DiskError`].
+/// Returns [`DiskError`] if the folder cannot be listed.
 pub fn copies_of(lake: &Files) -> Result<Vec<String>, DiskError> {
     let names = lake.list(ABOUT)?;
-    Ok(names.iter().filter_map(|name| name.strip_prefix(COPY_NOTE)).map(str::to_owned).collect())
+    Ok(names
+        .iter()
+        .filter_map(|name| name.strip_prefix(EXPORT_MARKER_PREFIX))
+        .map(str::to_owned)
+        .collect())
 }
 
 type ReadRow<'a> = &'a dyn Fn(&Copier, &RecordBatch, usize) -> Option<Row>;
@@ -329,17 +340,18 @@ impl Copier {
     fn table(
         &mut self,
         from: &Files,
-        (area, name): (&str, &str),
+        area: &str,
+        name: &str,
         read: ReadRow<'_>,
     ) -> Result<(), LakeError> {
         let files = from.within(&format!("{area}/{name}"));
         let Some(state) = read_state(&files, None)? else { return Ok(()) };
         let to = if area == PEOPLE { "person" } else { name };
-        let undeclared = || LakeError::damaged(name, "it declares no protection");
+        let undeclared = || LakeError::corrupt(name, "it declares no protection");
         let protection = Protection::of(&state).ok_or_else(undeclared)?;
         let mut waiting = Vec::new();
         for path in state.files.keys() {
-            let missing = || LakeError::damaged(name, "a file is missing");
+            let missing = || LakeError::corrupt(name, "a file is missing");
             let bytes = files.get(path)?.ok_or_else(missing)?;
             for rows in parquet_file::read(bytes, None)? {
                 let mask = self.filter.mask(protection, &rows)?;
@@ -367,24 +379,20 @@ impl Copier {
         self.lake.write(BTreeMap::from([(table.to_owned(), change)]), self.now)
     }
 
-    /// The key of a person in the copy, and that in the lake; `None` for what is about nobody.
-    fn whose<'a>(&self, rows: &'a RecordBatch, at: usize) -> Option<(Arc<str>, &'a str)> {
+    /// Returns the key of a row's patient in the export and in the source lake, or `None` if the
+    /// row has no patient.
+    fn patient_keys<'a>(&self, rows: &'a RecordBatch, at: usize) -> Option<(Arc<str>, &'a str)> {
         let known = Some(text(rows, PATIENT_KEY, at)).filter(|key| !key.is_empty())?;
         Some((self.names.key(&["person", known]), known))
     }
 
-    fn row(
-        &self,
-        rows: &RecordBatch,
-        at: usize,
-        (table, columns): (&str, KeptColumns),
-    ) -> Option<Row> {
-        let (patient, known) = self.whose(rows, at)?;
+    fn row(&self, rows: &RecordBatch, at: usize, table: &str, columns: KeptColumns) -> Option<Row> {
+        let (patient, known) = self.patient_keys(rows, at)?;
         if AGES.contains(&text(rows, "code", at)) {
             return None;
         }
         let cells: Vec<Cell> =
-            columns.iter().map(|column| self.cell((rows, at), known, *column)).collect();
+            columns.iter().map(|column| self.cell(rows, at, known, *column)).collect();
         let times = cells.iter().filter_map(|cell| match cell {
             Cell::Instant(time) => Some(*time),
             Cell::Empty
@@ -396,13 +404,14 @@ impl Copier {
             | Cell::Bytes(_) => None,
         });
         let day = times.take(1).next().map_or(Day::default(), Day::of);
-        let key = whole(rows, ROW_KEY, at).unwrap_or_default().to_string();
+        let key = integer_cell(rows, ROW_KEY, at).unwrap_or_default().to_string();
         Some(Row { day, key: self.names.row(&["row", table, &key]), order: 0, patient, cells })
     }
 
     fn cell(
         &self,
-        (rows, at): (&RecordBatch, usize),
+        rows: &RecordBatch,
+        at: usize,
         patient: &str,
         (name, kind, keep): (&str, crate::shape::ColumnKind, Keep),
     ) -> Cell {
@@ -417,7 +426,7 @@ impl Copier {
             },
             (Unit, _) => unit_code(text(rows, name, at)).map_or(Cell::Empty, Cell::text),
             (Code, _) => Some(text(rows, name, at)).filter(is_code).map_or(Cell::Empty, Cell::text),
-            (Same, Whole) => whole(rows, name, at).map_or(Cell::Empty, Cell::Whole),
+            (Same, Whole) => integer_cell(rows, name, at).map_or(Cell::Empty, Cell::Whole),
             (Same, Number) => number(rows, name, at).map_or(Cell::Empty, Cell::Number),
             (Same, Flag) => flag(rows, name, at).map_or(Cell::Empty, Cell::Flag),
             (Same, _) => Cell::text(text(rows, name, at)),
@@ -441,7 +450,7 @@ impl Copier {
     }
 
     fn person(&self, rows: &RecordBatch, at: usize) -> Option<Row> {
-        let (patient, known) = self.whose(rows, at)?;
+        let (patient, known) = self.patient_keys(rows, at)?;
         let this_year = Day::of(self.now).text().get(..4).and_then(|year| year.parse().ok());
         let born = text(rows, "birth_date", at).get(..4).and_then(|year| year.parse().ok());
         let born: Option<i64> = born.filter(|born| this_year.unwrap_or(i64::MAX) - born <= AGE_MAX);

@@ -1,4 +1,4 @@
-//! Rows on their way into a table.
+//! Rows to be written to a table.
 
 use std::sync::Arc;
 
@@ -8,66 +8,46 @@ use arrow_array::{
 };
 use schema_types::time::Timestamp;
 
+use crate::date::Day;
 use crate::error::LakeError;
 use crate::shape::{ColumnKind, Shape};
 
-const MICROS_PER_DAY: i64 = 24 * 60 * 60 * 1_000_000;
-
-/// A day, counted from 1970.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Day(pub i32);
-
-impl Day {
-    /// The day of a time, in UTC.
-    #[must_use]
-    pub fn of(at: Timestamp) -> Self {
-        Self(i32::try_from(at.unix_micros().div_euclid(MICROS_PER_DAY)).unwrap_or(i32::MAX))
-    }
-
-    /// As folders write it.
-    #[must_use]
-    pub fn text(self) -> String {
-        let date = chrono::DateTime::from_timestamp_micros(i64::from(self.0) * MICROS_PER_DAY);
-        date.map_or_else(String::new, |date| date.format("%Y-%m-%d").to_string())
-    }
-}
-
-/// A value.
+/// The value of one cell.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Cell {
-    /// Nothing is said.
+    /// Null.
     Empty,
     /// Text.
     Text(String),
-    /// A whole number.
+    /// An integer.
     Whole(i64),
-    /// A number.
+    /// A floating-point number.
     Number(f64),
-    /// A time.
+    /// A timestamp.
     Instant(Timestamp),
-    /// A day.
+    /// A date.
     Date(Day),
-    /// Yes or no.
+    /// A boolean.
     Flag(bool),
     /// Bytes.
     Bytes(Vec<u8>),
 }
 
 impl Cell {
-    /// Text, or nothing where it is empty.
+    /// Returns a text cell, or null if the text is empty.
     #[must_use]
     pub fn text(text: impl Into<String>) -> Self {
         let text = text.into();
         if text.is_empty() { Self::Empty } else { Self::Text(text) }
     }
 
-    /// A time, if there is one.
+    /// Returns a timestamp cell, or null for `None`.
     #[must_use]
     pub fn instant(at: Option<Timestamp>) -> Self {
         at.map_or(Self::Empty, Self::Instant)
     }
 
-    /// A count.
+    /// Returns an integer cell, or null if the count does not fit.
     #[must_use]
     pub fn count(count: impl TryInto<i64>) -> Self {
         count.try_into().map_or(Self::Empty, Self::Whole)
@@ -77,23 +57,23 @@ impl Cell {
 /// A row.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Row {
-    /// The day under which it is kept.
+    /// The day that determines the row's partition.
     pub day: Day,
-    /// Names what it says something about. Rows of one name in one batch are one statement if they
-    /// have one `order`; of several statements the last one stays.
+    /// Identifies what the row describes. Rows in one batch with the same key and `order` form one
+    /// version. For each key, only the last version is kept.
     pub key: i64,
-    /// The place among statements of that name.
+    /// The position of this version among those with the same key.
     pub order: u64,
-    /// The person's key; empty: it is about nobody.
+    /// The patient's key, or empty if the row has no patient.
     pub patient: Arc<str>,
-    /// The values of the shape's columns.
+    /// The values, in the order of the table's columns.
     pub cells: Vec<Cell>,
 }
 
-/// Rows as columns.
+/// Converts rows to a columnar Arrow batch.
 ///
 /// # Errors
-/// [`LakeError::Rows`] when a value is not of its column.
+/// Returns [`LakeError::Rows`] if a value does not match the type of its column.
 pub fn batch(shape: &Shape, rows: &[Row]) -> Result<RecordBatch, LakeError> {
     let patients = rows.iter().map(|row| Some(&*row.patient).filter(|key| !key.is_empty()));
     let mut columns: Vec<ArrayRef> = vec![
@@ -103,8 +83,8 @@ pub fn batch(shape: &Shape, rows: &[Row]) -> Result<RecordBatch, LakeError> {
     for (at, column) in shape.columns.iter().enumerate() {
         let cells: Vec<&Cell> =
             rows.iter().map(|row| row.cells.get(at).unwrap_or(&Cell::Empty)).collect();
-        if !cells.iter().all(|cell| cell.is_of(column.kind)) {
-            let reason = format!("{}.{} has a value of another kind", shape.name, column.name);
+        if !cells.iter().all(|cell| cell.matches_kind(column.kind)) {
+            let reason = format!("{}.{} has a value of the wrong type", shape.name, column.name);
             return Err(LakeError::Rows(reason));
         }
         columns.push(array(column.kind, &cells));
@@ -113,7 +93,7 @@ pub fn batch(shape: &Shape, rows: &[Row]) -> Result<RecordBatch, LakeError> {
 }
 
 impl Cell {
-    const fn is_of(&self, kind: ColumnKind) -> bool {
+    const fn matches_kind(&self, kind: ColumnKind) -> bool {
         matches!(
             (self, kind),
             (Self::Empty, _)
@@ -128,7 +108,7 @@ impl Cell {
     }
 }
 
-/// The cells of a column, all of its kind.
+/// Builds an Arrow array from cells that are all of the given kind.
 fn array(kind: ColumnKind, cells: &[&Cell]) -> ArrayRef {
     macro_rules! values {
         ($array:ty, $kind:ident, $value:ident => $shown:expr) => {

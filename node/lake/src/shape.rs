@@ -1,4 +1,4 @@
-//! Tables in words: their columns, and how rows are kept.
+//! Table schemas: columns and partitioning.
 
 use std::sync::Arc;
 
@@ -6,33 +6,33 @@ use arrow_array::{RecordBatch, new_null_array};
 use arrow_schema::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use serde_json::{Value, json};
 
-use crate::delta::{DAY, MONTH};
+use crate::date::Day;
 use crate::error::LakeError;
-use crate::privacy::Protection;
-use crate::rows::Day;
+use crate::protection::Protection;
 
-/// The column that names a person, by a digest that only this organisation can make.
+/// The column that identifies a patient, by a keyed digest that only this tenant can compute.
 pub const PATIENT_KEY: &str = "patient_key";
-/// The column that names a row: a later statement of the same takes its place.
+/// The column that identifies a row. A later row with the same key replaces it.
 pub const ROW_KEY: &str = "row_key";
-/// The column that lists, separated by spaces, the other resources whose labels also withhold a
-/// row. The column of a view cannot begin with an underscore.
+/// The column that lists, separated by spaces, the keys of related resources: a security label on
+/// one of them also withholds the row. The name cannot collide with a view's columns, which may not
+/// start with an underscore.
 pub const CONTEXT_KEYS: &str = "_context_keys";
 
-/// What a column holds.
+/// The type of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColumnKind {
     /// Text.
     Text,
-    /// A whole number.
+    /// An integer.
     Whole,
-    /// A number.
+    /// A floating-point number.
     Number,
-    /// A time, to the microsecond, in UTC.
+    /// A UTC timestamp with microsecond precision.
     Instant,
-    /// A calendar day.
+    /// A calendar date.
     Date,
-    /// Yes or no.
+    /// A boolean.
     Flag,
     /// Bytes.
     Bytes,
@@ -51,7 +51,7 @@ impl ColumnKind {
         }
     }
 
-    /// Its name in a Delta log.
+    /// Returns the name of the type in a Delta log.
     const fn delta(self) -> &'static str {
         match self {
             Self::Text => "string",
@@ -68,26 +68,26 @@ impl ColumnKind {
 /// A column.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Column {
-    /// Its name.
+    /// The column name.
     pub name: String,
-    /// What it holds.
+    /// The column type.
     pub kind: ColumnKind,
 }
 
-/// Which rows lie in a folder together: few, where rows change long after they were written, and
-/// few folders, where rows are few.
+/// The partitioning of a table. Small partitions suit rows that change long after they were
+/// written, and large partitions suit tables with few rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Period {
-    /// All of them.
+    /// Not partitioned.
     Ever,
-    /// Those of a calendar month.
+    /// One partition per calendar month.
     Month,
-    /// Those of a day.
+    /// One partition per day.
     Day,
 }
 
 impl Period {
-    /// The column that names the folder: the first day of it.
+    /// Returns the partition column, whose value is the first day of the partition.
     #[must_use]
     pub const fn column(self) -> Option<&'static str> {
         match self {
@@ -97,7 +97,7 @@ impl Period {
         }
     }
 
-    /// The folder of a day.
+    /// Returns the partition that contains `day`.
     #[must_use]
     pub fn folder(self, day: Day) -> Option<String> {
         match self {
@@ -110,23 +110,24 @@ impl Period {
     }
 }
 
-/// A table.
+/// The schema of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
-    /// Its name, as in a question.
+    /// The table name, as used in queries.
     pub name: String,
-    /// The folder of its kind: whoever may read that may read the table.
+    /// The parent folder, which groups tables by sensitivity. Anyone who can read that folder can
+    /// read the table.
     pub area: String,
-    /// Its columns behind `row_key` and `patient_key`, which every table begins with.
+    /// The columns that follow `row_key` and `patient_key`, which come first in every table.
     pub columns: Vec<Column>,
-    /// Which rows lie in a folder together.
+    /// The partitioning.
     pub period: Period,
     /// How its rows are protected.
     pub protection: Protection,
 }
 
 impl Shape {
-    /// A table with these columns.
+    /// Creates a schema with the given columns.
     #[must_use]
     pub fn new(
         (area, protection): (&str, Protection),
@@ -145,27 +146,27 @@ impl Shape {
         }
     }
 
-    /// The folder of the table within the lake.
+    /// Returns the folder of the table, relative to the lake.
     #[must_use]
     pub fn folder(&self) -> String {
         format!("{}/{}", self.area, self.name)
     }
 
-    /// All columns that files have, in order.
+    /// Returns all columns of the data files, in order.
     fn all(&self) -> impl Iterator<Item = (&str, ColumnKind)> {
         let first = [(ROW_KEY, ColumnKind::Whole), (PATIENT_KEY, ColumnKind::Text)];
         first.into_iter().chain(self.columns.iter().map(|one| (one.name.as_str(), one.kind)))
     }
 
-    /// What files have.
+    /// Returns the Arrow schema of the data files.
     #[must_use]
     pub fn arrow(&self) -> SchemaRef {
         let fields = self.all().map(|(name, kind)| Field::new(name, kind.arrow(), true));
         Arc::new(Schema::new(fields.collect::<Vec<_>>()))
     }
 
-    /// Rows of a file that is older than a column, with nothing in it.
-    pub(crate) fn fitted(&self, rows: &RecordBatch) -> Result<RecordBatch, LakeError> {
+    /// Adapts the rows of an older file to this schema, filling missing columns with nulls.
+    pub(crate) fn adapt_rows(&self, rows: &RecordBatch) -> Result<RecordBatch, LakeError> {
         let wanted = self.arrow();
         let column = |field: &Arc<Field>| match rows.column_by_name(field.name()) {
             Some(column) => Arc::clone(column),
@@ -175,7 +176,7 @@ impl Shape {
         Ok(RecordBatch::try_new(wanted, columns)?)
     }
 
-    /// The same for the log, with the folder.
+    /// Returns the schema for the Delta log, including the partition column.
     pub(crate) fn delta_schema(&self) -> String {
         let folder = self.period.column().map(|name| (name, ColumnKind::Date));
         let field = |(name, kind): (&str, ColumnKind)| -> Value {
@@ -185,3 +186,18 @@ impl Shape {
         json!({ "type": "struct", "fields": fields }).to_string()
     }
 }
+
+/// The prefix of OMOP table names in the lake.
+const PREFIX: &str = "omop_";
+
+/// Returns the name of an OMOP table in the lake.
+#[must_use]
+pub fn name(table: &str) -> String {
+    format!("{PREFIX}{table}")
+}
+
+/// The partition column of tables that are partitioned by day.
+pub const DAY: &str = "day";
+
+/// The partition column of tables that are partitioned by month.
+pub const MONTH: &str = "month";

@@ -1,18 +1,18 @@
-//! SQL over the lake, as a node asks for it. What works on questions is a program of its own, so
-//! that a heavy one takes nothing from the node, and the node need not contain an engine for it.
+//! The node's side of SQL over the lake. Queries run in a separate program, so that an expensive
+//! query does not take resources from the node and the node needs no query engine.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `protocol` | what both say to each other |
+//! | `protocol` | the messages between the node and the warehouse program (`medulla-warehouse`) |
 //! | `program` | finds and starts the program |
-//! | `warehouse` | brings questions to it and answers back |
-//! | `web` | `POST /api/v1/sql`: rights, purpose, audit record |
-//! | `words` | a question without what could tell of a person |
-//! | `limits` | every limit, by name |
+//! | `warehouse` | sends queries to the program and returns the results |
+//! | `web` | `POST /api/v1/sql`: authorisation, purpose of use, audit record |
+//! | `redact` | removes text that could identify a person from a query |
+//! | `limits` | named constants for all limits |
 
 pub mod limits;
 pub mod program;
 pub mod protocol;
+mod redact;
 pub mod warehouse;
 pub mod web;
-mod words;

@@ -1,5 +1,4 @@
-//! One table: what a batch says of it, corrections of what earlier batches said, and files that are
-//! merged before there are many.
+//! A single table: applying batches, correcting rows of earlier batches, and compacting files.
 
 mod keys;
 mod merge;
@@ -13,48 +12,50 @@ use arrow_array::{Array as _, BooleanArray, RecordBatch};
 use arrow_select::filter::filter_record_batch;
 use serde_json::json;
 
-use self::keys::{HeldKeys, RowKeys};
+use self::keys::{RowKeyCache, RowKeys};
+use crate::date::Day;
 use crate::delta::action::{Action, Add, Remove};
 use crate::delta::{DeltaLog, TableState};
 use crate::error::LakeError;
 use crate::files::Files;
 use crate::limits::FILE_ROWS_MAX;
 use crate::parquet_file;
-use crate::privacy::Protection;
-use crate::rows::{Day, Row, batch};
+use crate::protection::Protection;
+use crate::rows::{Row, batch};
 use crate::shape::{PATIENT_KEY, Period, Shape};
 use crate::tables::AREAS;
 
-/// A batch in the log of a table.
+/// Identifies a batch in the log of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchMark {
-    /// Its number; a table takes each once.
+    /// The batch number. A table applies each number only once.
     pub number: i64,
-    /// Milliseconds since 1970.
+    /// The time of the batch, in milliseconds since the Unix epoch.
     pub at: i64,
 }
 
-/// What a batch says of one table.
+/// The changes that a batch makes to one table.
 #[derive(Debug, Clone, Default)]
 pub struct TableChange {
-    /// Rows, which take the place of earlier ones of their names.
+    /// New rows, which replace earlier rows with the same key.
     pub rows: Vec<Row>,
-    /// Names of which nothing is said any longer, with the place of that statement.
+    /// Deleted keys, each with the `order` of the deletion.
     pub gone: Vec<(i64, u64)>,
-    /// Names whose earlier rows may be of any day; those of the others are of their own day.
+    /// Keys whose earlier rows may be in any partition. For other keys, only the new row's
+    /// partition is searched.
     pub moved: BTreeSet<i64>,
-    /// People of whom nothing may be left.
+    /// Patients whose rows must all be erased.
     pub erased: BTreeSet<Arc<str>>,
 }
 
 impl TableChange {
-    /// Whether it says nothing.
+    /// Returns whether there are no changes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty() && self.gone.is_empty() && self.erased.is_empty()
     }
 
-    /// Keeps only the rows of the last statement of each key. Returns all keys.
+    /// Keeps only the rows of the last version of each key. Returns all affected keys.
     pub(crate) fn keep_last(&mut self) -> Vec<i64> {
         let mut last: BTreeMap<i64, u64> = BTreeMap::new();
         let statements = self.rows.iter().map(|row| (row.key, row.order));
@@ -75,21 +76,21 @@ impl TableChange {
 pub struct Table {
     pub(crate) shape: Shape,
     log: DeltaLog,
-    keys: HeldKeys,
+    keys: RowKeyCache,
 }
 
 impl Table {
-    /// Opens or makes it.
+    /// Opens or creates the table.
     ///
     /// # Errors
-    /// [`LakeError`].
+    /// Returns [`LakeError`] if its log cannot be read or written.
     pub fn open(files: &Files, shape: Shape, made: (&str, i64)) -> Result<Self, LakeError> {
         let log = DeltaLog::open(files.within(&shape.folder()), &shape, made)?;
-        Ok(Self { shape, log, keys: HeldKeys::default() })
+        Ok(Self { shape, log, keys: RowKeyCache::default() })
     }
 
-    /// The tables in a lake that a node has written, except those in the given folders. Their
-    /// shapes have no columns, so rows can only be removed.
+    /// Opens the tables that a node has written to a lake, except those in the given folders. They
+    /// are opened without column definitions, so rows can be removed but not added.
     pub(crate) fn all_in(files: &Files, except: &[String]) -> Result<Vec<Self>, LakeError> {
         let mut tables = Vec::new();
         for area in AREAS {
@@ -104,28 +105,29 @@ impl Table {
                 let column = log.state().meta.partition_columns.first().map(String::as_str);
                 let mut periods = [Period::Day, Period::Month].into_iter();
                 shape.period = periods.find(|one| one.column() == column).unwrap_or(Period::Ever);
-                tables.push(Self { shape, log, keys: HeldKeys::default() });
+                tables.push(Self { shape, log, keys: RowKeyCache::default() });
             }
         }
         Ok(tables)
     }
 
-    /// The table as it is.
+    /// Returns the current state of the table.
     #[must_use]
     pub const fn state(&self) -> &TableState {
         self.log.state()
     }
 
-    /// Whether earlier rows, if there are any, lack columns.
+    /// Returns whether opening the table created it or changed its schema. If so, any earlier rows
+    /// lack the new columns.
     #[must_use]
     pub const fn is_new(&self) -> bool {
         self.log.is_new()
     }
 
-    /// Writes what a batch says. Gives the version of the table that has it.
+    /// Applies the changes of a batch. Returns the table version that contains them.
     ///
     /// # Errors
-    /// [`LakeError`]; the batch can be given again.
+    /// Returns [`LakeError`] on failure. The batch can be retried.
     pub fn apply(&mut self, change: TableChange, mark: BatchMark) -> Result<u64, LakeError> {
         let has_erased = !change.erased.is_empty();
         if !change.is_empty() && self.state().batch().is_none_or(|done| done < mark.number) {
@@ -144,7 +146,8 @@ impl Table {
         if has_erased { self.destroy_history() } else { Ok(()) }
     }
 
-    /// Deletes the files that only earlier versions need, whatever else they contain.
+    /// Immediately deletes all data files that only earlier versions need, including any rows in
+    /// them that were not erased.
     pub(crate) fn destroy_history(&mut self) -> Result<(), LakeError> {
         let old: Vec<String> = self.state().removed.keys().cloned().collect();
         old.iter().try_for_each(|path| self.log.destroy(path))
@@ -153,8 +156,8 @@ impl Table {
     fn write(&mut self, mut change: TableChange, mark: BatchMark) -> Result<(), LakeError> {
         let said: RowKeys = change.keep_last().into_iter().collect();
         let mut actions = Vec::new();
-        for path in self.files_with(&change)? {
-            self.rewrite(&path, &change, (&said, mark), &mut actions)?;
+        for path in self.affected_files(&change)? {
+            self.rewrite(&path, &change, &said, mark, &mut actions)?;
         }
         change.rows.sort_by_key(|row| row.day);
         let mut folders: BTreeMap<Option<String>, Vec<Row>> = BTreeMap::new();
@@ -172,14 +175,14 @@ impl Table {
             }
         }
         if !actions.is_empty() {
-            self.log.commit(("WRITE", mark.at), Some(mark.number), actions)?;
+            self.log.commit("WRITE", mark.at, Some(mark.number), actions)?;
         }
         Ok(())
     }
 
     /// Records a batch that has no rows for this table.
     pub(crate) fn skip(&mut self, mark: BatchMark) -> Result<(), LakeError> {
-        self.log.commit(("WRITE", mark.at), Some(mark.number), Vec::new()).map(drop)
+        self.log.commit("WRITE", mark.at, Some(mark.number), Vec::new()).map(drop)
     }
 
     /// The folder of the table.
@@ -189,54 +192,54 @@ impl Table {
 
     /// Writes the in-memory state as a checkpoint, which supersedes lost or corrupt log files.
     pub(crate) fn restore_log(&self) -> Result<(), LakeError> {
-        self.log.check_point()
+        self.log.write_checkpoint()
     }
 
     /// Removes a data file from the table, if it is part of it.
     pub(crate) fn drop_file(&mut self, path: &str, at: i64) -> Result<(), LakeError> {
         let Some(add) = self.state().files.get(path) else { return Ok(()) };
         let actions = vec![removal(add, at, true)];
-        self.log.commit(("DELETE", at), None, actions).map(drop)
+        self.log.commit("DELETE", at, None, actions).map(drop)
     }
 
-    /// Removes what no version after `before_ms` needs.
+    /// Deletes the files and commits that no version after `before_ms` needs.
     ///
     /// # Errors
-    /// [`LakeError`].
-    pub fn forget(&mut self, before_ms: i64) -> Result<(), LakeError> {
-        self.log.forget(before_ms)
+    /// Returns [`LakeError`] if a file cannot be deleted.
+    pub fn vacuum(&mut self, before_ms: i64) -> Result<(), LakeError> {
+        self.log.vacuum(before_ms)
     }
 
-    /// Takes whole days out that are before one.
+    /// Removes all partitions before `day`.
     ///
     /// # Errors
-    /// [`LakeError`].
+    /// Returns [`LakeError`] if the commit cannot be written.
     pub fn drop_before(&mut self, day: Day, at: i64) -> Result<(), LakeError> {
         let first = day.text();
         let is_old = |add: &&Add| add.day().is_some_and(|day| day < first.as_str());
         let old = self.state().files.values().filter(is_old);
         let actions: Vec<_> = old.map(|add| removal(add, at, true)).collect();
         if !actions.is_empty() {
-            self.log.commit(("DELETE", at), None, actions)?;
+            self.log.commit("DELETE", at, None, actions)?;
         }
         Ok(())
     }
 
-    /// Takes all rows out.
+    /// Removes all rows.
     ///
     /// # Errors
-    /// [`LakeError`].
+    /// Returns [`LakeError`] if the commit cannot be written.
     pub fn empty(&mut self, at: i64) -> Result<(), LakeError> {
         let files = self.state().files.values();
         let actions: Vec<_> = files.map(|add| removal(add, at, true)).collect();
         if !actions.is_empty() {
-            self.log.commit(("DELETE", at), None, actions)?;
+            self.log.commit("DELETE", at, None, actions)?;
         }
         Ok(())
     }
 
-    /// Files in which something stands that is said anew, or that may not be left.
-    fn files_with(&mut self, change: &TableChange) -> Result<Vec<String>, LakeError> {
+    /// Returns the files that may contain rows which the change replaces, deletes or erases.
+    fn affected_files(&mut self, change: &TableChange) -> Result<Vec<String>, LakeError> {
         if !change.erased.is_empty() {
             return Ok(self.state().files.keys().cloned().collect());
         }
@@ -270,19 +273,20 @@ impl Table {
                 continue;
             }
             let held = self.keys.of(&path, self.log.files())?;
-            if of_day.is_some_and(|keys| held.meets(keys)) || held.meets(&moved) {
+            if of_day.is_some_and(|keys| held.intersects(keys)) || held.intersects(&moved) {
                 found.push(path);
             }
         }
         Ok(found)
     }
 
-    /// Writes a file again without what is said anew.
+    /// Rewrites a file without the rows that the change replaces, deletes or erases.
     fn rewrite(
         &mut self,
         path: &str,
         change: &TableChange,
-        (said, mark): (&RowKeys, BatchMark),
+        said: &RowKeys,
+        mark: BatchMark,
         actions: &mut Vec<Action>,
     ) -> Result<(), LakeError> {
         let Some(add) = self.state().files.get(path).cloned() else { return Ok(()) };
@@ -312,12 +316,12 @@ impl Table {
     }
 
     fn read(&self, path: &str) -> Result<RecordBatch, LakeError> {
-        let missing = || LakeError::damaged(&self.shape.name, "a file is missing");
+        let missing = || LakeError::corrupt(&self.shape.name, "a file is missing");
         let bytes = self.log.files().get(path)?.ok_or_else(missing)?;
-        parquet_file::read_whole(bytes)
+        parquet_file::read_single_batch(bytes)
     }
 
-    /// Writes rows of one day into a new file.
+    /// Writes the rows of one partition to a new file.
     fn put(
         &mut self,
         day: Option<String>,
@@ -334,7 +338,7 @@ impl Table {
             _ => name,
         };
         self.log.files().put(&path, &bytes)?;
-        self.keys.hold(&path, RowKeys::of(rows));
+        self.keys.insert_keys(&path, RowKeys::of(rows));
         Ok(Add {
             path,
             partition_values: folder.into_iter().collect(),

@@ -1,40 +1,39 @@
-//! The tables of every lake. Names of people, findings, what happened in wards, and accesses lie in
-//! folders of their own, so that a site can give rights to each.
+//! The built-in tables. Patient identities, clinical data, ward operations and audit records are in
+//! separate folders (areas), so that a site can grant access to each separately.
 
-use crate::privacy::{self, Protection};
+use crate::privacy::{self, PRIVACY};
+use crate::protection::Protection;
 use crate::shape::ColumnKind::{Bytes, Date, Flag, Instant, Number, Text, Whole};
 use crate::shape::{CONTEXT_KEYS, Period, Shape};
 
-/// Who people are.
+/// The area for patient identities.
 pub const PEOPLE: &str = "people";
-/// What groups of people are told apart by: age, sex, where they live. Without names, but together
-/// it can point to somebody, and so it lies in a folder of its own.
+/// The area for population attributes: age, sex and place of residence. It contains no names, but
+/// the combination can identify a person, so it is a separate folder.
 pub const POPULATION: &str = "population";
-/// What was found, under keys that name nobody.
+/// The area for clinical data, under pseudonymous keys.
 pub const FINDINGS: &str = "findings";
-/// What wards were like.
+/// The area for ward operations.
 pub const OPERATIONS: &str = "operations";
-/// Who saw and changed what.
+/// The area for the audit log.
 pub const ACCESSES: &str = "accesses";
-/// Messages as they came, sealed.
+/// The area for raw messages, which are encrypted.
 pub const RAW: &str = "raw";
-/// Consents and labels, which only the node reads.
-pub const PRIVACY: &str = "privacy";
-/// About the lake itself.
+/// The area for metadata about the lake.
 pub const ABOUT: &str = "about";
 /// Every area.
 pub(crate) const AREAS: [&str; 8] =
     [PEOPLE, POPULATION, FINDINGS, OPERATIONS, ACCESSES, RAW, PRIVACY, ABOUT];
 
-/// Which versions of all tables belong together.
+/// The name of the table that records which versions of all tables are consistent.
 pub const LAKE_SNAPSHOT: &str = "lake_snapshot";
-/// The column that names a record of a person, who can have several.
+/// The column that identifies a record. One person can have several records.
 pub const RECORD_KEY: &str = "record_key";
 
 /// Tables whose older rows cannot be derived from the journals again. A rebuild retains them.
 pub(crate) const NOT_DERIVED: [&str; 2] = ["fact_census_hour", "model_result"];
 
-/// A person.
+/// Returns the schema of `patient`: one row per patient.
 #[must_use]
 pub fn patient() -> Shape {
     let columns = [
@@ -55,8 +54,8 @@ pub fn patient() -> Shape {
     Shape::new((PEOPLE, Protection::Identifying), "patient", Period::Ever, &columns)
 }
 
-/// A record of a person, under the key of the person whom it is about by now: that of the record
-/// itself, or of the one that it was merged into.
+/// Returns the schema of `person`: one row per patient record. Its `patient_key` is that of the
+/// surviving record, which is the record itself unless it was merged into another.
 #[must_use]
 pub fn person() -> Shape {
     let columns = [
@@ -71,7 +70,7 @@ pub fn person() -> Shape {
     Shape::new((POPULATION, Protection::Row), "person", Period::Ever, &columns)
 }
 
-/// A stay or visit.
+/// Returns the schema of `encounter`: one row per inpatient stay or visit.
 #[must_use]
 pub fn encounter() -> Shape {
     let columns = [
@@ -86,7 +85,7 @@ pub fn encounter() -> Shape {
     Shape::new((FINDINGS, Protection::Row), "encounter", Period::Month, &columns)
 }
 
-/// The time in one place of a stay.
+/// Returns the schema of `stay`: one row per period of an encounter spent in one location.
 #[must_use]
 pub fn stay() -> Shape {
     let columns = [
@@ -103,7 +102,7 @@ pub fn stay() -> Shape {
     Shape::new((FINDINGS, Protection::Row), "stay", Period::Month, &columns)
 }
 
-/// A value that was measured or stated.
+/// Returns the schema of `observation`: one row per measured or reported value.
 #[must_use]
 pub fn observation() -> Shape {
     let columns = [
@@ -131,14 +130,14 @@ pub fn observation() -> Shape {
     Shape::new((FINDINGS, Protection::Row), "observation", Period::Day, &columns)
 }
 
-/// A value of an Observation that names no patient, and a device that was never associated with
-/// one.
+/// Returns the schema of `device_observation`: values of Observations without a patient, from
+/// devices that were never associated with one.
 #[must_use]
 pub fn device_observation() -> Shape {
     Shape { name: "device_observation".to_owned(), ..observation() }
 }
 
-/// A result of a risk model.
+/// Returns the schema of `fact_score`: one row per result of a risk model.
 #[must_use]
 pub fn score() -> Shape {
     let columns = [
@@ -156,7 +155,8 @@ pub fn score() -> Shape {
     Shape::new((FINDINGS, Protection::Record), "fact_score", Period::Day, &columns)
 }
 
-/// What a learned model on trial said of somebody in a bed, with the values that it was made from.
+/// Returns the schema of `model_result`: predictions of models in shadow mode for patients in beds,
+/// with their input features.
 #[must_use]
 pub fn model_result() -> Shape {
     let columns = [
@@ -174,7 +174,7 @@ pub fn model_result() -> Shape {
     Shape::new((FINDINGS, Protection::Record), "model_result", Period::Day, &columns)
 }
 
-/// An alert, as it stands.
+/// Returns the schema of `fact_alert`: one row per alert, in its current state.
 #[must_use]
 pub fn alert() -> Shape {
     let columns = [
@@ -199,7 +199,7 @@ pub fn alert() -> Shape {
     Shape::new((FINDINGS, Protection::Record), "fact_alert", Period::Month, &columns)
 }
 
-/// How full a ward was at a full hour.
+/// Returns the schema of `fact_census_hour`: the occupancy of each ward at each full hour.
 #[must_use]
 pub fn census_hour() -> Shape {
     let columns = [
@@ -213,7 +213,7 @@ pub fn census_hour() -> Shape {
     Shape::new((OPERATIONS, Protection::Public), "fact_census_hour", Period::Day, &columns)
 }
 
-/// A record of the audit log.
+/// Returns the schema of `access`: one row per audit record.
 #[must_use]
 pub fn access() -> Shape {
     let columns = [
@@ -232,8 +232,9 @@ pub fn access() -> Shape {
     Shape::new((ACCESSES, Protection::AuditLog), "access", Period::Day, &columns)
 }
 
-/// A message as it came. The payload is sealed with a key of its patient, which is in the store
-/// alone: 12 bytes of nonce, then the message under AES-256-GCM with its tag.
+/// Returns the schema of `raw_message`: messages as received. The payload is encrypted with a
+/// per-patient key that exists only in the store. It consists of a 12-byte nonce, then the
+/// AES-256-GCM ciphertext and its tag.
 #[must_use]
 pub fn raw_message() -> Shape {
     let columns = [
@@ -248,7 +249,8 @@ pub fn raw_message() -> Shape {
     Shape::new((RAW, Protection::Record), "raw_message", Period::Day, &columns)
 }
 
-/// Which versions of all tables belong together.
+/// Returns the schema of `lake_snapshot`, which records which versions of all tables are
+/// consistent.
 #[must_use]
 pub fn lake_snapshot() -> Shape {
     let columns = [
@@ -262,7 +264,7 @@ pub fn lake_snapshot() -> Shape {
     Shape::new((ABOUT, Protection::Public), LAKE_SNAPSHOT, Period::Day, &columns)
 }
 
-/// All of them but the last.
+/// Returns the schemas of all built-in tables except `lake_snapshot`.
 #[must_use]
 pub fn all() -> Vec<Shape> {
     vec![
@@ -278,7 +280,33 @@ pub fn all() -> Vec<Shape> {
         access(),
         raw_message(),
         model_result(),
-        crate::rejected::shape(),
+        shape(),
         privacy::index::shape(),
     ]
 }
+
+/// Returns the schema of `lake_error`.
+#[must_use]
+pub fn shape() -> Shape {
+    let columns = [
+        (TABLE_NAME, Text),
+        (SOURCE, Text),
+        ("resource", Text),
+        (CODE, Text),
+        ("reason", Text),
+        ("committed_version", Whole),
+    ];
+    Shape::new((FINDINGS, Protection::Row), LAKE_ERROR, Period::Ever, &columns)
+}
+
+/// The name of the table that lists input which could not be turned into rows.
+pub const LAKE_ERROR: &str = "lake_error";
+
+/// The column of `lake_error` that names the affected table.
+pub(crate) const TABLE_NAME: &str = "table_name";
+
+/// The column that contains the [`Source`].
+pub(crate) const SOURCE: &str = "source";
+
+/// The column that contains the error code.
+pub(crate) const CODE: &str = "code";

@@ -1,6 +1,6 @@
-//! Tables that a definition makes of FHIR resources: those of every lake, and those of the site.
+//! Tables derived from FHIR resources by `ViewDefinition`s, both built-in and site-specific.
 
-use actors_core::purpose::Needless;
+use actors_core::purpose::WithheldData;
 use actors_patient::{State, Withheld};
 use schema_types::clinical::ResourceKey;
 use schema_types::time::Timestamp;
@@ -9,18 +9,18 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use crate::files::Files;
-use crate::privacy::Protection;
+use crate::protection::Protection;
 use crate::rows::Cell;
 use crate::shape::{CONTEXT_KEYS, Column, ColumnKind, Period, Shape};
 use crate::tables::{FINDINGS, OPERATIONS};
 
-/// The one table of a view that is about nobody: what medicines are.
-const ABOUT_NOBODY: &str = "view_medication_coding";
+/// The only view that contains no patient data: the codes of medications.
+const NON_PATIENT_VIEW: &str = "view_medication_coding";
 
-/// A definition with its table.
+/// A view definition with the schema of its table.
 #[derive(Debug)]
 pub struct ViewTable {
-    /// The table.
+    /// The schema of the table.
     pub shape: Shape,
     view: View,
     /// SHA-256 of the definition.
@@ -44,21 +44,22 @@ fn kind(column: &view::Column) -> ColumnKind {
     }
 }
 
-/// The protection of a view of a resource type. It does not depend on the view's name, because a
-/// site can replace any view.
+/// Returns the protection for a view of a resource type. It does not depend on the view's name,
+/// because a site can replace any view.
 fn protection(resource_type: &str) -> Protection {
     let key = ResourceKey { resource_type: resource_type.to_owned(), id: String::new() };
-    if Withheld::of(&State::default(), &[Needless::Identity.label()]).hides(&key) {
+    if Withheld::of(&State::default(), &[WithheldData::Identity.label()]).hides(&key) {
         Protection::Identifying
     } else if resource_type == "Group" {
-        // Membership may be the result of a query over labelled data.
+        // Group membership may be the result of a query over labelled data, so a row can depend on
+        // any part of the record.
         Protection::Record
     } else {
         Protection::Row
     }
 }
 
-/// A time as FHIR writes it. What says only a day, a month or a year is its beginning, in UTC.
+/// Parses a FHIR `dateTime`. A date, month or year alone maps to its start in UTC.
 pub(crate) fn instant(text: &str) -> Option<Timestamp> {
     let whole = match text.len() {
         4 => format!("{text}-01-01T00:00:00Z"),
@@ -70,7 +71,7 @@ pub(crate) fn instant(text: &str) -> Option<Timestamp> {
     Some(Timestamp::from_unix_micros(time.timestamp_micros()))
 }
 
-/// `None` if the value cannot be converted to the type of the column.
+/// Converts a value to a cell. Returns `None` if it cannot be converted to the type of the column.
 fn cell(kind: ColumnKind, value: &Value) -> Option<Cell> {
     let text = || value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     if value.is_null() {
@@ -87,43 +88,44 @@ fn cell(kind: ColumnKind, value: &Value) -> Option<Cell> {
 }
 
 impl ViewTable {
-    /// Reads a definition.
+    /// Parses a view definition.
     ///
     /// # Errors
-    /// [`ViewError`] with the place where it is wrong.
+    /// Returns [`ViewError`], with the location of the error, if the definition is invalid.
     pub fn read(name: &str, definition: &Value) -> Result<Self, ViewError> {
         let view = View::read(definition)?;
         let own = |one: &view::Column| Column { name: one.name.to_string(), kind: kind(one) };
         let mut columns: Vec<Column> = view.columns().iter().map(own).collect();
         let is_taken = |name: &str| columns.iter().any(|one| one.name.eq_ignore_ascii_case(name));
-        // Names that every table has are its own.
+        // If the view defines its own `committed_version` column, the built-in column is named
+        // `_version` instead.
         let committed =
             if is_taken("committed_version") { "_version" } else { "committed_version" };
         columns.push(Column { name: committed.to_owned(), kind: ColumnKind::Whole });
         columns.push(Column { name: CONTEXT_KEYS.to_owned(), kind: ColumnKind::Text });
         let name = format!("view_{}", view.name().unwrap_or(name).to_lowercase());
-        let area = if name == ABOUT_NOBODY { OPERATIONS } else { FINDINGS };
+        let area = if name == NON_PATIENT_VIEW { OPERATIONS } else { FINDINGS };
         let (area, protection) = (area.to_owned(), protection(view.resource()));
         let shape = Shape { name, area, columns, period: Period::Month, protection };
         Ok(Self { shape, view, digest: Sha256::digest(definition.to_string()).into() })
     }
 
-    /// The type of resources that it is made of.
+    /// Returns the resource type of the view.
     #[must_use]
     pub fn resource(&self) -> &str {
         self.view.resource()
     }
 
-    /// The rows of one resource.
+    /// Returns the rows for one resource.
     ///
     /// # Errors
-    /// [`ViewError`]; the resource gives no rows then.
+    /// Returns [`ViewError`] if the view cannot be evaluated. The resource then yields no rows.
     pub fn rows(&self, resource: &Value) -> Result<Vec<Vec<Cell>>, ViewError> {
         Ok(self.convert(resource)?.0)
     }
 
-    /// The rows of one resource, and the first column in which a value became NULL because it does
-    /// not fit the column's type.
+    /// Returns the rows for one resource, and the first column in which a value became NULL because
+    /// it does not fit the column's type.
     pub(crate) fn convert(
         &self,
         resource: &Value,
@@ -142,15 +144,15 @@ impl ViewTable {
     }
 }
 
-/// A digest of a set of definitions, independent of their order.
+/// Returns a digest of a set of definitions, independent of their order.
 pub(crate) fn digest(views: &[ViewTable]) -> String {
     let mut digests: Vec<[u8; 32]> = views.iter().map(|view| view.digest).collect();
     digests.sort_unstable();
     hex::encode(Sha256::digest(digests.concat()))
 }
 
-/// Definitions of every lake, and those in a folder of the site: one file for each. What cannot be
-/// used is told in the log and left out.
+/// Returns the built-in views and those in the site's folder, which has one file per view. Invalid
+/// definitions are logged and skipped.
 #[must_use]
 pub fn all(of_site: Option<&Files>) -> Vec<ViewTable> {
     let mut texts: Vec<(String, Vec<u8>)> = view::built_in()
@@ -166,7 +168,7 @@ pub fn all(of_site: Option<&Files>) -> Vec<ViewTable> {
         });
         match read {
             Ok(table) => {
-                // A site's own takes the place of one of every lake.
+                // A site's view replaces a built-in view of the same name.
                 found.retain(|other| other.shape.name != table.shape.name);
                 found.push(table);
             }

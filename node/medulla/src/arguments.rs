@@ -1,47 +1,46 @@
-//! The command line: what `medulla` can be asked, and the settings that stand behind its options.
+//! Command-line parsing: the commands of `medulla`, and the settings that supply defaults for their
+//! options.
 
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
-
-use crate::client::trust::TrustArguments;
-use crate::commands::{
-    account, alert, audit, backup, bench, cert, claim, cluster, cohort, correction, day,
-    deidentify, device, doctor, emergency, erase, explain, export, facility, governance, keys,
-    measure, omop, patient, policy, quarantine, query, receiver, registry, source, sql, store,
-    trend, upgrade, view,
+use node_cli::client::trust::TrustArguments;
+use node_cli::commands::{
+    account, alert, audit, cert, claim, cohort, correction, day, deidentify, device, emergency,
+    erase, explain, export, facility, governance, keys, measure, omop, patient, policy, quarantine,
+    query, receiver, registry, source, sql, trend, view,
 };
-use crate::screen::Colours;
-use crate::settings::{self, Settings, Sources};
-use crate::{confirm, demo, ingest, serve};
+use node_cli::ingest;
+use node_cli::screen::Colours;
+use node_cli::settings::{self, GLOBAL_OPTIONS_HEADING, Settings, Sources};
+use node_server::{backup, cluster, doctor, serve, store, upgrade};
 
-/// The heading over options that every command has.
-pub(crate) const EVERYWHERE: &str = "Options of every command";
+use crate::{bench, confirm, help_groups};
 
 /// A healthcare data platform as a cluster of supervised actors
 #[derive(Debug, Parser)]
 #[command(name = "medulla", version, arg_required_else_help = true)]
 #[command(after_help = help())]
 pub(crate) struct Arguments {
-    /// One JSON object as the last line of standard output, for programs
-    #[arg(long, global = true, help_heading = EVERYWHERE)]
+    /// Print one JSON object as the last line of standard output, for scripts
+    #[arg(long, global = true, help_heading = GLOBAL_OPTIONS_HEADING)]
     pub(crate) json: bool,
-    /// What is logged to standard error, for example debug or node_ingest=debug
-    #[arg(long, global = true, value_name = "FILTER", help_heading = EVERYWHERE)]
+    /// Log filter for standard error, for example debug or node_hl7=debug
+    #[arg(long, global = true, value_name = "FILTER", help_heading = GLOBAL_OPTIONS_HEADING)]
     pub(crate) log: Option<String>,
-    /// Colours [default: auto: on a terminal, unless NO_COLOR is set]
-    #[arg(long, global = true, value_name = "WHEN", help_heading = EVERYWHERE)]
+    /// When to use colours [default: auto: on a terminal, unless NO_COLOR is set]
+    #[arg(long, global = true, value_name = "WHEN", help_heading = GLOBAL_OPTIONS_HEADING)]
     #[arg(value_enum, alias = "colour")]
     pub(crate) color: Option<Colours>,
-    /// Show times in UTC instead of your own zone; with --json they always are
-    #[arg(long, global = true, help_heading = EVERYWHERE)]
+    /// Show times in UTC instead of the local time zone; --json always uses UTC
+    #[arg(long, global = true, help_heading = GLOBAL_OPTIONS_HEADING)]
     pub(crate) utc: bool,
-    /// Do not ask before what cannot be undone; only people at a terminal are asked
-    #[arg(long, global = true, help_heading = EVERYWHERE)]
+    /// Skip the confirmation of irreversible actions; it is only shown on a terminal
+    #[arg(long, global = true, help_heading = GLOBAL_OPTIONS_HEADING)]
     pub(crate) yes: bool,
-    /// Settings of this name, see `medulla --help` [env: MEDULLA_PROFILE]
-    #[arg(long, global = true, value_name = "NAME", help_heading = EVERYWHERE)]
+    /// The settings profile to use, see `medulla --help` [env: MEDULLA_PROFILE]
+    #[arg(long, global = true, value_name = "NAME", help_heading = GLOBAL_OPTIONS_HEADING)]
     profile: Option<String>,
     #[command(flatten)]
     pub(crate) trust: TrustArguments,
@@ -56,7 +55,7 @@ fn help() -> String {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    Demo(demo::DemoArguments),
+    Demo(node_demo::DemoArguments),
     Serve(Box<serve::ServeArguments>),
     Store(store::StoreArguments),
     Ingest(ingest::IngestArguments),
@@ -121,16 +120,16 @@ pub(crate) enum Command {
     Bench(bench::BenchArguments),
     #[cfg(feature = "kafka")]
     #[command(subcommand)]
-    Kafka(crate::kafka::KafkaCommand),
+    Kafka(node_cli::kafka::KafkaCommand),
 }
 
 impl Command {
-    /// What is logged when nothing else is asked for: a node tells what it does, others only what
-    /// went wrong.
-    pub(crate) const fn usual_log(&self) -> &'static str {
+    /// Returns the default log filter: servers log their activity, and other commands only warnings
+    /// and errors.
+    pub(crate) const fn default_log_filter(&self) -> &'static str {
         match self {
-            // What Raft says of peers that are away, and the client of an object store of each
-            // repeat, is said better by the node itself.
+            // Silence Raft's messages about unreachable peers and the object store client's
+            // messages about each retry. The node reports both more clearly.
             Self::Serve(_) => "info,openraft=off,object_store=warn",
             Self::Store(_) => "info",
             Self::Demo(_)
@@ -178,23 +177,24 @@ impl Command {
     }
 }
 
-/// A command line with the settings that go with it.
-pub(crate) struct Asked {
+/// A parsed command line and its settings.
+pub(crate) struct Invocation {
     pub(crate) arguments: Arguments,
     pub(crate) matches: ArgMatches,
     pub(crate) settings: Settings,
 }
 
-impl Asked {
-    /// Reads the command line; ends the process when that is wrong or asks for help.
+impl Invocation {
+    /// Parses the command line. Exits the process if it is invalid or requests help.
     pub(crate) fn read(words: &[OsString], variable: &dyn Fn(&str) -> Option<String>) -> Self {
-        let settings = Sources { variable, profile: stated(words, "--profile") }.read();
-        let mut command = settings.applied(Arguments::command());
-        if stated(words, "--color").as_deref() == Some("never") {
+        let settings = Sources { variable, profile: find_early_option(words, "--profile") }.read();
+        let mut command = settings.apply_as_defaults(help_groups::apply(Arguments::command()));
+        if find_early_option(words, "--color").as_deref() == Some("never") {
             command = command.color(clap::ColorChoice::Never);
         }
         let matches = command.try_get_matches_from(words).unwrap_or_else(|error| {
-            // What is missing may stand in the profile that cannot be read.
+            // The missing argument may be defined in the unreadable profile, so report that problem
+            // instead.
             let is_missing = error.kind() == ErrorKind::MissingRequiredArgument;
             match settings.problem().filter(|_| is_missing) {
                 Some(problem) => Arguments::command().error(ErrorKind::Io, problem).exit(),
@@ -205,12 +205,13 @@ impl Asked {
         Self { arguments, matches, settings }
     }
 
-    /// The nodes that the command talks to as a client; none when it is a server, or has its own.
+    /// Returns the nodes that the command connects to as a client. The list is empty for servers
+    /// and for commands that start their own node.
     pub(crate) fn nodes(&self) -> Vec<String> {
         let (names, last) = confirm::innermost(&self.matches);
         let named = last.try_get_many::<String>("to").ok().flatten().into_iter().flatten();
         let named: Vec<String> = named.filter(|to| to.contains("://")).cloned().collect();
-        // Its `--to` is a time first of all, and has no default therefore.
+        // In `audit disclosures`, `--to` is primarily a time, so it has no default node address.
         let has =
             |id: &str| last.try_get_one::<std::path::PathBuf>(id).is_ok_and(|it| it.is_some());
         let is_online_doctor = names == ["doctor"] && !has("data") && !has("config");
@@ -219,8 +220,8 @@ impl Asked {
     }
 }
 
-/// An option that is needed before the others can be read.
-fn stated(words: &[OsString], option: &str) -> Option<String> {
+/// Returns the value of an option that is needed before the command line can be parsed.
+fn find_early_option(words: &[OsString], option: &str) -> Option<String> {
     let mut words = words.iter().map_while(|word| word.to_str()).take_while(|word| *word != "--");
     while let Some(word) = words.next() {
         match word.strip_prefix(option) {

@@ -1,5 +1,5 @@
-//! The command line: every documented command is there, each help has an example, and wrong usage
-//! is refused with exit code 2.
+//! Command-line tests: every documented command exists, every help text has an example, and invalid
+//! usage is rejected with exit code 2.
 
 use clap::CommandFactory;
 
@@ -10,7 +10,7 @@ fn parse(line: &str) -> Result<Arguments, clap::Error> {
 }
 
 #[test]
-fn documented_command_lines_are_taken() {
+fn documented_command_lines_are_accepted() {
     let lines = [
         "demo --hospital-hours 2 --patients 40 --nodes 1 --seed 7 --serve --data d --json",
         "serve --config f --data d --mllp 127.0.0.1:0 --http 127.0.0.1:0 --insecure-dev",
@@ -65,7 +65,7 @@ fn documented_command_lines_are_taken() {
 }
 
 #[test]
-fn wrong_usage_ends_with_two() {
+fn invalid_usage_exits_with_code_2() {
     let lines = [
         "nonsense",
         "patient show P",
@@ -107,7 +107,7 @@ fn every_help_has_an_example() {
     check(&command, "medulla");
 }
 
-/// The words of a line as a shell takes it apart, up to where its output goes.
+/// Splits a line into words as a shell does, stopping at an output redirection.
 fn words(line: &str) -> Vec<String> {
     let (mut words, mut quote, mut is_open) = (Vec::new(), None, false);
     for letter in line.chars() {
@@ -131,7 +131,7 @@ fn words(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_example_is_a_command_line_that_is_taken() {
+fn every_help_example_parses() {
     fn check(command: &clap::Command, count: &mut usize) {
         let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
         let help = help.replace("\\\n", " ");
@@ -148,7 +148,7 @@ fn every_example_is_a_command_line_that_is_taken() {
 }
 
 #[test]
-fn what_is_set_is_the_default_of_options_that_ask_for_it() {
+fn settings_become_option_defaults() {
     let variable = |name: &str| match name {
         "MEDULLA_TO" => Some("https://h:1".to_owned()),
         "MEDULLA_PURPOSE" => Some("TREAT".to_owned()),
@@ -157,7 +157,7 @@ fn what_is_set_is_the_default_of_options_that_ask_for_it() {
     let nodes = |line: &str| {
         let words: Vec<OsString> =
             std::iter::once("medulla").chain(line.split_whitespace()).map(OsString::from).collect();
-        Asked::read(&words, &variable).nodes()
+        Invocation::read(&words, &variable).nodes()
     };
     let set = ["https://h:1"];
     for line in [

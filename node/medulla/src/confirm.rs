@@ -1,13 +1,13 @@
-//! Asks before what cannot be undone, and names what is lost. Only where a person can answer: a
-//! script has no terminal, and goes on as if it had said `--yes`.
+//! Asks for confirmation before an irreversible command, and describes what will be lost. It
+//! prompts only on a terminal. A script proceeds as if it had passed `--yes`.
 
 use std::io::{BufRead, IsTerminal, Write};
 
 use clap::ArgMatches;
+use node_cli::failure::Failure;
 
-use crate::failure::Failure;
-
-/// The commands of a command line, from the outermost on, and the options of the last.
+/// Returns the names of the nested subcommands, outermost first, and the options of the innermost
+/// one.
 pub(crate) fn innermost(matches: &ArgMatches) -> (Vec<&str>, &ArgMatches) {
     let (mut names, mut last) = (Vec::new(), matches);
     while let Some((name, inner)) = last.subcommand() {
@@ -17,8 +17,8 @@ pub(crate) fn innermost(matches: &ArgMatches) -> (Vec<&str>, &ArgMatches) {
     (names, last)
 }
 
-/// What a command takes away for good; nothing when it can be undone.
-fn loss(matches: &ArgMatches) -> Option<String> {
+/// Describes the irreversible effect of a command, or returns `None` if the command can be undone.
+fn irreversible_effect(matches: &ArgMatches) -> Option<String> {
     let (names, last) = innermost(matches);
     let text = |name: &str| {
         let mut values = last.get_raw(name).into_iter().flatten();
@@ -28,17 +28,17 @@ fn loss(matches: &ArgMatches) -> Option<String> {
     match names.as_slice() {
         ["erase"] => Some(format!("the record of {} becomes unreadable for ever", text("patient"))),
         ["keys", "renew"] => Some(format!(
-            "all keys of {} change, and the root key: backups made until now open only with the \
-             present one, so keep a copy of it",
+            "all keys of {} change, including the root key: existing backups open only with the \
+             current root key, so keep a copy of it",
             text("data")
         )),
         ["backup"] if is_set("keys_only") => Some(format!(
-            "the keys in {} are replaced by the present ones; if it is older than the last \
-                 `medulla keys renew`, nothing opens it then",
+            "the keys in {} are replaced by the current ones; if the backup is older than the \
+             last `medulla keys renew`, it becomes unreadable",
             text("out")
         )),
         ["patient", "merge"] => Some(format!(
-            "everything of {} counts for {} from now on, also for scores and alerts",
+            "all data of {} applies to {} from now on, including for scores and alerts",
             text("retired"),
             text("id")
         )),
@@ -48,15 +48,17 @@ fn loss(matches: &ArgMatches) -> Option<String> {
             Some(format!("these records are one person from now on: {}", both.join(", ")))
         }
         ["node", "leave"] => Some(format!(
-            "node {} is out of the cluster for ever; it can only come back as a new one",
+            "node {} leaves the cluster permanently; it can only rejoin as a new node",
             text("node")
         )),
         ["upgrade", "finish"] => {
             Some("no node can go back to the earlier release any more".to_owned())
         }
-        ["shard", "merge"] => {
-            Some(format!("shard {} ends, and {} has its data", text("with"), text("shard")))
-        }
+        ["shard", "merge"] => Some(format!(
+            "shard {} is removed, and shard {} takes over its data",
+            text("with"),
+            text("shard")
+        )),
         ["account", "remove"] => {
             Some(format!("{} cannot log in any more, and the second factor is gone", text("name")))
         }
@@ -67,12 +69,12 @@ fn loss(matches: &ArgMatches) -> Option<String> {
     }
 }
 
-/// Asks a person whether that is meant, where there is one.
+/// Prompts for confirmation if the command is irreversible and runs on a terminal.
 ///
 /// # Errors
-/// [`Failure::Failed`] when it is not meant.
+/// Returns [`Failure::Failed`] if the user does not confirm.
 pub(crate) fn ask(matches: &ArgMatches, is_certain: bool) -> Result<(), Failure> {
-    let Some(loss) = loss(matches).filter(|_| !is_certain) else { return Ok(()) };
+    let Some(loss) = irreversible_effect(matches).filter(|_| !is_certain) else { return Ok(()) };
     let is_person = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
     if !is_person {
         return Ok(());
@@ -96,19 +98,19 @@ mod tests {
 
     fn lost(line: &str) -> Option<String> {
         let words = std::iter::once("medulla").chain(line.split_whitespace());
-        loss(&Arguments::command().try_get_matches_from(words).unwrap())
+        irreversible_effect(&Arguments::command().try_get_matches_from(words).unwrap())
     }
 
     #[test]
-    fn what_is_lost_is_named() {
+    fn irreversible_effects_are_described() {
         let cases = [
             ("erase N17", "record of N17 becomes unreadable"),
             ("keys renew --data d", "all keys of d change"),
             ("backup --data d --out b --keys-only", "keys in b"),
-            ("patient merge A --retired B --purpose TREAT", "everything of B counts for A"),
+            ("patient merge A --retired B --purpose TREAT", "all data of B applies to A"),
             ("patient duplicates --join A B --purpose TREAT", "one person from now on: A, B"),
-            ("node leave b", "node b is out"),
-            ("shard merge 3 --with 17", "shard 17 ends, and 3 has its data"),
+            ("node leave b", "node b leaves the cluster"),
+            ("shard merge 3 --with 17", "shard 17 is removed, and shard 3 takes over its data"),
             ("account remove ada", "ada cannot log in"),
             ("cert dev --renew --out c", "keys in c are replaced"),
         ];
@@ -119,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_be_undone_is_not_asked() {
+    fn reversible_commands_need_no_confirmation() {
         let lines = [
             "backup --data d --out b",
             "cert dev",

@@ -1,56 +1,48 @@
-//! `medulla`, the one binary: parses the command line, runs the command, maps its end to an exit
-//! code: 0 success, 1 a failed check or error, 2 bad usage.
+//! The `medulla` binary. Parses the command line, runs the command and maps its result to an exit
+//! code: 0 for success, 1 for a failed check or an error, 2 for a usage error.
 
 mod arguments;
-mod client;
-mod commands;
+mod bench;
 mod confidential;
 mod confirm;
-mod demo;
-mod environment;
-mod failure;
-mod files;
-mod ingest;
-#[cfg(feature = "kafka")]
-mod kafka;
-mod nearest;
-mod progress;
-mod screen;
-mod secret;
-mod serve;
-mod settings;
-mod when;
+mod help_groups;
 
 use std::process::ExitCode;
 
-use arguments::{Asked, Command};
-use commands::{
-    account, alert, audit, backup, bench, cert, claim, cluster, cohort, correction, day,
-    deidentify, device, doctor, emergency, erase, explain, export, facility, governance, keys,
-    measure, omop, patient, policy, quarantine, query, receiver, registry, source, sql, store,
-    trend, upgrade, view,
+use arguments::{Arguments, Command, Invocation};
+use clap::CommandFactory;
+use node_cli::client::trust;
+use node_cli::commands::{
+    account, alert, audit, cert, claim, cohort, correction, day, deidentify, device, emergency,
+    erase, explain, export, facility, governance, keys, measure, omop, patient, policy, quarantine,
+    query, receiver, registry, source, sql, trend, view,
 };
-use failure::Failure;
-use screen::{Colours, Screen};
+use node_cli::environment::variable;
+use node_cli::failure::Failure;
+use node_cli::screen::{Colours, Screen};
+use node_server::{backup, cluster, doctor, store, upgrade};
 use tracing_subscriber::filter::{FilterExt, filter_fn};
-use tracing_subscriber::{EnvFilter, Layer, layer::SubscriberExt, util::SubscriberInitExt};
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Layer};
 
-/// The hot path allocates small things on one thread and frees them on another, which the system's
-/// allocator does slowly (`deploy/decisions/011-hot-path.md`).
+/// The hot path allocates small objects on one thread and frees them on another, which is slow with
+/// the system allocator (`deploy/decisions/011-hot-path.md`).
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let words: Vec<_> = std::env::args_os().collect();
-    let asked = Asked::read(&words, &variable);
-    let colours = asked.arguments.color.unwrap_or_else(|| Colours::usual(&variable));
+    let asked = Invocation::read(&words, &variable);
+    let colours = asked.arguments.color.unwrap_or_else(|| Colours::from_environment(&variable));
     let screen = Screen::coloured(asked.arguments.json, colours);
-    when::set(asked.arguments.utc, variable("TZ").as_deref());
+    node_cli::local_time::set(asked.arguments.utc, variable("TZ").as_deref());
     confidential::keep_confidential(screen);
     let result = start(asked, colours).and_then(|command| run(command, screen));
-    // Whatever came of it: the client library of a store may not run while the process ends.
+    // Regardless of the result, the store's client library must be stopped before the process
+    // exits.
     node_app::stop_store_client();
-    let result = result.and_then(|()| screen::finish_output());
+    let result = result.and_then(|()| node_cli::screen::finish_output());
     let Err(failure) = result else { return ExitCode::SUCCESS };
     if let Some(line) = failure.line() {
         screen.note(line);
@@ -58,47 +50,42 @@ fn main() -> ExitCode {
     failure.exit_code()
 }
 
-/// The environment is read here, and nowhere else.
-#[expect(clippy::disallowed_methods, reason = "what people set for this program")]
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}
-
-/// All that comes before the command itself.
-fn start(asked: Asked, colours: Colours) -> Result<Command, Failure> {
+/// Performs the setup that precedes every command.
+fn start(asked: Invocation, colours: Colours) -> Result<Command, Failure> {
     start_log(&asked, colours)?;
     let nodes = asked.nodes();
-    let Asked { arguments, matches, settings } = asked;
+    let Invocation { arguments, matches, settings } = asked;
     let mut stated = match nodes.is_empty() {
-        true => settings::Stated::default(),
+        true => node_cli::settings::SettingsLayer::default(),
         false => settings.files(&nodes)?,
     };
     if matches!(arguments.command, Command::Login(_)) {
-        // Whoever logs in shows no older token.
+        // A login request must not present a previous token.
         stated.token = None;
     }
-    client::trust::set(arguments.trust, stated)?;
-    settings::set(settings);
+    trust::set(arguments.trust, stated)?;
+    node_cli::settings::set(settings);
     confirm::ask(&matches, arguments.yes)?;
     Ok(arguments.command)
 }
 
-fn start_log(asked: &Asked, colours: Colours) -> Result<(), Failure> {
+fn start_log(asked: &Invocation, colours: Colours) -> Result<(), Failure> {
     let arguments = &asked.arguments;
-    let filter = arguments.log.as_deref().unwrap_or(arguments.command.usual_log());
+    let filter = arguments.log.as_deref().unwrap_or(arguments.command.default_log_filter());
     let filter =
         EnvFilter::try_new(filter).map_err(|error| Failure::usage(format!("--log: {error}")))?;
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
         .with_ansi(colours.are_on(&std::io::stderr()));
-    // Whatever is asked for, nothing that quotes calls between nodes (PHI-1).
+    // Regardless of the filter, never log events that contain the content of calls between nodes
+    // (PHI-1).
     let wanted = filter_fn(|what| node_app::may_be_logged(what) && !is_span_of_actor(what));
     tracing_subscriber::registry().with(lines.with_filter(wanted.and(filter))).init();
     Ok(())
 }
 
-/// It tells a number that means nothing to anybody, and would be kept for every loaded patient and
-/// entered for every command.
+/// Returns whether this is ractor's per-actor span. The span records only an internal actor number,
+/// but would be allocated for every loaded patient and entered for every command.
 fn is_span_of_actor(what: &tracing::Metadata<'_>) -> bool {
     what.is_span() && what.target() == "ractor::actor"
 }
@@ -107,13 +94,15 @@ fn run(command: Command, screen: Screen) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .map_err(|error| Failure::failed(format!("the runtime does not start: {error}")))?;
+        .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}")))?;
     runtime.block_on(async {
         match command {
-            Command::Demo(arguments) => Box::pin(demo::run(arguments, screen)).await,
-            Command::Serve(arguments) => Box::pin(serve::run(*arguments, screen)).await,
+            Command::Demo(arguments) => Box::pin(node_demo::run(arguments, screen)).await,
+            Command::Serve(arguments) => {
+                Box::pin(node_server::serve::run(*arguments, screen)).await
+            }
             Command::Store(arguments) => Box::pin(store::run(arguments, screen)).await,
-            Command::Ingest(arguments) => Box::pin(ingest::run(arguments, screen)).await,
+            Command::Ingest(arguments) => Box::pin(node_cli::ingest::run(arguments, screen)).await,
             Command::Patient(command) => Box::pin(patient::run(command, screen)).await,
             Command::Correction(command) => Box::pin(correction::run(command, screen)).await,
             Command::Alert(command) => Box::pin(alert::run(command, screen)).await,
@@ -150,9 +139,9 @@ fn run(command: Command, screen: Screen) -> Result<(), Failure> {
             Command::Doctor(arguments) => Box::pin(doctor::run(arguments, screen)).await,
             Command::Backup(arguments) => Box::pin(backup::back_up(arguments, screen)).await,
             Command::Restore(arguments) => Box::pin(backup::restore(arguments, screen)).await,
-            Command::Bench(arguments) => bench::run(&arguments),
+            Command::Bench(arguments) => bench::run(&arguments, Arguments::command()),
             #[cfg(feature = "kafka")]
-            Command::Kafka(command) => Box::pin(kafka::run(command, screen)).await,
+            Command::Kafka(command) => Box::pin(node_cli::kafka::run(command, screen)).await,
         }
     })
 }

@@ -1,4 +1,4 @@
-//! The connection to a broker, by the node's own network and TLS.
+//! The connection to a broker, using the node's own network and TLS implementations.
 
 use std::io;
 use std::pin::Pin;
@@ -7,19 +7,19 @@ use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
 use node_client::tls::{TlsConfig, shake_hands};
-use node_env::Network;
-use node_env::net::BoxedDuplex;
+use schema_env::Network;
+use schema_env::net::BoxedDuplex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::packet_limit::PacketLimit;
 
-/// Bytes of one read from the socket.
+/// The size of one socket read, in bytes.
 const READ_BYTES: usize = 16 * 1024;
 
 /// Connects to `host:port`.
 ///
 /// # Errors
-/// What the network or the broker's certificate fails with.
+/// Fails on a network error or if the broker's certificate is invalid.
 pub(crate) async fn connect(
     network: Arc<dyn Network>,
     (address, tls): (String, Option<Arc<TlsConfig>>),
@@ -33,12 +33,12 @@ pub(crate) async fn connect(
     Ok(Connection { stream: Mutex::new(stream), limit, ready })
 }
 
-/// A stream that can be shared, as the client of MQTT asks; it has one user all the same, so the
-/// lock is never waited for.
+/// A stream that is `Sync`, as the MQTT client requires. It has only one user, so the lock is never
+/// contended.
 pub(crate) struct Connection {
     stream: Mutex<BoxedDuplex>,
     limit: PacketLimit,
-    /// Received bytes that the client has not read yet.
+    /// Received bytes that the MQTT client has not read yet.
     ready: BytesMut,
 }
 

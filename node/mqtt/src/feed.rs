@@ -1,5 +1,5 @@
-//! The session with a broker. One task talks to it; others store what came, the messages of a
-//! device one after the other. Acknowledgements leave in the order of the messages, as MQTT asks.
+//! The MQTT session with a broker. One task handles the connection, and worker tasks store the
+//! messages, sequentially per device. Acknowledgements are sent in message order, as MQTT requires.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::stream::{FuturesOrdered, StreamExt as _};
-use node_env::Network;
-use node_ingest::device_feed::Delay;
-use node_ingest::feed_health::{self, REPORT_SECONDS, TEXT_BYTES_MAX};
-use node_ingest::gateway::{Caller, Gateway};
+use node_gateway::context::{Caller, Gateway};
+use node_gateway::feed_health::{self, REPORT_SECONDS, TEXT_BYTES_MAX};
+use node_repository::device::attribution::Delay;
 use rumqttc::{
     AckMode, AsyncClient, Event, EventLoop, MqttOptions, Packet, Publish, QoS, SubscribeReasonCode,
 };
+use schema_env::Network;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::SourceId;
 use schema_types::time::Timestamp;
@@ -26,27 +26,30 @@ use crate::health::Health;
 use crate::packet_limit::CUT_PACKET_BYTES;
 use crate::work::{Fate, Message, Worker};
 
-/// Messages that are stored at the same time; those of one device never are.
+/// The number of messages stored concurrently. The messages of one device are always stored
+/// sequentially.
 const LANES: usize = 32;
-/// Messages that wait for each lane.
+/// The capacity of each worker's queue, in messages.
 const LANE_MESSAGES_MAX: usize = 16;
-/// Messages that were received and are not acknowledged. With more the node stops to read.
-const UNSETTLED_MAX: usize = 256;
-/// Bytes of those messages.
+/// The maximum number of unacknowledged messages. At this limit the node stops reading.
+const UNACKED_MESSAGES_MAX: usize = 256;
+/// The maximum total size of the unacknowledged messages, in bytes.
 const UNSETTLED_BYTES_MAX: usize = 2 * CUT_PACKET_BYTES;
-/// Seconds after which a silent connection is looked at.
+/// The MQTT keep-alive interval, in seconds.
 const KEEP_ALIVE_SECONDS: u16 = 30;
-/// Milliseconds before the broker is tried again, the first time and at most.
+/// The initial and maximum backoff before reconnecting, in milliseconds.
 const PAUSE_MS: u64 = 250;
 const PAUSE_MS_MAX: u64 = 15_000;
-/// So long after a connection, a message that finds nothing before it did not wait at the broker.
+/// Time since connecting, in microseconds, after which a message that arrives while the feed is
+/// idle is treated as live rather than queued at the broker.
 const CAUGHT_UP_MICROS: i64 = 1_000_000;
-/// So long after a connection, the broker's queue counts as drained even if the feed is never idle.
+/// Time since connecting, in microseconds, after which the broker's queue is assumed to be drained
+/// even if the feed is never idle.
 const BACKLOG_MICROS_MAX: i64 = 120_000_000;
 /// The interval of health checks.
 const TICK: Duration = Duration::from_secs(1);
 
-/// What the feed of a broker counted.
+/// The counters of a broker's feed.
 #[derive(Debug, Default)]
 pub struct FeedCounters {
     stored: AtomicU64,
@@ -56,7 +59,7 @@ pub struct FeedCounters {
 }
 
 impl FeedCounters {
-    /// The counts by the names of their metrics.
+    /// Returns the counts with their metric names.
     #[must_use]
     pub fn snapshot(&self) -> [(&'static str, u64); 4] {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -78,7 +81,7 @@ impl FeedCounters {
     }
 }
 
-/// Reads what a broker has.
+/// Ingests the messages of one broker.
 pub struct Feed {
     config: BrokerConfig,
     worker: Worker,
@@ -93,12 +96,12 @@ impl std::fmt::Debug for Feed {
     }
 }
 
-/// A message on its way, and where its end is told.
+/// A message to store, and the channel for its outcome.
 type Job = (Message, oneshot::Sender<Fate>);
 
 /// A message from the broker.
 struct Received {
-    /// The number of the connection.
+    /// The sequence number of the connection on which the message arrived.
     connection: u64,
     /// Whether that connection resumed a session, for which the broker may have queued messages.
     is_resumed: bool,
@@ -108,8 +111,8 @@ struct Received {
     _bytes: OwnedSemaphorePermit,
 }
 
-/// Whether what comes waited at the broker while the node was away: then its time says nothing of
-/// the clock of its device.
+/// Tracks whether incoming messages were queued at the broker while the node was disconnected. The
+/// arrival time of a queued message cannot be used to estimate its device's clock.
 #[derive(Default)]
 struct Backlog {
     connection: u64,
@@ -129,8 +132,8 @@ impl Backlog {
 }
 
 impl Feed {
-    /// A feed that does nothing until it is run. It writes as the source itself: whoever may write
-    /// to the broker's topics is the broker's business.
+    /// Creates a feed, which does nothing until it is run. The feed writes with the source's
+    /// identity. The broker is responsible for controlling who may publish to its topics.
     #[must_use]
     pub fn new(
         config: BrokerConfig,
@@ -147,7 +150,7 @@ impl Feed {
         Self { config, worker, network, counters, health: Mutex::default() }
     }
 
-    /// Works until the node stops.
+    /// Runs the feed until the node stops.
     pub async fn run(self, mut stopping: watch::Receiver<bool>) {
         let session = self.session();
         let client = session.as_ref().map(|(client, _)| client.clone());
@@ -157,10 +160,11 @@ impl Feed {
                     let (sender, received) = mpsc::channel(LANE_MESSAGES_MAX);
                     let connection = watch::Sender::new(0);
                     tokio::select! {
-                        () = self.talk((&client, session), &connection, sender) => {}
-                        () = self.settle(&client, connection.subscribe(), received) => {}
+                        () = self.run_event_loop(&client, session, &connection, sender) => {}
+                        () = self.store_and_acknowledge(&client, connection.subscribe(),
+                            received) => {}
                     }
-                    "the feed ended by an internal error; restart the node"
+                    "the feed stopped because of an internal error; restart the node"
                 }
                 None => "the client id is empty",
             };
@@ -175,11 +179,11 @@ impl Feed {
     }
 
     fn health(&self) -> MutexGuard<'_, Health> {
-        // It is consistent between statements.
+        // A poisoned lock is safe to use, because the state is consistent between statements.
         self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reports stalls and their end, and requests missing subscriptions again.
+    /// Reports when the feed stalls or resumes, and requests missing subscriptions again.
     async fn monitor(&self, client: Option<AsyncClient>) {
         let broker = &self.config.name;
         let feed = format!("MQTT {broker}");
@@ -227,14 +231,16 @@ impl Feed {
         }
         let (network, broker) = (Arc::clone(&self.network), (address, tls));
         options.set_socket_connector(move |_, _| connect(Arc::clone(&network), broker.clone()));
-        // At most one acknowledgement waits for each message that was received.
-        AsyncClient::builder(options).capacity(2 * UNSETTLED_MAX).try_build().ok()
+        // Size the request queue for the acknowledgements: at most one is pending for each received
+        // message.
+        AsyncClient::builder(options).capacity(2 * UNACKED_MESSAGES_MAX).try_build().ok()
     }
 
-    /// Keeps the connection and hands on what comes.
-    async fn talk(
+    /// Maintains the connection and forwards incoming messages.
+    async fn run_event_loop(
         &self,
-        (client, mut session): (&AsyncClient, EventLoop),
+        client: &AsyncClient,
+        mut session: EventLoop,
         connection: &watch::Sender<u64>,
         received: mpsc::Sender<Received>,
     ) {
@@ -278,8 +284,9 @@ impl Feed {
         }
     }
 
-    /// Subscribes at each connection: a broker may have lost its sessions, and topics may be new.
-    /// A request that finds no room stays unconfirmed, and is repeated.
+    /// Subscribes to all topics. Called on every connection, because the broker may have lost the
+    /// session or topics may have been added. A request that cannot be queued stays unconfirmed and
+    /// is retried.
     fn subscribe(&self, client: &AsyncClient) {
         self.health().subscribing(self.config.topics.len());
         for topic in &self.config.topics {
@@ -289,8 +296,8 @@ impl Feed {
         }
     }
 
-    /// Has messages stored, and acknowledges them in their order.
-    async fn settle(
+    /// Dispatches messages to the workers and acknowledges them in order once they are stored.
+    async fn store_and_acknowledge(
         &self,
         client: &AsyncClient,
         connection: watch::Receiver<u64>,
@@ -307,12 +314,12 @@ impl Feed {
         let (mut unsettled, mut backlog) = (FuturesOrdered::new(), Backlog::default());
         loop {
             tokio::select! {
-                came = received.recv(), if unsettled.len() < UNSETTLED_MAX => {
+                came = received.recv(), if unsettled.len() < UNACKED_MESSAGES_MAX => {
                     let Some(came) = came else { return };
                     self.health().received();
                     let is_late = backlog.is_late(came.connection, came.at, unsettled.is_empty());
                     let is_queued = is_late && came.is_resumed;
-                    let message = self.message(&came.publish, (came.at, is_queued));
+                    let message = self.message(&came.publish, came.at, is_queued);
                     let (settled, fate) = oneshot::channel();
                     let Some(lane) = senders.get(lane_of(&message)) else { return };
                     if lane.send((message, settled)).await.is_err() {
@@ -324,8 +331,9 @@ impl Feed {
                     let Ok(fate) = fate else { return };
                     self.counters.count(fate);
                     self.health().settled(!unsettled.is_empty());
-                    // After a break the broker sends what was not acknowledged again, under numbers
-                    // that may be those of other messages.
+                    // Acknowledge only on the connection that delivered the message. After a
+                    // reconnection the broker resends unacknowledged messages, and an old packet ID
+                    // may now belong to another message.
                     let is_current = *connection.borrow() == came.connection;
                     if is_current && client.ack(&came.publish).await.is_err() {
                         return;
@@ -335,7 +343,7 @@ impl Feed {
         }
     }
 
-    fn message(&self, publish: &Publish, (at, is_late): (Timestamp, bool)) -> Message {
+    fn message(&self, publish: &Publish, at: Timestamp, is_late: bool) -> Message {
         let topic = String::from_utf8_lossy(&publish.topic).into_owned();
         let device = self.config.topics.iter().find_map(|known| known.device(&topic)).flatten();
         let device = device.map(str::to_owned);
@@ -344,14 +352,16 @@ impl Feed {
             (false, true) => Delay::Queued,
             (false, false) => Delay::None,
         };
-        // The length of the topic and the packet id have two bytes each.
+        // The topic's length prefix and the packet ID take two bytes each. A QoS 0 message has no
+        // packet ID.
         let numbers = if publish.qos == QoS::AtMostOnce { 2 } else { 4 };
         let is_cut = numbers + publish.topic.len() + publish.payload.len() == CUT_PACKET_BYTES;
         Message { device, payload: publish.payload.clone(), topic, at, delay, is_cut }
     }
 }
 
-/// Messages of one topic, and so of one device, stay in their order.
+/// Selects the worker by device, or by topic if there is none, which keeps each device's messages
+/// in order.
 fn lane_of(message: &Message) -> usize {
     let mut hasher = DefaultHasher::new();
     message.device.as_ref().unwrap_or(&message.topic).hash(&mut hasher);
@@ -362,7 +372,7 @@ fn lane_of(message: &Message) -> usize {
 async fn work(worker: Worker, mut jobs: mpsc::Receiver<Job>) {
     while let Some((message, settled)) = jobs.recv().await {
         let fate = worker.store(&message).await;
-        // Whoever waited may have gone with the node.
+        // The receiver may have been dropped because the node is stopping.
         let _ = settled.send(fate);
     }
 }
@@ -372,7 +382,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_waited_at_the_broker_is_late() {
+    fn messages_queued_at_the_broker_are_marked_late() {
         let at = Timestamp::from_unix_seconds;
         let mut backlog = Backlog::default();
         assert!(backlog.is_late(1, at(0), true), "the first may have waited");

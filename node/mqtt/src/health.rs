@@ -1,27 +1,28 @@
-//! Whether the feed of a broker is stalled: it has no connection, lacks a subscription, or cannot
-//! store a message. Time is counted in ticks, which the feed makes once a second.
+//! Detects whether a broker's feed is stalled: it has no connection, lacks a subscription or cannot
+//! store a message. Time is measured in ticks, which the feed generates once a second.
 
-/// Ticks without a lasting connection after which the feed is stalled.
+/// The number of ticks without a stable connection after which the feed is stalled.
 const CONNECTION_TICKS_MAX: u32 = 3;
-/// Ticks for which the feed waits for a SUBACK, or for a message to be stored.
+/// The number of ticks that the feed waits for a SUBACK or for a message to be stored.
 const WAIT_TICKS_MAX: u32 = 10;
 
-/// The condition of one feed.
+/// The health of one feed.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
-    /// Whether there is a connection, and the ticks for which there has been one.
+    /// The number of ticks since the connection was established, or `None` if disconnected.
     connected: Option<u32>,
-    /// The latest failure and the ticks since the first, until a connection lasts.
+    /// The latest error and the ticks since the first error. Cleared once a connection is stable.
     failure: Option<(String, u32)>,
     /// Subscriptions that were requested and have no SUBACK yet.
     unconfirmed: usize,
-    /// Subscriptions that the broker refused.
+    /// Subscriptions that the broker rejected.
     refused: usize,
     /// Ticks since the subscriptions were requested.
     subscription_ticks: u32,
-    /// Whether the previous request failed; the feed is stalled until one succeeds.
+    /// Whether the previous subscription request failed. The feed is then stalled until a request
+    /// succeeds.
     is_retrying: bool,
-    /// Ticks since a message was last settled, while others wait.
+    /// Ticks since a message was last stored or quarantined, while other messages are pending.
     store_ticks: Option<u32>,
 }
 
@@ -45,24 +46,24 @@ impl Health {
         self.refused += if is_granted { 0 } else { 1 };
     }
 
-    /// Whether the subscriptions have to be requested again.
+    /// Returns whether the subscriptions must be requested again.
     pub(crate) const fn needs_subscription(&self) -> bool {
         self.connected.is_some()
             && self.refused + self.unconfirmed > 0
             && self.subscription_ticks >= WAIT_TICKS_MAX
     }
 
-    /// Notes that a message was received.
+    /// Records that a message was received.
     pub(crate) fn received(&mut self) {
         self.store_ticks.get_or_insert(0);
     }
 
-    /// Notes that a message was stored or quarantined.
+    /// Records that a message was stored or quarantined.
     pub(crate) fn settled(&mut self, others_wait: bool) {
         self.store_ticks = others_wait.then_some(0);
     }
 
-    /// Advances by one tick, and returns why the feed is stalled.
+    /// Advances by one tick and returns the reason if the feed is stalled.
     pub(crate) fn tick(&mut self) -> Option<String> {
         let failure = self.failure.as_mut().map(|(_, ticks)| ticks);
         let counters = [self.connected.as_mut(), failure, self.store_ticks.as_mut()];
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_that_keeps_breaking_is_a_stall_until_one_lasts() {
+    fn flapping_connection_is_a_stall_until_it_is_stable() {
         let mut health = Health::default();
         for _ in 0..CONNECTION_TICKS_MAX {
             health.disconnected("reset".to_owned());

@@ -1,15 +1,16 @@
-//! Measurements of device gateways over MQTT 3.1.1. The node subscribes with QoS 1 in a session
-//! that the broker keeps, and acknowledges a message when what it says is durable, or when it waits
-//! in quarantine (ACK-1). What comes twice is stored once.
+//! Ingests measurements from device gateways over MQTT 3.1.1
+//! (<https://docs.oasis-open.org/mqtt/mqtt/v3.1.1/mqtt-v3.1.1.html>). The node subscribes with QoS
+//! 1 in a persistent session and acknowledges a message once its content is durably stored or
+//! quarantined (ACK-1). Duplicates are stored only once.
 //!
 //! | module | what it does |
 //! |---|---|
-//! | `topic` | which topics are read, and which device a topic names |
+//! | `topic` | topic filters, and extraction of the device ID from a topic |
 //! | `connection` | the socket, with TLS |
 //! | `packet_limit` | bounds the size of a packet without ending the connection |
-//! | `health` | whether the feed is stalled |
+//! | `health` | stall detection |
 //! | `feed` | the session: subscribing, and acknowledging in order |
-//! | `work` | one message, until it is stored |
+//! | `work` | stores one message, with retries |
 
 mod connection;
 mod feed;
@@ -25,20 +26,21 @@ use node_client::tls::TlsConfig;
 pub use feed::{Feed, FeedCounters};
 pub use topic::{Topic, TopicError};
 
-/// A broker.
+/// The configuration of a broker.
 #[derive(Clone)]
 pub struct BrokerConfig {
-    /// The name of the source: what comes from here is its traffic.
+    /// The name of the source system to which this broker's traffic is attributed.
     pub name: String,
-    /// `host:port`.
+    /// The broker's address, as `host:port`.
     pub address: String,
-    /// How the broker proves who it is; `None`: plain text.
+    /// The TLS configuration that verifies the broker, or `None` for plaintext.
     pub tls: Option<Arc<TlsConfig>>,
-    /// Under which name the broker keeps the session; no other client may have it.
+    /// The client ID under which the broker stores the session. It must be unique among the
+    /// broker's clients.
     pub client_id: String,
-    /// User name and password; an empty name: none.
+    /// The user name and password. No credentials are sent if the name is empty.
     pub credentials: (String, String),
-    /// What is read.
+    /// The topics to subscribe to.
     pub topics: Vec<Topic>,
 }
 

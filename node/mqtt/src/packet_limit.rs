@@ -1,26 +1,29 @@
-//! Bounds the packets that the MQTT client has to buffer. The client ends a connection on a packet
-//! above its limit, and the broker would send that packet first on every new one. So an oversized
-//! packet is cut before the client reads it, and is then quarantined like any other bad message.
+//! Limits the size of the packets that the MQTT client buffers. The client closes the connection on
+//! a packet above its limit, and the broker would resend that packet first on every new connection.
+//! An oversized packet is therefore truncated before the client reads it, and is then quarantined
+//! like any other invalid message.
 
 use bytes::BytesMut;
 
-/// Bytes of a packet after its fixed header that are received in full (LIM-1).
+/// The maximum size of a packet that is received in full, in bytes, excluding its fixed header
+/// (LIM-1).
 pub(crate) const PACKET_BYTES_MAX: usize = 32 << 20;
-/// The length of every packet that was cut.
+/// The length of every truncated packet.
 pub(crate) const CUT_PACKET_BYTES: usize = PACKET_BYTES_MAX + 1;
-/// Bytes of a fixed header: the type, and up to four of the remaining length (MQTT 3.1.1, 2.2.3).
+/// The maximum size of a fixed header: one byte for the type and up to four for the remaining
+/// length (MQTT 3.1.1, 2.2.3).
 const HEADER_BYTES_MAX: usize = 5;
-/// The bit of a length byte that announces another one.
+/// The continuation bit of a length byte.
 const CONTINUES: u8 = 0x80;
 
-/// The position in the byte stream of one connection.
+/// The parser state for the byte stream of one connection.
 #[derive(Default)]
 pub(crate) struct PacketLimit {
     /// The fixed header, while it is incomplete.
     header: Vec<u8>,
-    /// Bytes of the current packet that are still to be passed on.
+    /// The number of bytes of the current packet that remain to be passed on.
     to_pass: usize,
-    /// Bytes to be dropped after those.
+    /// The number of bytes of the current packet to drop once `to_pass` bytes have been passed on.
     to_drop: usize,
 }
 
@@ -52,7 +55,8 @@ impl PacketLimit {
         self.to_pass = length.min(CUT_PACKET_BYTES);
         self.to_drop = length - self.to_pass;
         if self.to_drop > 0 {
-            // Both lengths have four digits, so the continuation bits stay as they are.
+            // The original and the truncated length are both encoded in four bytes, so the
+            // continuation bits stay as they are.
             for (place, digit) in self.header.iter_mut().skip(1).enumerate() {
                 let value = u8::try_from(CUT_PACKET_BYTES >> (7 * place) & 0x7f).unwrap_or(0);
                 *digit = *digit & CONTINUES | value;

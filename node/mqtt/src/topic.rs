@@ -1,15 +1,18 @@
-//! Topics: filters of MQTT in which one level can be `{device}`.
+//! MQTT topic filters in which one level can be `{device}`.
 
-/// A filter, and where in a topic the device stands.
+/// A topic filter and the level that contains the device ID.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {
     filter: String,
     device_level: Option<usize>,
 }
 
-/// A text that is no topic.
+/// The error for an invalid topic filter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no topic: levels stand between slashes, as ward/+/{{device}}/obs")]
+#[error(
+    "{0:?} is not a valid topic: expected levels separated by slashes, such as \
+     ward/+/{{device}}/obs"
+)]
 pub struct TopicError(String);
 
 impl std::str::FromStr for Topic {
@@ -33,13 +36,14 @@ impl std::str::FromStr for Topic {
 }
 
 impl Topic {
-    /// The filter for the broker.
+    /// Returns the filter to send to the broker.
     #[must_use]
     pub fn filter(&self) -> &str {
         &self.filter
     }
 
-    /// Whether a topic is meant, and the device that it names.
+    /// Matches a topic against the filter. Returns `None` if it does not match, and otherwise the
+    /// device ID in the topic, if any.
     #[must_use]
     pub fn device<'a>(&self, topic: &'a str) -> Option<Option<&'a str>> {
         let (mut levels, mut device) = (topic.split('/'), None);
@@ -64,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_names_a_device() {
+    fn device_id_is_extracted_from_the_topic() {
         let topic: Topic = "ohg/+/{device}/obs".parse().unwrap();
         assert_eq!(topic.filter(), "ohg/+/+/obs");
         assert_eq!(topic.device("ohg/ward1/mon-1/obs"), Some(Some("mon-1")));

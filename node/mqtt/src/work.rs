@@ -1,14 +1,15 @@
-//! One message, from its arrival until it is durable.
+//! Processes one message from its arrival until it is durable.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use node_ingest::arrivals::note_taken;
-use node_ingest::device_feed::{self, Delay, Received};
-use node_ingest::error::ApiError;
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::limits::QUARANTINE_BYTES_MAX;
-use schema_drafts::LeftOut;
+use node_files::device_feed::{self, Received};
+use node_gateway::context::{Caller, Gateway};
+use node_gateway::error::ApiError;
+use node_gateway::limits::QUARANTINE_BYTES_MAX;
+use node_gateway::traffic::record_accepted_arrival;
+use node_repository::device::attribution::Delay;
+use schema_conversion::SkippedItem;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{MessageDigest, SourceId};
 use schema_types::time::Timestamp;
@@ -16,32 +17,33 @@ use schema_wearable::messages;
 
 use crate::packet_limit::PACKET_BYTES_MAX;
 
-/// Bytes of a message that is read; a larger one is quarantined (LIM-1).
+/// The maximum size of a message that is parsed, in bytes. A larger message is quarantined (LIM-1).
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
-/// The first and the longest pause before a message is tried again, milliseconds.
+/// The initial and maximum backoff before a message is retried, in milliseconds.
 const PAUSE_MS: u64 = 100;
 const PAUSE_MS_MAX: u64 = 10_000;
 
 /// A message as the broker sent it.
 pub(crate) struct Message {
     pub(crate) topic: String,
-    /// The device that the topic names.
+    /// The device ID from the topic.
     pub(crate) device: Option<String>,
     pub(crate) payload: Bytes,
-    /// When it came.
+    /// The time at which the message was received.
     pub(crate) at: Timestamp,
-    /// Whether it waited at the broker.
+    /// Whether the message was queued or retained at the broker.
     pub(crate) delay: Delay,
     /// Whether the end of the payload was dropped.
     pub(crate) is_cut: bool,
 }
 
-/// What became of a message. There is no failure: it is tried until one of these is true.
+/// The outcome of a message. There is no failure variant, because a message is retried until one of
+/// these applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     Stored,
     Repeated,
-    /// What was wrong with it waits for a person.
+    /// The message was invalid and is quarantined for manual review.
     Quarantined,
 }
 
@@ -54,11 +56,12 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// Works until the message is durable: the broker has to keep it until then, and sends it again
-    /// when the node ends before.
+    /// Stores a message and returns once it is durable. Until then the broker must retain the
+    /// message, and resends it if the node stops.
     ///
-    /// The rate limit of a device does not apply here. Acknowledgements leave in order, so making
-    /// one device wait would stop all; its messages are stored one at a time instead.
+    /// The per-device rate limit does not apply here. Acknowledgements are sent in order, so
+    /// delaying one device would block all devices. Instead, each device's messages are stored one
+    /// at a time.
     pub(crate) async fn store(&self, message: &Message) -> Fate {
         let Message { payload, device, at, delay, .. } = message;
         if payload.len() > MESSAGE_BYTES_MAX {
@@ -67,7 +70,7 @@ impl Worker {
         let batches = match messages::batches(payload, device.as_deref()) {
             Ok(batches) => batches,
             Err(refusal) => {
-                let reason = LeftOut::new(refusal.code, refusal.place, refusal.reason);
+                let reason = SkippedItem::new(refusal.code, refusal.place, refusal.reason);
                 return self.quarantine(message, &reason).await;
             }
         };
@@ -77,48 +80,50 @@ impl Worker {
         let Self { gateway, caller, source } = self;
         for batch in &batches {
             unread = unread.or_else(|| batch.first_unread().cloned());
-            let take = || device_feed::take_batch(gateway, caller, source, (batch, &received));
+            let take = || device_feed::ingest_batch(gateway, caller, source, batch, &received);
             match retry(take, ApiError::concerns_content).await {
                 Ok(taken) => {
                     received.raw = Bytes::new();
                     fate = if taken.is_repeat { fate } else { Fate::Stored };
                 }
                 Err(error) => {
-                    unread = unread.or_else(|| Some(LeftOut::new(error.code, "", error.message)));
+                    unread =
+                        unread.or_else(|| Some(SkippedItem::new(error.code, "", error.message)));
                 }
             }
         }
         if let Some(reason) = unread {
             return self.quarantine(message, &reason).await;
         }
-        note_taken(gateway, caller, (source.as_str(), "Observation"));
+        record_accepted_arrival(gateway, caller, source.as_str(), "Observation");
         fate
     }
 
-    /// Quarantines a whole message. A replay skips the readings that are stored already.
-    async fn quarantine(&self, message: &Message, reason: &LeftOut) -> Fate {
+    /// Quarantines the entire message. A replay skips the readings that are already stored.
+    async fn quarantine(&self, message: &Message, reason: &SkippedItem) -> Fate {
         let Message { topic, device, payload, .. } = message;
         let recorded = Bytes::from(messages::record_verbatim(topic, device.as_deref(), payload));
-        // Escaping can make binary data several times as large.
+        // Escaping can make binary data several times as large. If the result exceeds the limit,
+        // quarantine the bare payload instead.
         let bytes = if recorded.len() > QUARANTINE_BYTES_MAX { payload } else { &recorded };
         let Self { gateway, caller, source } = self;
-        let keep = || device_feed::quarantine(gateway, caller, (source, bytes.clone()), reason);
+        let keep = || device_feed::quarantine(gateway, caller, source, bytes.clone(), reason);
         // No error is final, so this returns only when the message is durable.
         drop(retry(keep, |_| false).await);
         Fate::Quarantined
     }
 }
 
-fn too_large(message: &Message) -> LeftOut {
+fn too_large(message: &Message) -> SkippedItem {
     let reason = match message.is_cut {
         true => format!("the message exceeds {PACKET_BYTES_MAX} bytes; only those are retained"),
         false => format!("the message exceeds {MESSAGE_BYTES_MAX} bytes; a replay reads it"),
     };
-    LeftOut::new(ErrorCode::FileTooLarge, "", reason)
+    SkippedItem::new(ErrorCode::FileTooLarge, "", reason)
 }
 
-/// Repeats an operation with backoff until it succeeds or its error is final. The feed reports a
-/// stall meanwhile.
+/// Retries an operation with backoff until it succeeds or its error is final. The feed reports a
+/// stall in the meantime.
 async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
     operation: impl Fn() -> F,
     is_final: fn(&ApiError) -> bool,

@@ -1,55 +1,57 @@
-//! The answer of a query: typed values, and how complete it is.
+//! The result of a query: typed values and information about its completeness.
 
 use schema_types::ids::EntityId;
 use schema_types::live::ColumnType;
 use schema_types::time::Timestamp;
 
-/// A value of an answer.
+/// A value in a query result.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
-    /// Not known: never zero, never an empty text.
+    /// A missing value (SQL `NULL`), distinct from zero and from the empty string.
     Missing,
     /// A number in the column's unit.
     Number(f64),
-    /// A text.
+    /// A string.
     Text(String),
-    /// True or false.
+    /// A boolean.
     Truth(bool),
-    /// An instant, to the second.
+    /// A timestamp with a resolution of one second.
     Time(Timestamp),
-    /// A word of the column's list.
+    /// One of the column's enumerated values.
     Word(&'static str),
 }
 
-/// A column of an answer.
+/// A column of a query result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutputColumn {
-    /// The name: an alias of the query, a column, or the text of the expression without literals.
+    /// The column name: an alias from the query, a source column name, or the expression text
+    /// without literals.
     pub name: String,
-    /// What it holds.
+    /// The type of the column's values.
     pub holds: ColumnType,
-    /// The UCUM unit; empty when it has none.
+    /// The UCUM unit, or empty if the column has no unit.
     pub unit: &'static str,
 }
 
-/// The answer to a query.
+/// The result of a query.
 #[derive(Debug, Clone, PartialEq)]
 pub struct QueryAnswer {
     /// The columns.
     pub columns: Vec<OutputColumn>,
     /// The rows, in order.
     pub rows: Vec<Vec<Value>>,
-    /// The entity behind each row; empty when the rows are groups.
+    /// The entity of each row. Empty if the rows are groups.
     pub entities: Vec<EntityId>,
-    /// How many entities the filter let through.
+    /// The number of entities that matched the filter.
     pub matched: u64,
-    /// How many entities were looked at.
+    /// The number of entities scanned.
     pub scanned: u64,
-    /// The version of the store that all of it is of.
+    /// The store version at which the entire result was read.
     pub version: u64,
-    /// Whether there are more rows than these.
+    /// Whether rows were omitted because of the row limit.
     pub truncated: bool,
-    /// Whether every entity has a live row; `false` while those from before there were live rows
-    /// are still being made.
+    /// Whether every entity has a live row (the summary row that queries scan). This is `false`
+    /// while rows are still being backfilled for entities that were stored before live rows
+    /// existed.
     pub complete: bool,
 }

@@ -1,23 +1,24 @@
-//! The audit record of a query (AUD-1): who asked what kind of question, without its literals, and
-//! how much was seen. Refused queries are recorded too.
+//! Writes the audit record of a query (AUD-1): the caller, the query text without literals and the
+//! amount of data read. Rejected queries are also recorded.
 
 use actors_runtime::Runtime;
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 
-use crate::ask::QueryCaller;
+use crate::caller::QueryCaller;
 use crate::error::QueryError;
 use crate::text::without_literals;
 
-/// How the operation of a query begins in the audit log.
+/// The prefix of a query's operation name in the audit log.
 const OPERATION: &str = "query";
 
 fn draft(
     runtime: &Runtime,
     tenant: &TenantId,
     asker: &QueryCaller,
-    (operation, outcome): (String, AuditOutcome),
+    operation: String,
+    outcome: AuditOutcome,
 ) -> AuditDraft {
     AuditDraft {
         at: runtime.now(),
@@ -36,7 +37,7 @@ fn draft(
     }
 }
 
-/// What was seen.
+/// A summary of the data that a query read.
 pub(crate) struct QuerySummary<'a> {
     pub(crate) shown: &'a str,
     pub(crate) matched: u64,
@@ -45,8 +46,8 @@ pub(crate) struct QuerySummary<'a> {
     pub(crate) entities: &'a [EntityId],
 }
 
-/// Records a query that was answered, with a pointer from every entity that it discloses.
-pub(crate) async fn answered(
+/// Records a successful query and links the record from every entity that the query discloses.
+pub(crate) async fn record_success(
     runtime: &Runtime,
     tenant: &TenantId,
     asker: &QueryCaller,
@@ -55,21 +56,21 @@ pub(crate) async fn answered(
     let QuerySummary { shown, matched, scanned, returned, entities } = seen;
     let operation =
         format!("{OPERATION} {shown} [matched {matched} of {scanned}, returned {returned}]");
-    let draft = draft(runtime, tenant, asker, (operation, AuditOutcome::Done));
+    let draft = draft(runtime, tenant, asker, operation, AuditOutcome::Done);
     let Some(view) = &asker.view else {
         return Ok(runtime.record_touching(draft, entities).await?);
     };
-    let look = view.glance(&draft.entity, shown).await;
+    let look = view.begin_access(&draft.entity, shown).await;
     let unseen = view.unseen(entities);
     if !look.is_recorded() || !unseen.is_empty() {
         runtime.record_touching(draft, &unseen).await?;
-        view.saw(&unseen);
+        view.mark_audited(&unseen);
         look.record();
     }
     Ok(())
 }
 
-/// Records a query that was refused, and gives the error back.
+/// Records a rejected query and returns the error.
 pub async fn refuse(
     runtime: &Runtime,
     tenant: &TenantId,
@@ -84,7 +85,7 @@ pub async fn refuse(
         AuditOutcome::Rejected(code)
     };
     let operation = format!("{OPERATION} {}", without_literals(text));
-    let draft = draft(runtime, tenant, asker, (operation, outcome));
+    let draft = draft(runtime, tenant, asker, operation, outcome);
     match runtime.record(draft, Vec::new()).await {
         Ok(()) => error,
         Err(failure) => failure.into(),

@@ -1,23 +1,24 @@
-//! What a scan collects from the rows that pass the filter: the first rows in order, or groups with
-//! their aggregates; never all rows.
+//! Collects the rows that pass the filter during a scan: either the top rows in sort order, or
+//! groups with their aggregates. The full set of rows is never held in memory.
 
 use std::collections::{BTreeMap, BinaryHeap};
 
+use crate::aggregate::{Aggregate, AggregateKind, Grouping};
 use crate::error::QueryError;
 use crate::limits::QueryLimits;
 use crate::members::{Members, PatientKey, Subject};
-use crate::plan::{Aggregate, AggregateKind, Grouping, QueryPlan};
+use crate::plan::QueryPlan;
 use crate::rank;
 use crate::tree::{Any, Cell, Row};
 
-/// A row of the answer with its place in the order.
+/// A result row with its sort key.
 #[derive(Debug, Clone)]
 pub(crate) struct Ranked {
-    /// Ends with the row's key, so that no two are equal.
+    /// The sort key. It ends with the row's key, which makes it unique.
     pub(crate) rank: Vec<u8>,
     /// The key of the live row. Empty for a group, unless it is grouped by the entity's key.
     pub(crate) row_key: Box<[u8]>,
-    /// The patients that it discloses.
+    /// The patients that the row discloses.
     pub(crate) patients: Vec<PatientKey>,
     pub(crate) cells: Vec<Cell>,
 }
@@ -42,11 +43,11 @@ impl Ord for Ranked {
     }
 }
 
-/// The first rows in the order of the query.
+/// The first rows in the query's sort order.
 #[derive(Debug)]
 pub(crate) struct TopRows {
     limit: usize,
-    /// The last one on top.
+    /// A max-heap, so the row that sorts last is on top.
     kept: BinaryHeap<Ranked>,
     scratch: Vec<u8>,
 }
@@ -56,11 +57,12 @@ impl TopRows {
         Self { limit, kept: BinaryHeap::new(), scratch: Vec::new() }
     }
 
-    /// Takes a row, of which only a better one than the last is ever copied.
+    /// Offers a row. The row is copied only if it is among the top rows so far.
     fn take(
         &mut self,
         plan: &QueryPlan,
-        (row, row_key): (&Row<'_>, &[u8]),
+        row: &Row<'_>,
+        row_key: &[u8],
         patients: impl FnOnce() -> Vec<PatientKey>,
     ) {
         self.scratch.clear();
@@ -95,7 +97,7 @@ impl TopRows {
     }
 }
 
-/// Ranks a value; what needs no copy of a text is not copied.
+/// Appends an expression's value to a sort key, without copying text unnecessarily.
 fn push_ranked(rank: &mut Vec<u8>, value: &Any, row: &Row<'_>, descending: bool) {
     rank::push(rank, &value.cell(row), descending);
 }
@@ -113,17 +115,17 @@ struct GroupRow {
     keys: Vec<Cell>,
     counters: Vec<AggregateState>,
     members: Members,
-    /// As [`Ranked::row_key`].
+    /// See [`Ranked::row_key`].
     row_key: Box<[u8]>,
 }
 
-/// One aggregate on its way.
+/// The running state of one aggregate.
 #[derive(Debug, Clone)]
 struct AggregateState {
     count: u64,
     sum: f64,
     extreme: Cell,
-    /// Those who have a value: a large group may have few.
+    /// The patients who contributed a value. There may be few even in a large group.
     members: Members,
 }
 
@@ -174,15 +176,16 @@ impl Groups {
         self.check()
     }
 
-    /// The groups as rows of the answer: what `having` lets through, in order.
-    fn into_first(
+    /// Converts the groups that pass `having` to sorted result rows.
+    fn into_top_rows(
         mut self,
         plan: &QueryPlan,
         grouping: &Grouping,
-        (limit, at): (usize, &Row<'_>),
+        limit: usize,
+        at: &Row<'_>,
     ) -> (TopRows, u64) {
         if grouping.keys.is_empty() && self.groups.is_empty() {
-            // A count of nothing is 0.
+            // An aggregate over no rows still yields one row, with a count of 0.
             self.groups.insert(Box::default(), GroupRow::new(std::iter::empty(), grouping));
         }
         let mut first = TopRows::new(limit);
@@ -194,7 +197,7 @@ impl Groups {
             let row = Row { live: None, key: &rank, cells: &cells, ..*at };
             if plan.having.as_ref().is_none_or(|having| having.value(&row) == Some(true)) {
                 passed += 1;
-                first.take(plan, (&row, &row_key), || patients);
+                first.take(plan, &row, &row_key, || patients);
             }
         }
         (first, passed)
@@ -304,12 +307,12 @@ const fn number(count: u64) -> f64 {
     count as f64
 }
 
-/// What one part of a scan found.
+/// The partial result for one key range of a scan.
 #[derive(Debug)]
 pub(crate) struct ScanResult {
     pub(crate) scanned: u64,
     pub(crate) matched: u64,
-    /// The patients behind `matched`, which every answer states.
+    /// The patients counted in `matched`. They are tracked because every result reports that count.
     pub(crate) members: Members,
     kept: CollectedRows,
 }
@@ -320,7 +323,7 @@ enum CollectedRows {
     Groups(Groups),
 }
 
-/// The rows of an answer.
+/// The rows of a query result.
 #[derive(Debug)]
 pub(crate) struct AnswerRows {
     pub(crate) rows: Vec<Ranked>,
@@ -336,7 +339,7 @@ impl ScanResult {
         Self { scanned: 0, matched: 0, members: Members::new(), kept }
     }
 
-    /// Looks at a row.
+    /// Applies the filter to a row and collects it if it matches.
     pub(crate) fn take(
         &mut self,
         plan: &QueryPlan,
@@ -351,7 +354,7 @@ impl ScanResult {
         self.members.add(subject);
         match (&mut self.kept, &plan.grouping) {
             (CollectedRows::Rows(first), _) => {
-                first.take(plan, (row, row.key), || Vec::from_iter(subject.key()));
+                first.take(plan, row, row.key, || Vec::from_iter(subject.key()));
                 Ok(())
             }
             (CollectedRows::Groups(groups), Some(grouping)) => groups.take(grouping, row, subject),
@@ -375,8 +378,8 @@ impl ScanResult {
         }
     }
 
-    /// The rows of the answer. `at` lends the moment to conditions over groups.
-    pub(crate) fn into_answered(
+    /// Returns the result rows. `at` supplies the query time for conditions on groups.
+    pub(crate) fn into_answer_rows(
         self,
         plan: &QueryPlan,
         limits: QueryLimits,
@@ -385,7 +388,7 @@ impl ScanResult {
         let limit = plan.limit.min(limits.rows_max);
         let (first, all) = match (self.kept, &plan.grouping) {
             (CollectedRows::Groups(groups), Some(grouping)) => {
-                groups.into_first(plan, grouping, (limit, at))
+                groups.into_top_rows(plan, grouping, limit, at)
             }
             (CollectedRows::Rows(first), _) => (first, self.matched),
             (CollectedRows::Groups(_), None) => (TopRows::new(limit), 0),

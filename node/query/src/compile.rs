@@ -1,19 +1,23 @@
-//! From parsed expressions to typed trees. An expression without meaning is refused with its
-//! position; a text in single or double quotes becomes a word or an instant where it is compared
-//! with one.
+//! Compiles parsed expressions to typed trees. An invalid expression is rejected with its position.
+//! A string in single or double quotes is converted to an enumerated value or a timestamp when it
+//! is compared with one.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enumerations grow")]
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the parser's enums gain variants between releases"
+)]
+
+pub(crate) mod functions;
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
 use schema_types::ids::EntityKind;
 use schema_types::live::{Column, ColumnSlot, ColumnType};
 use sqlparser::ast::{BinaryOperator, Expr, Ident, UnaryOperator, Value};
 
+use crate::aggregate::Grouping;
 use crate::error::QueryError;
-use crate::functions;
 use crate::limits::EXPRESSION_DEPTH_MAX;
 use crate::names;
-use crate::plan::Grouping;
 use crate::text::QueryText;
 use crate::tree::{Any, Comparison, Number, Operation, Text, Time, Truth, Word, Words};
 
@@ -23,29 +27,30 @@ pub(crate) struct Compiler<'a> {
     pub(crate) source: QueryText<'a>,
     pub(crate) grouping: Option<&'a mut Grouping>,
     pub(crate) depth: usize,
-    /// The columns that were named, in order.
+    /// The columns referenced so far, in order.
     pub(crate) seen: Vec<&'static Column>,
 }
 
 pub(crate) type Compiled<T> = Result<T, QueryError>;
 
 impl<'a> Compiler<'a> {
-    /// For expressions over rows.
+    /// Creates a compiler for expressions over rows.
     pub(crate) fn of_rows(kind: EntityKind, source: QueryText<'a>) -> Self {
         Self { kind, source, grouping: None, depth: 0, seen: Vec::new() }
     }
 
-    /// For expressions over rows inside this one: arguments of aggregates.
+    /// Returns a compiler for row expressions nested in the current expression, such as the
+    /// arguments of aggregates.
     pub(crate) fn rows(&self) -> Compiler<'a> {
         let mut rows = Compiler::of_rows(self.kind, self.source);
         rows.depth = self.depth;
         rows
     }
 
-    /// An expression of any type.
+    /// Compiles an expression of any type.
     pub(crate) fn any(&mut self, expression: &Expr) -> Compiled<Any> {
         if self.depth >= EXPRESSION_DEPTH_MAX {
-            return Err(QueryError::Limit { what: "levels of one in another", max: self.depth });
+            return Err(QueryError::Limit { what: "levels of nesting", max: self.depth });
         }
         self.depth += 1;
         let compiled = match self.group_key(expression) {
@@ -56,7 +61,7 @@ impl<'a> Compiler<'a> {
         compiled
     }
 
-    /// The cell of a group key that the expression is.
+    /// If the expression is a group key, returns a reference to that key's cell.
     fn group_key(&mut self, expression: &Expr) -> Option<Any> {
         let keys = &self.grouping.as_ref()?.keys;
         let same = self.rows().any(expression).ok()?;
@@ -72,12 +77,12 @@ impl<'a> Compiler<'a> {
             Expr::UnaryOp { op, expr } => self.unary(*op, expr, expression),
             Expr::BinaryOp { left, op, right } => self.binary(left, op, right),
             Expr::Between { expr, negated, low, high } => {
-                let from = self.compared(Comparison::GreaterOrEqual, expr, low)?;
-                let to = self.compared(Comparison::LessOrEqual, expr, high)?;
+                let from = self.compile_comparison(Comparison::GreaterOrEqual, expr, low)?;
+                let to = self.compile_comparison(Comparison::LessOrEqual, expr, high)?;
                 Ok(truth(negate(Truth::All(vec![from, to]), *negated)))
             }
             Expr::InList { expr, list, negated } => {
-                let equal = |one| self.compared(Comparison::Equal, expr, one);
+                let equal = |one| self.compile_comparison(Comparison::Equal, expr, one);
                 let any = list.iter().map(equal).collect::<Compiled<Vec<Truth>>>()?;
                 Ok(truth(negate(Truth::AnyOf(any), *negated)))
             }
@@ -92,7 +97,7 @@ impl<'a> Compiler<'a> {
             Expr::IsFalse(inner) => self.is(inner, false).map(truth),
             Expr::IsNotFalse(inner) => Ok(truth(negate(self.is(inner, false)?, true))),
             Expr::Function(function) => functions::call(self, function),
-            other => Err(self.source.error("queries cannot do this", other)),
+            other => Err(self.source.error("this syntax is not supported in queries", other)),
         }
     }
 
@@ -124,7 +129,7 @@ impl<'a> Compiler<'a> {
             Value::SingleQuotedString(content) => Ok(text(content)),
             Value::Boolean(known) => Ok(truth(Truth::Constant(Some(*known)))),
             Value::Null => Ok(Any::Missing),
-            _ => Err(self.source.error("queries cannot do this", expression)),
+            _ => Err(self.source.error("this syntax is not supported in queries", expression)),
         }
     }
 
@@ -139,7 +144,7 @@ impl<'a> Compiler<'a> {
                 number => Ok(Any::Number(Number::Negative(Box::new(number)))),
             },
             UnaryOperator::Plus => self.number(inner).map(Any::Number),
-            _ => Err(self.source.error("queries cannot do this", whole)),
+            _ => Err(self.source.error("this syntax is not supported in queries", whole)),
         }
     }
 
@@ -158,10 +163,11 @@ impl<'a> Compiler<'a> {
             BinaryOperator::GtEq => Comparison::GreaterOrEqual,
             _ => return Err(self.source.error("there is no such operator here", right)),
         };
-        self.compared(comparison, left, right).map(truth)
+        self.compile_comparison(comparison, left, right).map(truth)
     }
 
-    /// `a and b and c`: a chain is one level, however long it is.
+    /// Flattens a chain such as `a and b and c`, so that it counts as one nesting level regardless
+    /// of length.
     fn chain(&mut self, left: &Expr, op: &BinaryOperator, right: &Expr) -> Compiled<Any> {
         let mut parts = vec![right];
         let mut rest = left;
@@ -194,14 +200,19 @@ impl<'a> Compiler<'a> {
         Ok(Any::Number(number))
     }
 
-    /// A comparison of two expressions of one type.
-    fn compared(&mut self, how: Comparison, left: &Expr, right: &Expr) -> Compiled<Truth> {
+    /// Compiles a comparison of two expressions of the same type.
+    fn compile_comparison(
+        &mut self,
+        how: Comparison,
+        left: &Expr,
+        right: &Expr,
+    ) -> Compiled<Truth> {
         let (one, other) = (self.any(left)?, self.any(right)?);
         let one = match &other {
-            Any::Time(_) | Any::Word(..) => self.fitted(one, &other, left)?,
+            Any::Time(_) | Any::Word(..) => self.coerce_literal(one, &other, left)?,
             Any::Missing | Any::Number(_) | Any::Text(_) | Any::Truth(_) => one,
         };
-        let other = self.fitted(other, &one, right)?;
+        let other = self.coerce_literal(other, &one, right)?;
         Ok(match (one, other) {
             (Any::Missing, _) | (_, Any::Missing) => Truth::Constant(None),
             (Any::Number(one), Any::Number(other)) => Truth::Numbers(how, one, other),
@@ -220,8 +231,9 @@ impl<'a> Compiler<'a> {
         })
     }
 
-    /// A constant text as what it is compared with: a word of a list or an instant.
-    fn fitted(&self, any: Any, with: &Any, expression: &Expr) -> Compiled<Any> {
+    /// Converts a string literal to the type that it is compared with: an enumerated value or a
+    /// timestamp.
+    fn coerce_literal(&self, any: Any, with: &Any, expression: &Expr) -> Compiled<Any> {
         let Any::Text(Text::Constant(content)) = &any else { return Ok(any) };
         let content = String::from_utf8_lossy(content);
         match with {
@@ -251,13 +263,13 @@ impl<'a> Compiler<'a> {
 
     fn like(&mut self, expression: &Expr, pattern: &Expr) -> Compiled<Truth> {
         let Any::Text(Text::Constant(wanted)) = self.any(pattern)? else {
-            return Err(self.source.error("a pattern is a text", pattern));
+            return Err(self.source.error("a like pattern must be a text literal", pattern));
         };
         match self.any(expression)? {
             Any::Text(text) => Ok(Truth::Like(text, wanted)),
             Any::Missing => Ok(Truth::Constant(None)),
             Any::Number(_) | Any::Time(_) | Any::Word(..) | Any::Truth(_) => {
-                Err(self.source.error("only texts are like a pattern", expression))
+                Err(self.source.error("like applies only to text values", expression))
             }
         }
     }
@@ -271,7 +283,7 @@ impl<'a> Compiler<'a> {
         Ok(Truth::Is(Box::new(self.truth(inner)?), wanted))
     }
 
-    /// An expression that is true or false.
+    /// Compiles a boolean expression.
     pub(crate) fn truth(&mut self, expression: &Expr) -> Compiled<Truth> {
         match self.any(expression)? {
             Any::Truth(truth) => Ok(truth),
@@ -282,7 +294,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// An expression that is a number.
+    /// Compiles a numeric expression.
     pub(crate) fn number(&mut self, expression: &Expr) -> Compiled<Number> {
         match self.any(expression)? {
             Any::Number(number) => Ok(number),
@@ -311,12 +323,12 @@ const fn type_name(any: &Any) -> &'static str {
         Any::Number(_) => "a number",
         Any::Time(_) => "a time",
         Any::Text(_) => "a text",
-        Any::Word(..) => "a word of this list",
+        Any::Word(..) => "an enumerated value",
         Any::Truth(_) => "a condition",
     }
 }
 
-/// The tree that reads a column.
+/// Returns the expression tree that reads a column.
 pub(crate) fn of_column(column: &Column) -> Any {
     let words: Words = match column.holds {
         ColumnType::Word(words) => words,
@@ -336,7 +348,7 @@ pub(crate) fn of_column(column: &Column) -> Any {
     }
 }
 
-/// Seconds since 1970 of an ISO 8601 date or time; without an offset in UTC.
+/// Parses an ISO 8601 date or time as Unix seconds. A value without an offset is in UTC.
 fn instant(text: &str) -> Option<i64> {
     if let Ok(exact) = DateTime::parse_from_rfc3339(text) {
         return Some(exact.timestamp());

@@ -1,4 +1,5 @@
-//! Why a query fails: stable code and position in the text, but nothing of the text itself (PHI-1).
+//! Query errors. They contain a stable code and a position in the query text, but never the text
+//! itself (PHI-1).
 
 use actors_runtime::SubmitError;
 use actors_store::ReadError;
@@ -6,38 +7,40 @@ use schema_types::error_code::ErrorCode;
 
 use crate::limits::RETRY_AFTER_MS;
 
-/// Why a query has no answer.
+/// The reason why a query failed.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
-    /// The text is not a query.
+    /// The text is not a valid query.
     #[error("{reason}, at position {position}")]
     Text {
-        /// What is wrong and what may have been meant.
+        /// A description of the error, with a suggestion if there is one.
         reason: String,
-        /// The character of the text, from 1.
+        /// The one-based character position in the text.
         position: usize,
     },
-    /// The query goes past a limit.
+    /// The query exceeds a limit.
     #[error("the query has more than {max} {what}")]
     Limit {
-        /// What there is too much of.
+        /// The name of the limited quantity.
         what: &'static str,
-        /// How much there may be.
+        /// The maximum allowed.
         max: usize,
     },
-    /// The query did not end in the time in which its version can be read.
-    #[error("the query outlived its version of the data; narrow it, or ask a less busy node")]
+    /// The query did not finish while its snapshot was readable.
+    #[error(
+        "the query did not finish before its snapshot expired; narrow it, or use a less busy node"
+    )]
     TooLong,
-    /// Too many queries run.
-    #[error("no room for more queries")]
+    /// Too many queries are running.
+    #[error("too many queries are running")]
     Overloaded {
-        /// When to try again, milliseconds.
+        /// The time to wait before retrying, in milliseconds.
         retry_after_ms: u64,
     },
     /// The purpose of use is missing or not accepted.
     #[error("the purpose of use is missing or not accepted")]
     PurposeRefused,
-    /// The store or the node refused.
+    /// The store or the node returned an error.
     #[error(transparent)]
     Node(#[from] SubmitError),
 }
@@ -51,7 +54,7 @@ impl QueryError {
         Self::Overloaded { retry_after_ms: RETRY_AFTER_MS }
     }
 
-    /// The code that users see.
+    /// Returns the error code shown to users.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {

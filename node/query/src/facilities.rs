@@ -1,5 +1,6 @@
-//! Rows of facilities, computed when they are queried: a bed board folds every stay, which is too
-//! much for each movement, and there are few facilities. No entity is loaded.
+//! Computes the rows of facilities at query time, without loading an entity actor. Computing bed
+//! occupancy folds over every encounter, which is too expensive to do for each ADT event. There are
+//! few facilities, so it is affordable per query.
 
 use actors_facility::Facility;
 use actors_runtime::{load, query};
@@ -9,19 +10,20 @@ use schema_types::ids::{EntityId, EntityKind, TenantId};
 use crate::error::QueryError;
 use crate::limits::FACILITIES_MAX;
 
-/// How keys of directories begin, which hold resources that are no patient's.
+/// The key prefix of directories, which store resources that belong to no patient.
 const DIRECTORY: &str = "directory.";
-/// What the gateways record accesses under that belong to no entity.
+/// The keys of the pseudo-facilities under which gateways audit accesses that concern no specific
+/// entity.
 const DESKS: &[&str] = &["alerts", "patients", "quarantine"];
 
-/// Whether an entity of the kind is a facility with wards and beds.
+/// Returns whether a facility entity is a real facility with wards and beds.
 #[must_use]
 pub fn is_hospital(facility: &EntityId) -> bool {
     !facility.key().starts_with(DIRECTORY) && !DESKS.contains(&facility.key())
 }
 
-/// The known facilities of a tenant.
-pub(crate) async fn known(
+/// Lists the facilities of a tenant.
+pub(crate) async fn list_facilities(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
 ) -> Result<Vec<EntityId>, QueryError> {
@@ -29,7 +31,8 @@ pub(crate) async fn known(
     let mut after = None;
     loop {
         let page =
-            query::known(snapshot, tenant, EntityKind::Facility, after, FACILITIES_MAX).await?;
+            query::entities_of_kind(snapshot, tenant, EntityKind::Facility, after, FACILITIES_MAX)
+                .await?;
         facilities.extend(page.entities.into_iter().filter(is_hospital));
         if facilities.len() > FACILITIES_MAX {
             return Err(QueryError::Limit { what: "facilities", max: FACILITIES_MAX });
@@ -41,7 +44,7 @@ pub(crate) async fn known(
     }
 }
 
-/// The row of one facility.
+/// Computes the row of one facility.
 pub(crate) async fn row(
     snapshot: &dyn Snapshot,
     facility: &EntityId,
@@ -55,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn directories_and_desks_are_no_hospitals() {
+    fn directories_and_pseudo_facilities_are_not_hospitals() {
         let tenant = TenantId::new("t");
         let is_one =
             |key: &str| is_hospital(&EntityId::new(tenant.clone(), EntityKind::Facility, key));

@@ -1,48 +1,51 @@
-//! Every limit of queries, by name (LIM-1). Past one, callers get an error that says which.
+//! Named limits of queries (LIM-1). A caller that exceeds a limit receives an error that names it.
 
-/// Bytes of a query's text.
+/// The maximum size of a query's text, in bytes.
 pub const TEXT_BYTES_MAX: usize = 4_096;
-/// Depth of parentheses and functions in a query, as the parser counts them.
+/// The maximum nesting depth of parentheses and functions, as counted by the parser.
 pub const PARSE_DEPTH_MAX: usize = 32;
-/// Depth of a compiled expression.
+/// The maximum depth of a compiled expression.
 pub const EXPRESSION_DEPTH_MAX: usize = 64;
-/// Columns of an answer.
+/// The maximum number of columns in a result.
 pub const OUTPUTS_MAX: usize = 128;
-/// Expressions in `group by`.
+/// The maximum number of expressions in `group by`.
 pub const GROUP_KEYS_MAX: usize = 8;
-/// Different aggregates in one query.
+/// The maximum number of distinct aggregates in a query.
 pub const AGGREGATES_MAX: usize = 64;
-/// Expressions in `order by`.
+/// The maximum number of expressions in `order by`.
 pub const ORDERS_MAX: usize = 8;
-/// Rows of an answer when the query names no limit.
+/// The row limit of a query without a `limit` clause.
 pub const ROWS_DEFAULT: usize = 1_000;
-/// Rows of an answer.
+/// The maximum number of rows in a result.
 pub const ROWS_MAX: usize = 10_000;
-/// Groups of one query.
+/// The maximum number of groups in a query.
 pub const GROUPS_MAX: usize = 100_000;
-/// A statistic over fewer patients discloses them. The lake has the same minimum.
+/// The minimum group size. A statistic over fewer patients is treated as disclosing them. The lake
+/// uses the same minimum.
 pub const PEOPLE_A_GROUP_MIN: usize = 5;
-/// Patients of devices whose consents one part of a scan reads at the same time.
+/// Maximum number of patients whose consents are read concurrently by one scan task of a device
+/// query.
 pub const PATIENTS_AT_ONCE_MAX: usize = 64;
-/// Facilities whose rows one query makes.
+/// The maximum number of facilities for which a query computes rows.
 pub const FACILITIES_MAX: usize = 1_000;
-/// Rows read before other tasks get their turn.
+/// The number of rows read before yielding to other tasks.
 pub const PAGE_ROWS: usize = 1_000;
-/// For each so many milliseconds that a query has run it reads a page more before others get their
-/// turn.
-pub const PATIENCE_MS: i64 = 250;
-/// Parts of a scan that run at once.
+/// The number of pages that a query reads between yields grows by one each time it has run for this
+/// many more milliseconds.
+pub const EXTRA_PAGE_INTERVAL_MS: i64 = 250;
+/// The maximum number of key ranges that one scan reads concurrently.
 pub const PARTS_MAX: usize = 8;
-/// Queries that run at once in one process; more are refused with a retry hint.
+/// The maximum number of concurrent queries per process. Further queries are rejected with a retry
+/// hint.
 pub const QUERIES_IN_FLIGHT_MAX: usize = 16;
-/// When to try again after such a refusal, in milliseconds.
+/// The retry hint for a query rejected because of overload, in milliseconds.
 pub const RETRY_AFTER_MS: u64 = 200;
-/// How long a query may take, in milliseconds: shorter than the age at which snapshots are
-/// refused, so that an answer is of one version.
+/// The maximum duration of a query, in milliseconds. It is shorter than the lifetime of a snapshot,
+/// so a result always comes from one version.
 pub const DEADLINE_MS: u64 = 4_500;
-/// How long a first query waits for rows of older data, in milliseconds.
+/// The time that the first query waits for the backfill of live rows, in milliseconds.
 pub const FILL_WAIT_MS: u64 = 250;
-/// Bytes of the query's text in an audit record.
+/// The maximum size of the query text in an audit record, in bytes.
 pub const AUDIT_TEXT_BYTES_MAX: usize = 1_024;
 
 const _: () = assert!(DEADLINE_MS * 1_000 < actors_store::limits::TRANSACTION_WINDOW_MICROS_MAX);
@@ -50,14 +53,14 @@ const _: () = assert!(ROWS_DEFAULT <= ROWS_MAX);
 const _: () = assert!(PAGE_ROWS <= actors_store::limits::RANGE_ITEMS_MAX);
 const _: () = assert!(AUDIT_TEXT_BYTES_MAX + 256 < actors_runtime::limits::NAME_BYTES_MAX);
 
-/// What one query may take; never more than the constants here.
+/// The resource limits of one query. They are capped by the constants in this module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueryLimits {
-    /// Rows of the answer.
+    /// The maximum number of result rows.
     pub rows_max: usize,
-    /// Groups.
+    /// The maximum number of groups.
     pub groups_max: usize,
-    /// Milliseconds.
+    /// The maximum duration, in milliseconds.
     pub deadline_ms: u64,
 }
 
@@ -68,7 +71,7 @@ impl Default for QueryLimits {
 }
 
 impl QueryLimits {
-    /// These limits, held to the constants.
+    /// Clamps these limits to the constants in this module.
     #[must_use]
     pub(crate) fn bounded(self) -> Self {
         Self {

@@ -1,4 +1,5 @@
-//! The patients behind a statistic, for as long as they are so few that it discloses them (AUD-1).
+//! Tracks which patients contribute to a statistic, as long as there are so few that the statistic
+//! discloses them (AUD-1).
 
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use crate::limits::PEOPLE_A_GROUP_MIN;
 /// The key of a patient.
 pub(crate) type PatientKey = Arc<[u8]>;
 
-/// The patient whom a row is about. The key is copied at most once, and only if it is kept.
+/// The patient to whom a row belongs. The key is copied at most once, and only if it is retained.
 pub(crate) struct Subject<'a> {
     key: Option<&'a [u8]>,
     shared: OnceCell<PatientKey>,
@@ -24,11 +25,11 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Distinct patients.
+/// A set of distinct patients.
 #[derive(Debug, Clone)]
 pub(crate) enum Members {
     Few(Vec<PatientKey>),
-    /// At least [`PEOPLE_A_GROUP_MIN`].
+    /// At least [`PEOPLE_A_GROUP_MIN`] patients.
     Many,
 }
 
@@ -52,7 +53,7 @@ impl Members {
         }
     }
 
-    /// The patients that the statistic discloses.
+    /// Returns the patients that the statistic discloses.
     pub(crate) fn disclosed(&self) -> &[PatientKey] {
         match self {
             Self::Few(keys) => keys,

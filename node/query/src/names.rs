@@ -1,4 +1,4 @@
-//! Names of kinds and columns, and the nearest one to a name that does not exist.
+//! Looks up entity kinds and columns by name, and suggests the closest name for an unknown one.
 
 use schema_types::ids::EntityKind;
 use schema_types::live::{Column, columns};
@@ -9,34 +9,34 @@ const KINDS: [(&str, EntityKind); 3] = [
     ("devices", EntityKind::Device),
     ("facilities", EntityKind::Facility),
 ];
-/// How many letters may differ for a name to be meant.
+/// The maximum edit distance of a suggestion.
 const DISTANCE_MAX: usize = 4;
 
-/// The kind that a `from` names.
+/// Returns the entity kind named in a `from` clause.
 pub(crate) fn kind(name: &str) -> Option<EntityKind> {
     let name = name.to_ascii_lowercase();
     KINDS.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind)
 }
 
-/// The column of a name or alias, in any case.
+/// Looks up a column by name or alias, ignoring case.
 pub(crate) fn column(kind: EntityKind, name: &str) -> Option<&'static Column> {
     let name = name.to_ascii_lowercase();
     let is_it = |column: &&Column| column.name == name || column.aliases.contains(&name.as_str());
     columns(kind).iter().find(is_it)
 }
 
-/// Whether a word is a name that queries know, of any kind.
+/// Returns whether `name` is an entity kind or a column of any kind.
 pub(crate) fn is_known(name: &str) -> bool {
     KINDS.iter().any(|(known, kind)| *known == name || column(*kind, name).is_some())
 }
 
-/// The column whose name is nearest to a name that does not exist.
+/// Returns the column name closest to an unknown name.
 pub(crate) fn nearest_column(kind: EntityKind, name: &str) -> Option<&'static str> {
     let names = columns(kind).iter().flat_map(|one| one.aliases.iter().chain([&one.name]));
     nearest(name, names.copied())
 }
 
-/// The nearest of some words, if one is near.
+/// Returns the candidate closest to `name`, if any is close enough.
 pub(crate) fn nearest(
     name: &str,
     words: impl Iterator<Item = &'static str>,
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_found_in_any_case() {
+    fn name_lookup_ignores_case() {
         assert_eq!(column(EntityKind::Patient, "SPO2").unwrap().name, "oxygen_saturation");
         assert_eq!(kind("Patients"), Some(EntityKind::Patient));
         assert_eq!(column(EntityKind::Device, "heart_rate"), None);

@@ -1,25 +1,30 @@
-//! A query as it is run: filter, groups, outputs and order as typed trees. Made from the clauses
-//! of its text, which is kept only without literals (PHI-1).
+//! The query plan: the filter, grouping, outputs and ordering as typed trees. It is built from the
+//! parsed clauses. The query text is retained only without literals (PHI-1).
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enumerations grow")]
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the parser's enums gain variants between releases"
+)]
 
 use std::sync::Arc;
 
 use schema_types::ids::EntityKind;
 use schema_types::live::{Column, ColumnSlot, ColumnType, device_slot};
-use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, OrderByExpr};
-use sqlparser::ast::{OrderBySort, Value};
+use sqlparser::ast::{
+    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, OrderByExpr, OrderBySort, Value,
+};
 
+use crate::aggregate::Grouping;
 use crate::answer::OutputColumn;
+use crate::compile::functions::has_aggregate;
 use crate::compile::{Compiler, of_column};
 use crate::error::QueryError;
-use crate::functions::has_aggregate;
 use crate::limits::{GROUP_KEYS_MAX, ORDERS_MAX, OUTPUTS_MAX, ROWS_DEFAULT, ROWS_MAX};
 use crate::names;
 use crate::text::{self, Clauses, QueryText, SelectedItem};
-use crate::tree::{Any, Text, Truth};
+use crate::tree::{Any, Truth};
 
-/// A query that can be run, many times and by many. Cheap to clone.
+/// A compiled query that can be run repeatedly and by different callers. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Query {
     pub(crate) plan: Arc<QueryPlan>,
@@ -35,53 +40,13 @@ pub(crate) struct QueryPlan {
     pub(crate) outputs: Vec<OutputExpression>,
     pub(crate) orders: Vec<SortOrder>,
     pub(crate) limit: usize,
-    /// Whether the query may read the patients of devices. If not, they are withheld from it.
+    /// Whether the query may read the `patient` column of devices. If not, that column is withheld.
     pub(crate) reads_wearers: bool,
     /// The text without literals.
     pub(crate) shown: String,
 }
 
-/// What is grouped by, and what is counted in each group.
-#[derive(Debug, Default, Clone)]
-pub(crate) struct Grouping {
-    pub(crate) keys: Vec<Any>,
-    pub(crate) aggregates: Vec<Aggregate>,
-}
-
-impl Grouping {
-    /// Whether the groups are by the entity's key, so that each of them identifies an entity.
-    pub(crate) fn is_by_entity(&self) -> bool {
-        fn reads_key(text: &Text) -> bool {
-            match text {
-                Text::Key => true,
-                Text::FirstOf(texts) => texts.iter().any(reads_key),
-                Text::Constant(_) | Text::Slot(_) | Text::Cell(_) => false,
-            }
-        }
-        self.keys.iter().any(|key| matches!(key, Any::Text(text) if reads_key(text)))
-    }
-}
-
-/// One aggregate over the rows of a group.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Aggregate {
-    pub(crate) kind: AggregateKind,
-    pub(crate) argument: Any,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AggregateKind {
-    /// Rows.
-    Rows,
-    /// Rows whose value is known.
-    Known,
-    Sum,
-    Average,
-    Least,
-    Greatest,
-}
-
-/// A column of the answer.
+/// An output column and its expression.
 #[derive(Debug, Clone)]
 pub(crate) struct OutputExpression {
     pub(crate) column: OutputColumn,
@@ -95,30 +60,30 @@ pub(crate) struct SortOrder {
 }
 
 impl Query {
-    /// Reads a query: a condition such as `news2 >= 7 and unit = "W3"`, or
-    /// `select ... from patients where ... group by ... having ... order by ... limit ...`.
+    /// Parses a query: either a condition such as `news2 >= 7 and unit = "W3"`, or `select ... from
+    /// patients where ... group by ... having ... order by ... limit ...`.
     ///
     /// # Errors
-    /// [`QueryError::Text`] with the place of what is wrong, [`QueryError::Limit`].
+    /// Returns [`QueryError::Text`] with the position of the error, or [`QueryError::Limit`].
     pub fn parse(text: &str) -> Result<Self, QueryError> {
         let clauses = text::parse(text)?;
         let plan = plan(clauses, text)?;
         Ok(Self { plan: Arc::new(plan) })
     }
 
-    /// The text without literals, as the audit log shows it.
+    /// Returns the query text without literals, as recorded in the audit log.
     #[must_use]
-    pub fn shown(&self) -> &str {
+    pub fn redacted_text(&self) -> &str {
         &self.plan.shown
     }
 
-    /// What is asked about.
+    /// Returns the kind of entity that is queried.
     #[must_use]
     pub fn kind(&self) -> EntityKind {
         self.plan.kind
     }
 
-    /// The columns of the answer.
+    /// Returns the columns of the result.
     #[must_use]
     pub fn columns(&self) -> Vec<OutputColumn> {
         self.plan.outputs.iter().map(|output| output.column.clone()).collect()
@@ -129,13 +94,12 @@ fn plan(clauses: Clauses, text: &str) -> Result<QueryPlan, QueryError> {
     let source = QueryText(text);
     let kind = match &clauses.from {
         None => EntityKind::Patient,
-        Some(name) => names::kind(&name.value).ok_or_else(|| {
-            source.error("queries are from patients, devices or facilities", name)
-        })?,
+        Some(name) => names::kind(&name.value)
+            .ok_or_else(|| source.error("from must name patients, devices or facilities", name))?,
     };
     let mut rows = Compiler::of_rows(kind, source);
     let filter = clauses.filter.as_ref().map(|filter| rows.truth(filter)).transpose()?;
-    let mut grouping = grouping(&clauses, (kind, source))?;
+    let mut grouping = grouping(&clauses, kind, source)?;
     let having = match (&clauses.having, grouping.as_mut()) {
         (None, _) => None,
         (Some(having), Some(grouping)) => {
@@ -156,11 +120,11 @@ fn plan(clauses: Clauses, text: &str) -> Result<QueryPlan, QueryError> {
             .collect::<Result<Vec<OutputExpression>, QueryError>>()?,
         None => Vec::new(),
     };
-    let outputs = named_once(outputs);
-    let orders = orders(&mut compiler, &clauses.order_by, (&outputs, clauses.items.as_deref()))?;
+    let outputs = deduplicate_names(outputs);
+    let orders = orders(&mut compiler, &clauses.order_by, &outputs, clauses.items.as_deref())?;
     let outputs = match &clauses.items {
         Some(_) => outputs,
-        None => usual(kind, [rows.seen, compiler.seen].concat()),
+        None => default_outputs(kind, [rows.seen, compiler.seen].concat()),
     };
     let limit = limit(clauses.limit.as_ref(), source)?;
     bounded(outputs.len(), OUTPUTS_MAX, "columns")?;
@@ -170,7 +134,7 @@ fn plan(clauses: Clauses, text: &str) -> Result<QueryPlan, QueryError> {
     Ok(QueryPlan { kind, filter, grouping, having, outputs, orders, limit, reads_wearers, shown })
 }
 
-/// Whether any word of a query is a name of the column `patient` of devices.
+/// Returns whether any word of the query names the `patient` column of devices.
 fn mentions_wearer(text: &str) -> bool {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     let mut columns = words.filter_map(|word| names::column(EntityKind::Device, word));
@@ -181,10 +145,11 @@ fn bounded(count: usize, max: usize, what: &'static str) -> Result<(), QueryErro
     if count > max { Err(QueryError::Limit { what, max }) } else { Ok(()) }
 }
 
-/// The grouping, when there is one: by `group by`, or one group because of an aggregate.
+/// Builds the grouping, if any: from `group by`, or a single group if the query uses an aggregate.
 fn grouping(
     clauses: &Clauses,
-    (kind, source): (EntityKind, QueryText<'_>),
+    kind: EntityKind,
+    source: QueryText<'_>,
 ) -> Result<Option<Grouping>, QueryError> {
     let items = clauses.items.as_deref().unwrap_or_default();
     let outputs = items.iter().map(|(expression, _)| expression);
@@ -194,7 +159,7 @@ fn grouping(
         return Ok(None);
     }
     if clauses.items.is_none() {
-        let reason = "a query with groups says what to select";
+        let reason = "a query with groups needs a select clause";
         return Err(QueryError::text(reason, 1));
     }
     bounded(clauses.group_by.len(), GROUP_KEYS_MAX, "expressions in group by")?;
@@ -227,7 +192,7 @@ fn output(
     Ok(OutputExpression { column: OutputColumn { name, holds, unit }, value })
 }
 
-/// The column that an expression shows, itself or its sum, average, least or greatest.
+/// Returns the column that an expression outputs, directly or through `sum`, `avg`, `min` or `max`.
 fn column_of(kind: EntityKind, expression: &Expr) -> Option<&'static Column> {
     match expression {
         Expr::Identifier(name) if name.quote_style.is_none() => names::column(kind, &name.value),
@@ -247,8 +212,8 @@ fn column_of(kind: EntityKind, expression: &Expr) -> Option<&'static Column> {
     }
 }
 
-/// Gives outputs of one name numbers from the second on.
-fn named_once(mut outputs: Vec<OutputExpression>) -> Vec<OutputExpression> {
+/// Makes output names unique by appending a number to the second and later duplicates.
+fn deduplicate_names(mut outputs: Vec<OutputExpression>) -> Vec<OutputExpression> {
     for index in 1..outputs.len() {
         let (before, rest) = outputs.split_at_mut(index);
         let Some(output) = rest.first_mut() else { continue };
@@ -263,8 +228,9 @@ fn named_once(mut outputs: Vec<OutputExpression>) -> Vec<OutputExpression> {
     outputs
 }
 
-/// What a query without `select` shows: who and where, and what it asks about.
-fn usual(kind: EntityKind, seen: Vec<&'static Column>) -> Vec<OutputExpression> {
+/// Returns the outputs of a query without `select`: the default columns of the entity kind and the
+/// columns that the query references.
+fn default_outputs(kind: EntityKind, seen: Vec<&'static Column>) -> Vec<OutputExpression> {
     let names: &[&str] = match kind {
         EntityKind::Patient => {
             &["key", "facility", "unit", "bed", "news2", "news2_band", "open_alerts"]
@@ -293,7 +259,8 @@ fn usual(kind: EntityKind, seen: Vec<&'static Column>) -> Vec<OutputExpression> 
 fn orders(
     compiler: &mut Compiler<'_>,
     clauses: &[OrderByExpr],
-    (outputs, items): (&[OutputExpression], Option<&[SelectedItem]>),
+    outputs: &[OutputExpression],
+    items: Option<&[SelectedItem]>,
 ) -> Result<Vec<SortOrder>, QueryError> {
     bounded(clauses.len(), ORDERS_MAX, "expressions in order by")?;
     let items = items.unwrap_or_default();
@@ -303,11 +270,13 @@ fn orders(
             None | Some(OrderBySort::Asc) => false,
             Some(OrderBySort::Desc) => true,
             Some(OrderBySort::Using(_)) => {
-                return Err(compiler.source.error("queries cannot do this", &clause.expr));
+                return Err(compiler
+                    .source
+                    .error("this syntax is not supported in queries", &clause.expr));
             }
         };
         if clause.options.nulls_first.is_some() || clause.with_fill.is_some() {
-            let reason = "what is missing comes last; nothing else can be said in order by";
+            let reason = "missing values always sort last; order by supports only asc and desc";
             return Err(compiler.source.error(reason, &clause.expr));
         }
         let selected = match &clause.expr {

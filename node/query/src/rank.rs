@@ -1,12 +1,12 @@
-//! Cells as bytes whose order is the order of the answer: numbers, times and texts ascending or
-//! descending, what is missing last either way.
+//! Encodes cells as sort keys whose byte order is the result order. Numbers, times and strings sort
+//! ascending or descending, and missing values sort last in both directions.
 
 use crate::tree::Cell;
 
 const KNOWN: u8 = 1;
 const MISSING: u8 = 2;
 
-/// Appends a cell to a rank.
+/// Appends a cell to a sort key.
 pub(crate) fn push(rank: &mut Vec<u8>, cell: &Cell, descending: bool) {
     if *cell == Cell::Missing {
         rank.push(MISSING);
@@ -16,15 +16,15 @@ pub(crate) fn push(rank: &mut Vec<u8>, cell: &Cell, descending: bool) {
     let begin = rank.len();
     match cell {
         Cell::Missing => {}
-        Cell::Number(number) => rank.extend_from_slice(&ordered(*number).to_be_bytes()),
+        Cell::Number(number) => rank.extend_from_slice(&sortable_bits(*number).to_be_bytes()),
         Cell::Time(seconds) => {
-            // The sign bit turned: two's complement then orders as unsigned.
+            // Flip the sign bit, so that two's complement values sort as unsigned bytes.
             let turned = seconds.to_be_bytes();
             rank.push(turned[0] ^ 0x80);
             rank.extend_from_slice(&turned[1..]);
         }
         Cell::Text(text) => {
-            // Zero bytes are escaped, so that the end orders before any further byte.
+            // Zero bytes are escaped, so that the terminator sorts before any further byte.
             for byte in text {
                 rank.push(*byte);
                 if *byte == 0 {
@@ -43,8 +43,8 @@ pub(crate) fn push(rank: &mut Vec<u8>, cell: &Cell, descending: bool) {
     }
 }
 
-/// Bits that order as the numbers do; both zeros are one.
-fn ordered(number: f64) -> u64 {
+/// Returns bits that sort in numeric order. Positive and negative zero are equal.
+fn sortable_bits(number: f64) -> u64 {
     let bits = if number == 0.0 { 0 } else { number.to_bits() };
     if bits >> 63 == 1 { !bits } else { bits | 1 << 63 }
 }

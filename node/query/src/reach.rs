@@ -1,4 +1,5 @@
-//! The scope of a query: staff of a facility may query the patients there, others all patients.
+//! The scope of a query: staff of a facility may query the patients in that facility, and callers
+//! with wider permissions may query all patients.
 
 use std::collections::BTreeMap;
 
@@ -10,24 +11,25 @@ use schema_types::ids::{EntityId, EntityKind, TenantId};
 
 use crate::error::QueryError;
 
-/// Whom a question may be about.
+/// The set of patients that a caller may query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
-    /// Everybody: policies allow questions over all.
+pub enum QueryScope {
+    /// All patients, because policies allow unrestricted queries.
     All,
-    /// Whom the asker may see where they lie: policies allow lists, of which each entry is judged.
+    /// The patients whose location the caller may access. Policies allow listing, and each entry is
+    /// authorised individually.
     Own,
-    /// Nobody.
+    /// No patients.
     None,
 }
 
-impl Reach {
-    /// What policies let somebody ask.
+impl QueryScope {
+    /// Determines the caller's scope from the policies.
     #[must_use]
     pub fn of(runtime: &Runtime, tenant: &TenantId, asking: AccessRequest<'_>) -> Self {
         let may_read = |desk: &str| {
             let entity = EntityId::new(tenant.clone(), EntityKind::Facility, desk);
-            runtime.is_allowed(asking, AuditAction::Read, (&entity, desk))
+            runtime.is_allowed(asking, AuditAction::Read, &entity, desk)
         };
         if may_read("query") {
             Self::All
@@ -38,17 +40,20 @@ impl Reach {
         }
     }
 
-    /// Refuses a question that goes further.
+    /// Denies a query that exceeds the scope.
     ///
     /// # Errors
-    /// [`ErrorCode::AccessDenied`].
+    /// Fails with [`ErrorCode::AccessDenied`].
     pub(crate) fn check(self, kind: EntityKind) -> Result<(), QueryError> {
         let reason = match (self, kind) {
             (Self::All, _) | (Self::Own, EntityKind::Patient | EntityKind::Facility) => {
                 return Ok(());
             }
-            // A device is nowhere until it is at somebody.
-            (Self::Own, EntityKind::Device) => "who works in a facility asks for patients and beds",
+            // A device has no facility until it is associated with a patient, so a facility
+            // restriction cannot be applied to devices.
+            (Self::Own, EntityKind::Device) => {
+                "callers restricted to a facility can query only patients and facilities"
+            }
             (Self::None, _) => "no policy allows this",
         };
         let note = AuditNote::new(AuditAction::Read, "query");
@@ -57,13 +62,15 @@ impl Reach {
     }
 }
 
-/// Facilities that were judged during a scan, by name. Few, and asked for at every row.
+/// A cache of the authorisation decisions made during a scan, by facility name. Every row needs a
+/// decision, but there are few facilities.
 #[derive(Debug, Default)]
 pub(crate) struct FacilityCache(BTreeMap<Vec<u8>, bool>);
 
 impl FacilityCache {
-    /// Whether somebody may see who or what is at a place. Who is nowhere is nobody's own, except
-    /// in an emergency, for which policies judge without a place.
+    /// Returns whether the caller may see an entity at the given facility. An entity without a
+    /// facility is visible only with break-glass access, for which policies are evaluated without a
+    /// facility.
     pub(crate) fn may_see(
         &mut self,
         runtime: &Runtime,
@@ -77,7 +84,7 @@ impl FacilityCache {
         let is_nowhere = name.is_empty();
         let facilities = if is_nowhere { Vec::new() } else { vec![name] };
         let may_see = (!is_nowhere || asking.is_emergency())
-            && runtime.may_look(asking, entity, Facts { facilities, ..Facts::default() });
+            && runtime.may_query(asking, entity, Facts { facilities, ..Facts::default() });
         self.0.insert(place.to_vec(), may_see);
         may_see
     }

@@ -1,5 +1,5 @@
-//! The scan: live rows of one kind at one version, in parts that run at once. Dropping the future
-//! ends the parts at their next page.
+//! Scans the live rows of one entity kind at one version. The key space is split into ranges
+//! (parts) that are scanned concurrently. Dropping the future stops the parts at their next page.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -16,30 +16,32 @@ use schema_types::time::Timestamp;
 use schema_wire::live::LiveRow;
 use tokio::task::JoinSet;
 
-use crate::ask::QueryCaller;
+use crate::caller::QueryCaller;
 use crate::collect::ScanResult;
 use crate::error::QueryError;
 use crate::facilities;
-use crate::limits::{PAGE_ROWS, PARTS_MAX, PATIENCE_MS, PATIENTS_AT_ONCE_MAX, QueryLimits};
+use crate::limits::{
+    EXTRA_PAGE_INTERVAL_MS, PAGE_ROWS, PARTS_MAX, PATIENTS_AT_ONCE_MAX, QueryLimits,
+};
 use crate::members::Subject;
 use crate::plan::{Query, QueryPlan};
-use crate::reach::{FacilityCache, Reach};
+use crate::reach::{FacilityCache, QueryScope};
 use crate::tree::{QueryTime, Row};
 
-/// What is scanned, and as of when.
+/// The parameters of a scan: its snapshot, query and caller.
 #[derive(Clone)]
 pub(crate) struct Scan {
     pub(crate) snapshot: Arc<dyn Snapshot>,
     pub(crate) query: Query,
     pub(crate) limits: QueryLimits,
     pub(crate) moment: QueryTime,
-    /// When the scan began.
+    /// The time at which the scan started.
     pub(crate) begun_at: Timestamp,
     pub(crate) keys: RowKeys,
     pub(crate) tenant: TenantId,
-    /// Who asks, and who knows what patients decided about that.
+    /// The runtime, which evaluates patient consents, and the caller.
     pub(crate) judge: (Runtime, QueryCaller),
-    pub(crate) reach: Reach,
+    pub(crate) reach: QueryScope,
 }
 
 impl Scan {
@@ -47,7 +49,7 @@ impl Scan {
         &self.query.plan
     }
 
-    /// Looks at every row.
+    /// Scans all rows.
     pub(crate) async fn run(self) -> Result<ScanResult, QueryError> {
         if self.plan().kind == EntityKind::Facility {
             return self.facilities().await;
@@ -75,18 +77,18 @@ impl Scan {
             for (key, value) in &page.items {
                 if self.plan().kind == EntityKind::Device {
                     let wearer = wearer(value).filter(|one| wearers.contains(*one));
-                    self.look(&mut found, (key, value), wearer)?;
-                } else if self.is_own(&mut places, value)
-                    && let Some(row) = self.shown_row(key, value).await?
+                    self.collect_row(&mut found, key, value, wearer)?;
+                } else if self.is_in_scope(&mut places, value)
+                    && let Some(row) = self.visible_row(key, value).await?
                 {
-                    self.look(&mut found, (key, &row), self.keys.key_bytes(key))?;
+                    self.collect_row(&mut found, key, &row, self.keys.key_bytes(key))?;
                 }
             }
             query = current.after(&page);
-            // Commands go first: a page is about a millisecond of work.
+            // Yield so that commands take priority. A page is about a millisecond of work.
             pages += 1;
             let waited_ms = self.judge.0.now().micros_since(self.begun_at) / 1_000;
-            if pages >= pages_in_turn(waited_ms) {
+            if pages >= pages_per_yield(waited_ms) {
                 pages = 0;
                 tokio::task::yield_now().await;
             }
@@ -94,21 +96,21 @@ impl Scan {
         Ok(found)
     }
 
-    /// Whether a patient lies where the asker may look.
-    fn is_own(&self, places: &mut FacilityCache, value: &[u8]) -> bool {
-        if self.reach == Reach::All {
+    /// Returns whether the patient is in a facility that the caller may access.
+    fn is_in_scope(&self, places: &mut FacilityCache, value: &[u8]) -> bool {
+        if self.reach == QueryScope::All {
             return true;
         }
         let row = LiveRow::open(value);
         let place = row.as_ref().and_then(|row| row.text(slot::FACILITY)).unwrap_or_default();
         let (runtime, asker) = &self.judge;
         let patient = EntityId::new(self.tenant.clone(), EntityKind::Patient, "");
-        places.may_see(runtime, asker.asking(), (&patient, place))
+        places.may_see(runtime, asker.access_request(), (&patient, place))
     }
 
-    /// The row as the caller may see it. The record is read only for the few patients who have a
-    /// consent, are restricted or are part of a merge.
-    async fn shown_row<'a>(
+    /// Returns the row as the caller may see it. The patient's record is loaded only for the few
+    /// patients who have a consent, are restricted or are part of a merge.
+    async fn visible_row<'a>(
         &self,
         key: &[u8],
         value: &'a [u8],
@@ -122,10 +124,11 @@ impl Scan {
         let state = Box::pin(load::load::<Patient>(&*self.snapshot, &patient)).await?.state;
         let (runtime, asker) = &self.judge;
         let row = || actors_patient::live::row_of_merge(&state).map_or(value.into(), Cow::Owned);
-        Ok(runtime.has_consent::<Patient>(asker.asking(), (&patient, &state)).then(row))
+        Ok(runtime.has_consent::<Patient>(asker.access_request(), &patient, &state).then(row))
     }
 
-    /// The patients of a page of devices whom the caller may see.
+    /// Takes a page of device rows and returns the keys of those associated patients that the
+    /// caller may see.
     async fn visible_wearers(
         &self,
         rows: &[(Bytes, Bytes)],
@@ -146,7 +149,7 @@ impl Scan {
         Ok(visible)
     }
 
-    /// Returns a patient's key if a query over all patients would show them.
+    /// Returns the key if a query over all patients would include this patient.
     async fn if_visible(self, key: Vec<u8>) -> Result<Option<Vec<u8>>, QueryError> {
         let name = String::from_utf8_lossy(&key).into_owned();
         let patient = EntityId::new(self.tenant.clone(), EntityKind::Patient, &name);
@@ -156,28 +159,32 @@ impl Scan {
         }
         let state = Box::pin(load::load::<Patient>(&*self.snapshot, &patient)).await?.state;
         let (runtime, asker) = &self.judge;
-        Ok(runtime.has_consent::<Patient>(asker.asking(), (&patient, &state)).then_some(key))
+        Ok(runtime.has_consent::<Patient>(asker.access_request(), &patient, &state).then_some(key))
     }
 
     async fn facilities(self) -> Result<ScanResult, QueryError> {
         let mut found = ScanResult::new(self.plan(), self.limits);
         let (mut places, (runtime, asker)) = (FacilityCache::default(), &self.judge);
-        for facility in facilities::known(&*self.snapshot, &self.tenant).await? {
+        for facility in facilities::list_facilities(&*self.snapshot, &self.tenant).await? {
             let what = (&facility, facility.key().as_bytes());
-            if self.reach != Reach::All && !places.may_see(runtime, asker.asking(), what) {
+            if self.reach != QueryScope::All
+                && !places.may_see(runtime, asker.access_request(), what)
+            {
                 continue;
             }
             let row = facilities::row(&*self.snapshot, &facility).await?;
-            self.look(&mut found, (&live::row_key(&facility), &row), None)?;
+            self.collect_row(&mut found, &live::row_key(&facility), &row, None)?;
         }
         Ok(found)
     }
 
-    /// `patient` is the key of the patient whom the row is about, if the caller may see one.
-    fn look(
+    /// Passes one row to the collector. `patient` is the key of the row's patient, if the caller
+    /// may see that patient.
+    fn collect_row(
         &self,
         found: &mut ScanResult,
-        (key, value): (&[u8], &[u8]),
+        key: &[u8],
+        value: &[u8],
         patient: Option<&[u8]>,
     ) -> Result<(), QueryError> {
         let Some(live) = LiveRow::open(value) else {
@@ -192,45 +199,45 @@ impl Scan {
     }
 }
 
-/// Whether the row of a patient says that the decision needs the record.
+/// Returns whether a patient's row indicates that authorisation requires the full record.
 fn is_guarded(row: &[u8]) -> bool {
     let flags = LiveRow::open(row).and_then(|row| row.count(slot::FLAGS)).unwrap_or(0);
     flags & (1 << slot::flag::CONSENT) != 0
 }
 
-/// The key of the patient in the row of a device.
+/// Returns the key of the patient in a device's row.
 fn wearer(row: &[u8]) -> Option<&[u8]> {
     LiveRow::open(row)?.text(device_slot::PATIENT)
 }
 
-/// How many pages are read before others get their turn. On a busy node a turn comes late: the
-/// longer a query has waited the more it does in one, so that it ends while its version can be
-/// read.
-fn pages_in_turn(waited_ms: i64) -> i64 {
-    1 + waited_ms.max(0) / PATIENCE_MS
+/// Returns the number of pages to read before yielding. On a busy node each yield is slow, so the
+/// longer a query has run, the more it reads between yields. This lets it finish while its snapshot
+/// is readable.
+fn pages_per_yield(waited_ms: i64) -> i64 {
+    1 + waited_ms.max(0) / EXTRA_PAGE_INTERVAL_MS
 }
 
-/// As many parts as there are threads to run them.
+/// Returns the number of scan parts, one per worker thread.
 fn workers() -> usize {
     tokio::runtime::Handle::current().metrics().num_workers().clamp(1, PARTS_MAX)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{PAGE_ROWS, pages_in_turn};
+    use super::{PAGE_ROWS, pages_per_yield};
     use crate::limits::{DEADLINE_MS, PARTS_MAX};
 
-    /// A turn on a node where each one comes after a tenth of a second.
+    /// The scheduling delay after each yield on a busy node, in milliseconds.
     const TURN_MS: i64 = 100;
 
     #[test]
     fn a_count_of_all_patients_ends_in_time_on_a_busy_node() {
         let deadline_ms = i64::try_from(DEADLINE_MS).unwrap();
         let turns = (0..deadline_ms).step_by(usize::try_from(TURN_MS).unwrap());
-        let pages: i64 = turns.map(pages_in_turn).sum();
+        let pages: i64 = turns.map(pages_per_yield).sum();
         // Two parts on two processors.
         const { assert!(PARTS_MAX >= 2) };
         assert!(2 * pages * i64::try_from(PAGE_ROWS).unwrap() > 500_000, "{pages} pages");
-        assert_eq!((pages_in_turn(-5), pages_in_turn(0), pages_in_turn(200)), (1, 1, 1));
+        assert_eq!((pages_per_yield(-5), pages_per_yield(0), pages_per_yield(200)), (1, 1, 1));
     }
 }

@@ -1,7 +1,10 @@
-//! From text to the clauses of a query, with `sqlparser` for tokens and expressions; and the text
-//! without its literals, for the audit log: a literal can be patient data (PHI-1).
+//! Parses query text into clauses, using `sqlparser` for tokens and expressions. Also removes
+//! literals from the text for the audit log, because a literal can be patient data (PHI-1).
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enumerations grow")]
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the parser's enums gain variants between releases"
+)]
 
 use sqlparser::ast::{Expr, Ident, ObjectName, OrderByExpr, Spanned};
 use sqlparser::dialect::Dialect;
@@ -13,7 +16,8 @@ use crate::error::QueryError;
 use crate::limits::{AUDIT_TEXT_BYTES_MAX, PARSE_DEPTH_MAX, TEXT_BYTES_MAX};
 use crate::names;
 
-/// Identifiers are plain; what stands in double quotes is a text, see [`crate::compile`].
+/// The SQL dialect of queries. Identifiers are unquoted, and double quotes delimit a string; see
+/// [`crate::compile`].
 #[derive(Debug)]
 struct QueryDialect;
 
@@ -27,13 +31,13 @@ impl Dialect for QueryDialect {
     }
 }
 
-/// What is selected, and its name if it is given one.
+/// A selected expression and its optional alias.
 pub(crate) type SelectedItem = (Expr, Option<Ident>);
 
 /// The clauses of a query.
 #[derive(Debug, Default)]
 pub(crate) struct Clauses {
-    /// `None`: every usual column.
+    /// The selected items. `None` selects the default columns.
     pub(crate) items: Option<Vec<SelectedItem>>,
     pub(crate) from: Option<Ident>,
     pub(crate) filter: Option<Expr>,
@@ -43,13 +47,13 @@ pub(crate) struct Clauses {
     pub(crate) limit: Option<Expr>,
 }
 
-/// The text, to name places in it.
+/// The query text, used to compute error positions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct QueryText<'a>(pub(crate) &'a str);
 
-/// Something that begins at a place of the text.
+/// A syntax element with a start position in the text.
 pub(crate) trait Located {
-    /// Where it begins.
+    /// Returns the start position.
     fn begin(&self) -> Location;
 }
 
@@ -72,8 +76,8 @@ impl Located for ObjectName {
 }
 
 impl QueryText<'_> {
-    /// The character, from 1, of a place.
-    fn place(self, location: Location) -> usize {
+    /// Converts a line and column to a one-based character position.
+    fn char_position(self, location: Location) -> usize {
         let number = |number: u64| usize::try_from(number).unwrap_or(0);
         let (line, column) = (number(location.line), number(location.column));
         if line == 0 {
@@ -84,11 +88,11 @@ impl QueryText<'_> {
     }
 
     pub(crate) fn error(self, reason: impl Into<String>, placed: &impl Located) -> QueryError {
-        QueryError::text(reason, self.place(placed.begin()))
+        QueryError::text(reason, self.char_position(placed.begin()))
     }
 }
 
-/// Takes a text apart.
+/// Parses query text into its clauses.
 pub(crate) fn parse(text: &str) -> Result<Clauses, QueryError> {
     let source = QueryText(text);
     if text.len() > TEXT_BYTES_MAX {
@@ -99,9 +103,9 @@ pub(crate) fn parse(text: &str) -> Result<Clauses, QueryError> {
         let reason = if is_open.iter().any(|begin| error.message.starts_with(begin)) {
             "a text or comment is not closed"
         } else {
-            "this cannot be read"
+            "invalid syntax"
         };
-        QueryError::text(reason, source.place(error.location))
+        QueryError::text(reason, source.char_position(error.location))
     })?;
     let mut parser = Parser::new(&QueryDialect)
         .with_recursion_limit(PARSE_DEPTH_MAX)
@@ -111,7 +115,7 @@ pub(crate) fn parse(text: &str) -> Result<Clauses, QueryError> {
             QueryError::Limit { what: "levels of parentheses", max: PARSE_DEPTH_MAX }
         }
         ParserError::ParserError(message) | ParserError::TokenizerError(message) => {
-            let place = source.place(parser.peek_token().span.start);
+            let place = source.char_position(parser.peek_token().span.start);
             QueryError::text(expectation(&message), place_in(&message, source).unwrap_or(place))
         }
     })
@@ -157,23 +161,25 @@ fn item(parser: &mut Parser<'_>) -> Result<SelectedItem, ParserError> {
     Ok((expression, alias))
 }
 
-/// What the parser expected, without what it found: that is the caller's text.
+/// Extracts what the parser expected from its error message. The token that it found is omitted,
+/// because that is the caller's text.
 fn expectation(message: &str) -> String {
     let expected = message.strip_prefix("Expected: ").and_then(|rest| rest.split(", found").next());
     match expected {
         Some(expected) => format!("expected {expected}"),
-        None => "this cannot be read".to_owned(),
+        None => "invalid syntax".to_owned(),
     }
 }
 
-/// The place at the end of the parser's message.
+/// Extracts the position from the end of the parser's error message.
 fn place_in(message: &str, source: QueryText<'_>) -> Option<usize> {
     let (_, place) = message.rsplit_once(" at Line: ")?;
     let (line, column) = place.split_once(", Column: ")?;
-    Some(source.place(Location { line: line.parse().ok()?, column: column.parse().ok()? }))
+    Some(source.char_position(Location { line: line.parse().ok()?, column: column.parse().ok()? }))
 }
 
-/// The text in lower case without literals, comments and unknown names; bounded.
+/// Returns the text in lower case, without literals, comments and unknown names, and limited in
+/// length.
 pub(crate) fn without_literals(text: &str) -> String {
     let text = text.get(..text.floor_char_boundary(TEXT_BYTES_MAX)).unwrap_or_default();
     let Ok(tokens) = Tokenizer::new(&QueryDialect, text).tokenize() else {
@@ -206,6 +212,25 @@ pub(crate) fn without_literals(text: &str) -> String {
 fn known_word(word: &Word) -> String {
     let name = word.value.to_ascii_lowercase();
     let is_keyword = word.keyword != Keyword::NoKeyword;
-    let is_known = is_keyword || names::is_known(&name) || crate::functions::is_known(&name);
+    let is_known = is_keyword || names::is_known(&name) || is_known(&name);
     if word.quote_style.is_none() && is_known { name } else { "?".to_owned() }
 }
+
+/// Returns whether `name` is the name of a function.
+pub(crate) fn is_known(name: &str) -> bool {
+    NAMES.contains(&name)
+}
+
+pub(crate) const NAMES: [&str; 11] = [
+    "avg",
+    "coalesce",
+    "count",
+    "days_since",
+    "hours_since",
+    "max",
+    "min",
+    "minutes_since",
+    "now",
+    "round",
+    "sum",
+];

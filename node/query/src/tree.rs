@@ -1,5 +1,6 @@
-//! Compiled expressions: one tree per type, evaluated on a raw row or on the cells of a group.
-//! `None` is missing, and missing is unknown, never zero (three-valued logic).
+//! Compiled expressions, with one tree type per value type. They are evaluated on a raw row or on
+//! the cells of a group. `None` is a missing value, which is treated as unknown and never as zero
+//! (three-valued logic).
 
 use std::cmp::Ordering;
 
@@ -7,10 +8,10 @@ use actors_runtime::live::RowKeys;
 use schema_types::live::years_between;
 use schema_wire::live::LiveRow;
 
-/// The words of a column.
+/// The values of an enumerated column.
 pub(crate) type Words = &'static [&'static str];
 
-/// A value of a group or of an answer's row.
+/// A value in a group or a result row.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Cell {
     Missing,
@@ -21,7 +22,7 @@ pub(crate) enum Cell {
     Truth(bool),
 }
 
-/// What an expression is evaluated on.
+/// The input on which an expression is evaluated.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Row<'a> {
     /// The live row; absent for a group.
@@ -29,14 +30,14 @@ pub(crate) struct Row<'a> {
     /// The key of the live row.
     pub(crate) key: &'a [u8],
     pub(crate) keys: &'a RowKeys,
-    /// A text of the live row that reads as missing.
+    /// A text slot of the live row that is withheld and evaluates as missing.
     pub(crate) withheld_slot: Option<u8>,
     /// The keys and aggregates of a group.
     pub(crate) cells: &'a [Cell],
     pub(crate) moment: QueryTime,
 }
 
-/// When the question was asked.
+/// The time at which the query started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct QueryTime {
     pub(crate) seconds: i64,
@@ -82,11 +83,11 @@ pub(crate) enum Number {
     Count(u8),
     Age(u8),
     Cell(usize),
-    /// Seconds from the first instant to the second, divided.
+    /// The seconds from the first instant to the second, divided by the given unit.
     Since(Box<Time>, Box<Time>, f64),
     Negative(Box<Number>),
     Calculated(Operation, Box<Number>, Box<Number>),
-    /// Rounded to so many decimals.
+    /// A number rounded to the given number of decimals.
     Rounded(Box<Number>, u8),
     FirstOf(Vec<Number>),
 }
@@ -131,7 +132,7 @@ pub(crate) enum Truth {
     Truths(Comparison, Box<Truth>, Box<Truth>),
     Like(Text, Box<[u8]>),
     IsMissing(Box<Any>),
-    /// Whether it is known to have this value.
+    /// Whether the operand has this value (`is true`, `is false`). Never unknown.
     Is(Box<Truth>, bool),
     Not(Box<Truth>),
     All(Vec<Truth>),
@@ -166,7 +167,7 @@ impl Number {
             },
             Self::Since(from, to, unit) => {
                 let seconds = to.value(row)?.checked_sub(from.value(row)?)?;
-                Some(whole(seconds) / unit)
+                Some(seconds_to_f64(seconds) / unit)
             }
             Self::Negative(number) => number.value(row).map(|number| -number),
             Self::Calculated(operation, left, right) => {
@@ -181,13 +182,13 @@ impl Number {
     }
 }
 
-/// Seconds as a number; exact for 285 million years.
+/// Converts seconds to a float. Exact for up to 285 million years.
 #[expect(clippy::cast_precision_loss, reason = "spans between instants are far below 2^53 s")]
-const fn whole(seconds: i64) -> f64 {
+const fn seconds_to_f64(seconds: i64) -> f64 {
     seconds as f64
 }
 
-/// A division by zero and what has no number is unknown.
+/// Applies an arithmetic operation. A non-finite result, such as from division by zero, is unknown.
 fn calculate(operation: Operation, left: f64, right: f64) -> Option<f64> {
     finite(match operation {
         Operation::Add => left + right,
@@ -241,7 +242,7 @@ impl Text {
 }
 
 impl Word {
-    /// The place of the word in its list.
+    /// Returns the index of the value in its enumeration.
     pub(crate) fn value(&self, row: &Row<'_>) -> Option<u8> {
         match self {
             Self::Constant(index) => Some(*index),
@@ -298,7 +299,8 @@ impl Truth {
     }
 }
 
-/// `deciding` as soon as one is; otherwise unknown when one is unknown.
+/// Evaluates a three-valued `and` or `or`. Returns `deciding` if any operand has that value, and
+/// otherwise unknown if any operand is unknown.
 fn combined(truths: &[Truth], row: &Row<'_>, deciding: bool) -> Option<bool> {
     let mut result = Some(!deciding);
     for truth in truths {
@@ -335,7 +337,7 @@ impl Any {
         cell.unwrap_or(Cell::Missing)
     }
 
-    /// The same value read from a cell of a group.
+    /// Returns an expression of the same type that reads a cell of a group.
     pub(crate) fn in_cell(&self, index: usize) -> Self {
         match self {
             Self::Missing => Self::Missing,
@@ -348,7 +350,7 @@ impl Any {
     }
 }
 
-/// `%` stands for any text, `_` for one character.
+/// Matches a `like` pattern, in which `%` matches any text and `_` matches one character.
 fn is_like(text: &[u8], pattern: &[u8]) -> bool {
     let (mut at, mut wanted) = (0, 0);
     let mut retry: Option<(usize, usize)> = None;

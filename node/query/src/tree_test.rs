@@ -1,4 +1,4 @@
-//! Three-valued logic and patterns.
+//! Tests of three-valued logic and `like` patterns.
 
 use schema_types::ids::{EntityKind, TenantId};
 
@@ -44,7 +44,7 @@ fn truth_tables() {
 }
 
 #[test]
-fn what_is_missing_is_never_zero() {
+fn missing_value_is_never_zero() {
     let missing = || Number::Cell(0);
     let zero = || Number::Constant(0.0);
     let comparisons = [

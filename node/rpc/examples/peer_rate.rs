@@ -1,8 +1,13 @@
-//! Calls between two nodes in two processes over loopback with mutual TLS: rate and latency.
+//! Benchmarks the rate and latency of calls between two nodes, in two processes over loopback with
+//! mutual TLS.
 //!
 //! `cargo run --release -p node-rpc --example peer_rate [seconds]`
 
-#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a measurement prints, or fails")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a benchmark prints its results and may panic"
+)]
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -12,13 +17,13 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::join_all;
-use node_env::Clock;
-use node_env::real::{RealClock, RealRng, TcpNetwork};
 use node_rpc::peer::{
     HandlerFuture, PeerConfig, PeerHandler, PeerId, PeerLimits, PeerNetwork, PeerSecurity,
     PeerState, PeerTimes, TlsFiles,
 };
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+use schema_env::Clock;
+use schema_env::real::{RealClock, RealRng, TcpNetwork};
 
 const ONE: PeerId = PeerId::new(1);
 const TWO: PeerId = PeerId::new(2);
@@ -78,7 +83,7 @@ fn write_files(folder: &Path) {
 
 async fn serve(folder: &Path) {
     let network = PeerNetwork::start(config(TWO, folder), Arc::new(Echo)).await.unwrap();
-    // Only the other side dials.
+    // The address is a placeholder, because only the other node dials.
     network.set_peers(&[(ONE, "127.0.0.1:1".to_owned())].into());
     println!("{}", network.address());
     std::io::stdout().flush().unwrap();
@@ -116,7 +121,7 @@ async fn measure(seconds: u64) {
         "bytes", "outstanding", "calls/s", "p50 us", "p99 us", "calls/batch"
     );
     for (bytes, callers) in [(256, 1), (256, 64), (256, 256), (4_096, 64), (4 << 20, 4)] {
-        round(&network, &clock, (bytes, callers), seconds).await;
+        round(&network, &clock, bytes, callers, seconds).await;
     }
     println!("load {}", load());
     drop(child.stdin.take());
@@ -136,7 +141,8 @@ fn batches(network: &PeerNetwork) -> u64 {
 async fn round(
     network: &Arc<PeerNetwork>,
     clock: &RealClock,
-    (bytes, callers): (usize, usize),
+    bytes: usize,
+    callers: usize,
     seconds: u64,
 ) {
     let (start, batches_before) = (clock.monotonic_micros(), batches(network));

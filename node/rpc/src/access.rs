@@ -1,5 +1,6 @@
-//! The rights of a capability: checked at every call, and only ever narrowed. Capabilities live on
-//! one thread; a revocation flag is shared by a capability and everything derived from it.
+//! The access rights of a capability. They are checked on every call and can only be narrowed.
+//! Capabilities are confined to one thread. A capability shares a revocation flag with all
+//! capabilities derived from it.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use node_auth::{Identity, Security};
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{SourceId, TenantId};
@@ -19,21 +20,21 @@ use wire::Field;
 use crate::auth::Grants;
 use crate::failure::Failure;
 
-/// What a call needs.
+/// The permission that a call requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Permission {
-    /// Nothing but a living capability.
+    /// No specific right: the capability only has to be neither revoked nor expired.
     Life,
-    /// To write.
+    /// Permission to write.
     Write,
-    /// To see a field.
+    /// Permission to read a field.
     See(Field),
-    /// To operate the node.
+    /// Permission to operate the node.
     Operate,
 }
 
 impl Permission {
-    /// How the audit log describes a call that was refused.
+    /// Returns the audit action that is recorded if the call is denied.
     pub(crate) const fn action(self) -> AuditAction {
         match self {
             Self::Write => AuditAction::Update,
@@ -42,7 +43,7 @@ impl Permission {
     }
 }
 
-/// Which fields may be seen: one bit for each.
+/// The set of visible fields, with one bit per field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Fields(u64);
 
@@ -65,7 +66,8 @@ impl Fields {
         self.0 & !other.0 == 0
     }
 
-    /// Fields named in a request; `None` when none is. One that is unknown here is refused.
+    /// Parses the fields listed in a request. Returns `None` if the list is empty, and rejects a
+    /// field that this node does not know.
     pub(crate) fn read(list: capnp::enum_list::Reader<'_, Field>) -> Result<Option<Self>, Failure> {
         let mut bits = 0;
         for field in list {
@@ -79,7 +81,7 @@ impl Fields {
     }
 }
 
-/// Ends a capability and what came from it.
+/// A flag that revokes a capability and all capabilities derived from it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Revocation(Rc<Cell<bool>>);
 
@@ -89,7 +91,8 @@ impl Revocation {
     }
 }
 
-/// When a session ends; shared by its capabilities, so that renewal reaches them all.
+/// The expiry time of a session. All of the session's capabilities share it, so a renewal applies
+/// to them all.
 #[derive(Debug, Clone)]
 pub(crate) struct Lease(Rc<Cell<Instant>>);
 
@@ -103,29 +106,31 @@ impl Lease {
     }
 }
 
-/// What a capability allows.
+/// The rights of a capability.
 #[derive(Debug, Clone)]
 pub(crate) struct AccessRights {
-    /// Who acts, and for what purpose.
+    /// The caller and the purpose of use.
     pub(crate) caller: Rc<Caller>,
-    /// The source of what they send.
+    /// The source ID of the caller's writes.
     pub(crate) source: SourceId,
     purposes: Rc<[String]>,
     is_read_only: bool,
     fields: Fields,
     may_operate: bool,
     lease: Lease,
-    /// Who it is, and who knows whether the session goes on.
+    /// The authenticated identity, and the security service that checks whether its session is
+    /// still valid.
     living: Option<(Arc<Security>, Arc<Identity>)>,
-    /// The end set by a restriction; the monotonic clock decides (TIME-1).
+    /// The expiry set by a restriction, on the monotonic clock (TIME-1).
     expires_at: Option<Instant>,
     revocations: Vec<Revocation>,
 }
 
 impl AccessRights {
-    /// All that a login granted.
+    /// Creates the full rights that a login granted.
     pub(crate) fn new(
-        (grants, client): (Grants, Option<IpAddr>),
+        grants: Grants,
+        client: Option<IpAddr>,
         lease: Lease,
         security: Option<Arc<Security>>,
     ) -> Self {
@@ -134,7 +139,7 @@ impl AccessRights {
             Fields(numbers.into_iter().fold(0, |bits, number| bits | Fields::bit(number)))
         });
         let caller = match &grants.identity {
-            Some(identity) => Caller::known(identity, purpose),
+            Some(identity) => Caller::authenticated(identity, purpose),
             None => Caller::unproven(grants.principal.as_str(), purpose),
         };
         Self {
@@ -151,7 +156,7 @@ impl AccessRights {
         }
     }
 
-    /// The organisation of whoever proved who he is.
+    /// Returns the tenant of the authenticated identity, if any.
     pub(crate) fn tenant(&self) -> Option<&TenantId> {
         self.living.as_ref().map(|(_, identity)| &identity.grant.tenant)
     }
@@ -160,17 +165,18 @@ impl AccessRights {
         &self.lease
     }
 
-    /// Whether the capability allows something now.
+    /// Checks that the capability currently has a permission.
     ///
     /// # Errors
-    /// `MED-AUTH-003` revoked, `MED-AUTH-004` expired, `MED-AUTH-005` not allowed.
+    /// Returns `MED-AUTH-003` if the capability is revoked, `MED-AUTH-004` if it has expired, or
+    /// `MED-AUTH-005` if it lacks the permission.
     pub(crate) fn check(&self, need: Permission) -> Result<(), Failure> {
         if self.revocations.iter().any(|revocation| revocation.0.get()) {
             let reason = "the capability was revoked or its session closed";
             return Err(Failure::new(ErrorCode::CapabilityRevoked, reason));
         }
         let ended =
-            self.living.as_ref().and_then(|(security, who)| security.check_living(who).err());
+            self.living.as_ref().and_then(|(security, who)| security.check_still_valid(who).err());
         if let Some(refusal) = ended {
             let message = refusal.to_string().into();
             return Err(Failure { code: ErrorCode::CapabilityRevoked, message, retry_after_ms: 0 });
@@ -184,25 +190,34 @@ impl AccessRights {
         let (is_allowed, reason) = match need {
             Permission::Life => (true, ""),
             Permission::Write => (!self.is_read_only, "the capability is read-only"),
-            Permission::See(field) => (self.fields.has(field), "the capability does not show this"),
-            Permission::Operate => (self.may_operate, "the capability does not operate the node"),
+            Permission::See(field) => {
+                (self.fields.has(field), "the capability does not allow reading this field")
+            }
+            Permission::Operate => {
+                (self.may_operate, "the capability does not allow operating the node")
+            }
         };
         if is_allowed { Ok(()) } else { Err(Failure::new(ErrorCode::CapabilityRefused, reason)) }
     }
 
-    /// The fields asked for, which must be allowed; `usual` when none is named, as far as allowed.
-    pub(crate) fn show(&self, asked: Option<Fields>, usual: Fields) -> Result<Fields, Failure> {
+    /// Returns the requested fields, all of which must be allowed. If none is requested, returns
+    /// the allowed subset of `usual`.
+    pub(crate) fn resolve_fields(
+        &self,
+        asked: Option<Fields>,
+        usual: Fields,
+    ) -> Result<Fields, Failure> {
         match asked {
             None => Ok(Fields(usual.0 & self.fields.0)),
             Some(asked) if asked.within(self.fields) => Ok(asked),
             Some(_) => {
-                let reason = "the capability does not show all of these fields";
+                let reason = "the capability does not allow reading all of these fields";
                 Err(Failure::new(ErrorCode::CapabilityRefused, reason))
             }
         }
     }
 
-    /// A second handle on the same rights that can be revoked by itself.
+    /// Returns a copy of these rights that can be revoked separately.
     pub(crate) fn derive(&self) -> (Self, Revocation) {
         let revocation = Revocation::default();
         let mut derived = self.clone();
@@ -210,10 +225,10 @@ impl AccessRights {
         (derived, revocation)
     }
 
-    /// A weaker capability; it never allows more than this one.
+    /// Derives a restricted capability, which never allows more than this one.
     ///
     /// # Errors
-    /// `MED-AUTH-005` when something is asked for that this one does not have.
+    /// Returns `MED-AUTH-005` if the request includes a right that this capability does not have.
     pub(crate) fn restrict(
         &self,
         asked: wire::restrictions::Reader<'_>,
@@ -221,7 +236,7 @@ impl AccessRights {
         let (mut weaker, revocation) = self.derive();
         weaker.is_read_only |= asked.get_read_only();
         if let Some(fields) = Fields::read(asked.get_fields()?)? {
-            weaker.fields = self.show(Some(fields), Fields::ALL)?;
+            weaker.fields = self.resolve_fields(Some(fields), Fields::ALL)?;
         }
         let purpose = asked.get_purpose()?.to_str()?;
         if !purpose.is_empty() {

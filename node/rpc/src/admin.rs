@@ -1,4 +1,5 @@
-//! The node for operators. No patient data here, so no purpose is asked and nothing is audited.
+//! The administrative RPC interface. It exposes no patient data, so calls need no purpose of use
+//! and are not audited.
 
 use std::rc::Rc;
 
@@ -10,9 +11,9 @@ use crate::access::{AccessRights, Permission};
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
 use crate::service::Service;
-use crate::show;
+use crate::to_wire;
 
-/// The operators' calls.
+/// The server for administrative calls.
 pub(crate) struct AdminServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
@@ -35,7 +36,7 @@ impl AdminServer {
     }
 }
 
-/// Those that are part of another one now are left out.
+/// Lists the stored shards, omitting those that have been merged into another shard.
 async fn shards(service: &Service) -> Result<Vec<StoredShard>, Failure> {
     let snapshot = service.gateway.runtime.snapshot().await?;
     let mut shards = stored_shards(&*snapshot).await?;
@@ -72,8 +73,8 @@ impl admin::Server for AdminServer {
     ) -> Result<(), capnp::Error> {
         let _call = self.begin().await?;
         let service = &self.connection.service;
-        let shards = service.within(0, shards(service)).await?;
-        let mut list = results.get().init_shards(show::count(shards.len()));
+        let shards = service.with_deadline(0, shards(service)).await?;
+        let mut list = results.get().init_shards(to_wire::count(shards.len()));
         for (place, stored) in (0..).zip(&shards) {
             let mut shown = list.reborrow().get(place);
             shown.set_shard(stored.shard);
@@ -108,7 +109,7 @@ impl admin::Server for AdminServer {
         let of_runtime = of_runtime.into_iter().map(|(name, value)| (name.to_owned(), value));
         let mut all: Vec<(String, u64)> = of_runtime.collect();
         all.extend(service.counters.snapshot());
-        let mut metrics = results.get().init_metrics(show::count(all.len()));
+        let mut metrics = results.get().init_metrics(to_wire::count(all.len()));
         for (place, (name, value)) in (0..).zip(&all) {
             let mut shown = metrics.reborrow().get(place);
             shown.set_name(&name[..]);

@@ -1,4 +1,4 @@
-//! The alerts of all patients: listing, following, and what a clinician does with one.
+//! The RPC interface for the alerts of all patients: list, subscribe, acknowledge and resolve.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -7,22 +7,23 @@ use actors_patient::Patient;
 use actors_patient::command::{Command, Read, Reply};
 use actors_runtime::{Attachments, Urgency, query};
 use bytes::Bytes;
-use node_ingest::gateway::{Caller, Origin};
-use node_ingest::pages::Listing;
+use node_gateway::context::{Caller, Origin};
+use node_gateway::page_token::Listing;
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{AlertId, CommandId, EntityId, MessageDigest};
 use schema_types::patient::Alert;
-use schema_wire::rpc_capnp::{self as wire, Field, alerts};
+use schema_wire::rpc_capnp as wire;
+use schema_wire::rpc_capnp::{Field, alerts};
 
 use crate::access::{AccessRights, Permission};
+use crate::capability::key;
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
 use crate::limits::{ALERT_PATIENTS_DEFAULT, ALERT_PATIENTS_MAX, TEXT_BYTES_MAX};
-use crate::service::Service;
-use crate::session::key;
-use crate::show;
+use crate::service::{Service, follower};
 use crate::subscribe::{self, AlertFilter, AlertPosition, AlertSource, StartPosition};
+use crate::to_wire;
 
 const NEED: Permission = Permission::See(Field::Alerts);
 type Text<'a> = capnp::Result<capnp::text::Reader<'a>>;
@@ -30,7 +31,7 @@ type Text<'a> = capnp::Result<capnp::text::Reader<'a>>;
 /// The name under which listings are audited.
 const DESK: &str = "alerts";
 
-/// The alerts of all patients.
+/// The capability for the alerts of all patients.
 pub(crate) struct AlertsServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
@@ -46,23 +47,28 @@ impl AlertsServer {
         Ok(Self { connection: Rc::clone(connection), access, _permit: permit })
     }
 
-    /// Answers one alert; `None` for a repeat whose first answer can no longer be told.
-    async fn answer(
+    /// Acknowledges or resolves an alert. Returns `None` for a duplicate request whose original
+    /// response is no longer available.
+    async fn respond_to_alert(
         &self,
         (patient, alert, command_id): (Text<'_>, Text<'_>, Text<'_>),
-        (verb, command): (&str, fn(AlertId) -> Command),
+        verb: &str,
+        command: fn(AlertId) -> Command,
     ) -> Result<Option<Alert>, Failure> {
         let _call = self.connection.begin(&self.access, Permission::Write).await?;
-        let (patient, alert, command_id) = (key(patient)?, short(alert)?, short(command_id)?);
+        let (patient, alert, command_id) =
+            (key(patient)?, bounded_text(alert)?, bounded_text(command_id)?);
         let work =
-            Box::pin(self.change(patient, (verb, alert, command_id), command(AlertId::new(alert))));
-        self.connection.service.within(0, work).await
+            Box::pin(self.change(patient, verb, alert, command_id, command(AlertId::new(alert))));
+        self.connection.service.with_deadline(0, work).await
     }
 
     async fn change(
         &self,
         patient: &str,
-        (verb, alert, command_id): (&str, &str, &str),
+        verb: &str,
+        alert: &str,
+        command_id: &str,
         command: Command,
     ) -> Result<Option<Alert>, Failure> {
         let service = &self.connection.service;
@@ -71,7 +77,7 @@ impl AlertsServer {
             source: self.access.source.clone(),
             command_id: match once {
                 true => CommandId::new(command_id),
-                false => service.question().command_id,
+                false => service.query_origin().command_id,
             },
             content: MessageDigest::of(format!("{verb}\n{alert}").as_bytes()),
             message: None,
@@ -83,8 +89,8 @@ impl AlertsServer {
             let attachments = Attachments { once, urgency, ..Attachments::default() };
             Ok(gateway.runtime.submit::<Patient>(envelope, attachments).await?)
         };
-        let whom = self.connection.whom(patient);
-        let outcome = whom.about(service, (caller, AuditAction::Update), work).await?;
+        let whom = self.connection.patient_ref(patient);
+        let outcome = whom.with_patient(service, (caller, AuditAction::Update), work).await?;
         match outcome.into_reply() {
             Some(Reply::Alerts(alerts)) => Ok(alerts.into_iter().next()),
             Some(_) => Err(Failure::unexpected()),
@@ -111,19 +117,20 @@ async fn list(
         [] => None,
         cursor => match listing.open(cursor).await? {
             Some(row) => Some(Bytes::from(row)),
-            None => return Err(Failure::bad_request("the cursor is not one of this listing")),
+            None => return Err(Failure::bad_request("the cursor does not belong to this listing")),
         },
     };
-    let what = (AuditAction::Read, "rpc-alerts", AuditOutcome::Done);
-    service.audit(caller, gateway.facility(DESK), what).await?;
+    service
+        .audit(caller, gateway.facility(DESK), AuditAction::Read, "rpc-alerts", AuditOutcome::Done)
+        .await?;
     let snapshot = gateway.runtime.snapshot().await?;
-    let heads = subscribe::heads(&*snapshot).await?;
+    let heads = follower::heads(&*snapshot).await?;
     let page = query::with_open_alerts(&*snapshot, &gateway.tenant, after, limit).await?;
     drop(snapshot);
     let mut alerts = Vec::new();
     for patient in page.entities {
         let read = Command::Read(Read::OpenAlerts);
-        match service.ask::<Patient>(caller, patient.clone(), read).await {
+        match service.query_entity::<Patient>(caller, patient.clone(), read).await {
             Ok(Reply::Alerts(open)) => {
                 alerts.extend(open.into_iter().map(|alert| (patient.clone(), alert)));
             }
@@ -139,7 +146,7 @@ async fn list(
     Ok(AlertPage { alerts, next, position: AlertPosition(heads) })
 }
 
-fn short(text: Text<'_>) -> Result<&str, Failure> {
+fn bounded_text(text: Text<'_>) -> Result<&str, Failure> {
     let text = text?.to_str()?;
     if text.len() > TEXT_BYTES_MAX {
         return Err(Failure::bad_request("a text is too long"));
@@ -151,11 +158,11 @@ fn filter(
     connection: &RpcConnection,
     reader: wire::alert_filter::Reader<'_>,
 ) -> Result<AlertFilter, Failure> {
-    let patient = short(reader.get_patient())?;
+    let patient = bounded_text(reader.get_patient())?;
     Ok(AlertFilter {
-        patient: (!patient.is_empty()).then(|| connection.whom(patient)),
-        facility: short(reader.get_facility())?.to_owned(),
-        ward: short(reader.get_ward())?.to_owned(),
+        patient: (!patient.is_empty()).then(|| connection.patient_ref(patient)),
+        facility: bounded_text(reader.get_facility())?.to_owned(),
+        ward: bounded_text(reader.get_ward())?.to_owned(),
     })
 }
 
@@ -174,15 +181,15 @@ impl alerts::Server for AlertsServer {
         let cursor = params.get_cursor()?;
         let service = &self.connection.service;
         let work = list(service, &self.access.caller, limit, cursor);
-        let listed = service.within(0, work).await?;
+        let listed = service.with_deadline(0, work).await?;
         let mut results = results.get();
         results.set_position(&listed.position.to_bytes());
         results.set_next(&listed.next);
-        let mut shown = results.init_alerts(show::count(listed.alerts.len()));
+        let mut shown = results.init_alerts(to_wire::count(listed.alerts.len()));
         for (place, (patient, alert)) in (0..).zip(&listed.alerts) {
             let mut one = shown.reborrow().get(place);
             one.set_patient(patient.key());
-            show::alert(one.init_alert(), alert);
+            to_wire::alert(one.init_alert(), alert);
         }
         Ok(())
     }
@@ -195,12 +202,12 @@ impl alerts::Server for AlertsServer {
         let params = params.get()?;
         let named = (params.get_patient(), params.get_alert(), params.get_command_id());
         let changed = self
-            .answer(named, ("acknowledge", |alert| Command::AcknowledgeAlert { alert }))
+            .respond_to_alert(named, "acknowledge", |alert| Command::AcknowledgeAlert { alert })
             .await?;
         let mut results = results.get();
         results.set_repeated(changed.is_none());
         if let Some(alert) = changed {
-            show::alert(results.init_alert(), &alert);
+            to_wire::alert(results.init_alert(), &alert);
         }
         Ok(())
     }
@@ -212,12 +219,13 @@ impl alerts::Server for AlertsServer {
     ) -> Result<(), capnp::Error> {
         let params = params.get()?;
         let named = (params.get_patient(), params.get_alert(), params.get_command_id());
-        let changed =
-            self.answer(named, ("resolve", |alert| Command::ResolveAlert { alert })).await?;
+        let changed = self
+            .respond_to_alert(named, "resolve", |alert| Command::ResolveAlert { alert })
+            .await?;
         let mut results = results.get();
         results.set_repeated(changed.is_none());
         if let Some(alert) = changed {
-            show::alert(results.init_alert(), &alert);
+            to_wire::alert(results.init_alert(), &alert);
         }
         Ok(())
     }
@@ -235,11 +243,18 @@ impl alerts::Server for AlertsServer {
         let filter = filter(&self.connection, params.get_filter()?)?;
         let caller = (*self.access.caller).clone();
         let open = async {
-            let what = (AuditAction::Read, "rpc-subscription", AuditOutcome::Done);
-            service.audit(&caller, service.gateway.facility(DESK), what).await?;
+            service
+                .audit(
+                    &caller,
+                    service.gateway.facility(DESK),
+                    AuditAction::Read,
+                    "rpc-subscription",
+                    AuditOutcome::Done,
+                )
+                .await?;
             AlertSource::open(Arc::clone(service), caller.clone(), filter, start).await
         };
-        let source = service.within(0, open).await?;
+        let source = service.with_deadline(0, open).await?;
         let access = (self.access.clone(), NEED);
         let handle = subscribe::start(permit, access, source, params.get_subscriber()?);
         results.get().set_subscription(handle);

@@ -1,5 +1,5 @@
-//! Logins and what they grant: the interface for authentication and authorisation. One
-//! implementation requires a token, the other trusts the caller and is for development.
+//! RPC authentication: logins and the rights that they grant. One implementation requires a token.
+//! The other trusts the caller and is for development.
 
 use std::sync::Arc;
 
@@ -10,20 +10,20 @@ use schema_types::ids::PrincipalId;
 
 use crate::failure::Failure;
 
-/// Longest name of a principal, in bytes.
+/// The maximum length of a principal's name, in bytes.
 const PRINCIPAL_BYTES_MAX: usize = 256;
 
-/// What a client shows when it logs in.
+/// The credentials that a client presents at login.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Credentials {
-    /// A name that nobody vouches for.
+    /// An unauthenticated name.
     Development {
-        /// Who says to act.
+        /// The claimed principal.
         principal: String,
         /// Purpose of use.
         purpose: String,
     },
-    /// The token of a session or of an identity provider.
+    /// A session token or a token from an identity provider.
     Bearer {
         /// The token.
         token: Token,
@@ -33,14 +33,15 @@ pub enum Credentials {
 }
 
 impl Credentials {
-    /// What is asked for.
+    /// Returns the requested purpose of use.
     pub(crate) const fn purpose(&self) -> &String {
         let (Self::Development { purpose, .. } | Self::Bearer { purpose, .. }) = self;
         purpose
     }
 
-    /// Who it is said to be; a token tells only those who can check it.
-    pub(crate) fn claimed(&self) -> &str {
+    /// Returns the claimed principal. A token's principal is unknown until the token is verified,
+    /// so a placeholder is returned.
+    pub(crate) fn claimed_principal(&self) -> &str {
         match self {
             Self::Development { principal, .. } => principal,
             Self::Bearer { .. } => "unproven",
@@ -48,7 +49,7 @@ impl Credentials {
     }
 }
 
-/// A bearer token: whoever reads it can use it.
+/// A bearer token. Anyone who obtains it can use it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token(pub String);
 
@@ -58,18 +59,19 @@ impl std::fmt::Debug for Token {
     }
 }
 
-/// What a principal is granted at login; every capability of the session is at most this.
+/// The rights granted to a principal at login. No capability of the session can exceed them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grants {
-    /// Who acts, as the audit log names them.
+    /// The principal, as recorded in the audit log.
     pub principal: PrincipalId,
-    /// Purposes of use; the first is the session's, the others may be chosen by restriction.
+    /// The permitted purposes of use. The first is the session's, and the others can be selected by
+    /// restricting a capability.
     pub purposes: Vec<String>,
-    /// No writes.
+    /// Whether writes are forbidden.
     pub read_only: bool,
-    /// Which fields may be seen; `None`: all.
+    /// The visible fields, or `None` for all fields.
     pub fields: Option<Vec<u16>>,
-    /// Whether the operators' calls are allowed.
+    /// Whether administrative calls are allowed.
     pub admin: bool,
     /// The authenticated identity, if any; policies then authorise each call.
     pub identity: Option<Arc<Identity>>,
@@ -78,32 +80,34 @@ pub struct Grants {
 /// Maps credentials to a principal and its grants. Called once per login, on an RPC thread: it
 /// must not block.
 pub trait Authenticator: Send + Sync + 'static {
-    /// Judges the credentials.
+    /// Verifies the credentials and returns their grants.
     ///
     /// # Errors
-    /// `MED-AUTH-002` when they are not accepted, `MED-AUTH-001` for a purpose that is none.
+    /// Returns `MED-AUTH-002` if the credentials are rejected, or `MED-AUTH-001` if the purpose of
+    /// use is invalid.
     fn login(&self, credentials: &Credentials) -> Result<Grants, Failure>;
 }
 
-/// Believes everybody: for nodes started with `--insecure-dev`, on loopback only.
+/// Trusts every caller. Used only by nodes started with `--insecure-dev`, on loopback.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct DevelopmentAuthenticator;
 
 impl Authenticator for DevelopmentAuthenticator {
     fn login(&self, credentials: &Credentials) -> Result<Grants, Failure> {
         let Credentials::Development { principal, purpose: asked } = credentials else {
-            let reason = "this node is for development and knows no tokens";
+            let reason = "this node runs with --insecure-dev and does not accept tokens";
             return Err(Failure::new(ErrorCode::LoginRefused, reason));
         };
         if principal.is_empty() || principal.len() > PRINCIPAL_BYTES_MAX {
-            let reason = "a principal has a name of at most 256 bytes";
+            let reason = "the principal's name must have 1 to 256 bytes";
             return Err(Failure::new(ErrorCode::LoginRefused, reason));
         }
         grants(PrincipalId::new(principal.as_str()), asked, None)
     }
 }
 
-/// Everything for a purpose that is one, the others to be chosen by restriction.
+/// Validates the requested purpose and grants all rights for it. Other purposes can be selected by
+/// restriction.
 fn grants(
     principal: PrincipalId,
     asked: &String,
@@ -119,13 +123,13 @@ fn grants(
     Ok(Grants { principal, purposes, read_only: false, fields: None, admin: true, identity })
 }
 
-/// Accepts any valid token. Policies decide about each call.
+/// Accepts any valid token. Policies then authorise each call.
 pub struct TokenAuthenticator(pub Arc<Security>);
 
 impl Authenticator for TokenAuthenticator {
     fn login(&self, credentials: &Credentials) -> Result<Grants, Failure> {
         let Credentials::Bearer { token, purpose } = credentials else {
-            let reason = "this node wants a token";
+            let reason = "this node requires a token";
             return Err(Failure::new(ErrorCode::LoginRefused, reason));
         };
         let refused = |refusal: Refusal| Failure {
@@ -133,7 +137,7 @@ impl Authenticator for TokenAuthenticator {
             message: refusal.to_string().into(),
             retry_after_ms: 0,
         };
-        let identity = Arc::new(self.0.of_token(&token.0).map_err(refused)?);
+        let identity = Arc::new(self.0.authenticate_token(&token.0).map_err(refused)?);
         grants(identity.principal.clone(), purpose, Some(identity))
     }
 }

@@ -1,23 +1,24 @@
-//! A query over all entities as a capability: run by the live query engine, which audits and limits
-//! it; cancelled by the caller, or by dropping the call.
+//! The cohort capability: a query over all entities. The live query engine runs, audits and limits
+//! it. The caller can cancel it explicitly or by dropping the call.
 
 use std::rc::Rc;
 
-use node_query::{QueryAnswer, QueryCaller, QueryError, QueryLimits, Reach, Value};
+use node_query::{QueryAnswer, QueryCaller, QueryError, QueryLimits, QueryScope, Value};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
-use schema_wire::rpc_capnp::{self as wire, Field, cohort};
+use schema_wire::rpc_capnp as wire;
+use schema_wire::rpc_capnp::{Field, cohort};
 use tokio::sync::Notify;
 
 use crate::access::{AccessRights, Permission};
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
-use crate::show;
+use crate::to_wire;
 
-/// Longest text of a query, in bytes.
+/// The maximum size of a query's text, in bytes.
 const TEXT_BYTES_MAX: usize = 16 * 1024;
 
-/// One question.
+/// The capability for one query.
 pub(crate) struct CohortServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
@@ -46,7 +47,7 @@ impl CohortServer {
 
     async fn ask(&self, limits: QueryLimits) -> Result<QueryAnswer, Failure> {
         let service = &self.connection.service;
-        let question = service.question();
+        let question = service.query_origin();
         let asker = QueryCaller {
             principal: self.access.caller.principal.clone(),
             purpose: self.access.caller.purpose.clone(),
@@ -75,7 +76,8 @@ impl From<QueryError> for Failure {
     }
 }
 
-/// A query can read any column: a capability that hides a field cannot ask over it.
+/// The fields that a capability must allow in order to run a query, because a query can read any
+/// column.
 const NEEDS: [Field; 5] =
     [Field::Demographics, Field::Vitals, Field::Scores, Field::Alerts, Field::Stays];
 
@@ -85,20 +87,20 @@ fn write(mut builder: wire::cohort_result::Builder<'_>, answer: &QueryAnswer) {
     builder.set_entities_read(answer.scanned);
     builder.set_entities_matched(answer.matched);
     builder.set_store_version(answer.version);
-    let mut columns = builder.reborrow().init_columns(show::count(answer.columns.len()));
+    let mut columns = builder.reborrow().init_columns(to_wire::count(answer.columns.len()));
     for (place, column) in (0..).zip(&answer.columns) {
         let mut shown = columns.reborrow().get(place);
         shown.set_name(&column.name[..]);
         shown.set_unit(column.unit);
     }
-    let mut rows = builder.init_rows(show::count(answer.rows.len()));
+    let mut rows = builder.init_rows(to_wire::count(answer.rows.len()));
     let entities = answer.entities.iter().map(Some).chain(std::iter::repeat(None));
     for ((place, row), entity) in (0..).zip(&answer.rows).zip(entities) {
         let mut shown = rows.reborrow().get(place);
         if let Some(entity) = entity {
             shown.set_key(entity.key());
         }
-        let mut values = shown.init_values(show::count(row.len()));
+        let mut values = shown.init_values(to_wire::count(row.len()));
         for (place, one) in (0..).zip(row) {
             value(values.reborrow().get(place), one);
         }
@@ -127,8 +129,8 @@ impl cohort::Server for CohortServer {
             self.access.check(Permission::See(field))?;
         }
         let gateway = &self.connection.service.gateway;
-        let asking = self.access.caller.asking();
-        if Reach::of(&gateway.runtime, &gateway.tenant, asking) == Reach::None {
+        let asking = self.access.caller.access_request();
+        if QueryScope::of(&gateway.runtime, &gateway.tenant, asking) == QueryScope::None {
             self.connection.admit(&self.access, AuditAction::Read, "query").await?;
         }
         let params = params.get()?;
@@ -136,7 +138,8 @@ impl cohort::Server for CohortServer {
         if params.get_rows_max() > 0 {
             limits.rows_max = usize::try_from(params.get_rows_max()).unwrap_or(limits.rows_max);
         }
-        let work = self.connection.service.within(params.get_deadline_ms(), self.ask(limits));
+        let work =
+            self.connection.service.with_deadline(params.get_deadline_ms(), self.ask(limits));
         let answer = tokio::select! {
             answer = work => answer?,
             () = self.cancelled.notified() => {

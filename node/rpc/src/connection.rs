@@ -1,4 +1,4 @@
-//! One connection and its limits (LIM-1). Lives on one thread.
+//! An RPC connection and its limits (LIM-1). A connection is confined to one thread.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -18,12 +18,12 @@ use crate::failure::Failure;
 use crate::patient_ref::PatientRef;
 use crate::service::{Counters, Service};
 
-/// The name under which refused calls about no entity are audited.
+/// The name under which denied calls that concern no entity are audited.
 const DESK: &str = "sessions";
-/// Their operation in the audit log.
+/// The audit operation name of denied calls.
 const REFUSED: &str = "rpc-call";
 
-/// A resource of a connection that is limited.
+/// A limited resource of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CountedResource {
     Call,
@@ -32,15 +32,15 @@ enum CountedResource {
     Subscription,
 }
 
-/// A connection as one organisation sees it.
+/// A connection, bound to one tenant.
 pub(crate) struct RpcConnection {
     pub(crate) service: Arc<Service>,
-    /// Where the other side is.
+    /// The client's IP address.
     pub(crate) client: Option<IpAddr>,
     load: Rc<ConnectionLoad>,
 }
 
-/// The resources that a connection holds, over all its logins.
+/// The resources that a connection uses across all of its logins.
 struct ConnectionLoad {
     calls: Cell<usize>,
     items: Cell<usize>,
@@ -48,7 +48,7 @@ struct ConnectionLoad {
     subscriptions: Cell<usize>,
     active_at: Cell<Instant>,
     logged_in: Cell<bool>,
-    /// Whose turn it is to find out whom a call is about.
+    /// A lock that serialises the resolution of patient references, in call order.
     turns: Arc<Mutex<()>>,
 }
 
@@ -72,7 +72,7 @@ impl RpcConnection {
         Rc::new(Self { service, client, load: Rc::new(load) })
     }
 
-    /// The same connection for a session of an organisation.
+    /// Returns this connection bound to the given tenant.
     pub(crate) fn of_tenant(self: &Rc<Self>, tenant: &TenantId) -> Rc<Self> {
         let service = self.service.of_tenant(tenant);
         if Arc::ptr_eq(&service, &self.service) {
@@ -81,12 +81,12 @@ impl RpcConnection {
         Rc::new(Self { service, client: self.client, load: Rc::clone(&self.load) })
     }
 
-    /// A patient by the name that a call gives.
-    pub(crate) fn whom(&self, name: &str) -> PatientRef {
+    /// Creates a reference to the patient that a call identifies by `name`.
+    pub(crate) fn patient_ref(&self, name: &str) -> PatientRef {
         PatientRef::new(&self.service, name, &self.load.turns)
     }
 
-    /// Notes that the other side lives.
+    /// Records activity from the client.
     pub(crate) fn touch(&self) {
         self.load.active_at.set(Instant::now());
     }
@@ -95,7 +95,7 @@ impl RpcConnection {
         self.load.logged_in.set(true);
     }
 
-    /// When the connection is to be closed if nothing happens until then.
+    /// Returns the time at which the connection is closed if it stays idle.
     pub(crate) fn ends_at(&self, opened_at: Instant) -> Instant {
         let limits = &self.service.limits;
         if !self.load.logged_in.get() {
@@ -122,7 +122,7 @@ impl RpcConnection {
                 (&self.load.capabilities, 1, limits.capabilities_max, reason)
             }
             CountedResource::Subscription => {
-                let reason = "too many subscriptions of this connection";
+                let reason = "too many subscriptions on this connection";
                 (&self.load.subscriptions, 1, limits.subscriptions_max, reason)
             }
         };
@@ -137,10 +137,10 @@ impl RpcConnection {
         Ok(Permit { connection: Rc::clone(self), held })
     }
 
-    /// Begins a call: checks the capability and takes a place for it.
+    /// Starts a call: checks the capability and acquires a call permit.
     ///
     /// # Errors
-    /// What [`AccessRights::check`] refuses, once the attempt is on record (AUD-1).
+    /// Returns the error of [`AccessRights::check`] after the denied attempt is audited (AUD-1).
     pub(crate) async fn begin(
         self: &Rc<Self>,
         access: &AccessRights,
@@ -150,7 +150,8 @@ impl RpcConnection {
         self.begin_on(access, need, desk).await
     }
 
-    /// Like [`RpcConnection::begin`], for a call about one entity, in whose trail a refusal stands.
+    /// Like [`RpcConnection::begin`], for a call about one entity. A denial is recorded in that
+    /// entity's audit trail.
     pub(crate) async fn begin_on(
         self: &Rc<Self>,
         access: &AccessRights,
@@ -160,13 +161,16 @@ impl RpcConnection {
         let permit = self.begin_free()?;
         let Err(failure) = access.check(need) else { return Ok(permit) };
         let what = (subject(), need.action(), REFUSED);
-        let record = async { Ok(self.service.refuse(&access.caller, what, failure).await) };
-        // Rare and large: on the heap, so that the usual call stays small.
-        let recorded = self.service.within(0, record).await;
+        let record =
+            async { Ok(self.service.audit_rejection(&access.caller, what, failure).await) };
+        // The future is large and rarely needed, so it is boxed to keep the future of a normal call
+        // small.
+        let recorded = self.service.with_deadline(0, record).await;
         Err(recorded.unwrap_or_else(|unrecorded| unrecorded))
     }
 
-    /// Refuses what no policy allows, where no entity decides; the attempt is on record (AUD-1).
+    /// Authorises a call that concerns no specific entity against the policies. A denial is audited
+    /// (AUD-1).
     pub(crate) async fn admit(
         self: &Rc<Self>,
         access: &AccessRights,
@@ -179,29 +183,30 @@ impl RpcConnection {
         }
         let failure = Failure::new(ErrorCode::AccessDenied, "no policy allows this");
         let what = (entity, action, REFUSED);
-        let record = async { Ok(self.service.refuse(&access.caller, what, failure).await) };
-        let recorded = self.service.within(0, record).await;
+        let record =
+            async { Ok(self.service.audit_rejection(&access.caller, what, failure).await) };
+        let recorded = self.service.with_deadline(0, record).await;
         Err(recorded.unwrap_or_else(|unrecorded| unrecorded))
     }
 
-    /// A call that needs no capability but the connection.
+    /// Starts a call that requires no capability.
     pub(crate) fn begin_free(self: &Rc<Self>) -> Result<Permit, Failure> {
         self.touch();
         Counters::add(&self.service.counters.calls);
         self.take(CountedResource::Call)
     }
 
-    /// Room for the items of a batch.
+    /// Acquires a permit for the items of a batch.
     pub(crate) fn items(self: &Rc<Self>, count: usize) -> Result<Permit, Failure> {
         self.take(CountedResource::Items(count))
     }
 
-    /// Room for a capability.
+    /// Acquires a permit for a capability.
     pub(crate) fn capability(self: &Rc<Self>) -> Result<Permit, Failure> {
         self.take(CountedResource::Capability)
     }
 
-    /// Room for a subscription.
+    /// Acquires a permit for a subscription.
     pub(crate) fn subscription(self: &Rc<Self>) -> Result<Permit, Failure> {
         self.take(CountedResource::Subscription)
     }

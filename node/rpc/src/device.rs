@@ -1,17 +1,17 @@
-//! One device as a capability.
+//! The RPC capability for one device.
 
 use std::rc::Rc;
 
-use node_ingest::disclosure::{self, VisibleDevice};
+use node_gateway::disclosure::devices::{self, VisibleDevice};
 use schema_types::ids::EntityId;
 use schema_wire::rpc_capnp::{Field, device};
 
 use crate::access::{AccessRights, Permission};
+use crate::capability::RevokerServer;
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
-use crate::session::RevokerServer;
 
-/// One device.
+/// The server of a device capability.
 pub(crate) struct DeviceServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
@@ -41,9 +41,16 @@ impl device::Server for DeviceServer {
             .begin_on(&self.access, Permission::See(Field::Devices), || self.device.clone())
             .await?;
         let service = &self.connection.service;
-        let who = (&service.gateway, &*self.access.caller);
-        let work = async { Ok(Box::pin(disclosure::device(who, "rpc", &self.device)).await?) };
-        let visible = service.within(params.get()?.get_deadline_ms(), work).await?;
+        let work = async {
+            Ok(Box::pin(devices::device(
+                &service.gateway,
+                &self.access.caller,
+                "rpc",
+                &self.device,
+            ))
+            .await?)
+        };
+        let visible = service.with_deadline(params.get()?.get_deadline_ms(), work).await?;
         let VisibleDevice { state, withheld_since } = visible.into_inner();
         let mut shown = results.get().init_state();
         shown.set_key(self.device.key());

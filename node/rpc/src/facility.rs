@@ -1,25 +1,26 @@
-//! One facility as a capability: its census and its beds.
+//! The RPC capability for one facility: its census and beds.
 
 use std::rc::Rc;
 
 use actors_facility::Facility;
 use actors_facility::command::{BedBoard, BedEntry, Census, Command, Occupancy, Read, Reply};
-use node_ingest::occupants::{Unnamed, bed_board};
-use node_ingest::past_census;
+use node_gateway::occupants::{OccupantVisibility, bed_board};
+use node_gateway::past_census;
 use schema_types::facility::BedStatus;
 use schema_types::ids::EntityId;
-use schema_wire::rpc_capnp::{self as wire, Field, facility};
+use schema_wire::rpc_capnp as wire;
+use schema_wire::rpc_capnp::{Field, facility};
 
 use crate::access::{AccessRights, Permission};
+use crate::capability::RevokerServer;
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
-use crate::session::RevokerServer;
-use crate::show;
-use crate::stated::optional_time;
+use crate::timestamps::optional_time;
+use crate::to_wire;
 
 const NEED: Permission = Permission::See(Field::Stays);
 
-/// One facility.
+/// The server of a facility capability.
 pub(crate) struct FacilityServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
@@ -41,11 +42,11 @@ impl FacilityServer {
         let service = &self.connection.service;
         let (facility, question) = (self.facility.clone(), Command::Read(read.clone()));
         let work = async {
-            let reply = service.ask::<Facility>(&self.access.caller, facility, question).await?;
-            let asked = (&read, reply);
-            Ok(past_census::complete(&service.gateway, &self.facility, asked).await?)
+            let reply =
+                service.query_entity::<Facility>(&self.access.caller, facility, question).await?;
+            Ok(past_census::complete(&service.gateway, &self.facility, &read, reply).await?)
         };
-        service.within(deadline_ms, work).await
+        service.with_deadline(deadline_ms, work).await
     }
 }
 
@@ -63,7 +64,8 @@ fn status(entry: &BedEntry) -> &'static str {
 }
 
 fn beds(
-    (board, unnamed): (&BedBoard, &Unnamed),
+    board: &BedBoard,
+    unnamed: &OccupantVisibility,
     mut list: capnp::struct_list::Builder<'_, wire::bed::Owned>,
 ) {
     for (place, (key, entry)) in (0..).zip(&board.beds) {
@@ -77,7 +79,7 @@ fn beds(
             Occupancy::Occupied(occupant) => std::slice::from_ref(occupant),
             Occupancy::Conflict(occupants) => &occupants[..],
         };
-        let mut patients = bed.init_patients(show::count(occupants.len()));
+        let mut patients = bed.init_patients(to_wire::count(occupants.len()));
         for (place, occupant) in (0..).zip(occupants) {
             let key = if unnamed.names(occupant) { occupant.patient.key() } else { "" };
             patients.set(place, key);
@@ -98,7 +100,7 @@ impl facility::Server for FacilityServer {
         let Reply::Census(Census { occupied, .. }) = asked else {
             return Err(Failure::unexpected().into());
         };
-        let mut wards = results.get().init_wards(show::count(occupied.len()));
+        let mut wards = results.get().init_wards(to_wire::count(occupied.len()));
         for (place, (ward, count)) in (0..).zip(&occupied) {
             let mut shown = wards.reborrow().get(place);
             shown.set_ward(&ward[..]);
@@ -115,12 +117,12 @@ impl facility::Server for FacilityServer {
         let _call = self.connection.begin_on(&self.access, NEED, || self.facility.clone()).await?;
         let (service, caller) = (&self.connection.service, &self.access.caller);
         let work = async {
-            let board = bed_board(&service.gateway, caller, ("rpc", &self.facility)).await;
+            let board = bed_board(&service.gateway, caller, "rpc", &self.facility).await;
             board.map_err(Failure::from)
         };
         let deadline_ms = params.get()?.get_deadline_ms();
-        let (board, unnamed) = service.within(deadline_ms, work).await?.into_inner();
-        beds((&board, &unnamed), results.get().init_beds(show::count(board.beds.len())));
+        let (board, unnamed) = service.with_deadline(deadline_ms, work).await?.into_inner();
+        beds(&board, &unnamed, results.get().init_beds(to_wire::count(board.beds.len())));
         Ok(())
     }
 

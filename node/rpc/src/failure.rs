@@ -1,5 +1,5 @@
-//! Errors of calls with their stable codes, in the two forms of the wire format: an exception with
-//! a reason that programs can parse, and a struct for items of a batch.
+//! RPC errors with stable codes, in both wire forms: an exception with a machine-readable reason,
+//! and a struct for the items of a batch.
 
 use std::borrow::Cow;
 
@@ -9,31 +9,31 @@ use schema_wire::rpc_capnp as wire;
 
 use crate::limits::RETRY_AFTER_MS;
 
-/// Why a call got no result. The text carries no patient data (PHI-1).
+/// The error of a call. Its message contains no patient data (PHI-1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     /// The stable code.
     pub code: ErrorCode,
-    /// For people.
+    /// The human-readable message.
     pub message: Cow<'static, str>,
-    /// When to try again, milliseconds; 0: no hint.
+    /// The time to wait before retrying, in milliseconds, or 0 for no hint.
     pub retry_after_ms: u64,
 }
 
 impl Failure {
-    /// A failure with a fixed text.
+    /// Creates a failure with a static message.
     #[must_use]
     pub const fn new(code: ErrorCode, message: &'static str) -> Self {
         Self { code, message: Cow::Borrowed(message), retry_after_ms: 0 }
     }
 
-    /// The request does not make sense.
+    /// Creates the failure for an invalid request.
     #[must_use]
     pub const fn bad_request(message: &'static str) -> Self {
         Self::new(ErrorCode::BadRequest, message)
     }
 
-    /// A limit of the connection is reached (LIM-1).
+    /// Creates the failure for an exceeded connection limit (LIM-1).
     #[must_use]
     pub const fn overloaded(message: &'static str) -> Self {
         Self {
@@ -43,19 +43,19 @@ impl Failure {
         }
     }
 
-    /// The caller's time is over; the outcome is unknown.
+    /// Creates the failure for an expired deadline. The outcome of the call is unknown.
     #[must_use]
     pub const fn deadline() -> Self {
         Self::new(ErrorCode::DeadlineExceeded, "deadline exceeded, outcome unknown")
     }
 
-    /// An entity answered something else than it was asked.
+    /// Creates the failure for an entity reply that does not match the request.
     #[must_use]
     pub const fn unexpected() -> Self {
-        Self::new(ErrorCode::EntityFailed, "the entity answered something else")
+        Self::new(ErrorCode::EntityFailed, "the entity returned an unexpected reply")
     }
 
-    /// Fills the struct form.
+    /// Writes the failure to its wire struct.
     pub(crate) fn write(&self, mut builder: wire::failure::Builder<'_>) {
         builder.set_code(self.code.as_str());
         builder.set_message(&self.message[..]);
@@ -81,7 +81,7 @@ impl From<SubmitError> for Failure {
     }
 }
 
-/// `<code> retryAfterMs=<n>: <text>`, as `rpc.capnp` promises.
+/// Formats the reason as `<code> retryAfterMs=<n>: <text>`, as specified in `rpc.capnp`.
 impl From<Failure> for capnp::Error {
     fn from(failure: Failure) -> Self {
         let Failure { code, message, retry_after_ms } = failure;
@@ -90,7 +90,7 @@ impl From<Failure> for capnp::Error {
     }
 }
 
-/// A message that does not read as the schema says: a broken or hostile client.
+/// A message that does not match the schema indicates a faulty or malicious client.
 impl From<capnp::Error> for Failure {
     fn from(_: capnp::Error) -> Self {
         Self::bad_request("the message does not fit the schema")
@@ -105,6 +105,6 @@ impl From<std::str::Utf8Error> for Failure {
 
 impl From<capnp::NotInSchema> for Failure {
     fn from(_: capnp::NotInSchema) -> Self {
-        Self::bad_request("a choice is unknown to this node")
+        Self::bad_request("an enum value or union variant is unknown to this node")
     }
 }

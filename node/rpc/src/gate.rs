@@ -1,11 +1,12 @@
-//! The bootstrap capability: what a connection may do before login.
+//! The bootstrap capability: the calls that a connection can make before login.
 
 use std::rc::Rc;
 
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
-use schema_wire::rpc_capnp::{self as wire, gateway};
+use schema_wire::rpc_capnp as wire;
+use schema_wire::rpc_capnp::gateway;
 
 use crate::access::{AccessRights, Lease};
 use crate::auth::{Credentials, Token};
@@ -14,9 +15,9 @@ use crate::failure::Failure;
 use crate::service::Counters;
 use crate::session::SessionServer;
 
-/// Grows when something is added to `rpc.capnp`.
+/// Incremented whenever something is added to `rpc.capnp`.
 const API_VERSION: u32 = 1;
-/// The operation for the audit log.
+/// The audit operation name of a login.
 const OPERATION: &str = "rpc-login";
 /// The name under which logins are audited.
 const DESK: &str = "sessions";
@@ -45,7 +46,7 @@ impl gateway::Server for GatewayServer {
     ) -> Result<(), capnp::Error> {
         let connection = &self.0;
         let _call = connection.begin_free()?;
-        let access = connection.service.within(0, self.log_in(&params)).await?;
+        let access = connection.service.with_deadline(0, self.log_in(&params)).await?;
         Counters::add(&connection.service.counters.logins);
         connection.log_in();
         let session = match access.tenant() {
@@ -67,19 +68,29 @@ impl GatewayServer {
             Ok(grants) => {
                 let lease = Lease::new(service.limits.session_ms);
                 let access = AccessRights::new(
-                    (grants, self.0.client),
+                    grants,
+                    self.0.client,
                     lease,
                     service.gateway.security.clone(),
                 );
-                let what = (AuditAction::Execute, OPERATION, AuditOutcome::Done);
-                service.audit(&access.caller, desk, what).await?;
+                service
+                    .audit(
+                        &access.caller,
+                        desk,
+                        AuditAction::Execute,
+                        OPERATION,
+                        AuditOutcome::Done,
+                    )
+                    .await?;
                 Ok(access)
             }
             Err(failure) => {
-                let principal: String = credentials.claimed().chars().take(64).collect();
+                let principal: String = credentials.claimed_principal().chars().take(64).collect();
                 let purpose: String = credentials.purpose().chars().take(16).collect();
                 let caller = Caller::unproven(principal, purpose).from(self.0.client);
-                Err(service.refuse(&caller, (desk, AuditAction::Execute, OPERATION), failure).await)
+                Err(service
+                    .audit_rejection(&caller, (desk, AuditAction::Execute, OPERATION), failure)
+                    .await)
             }
         }
     }
@@ -88,7 +99,7 @@ impl GatewayServer {
 fn credentials(reader: wire::credentials::Reader<'_>) -> Result<Credentials, Failure> {
     use wire::credentials::Which;
     match reader.which()? {
-        Which::Unset(()) => Err(Failure::new(ErrorCode::LoginRefused, "there are no credentials")),
+        Which::Unset(()) => Err(Failure::new(ErrorCode::LoginRefused, "credentials are missing")),
         Which::Development(development) => Ok(Credentials::Development {
             principal: development.get_principal()?.to_str()?.to_owned(),
             purpose: development.get_purpose()?.to_str()?.to_owned(),

@@ -1,11 +1,11 @@
-//! Pages of a patient's timeline, newest first. Records merged into the patient's are included;
-//! each record that is read is audited as a separate access.
+//! Pages through a patient's timeline, latest first. Records merged into the patient's record are
+//! included, and each record read is audited as a separate access.
 
 use actors_patient::Patient;
 use actors_patient::command::{Command, Read};
-use actors_runtime::moments::Direction;
-use node_ingest::gateway::Caller;
-use node_ingest::history::{self, HistoryPosition};
+use actors_runtime::time_index::Direction;
+use node_gateway::context::Caller;
+use node_gateway::history::{self, HistoryPosition};
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use schema_wire::rpc_capnp as wire;
@@ -13,10 +13,10 @@ use schema_wire::rpc_capnp as wire;
 use crate::failure::Failure;
 use crate::limits::{JOINED_RECORDS_MAX, TIMELINE_ITEMS_MAX};
 use crate::service::Service;
-use crate::stated::bound;
 use crate::timeline::{self, JournalItem};
+use crate::timestamps::bound;
 
-/// Which part of a timeline is wanted.
+/// The requested part of a timeline.
 pub(crate) struct TimelineQuery(history::HistoryQuery);
 
 impl TimelineQuery {
@@ -32,7 +32,7 @@ impl TimelineQuery {
             0 => TIMELINE_ITEMS_MAX,
             limit => limit.min(TIMELINE_ITEMS_MAX),
         };
-        let after = if cursor.is_empty() { None } else { Some(place(cursor)?) };
+        let after = if cursor.is_empty() { None } else { Some(decode_cursor(cursor)?) };
         let (direction, known_at) = (Direction::Back, Timestamp::MAX);
         let shows = timeline::is_shown;
         let shows_part = |_: &_, _| true;
@@ -50,10 +50,11 @@ impl TimelineQuery {
     }
 }
 
-/// A cursor has the time, the record, and the event with the place within it.
-fn place(cursor: &[u8]) -> Result<HistoryPosition, Failure> {
+/// Decodes a cursor, which contains the time, the record, the event's sequence number and the part
+/// within the event.
+fn decode_cursor(cursor: &[u8]) -> Result<HistoryPosition, Failure> {
     let (words, []) = cursor.as_chunks::<8>() else {
-        return Err(Failure::bad_request("the cursor is not one of a timeline"));
+        return Err(Failure::bad_request("the cursor is not a valid timeline cursor"));
     };
     match words {
         [at, record, [sequence @ .., part]] => {
@@ -65,7 +66,7 @@ fn place(cursor: &[u8]) -> Result<HistoryPosition, Failure> {
                 part: *part,
             })
         }
-        _ => Err(Failure::bad_request("the cursor is not one of a timeline")),
+        _ => Err(Failure::bad_request("the cursor is not a valid timeline cursor")),
     }
 }
 
@@ -75,11 +76,11 @@ fn cursor(place: HistoryPosition) -> Vec<u8> {
     words.into_iter().chain([order.to_be_bytes()]).flatten().collect()
 }
 
-/// A page.
+/// One page of a timeline.
 pub(crate) struct TimelinePage {
-    /// Newest first.
+    /// The items, latest first.
     pub(crate) items: Vec<JournalItem>,
-    /// The cursor of what is older.
+    /// The cursor for the next page of older items, if any.
     pub(crate) next: Option<Vec<u8>>,
 }
 
@@ -101,9 +102,9 @@ pub(crate) async fn page(
             let code = schema_types::error_code::ErrorCode::EntityLimit;
             return Err(Failure::new(code, "too many records are merged into this patient"));
         }
-        // An empty interval: the entity only authorises and audits the access.
+        // Request an empty interval, so that the entity only authorises and audits the access.
         let read = Read::Timeline { from: Timestamp::MAX, to: Timestamp::MAX };
-        service.ask::<Patient>(caller, entity.clone(), Command::Read(read)).await?;
+        service.query_entity::<Patient>(caller, entity.clone(), Command::Read(read)).await?;
         let (record, retired) = history::record(&service.gateway, caller, entity.clone()).await?;
         waiting.extend(retired);
         records.push(record);

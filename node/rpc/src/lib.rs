@@ -1,11 +1,13 @@
-//! The Cap'n Proto RPC server of a node: patients, devices and facilities as capabilities that can
-//! be weakened, expire and be revoked; batches; subscriptions that resume without gap or repeat.
-//! What the calls mean is written in `rpc.capnp`; deciding is the entities' business.
+//! The Cap'n Proto RPC server of a node (<https://capnproto.org/rpc.html>). It exposes patients,
+//! devices and facilities as capabilities that can be restricted, can expire and can be revoked. It
+//! also supports batches, and subscriptions that resume without gaps or duplicates. The calls are
+//! documented in `rpc.capnp`. The entities make all domain decisions.
 
 mod access;
 mod admin;
 mod alerts;
 pub mod auth;
+mod capability;
 mod cohort;
 mod connection;
 mod device;
@@ -22,11 +24,11 @@ pub mod secured;
 mod server;
 mod service;
 mod session;
-mod show;
-mod stated;
 mod stream;
 mod subscribe;
 mod timeline;
+mod timestamps;
+mod to_wire;
 
 pub use auth::{
     Authenticator, Credentials, DevelopmentAuthenticator, Grants, Token, TokenAuthenticator,

@@ -1,76 +1,80 @@
-//! Every limit of the RPC server, by name (LIM-1). Beyond a limit callers get `Overloaded` or are
-//! disconnected.
+//! Named limits of the RPC server (LIM-1). A caller that exceeds a limit receives `Overloaded` or
+//! is disconnected.
 
-/// Items of one batch.
+/// The maximum number of items in a batch.
 pub const BATCH_ITEMS_MAX: usize = 1_024;
-/// Items of an observation stream that wait for their outcome.
+/// The maximum number of items of an observation stream whose outcome is pending.
 pub const STREAM_ITEMS_MAX: usize = 2_048;
-/// Failures that an observation stream remembers.
+/// The maximum number of failures that an observation stream retains.
 pub const STREAM_FAILURES_MAX: usize = 1_024;
-/// Connections handed to one RPC thread that it has not yet taken.
+/// The maximum number of connections queued for one RPC thread.
 pub const HANDOVER_QUEUE_MAX: usize = 64;
-/// Bytes of an identifier, a code or a key in a request.
+/// The maximum size of an identifier, code or key in a request, in bytes.
 pub const TEXT_BYTES_MAX: usize = 512;
-/// Bytes of an observation's text value.
+/// The maximum size of an observation's text value, in bytes.
 pub const VALUE_TEXT_BYTES_MAX: usize = 16 * 1024;
-/// Items of one push.
+/// The maximum number of items in a push.
 pub const PUSH_ITEMS_MAX: usize = 64;
-/// Pushes of one subscription that are not acknowledged.
+/// The maximum number of unacknowledged pushes per subscription.
 pub const PUSHES_UNACKNOWLEDGED_MAX: usize = 4;
-/// Journal rows that one look into the audit log reads at once.
+/// The maximum number of journal rows read concurrently in one poll of the audit log.
 pub const JOURNAL_READS_AT_ONCE_MAX: usize = 16;
-/// Patients that a subscription asks at once when it is behind.
+/// The maximum number of patients that a lagging subscription queries concurrently.
 pub const PATIENTS_ASKED_AT_ONCE_MAX: usize = 16;
-/// Audit records that a subscription reads before it lets others work.
+/// The maximum number of audit records that a subscription reads before yielding.
 pub const FOLLOW_RECORDS_PER_TURN_MAX: usize = 512;
-/// Changes that the follower keeps for subscribers; who is further behind reads the store.
+/// The number of changes that the audit log follower buffers for subscribers. A subscriber that
+/// lags further behind reads from the store.
 pub const FOLLOWER_CHANGES_MAX: usize = 1_024;
-/// How often the follower looks for new commits, milliseconds.
+/// The interval at which the audit log follower polls for new commits, in milliseconds.
 pub const FOLLOW_INTERVAL_MS: u64 = 50;
-/// Keys of patients that are kept in memory as known; past it they are looked for again.
+/// The maximum number of existing patient keys cached in memory. Beyond it, keys are looked up
+/// again.
 pub const KNOWN_KEYS_MAX: usize = 65_536;
-/// Items of one page of a timeline.
+/// The maximum number of items in a timeline page.
 pub const TIMELINE_ITEMS_MAX: usize = 1_000;
-/// Records of one patient that a timeline reads, as over HTTP; with more it is an error.
-pub const JOINED_RECORDS_MAX: usize = node_ingest::http::limits::JOINED_RECORDS_MAX;
-/// Patients of one page of alerts.
+/// The maximum number of merged records in one patient's timeline, the same as over HTTP. Exceeding
+/// it is an error.
+pub const JOINED_RECORDS_MAX: usize = node_gateway::limits::MERGED_RECORDS_MAX;
+/// The maximum number of patients in a page of alerts.
 pub const ALERT_PATIENTS_MAX: usize = 1_000;
-/// Patients of one page of alerts when the caller names no number.
+/// The default number of patients in a page of alerts.
 pub const ALERT_PATIENTS_DEFAULT: usize = 100;
-/// Longest message to a subscriber that is being cut, milliseconds.
+/// The timeout for the final message to a subscriber that is being disconnected, in milliseconds.
 pub const FAREWELL_MS: u64 = 500;
-/// The longest time that a caller may ask to wait, milliseconds.
+/// The maximum deadline that a caller may request, in milliseconds.
 pub const DEADLINE_MS_MAX: u32 = 120_000;
-/// Retry hint of a connection that has no room, milliseconds.
+/// The retry hint for a connection that has reached a limit, in milliseconds.
 pub const RETRY_AFTER_MS: u64 = 50;
 
-/// Limits that an operator may set.
+/// Limits that an operator can configure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RpcLimits {
-    /// Connections of the node. Default 1 024.
+    /// The maximum number of connections to the node. Default 1 024.
     pub connections_max: usize,
-    /// Calls in flight on one connection. Default 1 024.
+    /// The maximum number of calls in flight per connection. Default 1 024.
     pub calls_in_flight_max: usize,
-    /// Items of batches in flight on one connection. Default 4 096.
+    /// The maximum number of batch items in flight per connection. Default 4 096.
     pub items_in_flight_max: usize,
-    /// Capabilities held by one connection. Default 65 536.
+    /// The maximum number of capabilities per connection. Default 65 536.
     pub capabilities_max: usize,
-    /// Subscriptions of one connection. Default 16.
+    /// The maximum number of subscriptions per connection. Default 16.
     pub subscriptions_max: usize,
-    /// Words (8 bytes) of one message; also what reading it may traverse. Default 1 Mi.
+    /// The maximum size of a message, in 8-byte words. Also the traversal limit for reading it.
+    /// Default 1 Mi.
     pub message_words_max: usize,
-    /// Nesting of pointers in a message. Default 32.
+    /// The maximum nesting depth of pointers in a message. Default 32.
     pub nesting_max: i32,
     /// Time within which a connection must log in, milliseconds. Default 5 000.
     pub login_ms_max: u64,
     /// Time without a call or a push after which a connection is closed, milliseconds. Default
     /// 600 000.
     pub idle_ms_max: u64,
-    /// Time a call waits for its outcome when the caller names none, milliseconds. Default 10 000.
+    /// The deadline of a call if the caller specifies none, in milliseconds. Default 10 000.
     pub deadline_ms: u32,
-    /// Life of a session until it is renewed, milliseconds. Default 43 200 000 (12 h).
+    /// The lifetime of a session unless it is renewed, in milliseconds. Default 43 200 000 (12 h).
     pub session_ms: u64,
-    /// Time within which a subscriber must acknowledge something, milliseconds. Default 10 000.
+    /// The time within which a subscriber must acknowledge a push, in milliseconds. Default 10 000.
     pub subscriber_stall_ms_max: u64,
 }
 

@@ -1,12 +1,13 @@
-//! From an observation of a client to the command that records it, and the receipt. The digest over
-//! its canonical bytes tells a repeat from a reused command id (ONCE-1).
+//! Converts a client's observation to the command that records it, and builds the RPC `Receipt`
+//! that reports the outcome. A digest of the observation's canonical bytes distinguishes a
+//! duplicate from a reused command ID (ONCE-1).
 
 use actors_patient::Patient;
 use actors_patient::command::{Changes, Command, ObservationReport, Reply};
 use actors_runtime::{Attachments, Outcome, Urgency};
 use capnp::message::{Builder, HeapAllocator};
-use node_ingest::arrivals;
-use node_ingest::gateway::Origin;
+use node_gateway::context::Origin;
+use node_gateway::traffic;
 use schema_types::Decimal;
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{
@@ -24,27 +25,27 @@ use crate::failure::Failure;
 use crate::limits::{TEXT_BYTES_MAX, VALUE_TEXT_BYTES_MAX};
 use crate::patient_ref::PatientRef;
 use crate::service::Service;
-use crate::show;
-use crate::stated::time;
+use crate::timestamps::time;
+use crate::to_wire;
 
-/// The operation for the audit log.
+/// The audit operation name of recording an observation.
 const OPERATION: &str = "rpc-observe";
-/// Longest id of an observation (the FHIR id alphabet, at most 64).
+/// The maximum length of an observation ID. FHIR IDs have at most 64 characters.
 const ID_BYTES_MAX: usize = 64;
-/// Words that one observation usually takes.
+/// The typical size of one observation, in 8-byte Cap'n Proto words.
 const FIRST_SEGMENT_WORDS: u32 = 64;
 
-/// An observation on its way to its patient.
+/// A validated observation that has not been submitted yet.
 #[derive(Clone)]
 pub(crate) struct PendingObservation {
     origin: Origin,
-    /// Alone, as the command will hold it.
+    /// The single observation, in the list form that the command needs.
     observations: Vec<Observation>,
-    /// Whether the command is remembered.
+    /// Whether the command ID is stored for deduplication.
     once: bool,
 }
 
-/// The outcome of an observation.
+/// The outcome of recording an observation.
 pub(crate) struct RecordedObservation {
     sequence: u64,
     repeated: bool,
@@ -52,8 +53,8 @@ pub(crate) struct RecordedObservation {
     issues: Vec<ErrorCode>,
 }
 
-/// Reads an observation. Nothing is recorded yet.
-pub(crate) fn take(
+/// Parses and validates an observation without recording it.
+pub(crate) fn parse_observation(
     service: &Service,
     access: &AccessRights,
     (stated, command_id): (wire::new_observation::Reader<'_>, &str),
@@ -62,7 +63,11 @@ pub(crate) fn take(
     let once = !command_id.is_empty();
     let origin = Origin {
         source: access.source.clone(),
-        command_id: if once { CommandId::new(command_id) } else { service.question().command_id },
+        command_id: if once {
+            CommandId::new(command_id)
+        } else {
+            service.query_origin().command_id
+        },
         content,
         message: None,
     };
@@ -80,7 +85,7 @@ fn digest(stated: wire::new_observation::Reader<'_>) -> Result<MessageDigest, Fa
     }
 }
 
-fn short<'a>(
+fn bounded_text<'a>(
     text: capnp::Result<capnp::text::Reader<'a>>,
     bytes_max: usize,
 ) -> Result<&'a str, Failure> {
@@ -92,11 +97,11 @@ fn short<'a>(
 }
 
 fn code(coded: wire::coded::Reader<'_>) -> Result<Code, Failure> {
-    let system = short(coded.get_system(), TEXT_BYTES_MAX)?;
+    let system = bounded_text(coded.get_system(), TEXT_BYTES_MAX)?;
     Ok(Code {
-        code: short(coded.get_code(), TEXT_BYTES_MAX)?.to_owned(),
+        code: bounded_text(coded.get_code(), TEXT_BYTES_MAX)?.to_owned(),
         system: if system.is_empty() { LOINC_SYSTEM } else { system }.to_owned(),
-        display: short(coded.get_display(), TEXT_BYTES_MAX)?.to_owned(),
+        display: bounded_text(coded.get_display(), TEXT_BYTES_MAX)?.to_owned(),
     })
 }
 
@@ -107,17 +112,17 @@ fn observation(
 ) -> Result<Observation, Failure> {
     let code = code(stated.get_code()?)?;
     if code.code.is_empty() {
-        return Err(Failure::bad_request("an observation has a code"));
+        return Err(Failure::bad_request("the code of the observation is missing"));
     }
     let measure = Measure::from_code(&code.system, &code.code);
     let mut issues = Vec::new();
-    let (value, measured) = value(stated, (measure, &code), &mut issues)?;
-    let device = short(stated.get_device(), TEXT_BYTES_MAX)?;
-    let encounter = short(stated.get_encounter(), TEXT_BYTES_MAX)?;
+    let (value, measured) = value(stated, measure, &code, &mut issues)?;
+    let device = bounded_text(stated.get_device(), TEXT_BYTES_MAX)?;
+    let encounter = bounded_text(stated.get_encounter(), TEXT_BYTES_MAX)?;
     Ok(Observation {
-        id: id(short(stated.get_id(), TEXT_BYTES_MAX)?, origin)?,
+        id: id(bounded_text(stated.get_id(), TEXT_BYTES_MAX)?, origin)?,
         code,
-        category: short(stated.get_category(), TEXT_BYTES_MAX)?.to_owned(),
+        category: bounded_text(stated.get_category(), TEXT_BYTES_MAX)?.to_owned(),
         value,
         measured,
         effective_at: time("effectiveAtUnixMicros", stated.get_effective_at_unix_micros())?,
@@ -134,7 +139,8 @@ fn observation(
     })
 }
 
-/// The id as stated, or one made from the name of the command, so that a repeat has the same.
+/// Returns the specified ID, or derives one from the source and command ID so that a retry gets the
+/// same ID.
 fn id(stated: &str, origin: &Origin) -> Result<ObservationId, Failure> {
     if stated.is_empty() {
         let name = format!("{}\n{}", origin.source, origin.command_id);
@@ -143,7 +149,9 @@ fn id(stated: &str, origin: &Origin) -> Result<ObservationId, Failure> {
     }
     let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'.' || byte == b'-';
     if stated.len() > ID_BYTES_MAX || !stated.bytes().all(is_safe) {
-        return Err(Failure::bad_request("an id has up to 64 letters, digits, dots and hyphens"));
+        return Err(Failure::bad_request(
+            "id must have at most 64 letters, digits, dots and hyphens",
+        ));
     }
     Ok(ObservationId::new(stated))
 }
@@ -152,7 +160,8 @@ type ObservedValue = (ObservationValue, Option<(Measure, Decimal)>);
 
 fn value(
     stated: wire::new_observation::Reader<'_>,
-    (measure, code_of): (Option<Measure>, &Code),
+    measure: Option<Measure>,
+    code_of: &Code,
     issues: &mut Vec<ErrorCode>,
 ) -> Result<ObservedValue, Failure> {
     use wire::new_observation::value::Which;
@@ -162,16 +171,17 @@ fn value(
         Some((Measure::Consciousness, Decimal::from(level.number())))
     };
     match stated.get_value().which()? {
-        Which::Unset(()) => Err(Failure::bad_request("an observation has a value")),
+        Which::Unset(()) => Err(Failure::bad_request("the value of the observation is missing")),
         Which::Quantity(quantity) => {
             let quantity = quantity?;
-            // What was never set reads as 0, and that is a heart rate too.
+            // Require the field explicitly, because an unset field reads as 0, which is also a
+            // possible heart rate.
             if !quantity.has_value() {
                 return Err(Failure::bad_request("quantity.value is missing"));
             }
             let number = decimal(quantity.get_value()?)?;
-            let unit = short(quantity.get_unit(), TEXT_BYTES_MAX)?.to_owned();
-            let measured = measured((measure, code_of), number, &unit, issues)?;
+            let unit = bounded_text(quantity.get_unit(), TEXT_BYTES_MAX)?.to_owned();
+            let measured = normalise_measurement(measure, code_of, number, &unit, issues)?;
             Ok((ObservationValue::Quantity(Quantity { value: number, unit }), measured))
         }
         Which::Coded(coded) => {
@@ -183,7 +193,7 @@ fn value(
             Ok((ObservationValue::Coded(coded), measured))
         }
         Which::Text(text) => {
-            let text = short(text, VALUE_TEXT_BYTES_MAX)?;
+            let text = bounded_text(text, VALUE_TEXT_BYTES_MAX)?;
             if text.is_empty() {
                 return Err(Failure::bad_request("the text of the value is missing"));
             }
@@ -192,10 +202,12 @@ fn value(
     }
 }
 
-/// A unit that does not convert is the caller's mistake and refused, and so is none where several
-/// are usual; a value that no living person has is kept, marked, and never scored.
-fn measured(
-    (measure, code): (Option<Measure>, &Code),
+/// Converts a value to the unit of its measure. An unconvertible unit is rejected. A missing unit
+/// is rejected if several units are in common use for the code. A physiologically implausible value
+/// is stored and flagged, but never scored.
+fn normalise_measurement(
+    measure: Option<Measure>,
+    code: &Code,
     value: Decimal,
     unit: &str,
     issues: &mut Vec<ErrorCode>,
@@ -210,7 +222,8 @@ fn measured(
             Err(Failure::new(ErrorCode::ClinicalUnit, reason))
         }
         Err(MeasureError::Unstated) => {
-            let reason = "quantity.unit is missing, and several units are usual for the code";
+            let reason =
+                "quantity.unit is missing, and several units are in common use for the code";
             Err(Failure::new(ErrorCode::ClinicalUnit, reason))
         }
         Err(MeasureError::Implausible) => {
@@ -220,9 +233,9 @@ fn measured(
     }
 }
 
-/// Reads a number.
+/// Decodes a decimal number.
 pub(crate) fn decimal(reader: wire::decimal::Reader<'_>) -> Result<Decimal, Failure> {
-    let out_of_range = || Failure::bad_request("a number has up to 96 bits and 28 digits");
+    let out_of_range = || Failure::bad_request("a number must have at most 96 bits and 28 digits");
     let magnitude = i128::from(reader.get_low()) | (i128::from(reader.get_high()) << 64);
     let scale = u32::from(reader.get_scale());
     let mut number =
@@ -233,11 +246,12 @@ pub(crate) fn decimal(reader: wire::decimal::Reader<'_>) -> Result<Decimal, Fail
     Ok(number)
 }
 
-/// Records an observation and waits until that is durable (ACK-1).
+/// Records an observation and waits until it is durable (ACK-1).
 pub(crate) async fn submit(
     service: &Service,
     access: &AccessRights,
-    (patient, taken): (EntityId, PendingObservation),
+    patient: EntityId,
+    taken: PendingObservation,
 ) -> Result<RecordedObservation, Failure> {
     let PendingObservation { origin, observations, once } = taken;
     let issues = observations.iter().flat_map(|one| one.issues.iter().copied()).collect();
@@ -258,8 +272,12 @@ pub(crate) async fn submit(
     let envelope = service.gateway.envelope(&access.caller, &origin, patient, command);
     let attachments = Attachments { once, urgency: Urgency::Bulk, ..Attachments::default() };
     let outcome = service.gateway.runtime.submit::<Patient>(envelope, attachments).await?;
-    let came = (access.source.as_str(), "Observation");
-    arrivals::note_taken(&service.gateway, &access.caller, came);
+    traffic::record_accepted_arrival(
+        &service.gateway,
+        &access.caller,
+        access.source.as_str(),
+        "Observation",
+    );
     match outcome {
         Outcome::Done { reply: Reply::Done(changes), sequence } => {
             Ok(RecordedObservation { sequence, repeated: false, changes, issues })
@@ -277,48 +295,51 @@ pub(crate) async fn submit(
     }
 }
 
-/// Takes and submits; what cannot be taken is refused and audited (AUD-1).
+/// Submits a parsed observation. If parsing failed, the rejection is audited (AUD-1).
 pub(crate) async fn observe(
     service: &Service,
     access: &AccessRights,
-    (whom, taken): (&PatientRef, Result<PendingObservation, Failure>),
+    whom: &PatientRef,
+    taken: Result<PendingObservation, Failure>,
 ) -> Result<RecordedObservation, Failure> {
     let asked = (&*access.caller, AuditAction::Create);
     let work = async |patient| match taken {
-        Ok(taken) => submit(service, access, (patient, taken)).await,
+        Ok(taken) => submit(service, access, patient, taken).await,
         Err(failure) => {
             let what = (patient, AuditAction::Create, OPERATION);
-            Err(service.refuse(&access.caller, what, failure).await)
+            Err(service.audit_rejection(&access.caller, what, failure).await)
         }
     };
-    whom.about(service, asked, work).await
+    whom.with_patient(service, asked, work).await
 }
 
 impl RecordedObservation {
-    /// Whether an earlier command had the effect.
+    /// Returns whether the command was a duplicate of an earlier command.
     pub(crate) const fn is_repeat(&self) -> bool {
         self.repeated
     }
 
-    /// Fills the receipt.
+    /// Writes the outcome to the receipt.
     pub(crate) fn write(&self, mut receipt: wire::receipt::Builder<'_>) {
         receipt.set_sequence(self.sequence);
         receipt.set_repeated(self.repeated);
         receipt.set_recorded(self.changes.observations_recorded > 0);
         if !self.changes.scores.is_empty() {
-            let mut scores = receipt.reborrow().init_scores(show::count(self.changes.scores.len()));
+            let mut scores =
+                receipt.reborrow().init_scores(to_wire::count(self.changes.scores.len()));
             for (place, score) in (0..).zip(&self.changes.scores) {
-                show::score(scores.reborrow().get(place), score);
+                to_wire::score(scores.reborrow().get(place), score);
             }
         }
         if !self.changes.alerts.is_empty() {
-            let mut alerts = receipt.reborrow().init_alerts(show::count(self.changes.alerts.len()));
+            let mut alerts =
+                receipt.reborrow().init_alerts(to_wire::count(self.changes.alerts.len()));
             for (place, alert) in (0..).zip(&self.changes.alerts) {
-                show::alert(alerts.reborrow().get(place), alert);
+                to_wire::alert(alerts.reborrow().get(place), alert);
             }
         }
         if !self.issues.is_empty() {
-            let mut issues = receipt.init_issues(show::count(self.issues.len()));
+            let mut issues = receipt.init_issues(to_wire::count(self.issues.len()));
             for (place, issue) in (0..).zip(&self.issues) {
                 issues.set(place, issue.as_str());
             }

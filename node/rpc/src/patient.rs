@@ -1,4 +1,4 @@
-//! One patient as a capability.
+//! The RPC capability for one patient.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use actors_patient::Patient;
 use actors_patient::command::{Command, Explanation, Read, Reply};
 use actors_runtime::Urgency;
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
@@ -16,19 +16,16 @@ use schema_types::time::Timestamp;
 use schema_wire::rpc_capnp::{Field, patient};
 
 use crate::access::{AccessRights, Fields, Permission};
+use crate::capability::RevokerServer;
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
-use crate::history;
-use crate::observe;
 use crate::patient_ref::PatientRef;
 use crate::service::Service;
-use crate::session::RevokerServer;
-use crate::show;
-use crate::stated::optional_time;
 use crate::subscribe::{self, PatientSource, StartPosition};
-use crate::timeline;
+use crate::timestamps::optional_time;
+use crate::{history, observe, timeline, to_wire};
 
-/// What `state` shows when no field is named.
+/// The fields that `state` returns if none is requested.
 const ALL: [Field; 6] = [
     Field::Demographics,
     Field::Vitals,
@@ -38,7 +35,7 @@ const ALL: [Field; 6] = [
     Field::Devices,
 ];
 
-/// One patient.
+/// The server of a patient capability.
 pub(crate) struct PatientServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
@@ -61,7 +58,7 @@ impl PatientServer {
     }
 }
 
-/// The live state: an audited read.
+/// Reads the patient's current state. The read is audited.
 pub(crate) async fn state(
     service: &Service,
     access: &AccessRights,
@@ -69,19 +66,20 @@ pub(crate) async fn state(
 ) -> Result<(EntityId, Box<PatientState>), Failure> {
     let work = async |patient: EntityId| {
         let read = Command::Read(Read::State);
-        let reply = service.ask::<Patient>(&access.caller, patient.clone(), read).await?;
+        let reply = service.query_entity::<Patient>(&access.caller, patient.clone(), read).await?;
         if let Reply::State(state) = reply {
             Ok((patient, state))
         } else {
             Err(Failure::unexpected())
         }
     };
-    whom.about(service, (&access.caller, AuditAction::Read), work).await
+    whom.with_patient(service, (&access.caller, AuditAction::Read), work).await
 }
 
 async fn explain(
     service: &Service,
-    (caller, whom): (&Caller, &PatientRef),
+    caller: &Caller,
+    whom: &PatientRef,
     model: &str,
     as_of: Option<Timestamp>,
 ) -> Result<Vec<Explanation>, Failure> {
@@ -89,13 +87,13 @@ async fn explain(
         "" => None,
         label => {
             let known = ScoreModel::ALL.iter().copied().find(|model| model.label() == label);
-            let reason = "the model is not one that runs here";
+            let reason = "the model is not available on this node";
             Some(known.ok_or_else(|| Failure::new(ErrorCode::BadRequest, reason))?)
         }
     };
     let read = Command::Read(Read::Explain { model, as_of });
-    let work = |patient| service.ask::<Patient>(caller, patient, read);
-    let reply = whom.about(service, (caller, AuditAction::Read), work).await?;
+    let work = |patient| service.query_entity::<Patient>(caller, patient, read);
+    let reply = whom.with_patient(service, (caller, AuditAction::Read), work).await?;
     if let Reply::Explained(found) = reply { Ok(found) } else { Err(Failure::unexpected()) }
 }
 
@@ -107,13 +105,13 @@ impl patient::Server for PatientServer {
     ) -> Result<(), capnp::Error> {
         let _call = self.begin(Permission::Write).await?;
         let service = &self.connection.service;
-        service.gateway.runtime.look_for_room(Urgency::Bulk).map_err(Failure::from)?;
+        service.gateway.runtime.check_admission(Urgency::Bulk).map_err(Failure::from)?;
         let params = params.get()?;
         let command_id = params.get_command_id()?.to_str().map_err(Failure::from)?;
         let stated = (params.get_observation()?, command_id);
-        let taken = observe::take(service, &self.access, stated);
-        let work = observe::observe(service, &self.access, (&self.whom, taken));
-        let done = service.within(params.get_deadline_ms(), work).await?;
+        let taken = observe::parse_observation(service, &self.access, stated);
+        let work = observe::observe(service, &self.access, &self.whom, taken);
+        let done = service.with_deadline(params.get_deadline_ms(), work).await?;
         done.write(results.get().init_receipt());
         Ok(())
     }
@@ -125,12 +123,13 @@ impl patient::Server for PatientServer {
     ) -> Result<(), capnp::Error> {
         let _call = self.begin(Permission::Life).await?;
         let params = params.get()?;
-        let fields = self.access.show(Fields::read(params.get_fields()?)?, Fields::of(ALL))?;
+        let fields =
+            self.access.resolve_fields(Fields::read(params.get_fields()?)?, Fields::of(ALL))?;
         let service = &self.connection.service;
         let read = state(service, &self.access, &self.whom);
-        let (patient, state) = service.within(params.get_deadline_ms(), read).await?;
+        let (patient, state) = service.with_deadline(params.get_deadline_ms(), read).await?;
         let now = service.gateway.runtime.now();
-        show::state(results.get().init_state(), (&patient, &state), fields, now);
+        to_wire::state(results.get().init_state(), &patient, &state, fields, now);
         Ok(())
     }
 
@@ -149,13 +148,13 @@ impl patient::Server for PatientServer {
         let service = &self.connection.service;
         let caller = &self.access.caller;
         let page = async |patient| history::page(service, caller, &patient, &wanted).await;
-        let work = self.whom.about(service, (caller, AuditAction::Read), page);
-        let page = service.within(params.get_deadline_ms(), work).await?;
+        let work = self.whom.with_patient(service, (caller, AuditAction::Read), page);
+        let page = service.with_deadline(params.get_deadline_ms(), work).await?;
         let mut results = results.get();
         if let Some(next) = &page.next {
             results.set_next(next);
         }
-        let mut list = results.init_items(show::count(page.items.len()));
+        let mut list = results.init_items(to_wire::count(page.items.len()));
         for (place, item) in (0..).zip(&page.items) {
             timeline::write(list.reborrow().get(place), item);
         }
@@ -172,12 +171,11 @@ impl patient::Server for PatientServer {
         let service = &self.connection.service;
         let as_of = optional_time("asOfUnixMicros", params.get_as_of_unix_micros())?;
         let model = params.get_model()?.to_str().map_err(Failure::from)?;
-        let whom = (&*self.access.caller, &self.whom);
-        let work = explain(service, whom, model, as_of);
-        let explanations = service.within(params.get_deadline_ms(), work).await?;
-        let mut list = results.get().init_explanations(show::count(explanations.len()));
+        let work = explain(service, &self.access.caller, &self.whom, model, as_of);
+        let explanations = service.with_deadline(params.get_deadline_ms(), work).await?;
+        let mut list = results.get().init_explanations(to_wire::count(explanations.len()));
         for (place, one) in (0..).zip(&explanations) {
-            show::explanation(list.reborrow().get(place), one);
+            to_wire::explanation(list.reborrow().get(place), one);
         }
         Ok(())
     }
@@ -198,7 +196,7 @@ impl patient::Server for PatientServer {
             let patient = self.whom.patient(service, (&caller, AuditAction::Read)).await?;
             PatientSource::open(Arc::clone(service), caller.clone(), patient, start).await
         };
-        let source = service.within(0, open).await?;
+        let source = service.with_deadline(0, open).await?;
         let access = (self.access.clone(), need);
         let handle = subscribe::start(permit, access, source, params.get_subscriber()?);
         results.get().set_subscription(handle);

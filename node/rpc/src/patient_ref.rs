@@ -1,23 +1,22 @@
-//! The patient that a call is about. A name means the same in reads and writes and on every
-//! interface: a key, or an identifier that leads to a record. An unknown patient is created under
-//! the name that the first observation uses, so that messages may arrive in any order.
+//! Resolves the patient to which a call refers. A name is either a key or an identifier of a
+//! record, and has the same meaning in reads and writes on every interface. An unknown patient is
+//! created under the name used by the first observation, so messages can arrive in any order.
 
-use std::collections::BTreeSet;
 use std::future::{Future, poll_fn};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
-use node_ingest::gateway::Caller;
-use node_ingest::identity::{NameMatch, SEVERAL, patient_named};
+use node_gateway::context::Caller;
+use node_gateway::identity::{AMBIGUOUS_IDENTIFIER, NameMatch, resolve_patient_name};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 
 use crate::failure::Failure;
-use crate::limits::KNOWN_KEYS_MAX;
 use crate::service::Service;
 
-/// A patient by the name that a caller gave; found once, then kept, as the object that it is.
+/// A reference to a patient by the name that a caller supplied. It is resolved once and then
+/// cached.
 #[derive(Debug, Clone)]
 pub(crate) struct PatientRef {
     name: String,
@@ -26,7 +25,7 @@ pub(crate) struct PatientRef {
     turns: Arc<CallOrder>,
 }
 
-/// The calls of one connection, which go on in the order in which they came.
+/// A lock that makes the calls of one connection proceed in arrival order.
 type CallOrder = tokio::sync::Mutex<()>;
 
 impl PatientRef {
@@ -39,17 +38,18 @@ impl PatientRef {
         Self { name: name.to_owned(), by_key, found, turns: Arc::clone(turns) }
     }
 
-    /// Who it is as far as is known without looking: for the trail of what was refused.
+    /// Returns the patient's key as far as it is known without a lookup. Used to audit denied
+    /// calls.
     pub(crate) fn key_before_lookup(&self) -> EntityId {
         self.found.get().unwrap_or(&self.by_key).clone()
     }
 
-    /// Finds the patient and begins the work before the next call of the connection goes on: none
-    /// overtakes another because its name was found sooner (ORD-1).
+    /// Resolves the patient and starts `work` before the connection's next call proceeds. A call
+    /// therefore cannot overtake another because its name resolves faster (ORD-1).
     ///
     /// # Errors
-    /// As [`PatientRef::patient`], and what the work answers.
-    pub(crate) async fn about<T, F>(
+    /// Returns the errors of [`PatientRef::patient`] and of `work`.
+    pub(crate) async fn with_patient<T, F>(
         &self,
         service: &Service,
         asked: (&Caller, AuditAction),
@@ -68,10 +68,10 @@ impl PatientRef {
         .await
     }
 
-    /// The patient.
+    /// Resolves the patient.
     ///
     /// # Errors
-    /// `MED-PAT-002` when the name means several; the attempt is on record (AUD-1).
+    /// Returns `MED-PAT-002` if the name matches several patients. The attempt is audited (AUD-1).
     pub(crate) async fn patient(
         &self,
         service: &Service,
@@ -79,17 +79,18 @@ impl PatientRef {
     ) -> Result<EntityId, Failure> {
         match self.found.get() {
             Some(found) => Ok(found.clone()),
-            None => Box::pin(self.look_up(service, (caller, action))).await,
+            None => Box::pin(self.look_up(service, caller, action)).await,
         }
     }
 
     async fn look_up(
         &self,
         service: &Service,
-        (caller, action): (&Caller, AuditAction),
+        caller: &Caller,
+        action: AuditAction,
     ) -> Result<EntityId, Failure> {
         let snapshot = service.gateway.runtime.snapshot().await?;
-        let named = patient_named(&service.gateway, &*snapshot, &self.name).await?;
+        let named = resolve_patient_name(&service.gateway, &*snapshot, &self.name).await?;
         drop(snapshot);
         match named {
             NameMatch::Somebody(patient) => {
@@ -98,31 +99,12 @@ impl PatientRef {
                 }
                 Ok(self.found.get_or_init(|| patient).clone())
             }
-            // Asked again next time: by then an admission may have said whose number it is.
+            // Do not cache this result: a later admission may assign the identifier to a patient.
             NameMatch::Nobody(patient) => Ok(patient),
             NameMatch::Several(one) => {
-                let failure = Failure::new(ErrorCode::PatientAmbiguous, SEVERAL);
-                Err(service.refuse(caller, (one, action, "rpc-patient"), failure).await)
+                let failure = Failure::new(ErrorCode::PatientAmbiguous, AMBIGUOUS_IDENTIFIER);
+                Err(service.audit_rejection(caller, (one, action, "rpc-patient"), failure).await)
             }
         }
-    }
-}
-
-/// Keys that are known to have a record, so that a load of observations does not look for each. A
-/// record that has a key keeps it, and a key goes before any number.
-#[derive(Debug, Default)]
-pub(crate) struct KnownKeys(Mutex<BTreeSet<EntityId>>);
-
-impl KnownKeys {
-    fn has(&self, patient: &EntityId) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(patient)
-    }
-
-    fn add(&self, patient: &EntityId) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() >= KNOWN_KEYS_MAX {
-            known.clear();
-        }
-        known.insert(patient.clone());
     }
 }

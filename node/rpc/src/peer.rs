@@ -1,73 +1,78 @@
-//! Node to node: carries the bytes of a request to a peer's handler and the bytes of its answer
-//! back, over `ractor_cluster` inside mutual TLS. It knows nothing of what the bytes mean, routes
-//! nothing and retries nothing.
+//! The node-to-node transport. It carries request bytes to a peer's handler and response bytes
+//! back, using `ractor_cluster` inside mutual TLS. It does not interpret, route or retry requests.
 //!
-//! # What is guaranteed
+//! # Guarantees
 //!
-//! - **At most once.** A request reaches the peer's handler once or not at all. Whoever repeats
-//!   one does so under the same command id (ONCE-1); [`PeerError::outcome`] says whether it must.
-//! - **In order.** The requests of a network to one peer reach the handler in the order in which
-//!   [`PeerNetwork::call`] was invoked, while the session stands; the handler's future is polled
-//!   once before the next request is taken. Between sessions there is no order: a call that ended
-//!   with [`PeerError::ConnectionLost`] may still be in work when the next session begins. ORD-1
-//!   is the business of the layer above, which needs one call of a source at a time, or numbers.
-//! - **An answer belongs to its call.** Each batch carries the token of its session, drawn from
-//!   the secret of its TLS connection, and ids are of a session: an answer of an earlier session,
-//!   or of anybody else, meets no call.
-//! - **Everything ends.** A call ends with its deadline at the latest; with its session, at once.
-//! - **Everything is bounded** (LIM-1), per peer and for all peers together: requests and bytes in
-//!   flight per direction (the smaller of what both sides allow), requests in work (of a peer over
-//!   all its sessions), replies that wait to be sent, answers that wait to be taken; beside those
-//!   one message, strangers, and batches inside the cluster crate in both directions (its queues
-//!   have no bound of their own: we hand over two and read sixteen ahead, of 64 KiB each, because
-//!   what is larger goes in parts). What a handler holds while it works is its own to bound.
-//! - **Who calls is proven.** The id in the greeting must be a subject alternative name of the
-//!   certificate (`medulla-node-<id>`), be the one that was meant, and be on the list. No safety
-//!   rests on the cluster's cookie, which is drawn per connection. Certificates are judged by the
-//!   wall clock; nothing else here reads it (TIME-1).
-//! - **Nothing of a request is logged** by this module, but the cluster crate writes whole frames
-//!   at level debug: a process that has peers must apply [`may_be_logged`] to what it logs (PHI-1).
+//! - **At most once.** A request reaches the peer's handler once or not at all. A caller that
+//!   retries uses the same command ID (ONCE-1). [`PeerError::outcome`] indicates whether the
+//!   request may have been executed, in which case the same ID is required.
+//! - **In order.** Within a session, a network's requests to one peer reach the handler in the
+//!   order in which [`PeerNetwork::call`] was invoked. The handler's future is polled once before
+//!   the next request is dispatched. There is no ordering between sessions: a call that failed with
+//!   [`PeerError::ConnectionLost`] may still be running when the next session starts. The layer
+//!   above must ensure ORD-1, by allowing one call per source at a time or by using sequence
+//!   numbers.
+//! - **Responses match their calls.** Each batch carries its session's token, which is derived from
+//!   the TLS connection's secret, and call IDs are scoped to a session. A response from an earlier
+//!   session or from another party never matches a call.
+//! - **Every call terminates.** A call ends by its deadline at the latest, and immediately when its
+//!   session ends.
+//! - **All resources are bounded** (LIM-1), per peer and in total: requests and bytes in flight per
+//!   direction (the lower of the two sides' limits), requests being handled (across all sessions of
+//!   a peer), replies waiting to be sent and responses waiting to be collected. The size of a
+//!   message, the number of unauthenticated connections and the batches inside `ractor_cluster` are
+//!   also bounded. That crate's own queues are unbounded, so this module passes it two batches at a
+//!   time and reads at most sixteen ahead. A batch has at most 64 KiB, and larger messages are
+//!   split into parts. A handler must bound its own memory use.
+//! - **Callers are authenticated.** The ID in the greeting must be a subject alternative name of
+//!   the certificate (`medulla-node-<id>`), must be the expected ID and must be in the peer list.
+//!   Security does not depend on the cluster cookie, which is generated per connection. Certificate
+//!   validity is the only use of the wall clock in this module (TIME-1).
+//! - **Request content is never logged** by this module. However, `ractor_cluster` logs entire
+//!   frames at debug level, so a process that has peers must filter its log with [`may_be_logged`]
+//!   (PHI-1).
 //!
-//! # When something fails
+//! # Failure modes
 //!
-//! Not executed:
+//! The request was not executed:
 //!
-//! | what | the caller sees | and then |
+//! | cause | error returned | consequence |
 //! |---|---|---|
-//! | nobody named this peer | `UnknownPeer` | |
-//! | no session yet, or no longer | `NotConnected`, with the cause | redial, 50 ms to 2 s apart |
-//! | no credit, here or there | `Overloaded`, with a hint | the session goes on |
-//! | the handler says so | `Overloaded`, `Malformed` | the session goes on |
+//! | the peer is not in the list | `UnknownPeer` | |
+//! | no open session | `NotConnected`, with the cause | redial, with 50 ms to 2 s backoff |
+//! | no credit on either side | `Overloaded`, with a retry hint | the session continues |
+//! | the handler rejects it | `Overloaded`, `Malformed` | the session continues |
 //! | request larger than the window | `TooLarge` | |
-//! | we shut down | `ShuttingDown` | calls under way get the grace |
-//! | the peer shuts down | `NotConnected(Leaving)` | calls under way get its grace |
+//! | this node shuts down | `ShuttingDown` | running calls get the grace period |
+//! | the peer shuts down | `NotConnected(Leaving)` | running calls get its grace period |
 //!
-//! Outcome unknown:
+//! The outcome is unknown:
 //!
-//! | what | the caller sees | and then |
+//! | cause | error returned | consequence |
 //! |---|---|---|
-//! | no answer in time | `DeadlineExceeded` | the peer drops the work, the credit returns |
-//! | the handler panics | `HandlerFailed` | others do not notice |
-//! | answer too large, or no room for it, there or here | `ReplyRefused` | the session goes on |
-//! | peer killed, connection cut | `ConnectionLost(Closed)`, at once | redial |
-//! | peer stopped, cable pulled | `ConnectionLost(Dead)` after 2 to 2.5 s | redial |
-//! | our own handler blocks for 2 s | `ConnectionLost(NoRoom)`: nothing was read | redial |
-//! | peer restarted before we noticed | `ConnectionLost(Replaced)` | the new session is there |
-//! | peer taken from the list | `ConnectionLost(Removed)` | refused until it is back |
-//! | a frame too large, or no frame | `ConnectionLost(OversizedFrame)` and the like | redial |
+//! | timeout | `DeadlineExceeded` | the peer cancels the work and the credit is released |
+//! | the handler panics | `HandlerFailed` | other calls are unaffected |
+//! | response too large or over either side's budget | `ReplyRefused` | the session continues |
+//! | peer killed, connection closed | `ConnectionLost(Closed)`, immediately | redial |
+//! | peer suspended, network down | `ConnectionLost(Dead)` after 2 to 2.5 s | redial |
+//! | the local handler blocks reading for 2 s | `ConnectionLost(NoRoom)` | redial |
+//! | peer restarted undetected | `ConnectionLost(Replaced)` | the new session takes over |
+//! | peer removed from the list | `ConnectionLost(Removed)` | rejected until it is added again |
+//! | oversized or invalid frame | `ConnectionLost(OversizedFrame)` or similar | redial |
 //!
-//! Strangers, wrong or expired certificates, plaintext and the slow are closed, counted by cause
-//! and one word in the log, at most one warning a second. Who is silent keeps nobody out: of too
-//! many strangers the oldest is closed. When both sides dial at once, the connection opened by the
-//! smaller id stays, and no call is in the other one.
+//! Connections from unknown peers, with invalid or expired certificates, in plaintext or with a
+//! slow handshake are closed. They are counted by cause and logged with a one-word reason, at most
+//! one warning per second. Idle connections cannot lock out peers: if too many handshakes are
+//! pending, the oldest is closed. If both sides dial simultaneously, the connection opened by the
+//! smaller ID is kept, and the other carries no calls.
 //!
-//! # Parts
+//! # Modules
 //!
-//! `connect` (socket to session) → `tls`, `hello`, `directory` (election) → `node` (life of a
-//! session) → `session` (calls, credits) with `budget` (room), `envelope` (batches), `assembly`
-//! (what came in parts), `stream` and `frames` (meter and cut) → `link` (ractor). `handler`
-//! answers. Several networks can live in one process, each
-//! with its own name, gateway and list; ractor's registries are shared and used for nothing.
+//! `connect` (socket to session) → `tls`, `hello`, `directory` (duplicate resolution) → `node`
+//! (session lifecycle) → `session` (calls, credits) with `budget` (capacity), `envelope` (batches),
+//! `assembly` (reassembly of parts), `stream` and `frames` (metering and framing) → `link`
+//! (ractor). `handler` serves requests. One process can have several networks, each with its own
+//! name, gateway and peer list. They share ractor's registries, which are not used.
 
 mod assembly;
 mod budget;
@@ -101,8 +106,8 @@ pub use limits::{
 };
 pub use network::{PeerNetwork, PeerState, PeerStatus};
 
-/// Whether a log event may be written, whatever the operator asked for: the cluster crate quotes
-/// the bytes of requests at level debug and below (PHI-1).
+/// Returns whether a log event may be written, regardless of the configured log filter. It
+/// suppresses the debug and trace events of `ractor_cluster`, which contain request bytes (PHI-1).
 #[must_use]
 pub fn may_be_logged(metadata: &tracing::Metadata<'_>) -> bool {
     let is_quoting = metadata.target().starts_with("ractor_cluster");

@@ -1,20 +1,22 @@
-//! Mutual TLS under what brings a protocol of its own: Raft between nodes and the development
-//! store. The certificates are those of [`crate::peer`]. Here are streams whose other side is
-//! proven; who may do what, frames and retries are the business of the protocols above.
+//! Mutual TLS transport for components that have their own protocol: Raft between nodes, and the
+//! development store. It uses the same certificates as [`crate::peer`]. This module provides
+//! authenticated streams; authorisation, framing and retries are left to the protocols that use
+//! them.
 //!
-//! # What is guaranteed
+//! # Guarantees
 //!
-//! - A dialled stream ends at the node, or at the store, that was meant; an accepted one comes from
-//!   the node that [`PeerId`](crate::peer::PeerId) names: one authority, one node per certificate,
-//!   TLS 1.3, both sides, and a protocol name inside TLS, so that no connection ends up in another
-//!   network.
-//! - Whoever is silent, slow or a stranger keeps nobody out (LIVE-1): handshakes run side by side,
-//!   each has `handshake_ms_max`, and of more than `handshakes_max` the oldest is closed (LIM-1).
-//! - Without certificates, for development, both ends must be loopback addresses.
-//! - What fails is one word in a counter and in the log, at most one warning a second; nothing of
-//!   what a stranger sent is in either.
+//! - An outgoing stream reaches the intended node or store, and an accepted stream comes from the
+//!   node that its [`PeerId`](crate::peer::PeerId) names. This relies on a single CA, one node per
+//!   certificate, mutual TLS 1.3, and an ALPN protocol name that keeps the networks separate.
+//! - Idle, slow or unauthenticated clients cannot block others (LIVE-1). Handshakes run
+//!   concurrently, each times out after `handshake_ms_max`, and the oldest is closed when there are
+//!   more than `handshakes_max` (LIM-1).
+//! - Without certificates (development only), both ends must be loopback addresses.
+//! - Each failure is counted and logged as a one-word cause, with at most one warning per second.
+//!   Data from unauthenticated peers never appears in counters or logs.
 //!
-//! Certificates are judged by the wall clock; nothing else here reads it (TIME-1).
+//! Certificate validity is checked against the wall clock, which is not used for anything else here
+//! (TIME-1).
 
 mod listener;
 mod raft;
@@ -23,30 +25,30 @@ mod store;
 use std::io;
 use std::sync::Arc;
 
-use node_env::{Clock, Network};
+use schema_env::{Clock, Network};
 
 use crate::peer::{PeerFault, PeerSecurity};
 
 pub use raft::RaftTransport;
 pub use store::{StoreAcceptor, StoreConnector};
 
-/// What a secured listener or connector is made with.
+/// The configuration of a secured listener or connector.
 #[derive(Clone)]
 pub struct SecuredConfig {
     /// How connections are protected.
     pub security: PeerSecurity,
-    /// Time for a TLS handshake, and for connecting before it, milliseconds. Default 5 000.
+    /// The timeout for connecting and completing the TLS handshake, in milliseconds. Default 5 000.
     pub handshake_ms_max: u32,
-    /// Handshakes at the same time; one more closes the oldest. Default 64.
+    /// The maximum number of concurrent handshakes; exceeding it closes the oldest. Default 64.
     pub handshakes_max: u32,
-    /// For the validity of certificates.
+    /// The clock used to check certificate validity.
     pub clock: Arc<dyn Clock>,
-    /// Carries the connections.
+    /// The underlying network.
     pub carrier: Arc<dyn Network>,
 }
 
 impl SecuredConfig {
-    /// The defaults.
+    /// Creates a configuration with the default limits.
     #[must_use]
     pub fn new(
         security: PeerSecurity,
@@ -56,7 +58,7 @@ impl SecuredConfig {
     }
 }
 
-/// A fault as the protocols above see it.
+/// Converts a fault to the I/O error that higher-level protocols receive.
 fn io_error(fault: PeerFault) -> io::Error {
     let kinds = [
         (fault == PeerFault::Unreachable, io::ErrorKind::ConnectionRefused),

@@ -1,6 +1,6 @@
-//! The listener and its workers: each has an executor of its own, because capabilities stay on one
-//! thread; connections are assigned round robin. In production the workers are threads; where there
-//! are none, one runs among the caller's tasks.
+//! The RPC listener and its workers. Each worker has its own executor because capabilities cannot
+//! move between threads. Connections are assigned round robin. In production the workers are
+//! threads; without threads, a single worker runs as a local task of the caller.
 
 use std::future::Future;
 use std::rc::Rc;
@@ -12,9 +12,9 @@ use capnp::message::ReaderOptions;
 use capnp_rpc::{RpcSystem, rpc_twoparty_capnp, twoparty};
 use futures::io::BufReader;
 use node_client::transport::gather;
-use node_env::net::Detached;
-use node_env::{BoxedStream, Listener, SpawnError, Spawner};
-use node_ingest::gateway::Gateway;
+use node_gateway::context::Gateway;
+use schema_env::net::Detached;
+use schema_env::{BoxedStream, Listener, SpawnError, Spawner};
 use schema_wire::rpc_capnp::gateway;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -28,42 +28,42 @@ use crate::gate::GatewayServer;
 use crate::limits::{HANDOVER_QUEUE_MAX, RpcLimits};
 use crate::service::{Counters, Service};
 
-/// Bytes that a connection buffers in each direction.
+/// The buffer size of a connection in each direction, in bytes.
 const BUFFER_BYTES: usize = 64 * 1024;
-/// How long calls in flight are waited for when the server stops, milliseconds.
+/// How long shutdown waits for calls in flight, in milliseconds.
 const DRAIN_MS_MAX: u64 = 5_000;
-/// How often a draining server looks.
-const DRAIN_LOOK_MS: u64 = 5;
+/// The polling interval while the server drains.
+const DRAIN_POLL_MS: u64 = 5;
 
-/// What the server stands on.
+/// The dependencies of the server.
 pub struct RpcParts {
-    /// The actors, and whose data they hold.
+    /// The gateway to the actors and their tenant.
     pub gateway: Gateway,
-    /// Who may log in.
+    /// Authenticates logins.
     pub authenticator: Arc<dyn Authenticator>,
-    /// Limits.
+    /// The server's limits.
     pub limits: RpcLimits,
     /// The node's name.
     pub node: String,
-    /// Who serves the connections.
+    /// Where connections are served.
     pub execution: RpcExecution,
 }
 
-/// Who serves the connections.
+/// The execution mode of the connection workers.
 #[derive(Clone)]
 pub enum RpcExecution {
-    /// Threads of their own. For production.
+    /// Dedicated threads, for production.
     Threads {
-        /// Starts them.
+        /// Spawns the threads.
         spawner: Arc<dyn Spawner>,
-        /// How many; at least one is started.
+        /// The number of threads; at least one is started.
         count: usize,
     },
-    /// A local task of the caller: for simulation, where everything is on one thread.
+    /// A local task of the caller, for the single-threaded simulation.
     Inline,
 }
 
-/// A server that waits for connections.
+/// An RPC server that is ready to accept connections.
 pub struct RpcServer {
     service: Arc<Service>,
     lanes: Vec<WorkerLane>,
@@ -77,18 +77,18 @@ struct WorkerLane {
 
 struct IncomingConnection {
     stream: Box<dyn Detached>,
-    /// The connection's place on the node.
+    /// The permit that counts this connection against the node's limit.
     _permit: OwnedSemaphorePermit,
 }
 
 impl RpcServer {
-    /// Starts those who serve. Must be called on the runtime on which entities live.
+    /// Starts the workers. Must be called within the runtime that hosts the entities.
     ///
     /// # Errors
-    /// [`SpawnError`] when a thread cannot be started.
+    /// Returns [`SpawnError`] if a thread cannot be started.
     ///
     /// # Panics
-    /// With [`RpcExecution::Inline`] outside a [`LocalSet`].
+    /// Panics if [`RpcExecution::Inline`] is used outside a [`LocalSet`].
     pub fn start(parts: RpcParts) -> Result<Self, SpawnError> {
         let RpcParts { gateway, authenticator, limits, node, execution } = parts;
         let service =
@@ -101,7 +101,7 @@ impl RpcServer {
         Ok(Self { lanes: lanes.collect::<Result<_, _>>()?, service })
     }
 
-    /// Names and values of the server's counters.
+    /// Returns a function that reports the names and values of the server's counters.
     #[must_use]
     pub fn metrics(&self) -> Arc<dyn Fn() -> Vec<(String, u64)> + Send + Sync> {
         let service = Arc::clone(&self.service);
@@ -122,7 +122,7 @@ impl RpcServer {
                 Ok(stream) => stream,
                 Err(error) => {
                     tracing::warn!(error = %error, "a connection could not be accepted");
-                    tokio::time::sleep(Duration::from_millis(DRAIN_LOOK_MS)).await;
+                    tokio::time::sleep(Duration::from_millis(DRAIN_POLL_MS)).await;
                     continue;
                 }
             };
@@ -133,7 +133,8 @@ impl RpcServer {
         self.drain().await;
     }
 
-    /// Gives a connection to who serves. Without room it is closed at once: the client backs off.
+    /// Passes a connection to a worker. Without capacity the connection is closed immediately, and
+    /// the client backs off.
     fn hand_over(&self, stream: BoxedStream, room: &Arc<Semaphore>, turn: usize) {
         let lane = &self.lanes[turn % self.lanes.len()];
         let permit = Arc::clone(room).try_acquire_owned().ok();
@@ -151,7 +152,7 @@ impl RpcServer {
     async fn drain(self) {
         let idle = async {
             while self.service.in_flight.load(Ordering::Relaxed) > 0 {
-                tokio::time::sleep(Duration::from_millis(DRAIN_LOOK_MS)).await;
+                tokio::time::sleep(Duration::from_millis(DRAIN_POLL_MS)).await;
             }
         };
         drop(tokio::time::timeout(Duration::from_millis(DRAIN_MS_MAX), idle).await);
@@ -178,11 +179,13 @@ impl WorkerLane {
                     run_thread(service, incoming);
                     drop(end);
                 });
-                // The end is reported through `end`: a thread that hangs must not block its owner.
+                // Completion is signalled through `end`, so that a hung thread cannot block its
+                // owner.
                 drop(spawner.spawn_thread(&format!("rpc-{number}"), body)?);
             }
             RpcExecution::Inline => drop(tokio::task::spawn_local(async move {
-                // A set of its own, so that connections end with their lane as on a thread.
+                // Use a separate `LocalSet` so that connections end with their worker, as they do
+                // on a thread.
                 LocalSet::new().run_until(serve_all(service, incoming)).await;
                 drop(end);
             })),
@@ -195,15 +198,15 @@ fn run_thread(service: Arc<Service>, incoming: mpsc::Receiver<IncomingConnection
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            tracing::error!(error = %error, "an RPC thread has no executor");
+            tracing::error!(error = %error, "failed to create the executor of an RPC thread");
             return;
         }
     };
     LocalSet::new().block_on(&runtime, serve_all(service, incoming));
 }
 
-/// Serves connections as tasks of the local set around it, until nobody can send it more; with
-/// that set every connection ends.
+/// Serves each connection as a task of the enclosing `LocalSet` until the channel closes. Dropping
+/// that set closes all connections.
 async fn serve_all(service: Arc<Service>, mut incoming: mpsc::Receiver<IncomingConnection>) {
     while let Some(IncomingConnection { stream, _permit }) = incoming.recv().await {
         let service = Arc::clone(&service);
@@ -211,7 +214,7 @@ async fn serve_all(service: Arc<Service>, mut incoming: mpsc::Receiver<IncomingC
             let _permit = _permit;
             let served = async { serve_connection(service, stream.attach()?).await };
             if let Err(error) = served.await {
-                // Everyday life: the other side left, or sent what no client sends.
+                // This is routine: the peer disconnected or sent invalid data.
                 tracing::debug!(error = %error, "a connection ended");
             }
         });
@@ -239,12 +242,12 @@ async fn serve_connection(service: Arc<Service>, stream: BoxedStream) -> Result<
     let system = RpcSystem::new(Box::new(network), Some(bootstrap.client));
     tokio::select! {
         result = system => result,
-        () = idle(&connection, opened_at) => Ok(()),
+        () = wait_until_idle(&connection, opened_at) => Ok(()),
     }
 }
 
-/// Ends when the connection did nothing for too long, or did not log in.
-async fn idle(connection: &RpcConnection, opened_at: Instant) {
+/// Completes when the connection exceeds its idle timeout or its login timeout.
+async fn wait_until_idle(connection: &RpcConnection, opened_at: Instant) {
     loop {
         let end = connection.ends_at(opened_at);
         if Instant::now() >= end {

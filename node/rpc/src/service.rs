@@ -1,7 +1,11 @@
 //! The state that all connections of a node share: the gateway, the limits, the authenticator, and
 //! the runtime of the entities.
 
-use std::collections::BTreeMap;
+pub(crate) mod follower;
+pub(crate) mod in_order;
+pub(crate) mod one_page;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -9,8 +13,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use actors_runtime::{Attachments, HostedEntity, Outcome, SubmitError};
-use node_env::trace::{self, Operation};
-use node_ingest::gateway::{Caller, Gateway, Origin};
+use node_gateway::context::{Caller, Gateway, Origin};
+use schema_env::trace::{self, Operation};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId, TenantId};
@@ -18,12 +22,12 @@ use tokio::runtime::Handle;
 
 use crate::auth::Authenticator;
 use crate::failure::Failure;
-use crate::limits::{DEADLINE_MS_MAX, RpcLimits};
-use crate::patient_ref::KnownKeys;
-use crate::subscribe::Follower;
+use crate::limits::{DEADLINE_MS_MAX, KNOWN_KEYS_MAX, RpcLimits};
+use crate::service::follower::Follower;
 
-/// Organisations whose service is kept (LIM-1); those of others live as long as their sessions.
-const TENANTS_KEPT_MAX: usize = 1_024;
+/// The maximum number of cached tenant services (LIM-1). Services of further tenants live only as
+/// long as their sessions.
+const TENANTS_CACHED_MAX: usize = 1_024;
 
 /// Shared by all connections of a node.
 pub(crate) struct Service {
@@ -32,20 +36,20 @@ pub(crate) struct Service {
     pub(crate) limits: RpcLimits,
     pub(crate) node: String,
     pub(crate) follower: Arc<Follower>,
-    /// Where entities run: they outlive the connection that woke them.
+    /// The runtime that hosts the entities, which outlive the connection that activated them.
     pub(crate) entities: Handle,
     /// Calls in flight on all connections.
     pub(crate) in_flight: Arc<AtomicUsize>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) known: KnownKeys,
-    /// The same for other organisations, made at their first login.
+    /// The services of other tenants, each created at the tenant's first login.
     others: Mutex<BTreeMap<TenantId, Arc<Service>>>,
-    /// Drawn once: names questions, together with a count.
+    /// A random value chosen once and combined with a counter to form query ids.
     nonce: u64,
     asked: AtomicU64,
 }
 
-/// What the server counted since it started.
+/// The server's counters since startup.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     pub(crate) connections: AtomicU64,
@@ -102,7 +106,7 @@ impl Service {
         }
     }
 
-    /// The service of an organisation; limits and counters are those of the node.
+    /// Returns the service of a tenant. Limits and counters are shared across the node.
     pub(crate) fn of_tenant(self: &Arc<Self>, tenant: &TenantId) -> Arc<Self> {
         if *tenant == self.gateway.tenant {
             return Arc::clone(self);
@@ -123,15 +127,15 @@ impl Service {
                 )
             })
         };
-        if others.len() >= TENANTS_KEPT_MAX && !others.contains_key(tenant) {
+        if others.len() >= TENANTS_CACHED_MAX && !others.contains_key(tenant) {
             return make();
         }
         Arc::clone(others.entry(tenant.clone()).or_insert_with(make))
     }
 
-    /// Polls a future where entities run, so that what it starts lives there. Its wake-ups come
-    /// straight back to the thread that waits: no hop beyond the entity's own.
-    pub(crate) async fn inside<F: Future>(&self, future: F) -> F::Output {
+    /// Polls a future in the context of the entity runtime, so that tasks it spawns run there.
+    /// Wake-ups go directly to the waiting thread, so the only thread switch is the entity's own.
+    pub(crate) async fn in_entity_runtime<F: Future>(&self, future: F) -> F::Output {
         let mut future = pin!(future);
         poll_fn(|context| {
             let _guard = self.entities.enter();
@@ -140,9 +144,9 @@ impl Service {
         .await
     }
 
-    /// Waits for a result at most as long as the caller does. The work goes to the heap first:
-    /// every future that holds it would have room for it twice, and be copied with it.
-    pub(crate) fn within<T>(
+    /// Runs `work` with the caller's deadline. The future is boxed first; otherwise every enclosing
+    /// future would reserve space for it twice and copy it when moved.
+    pub(crate) fn with_deadline<T>(
         &self,
         deadline_ms: u32,
         work: impl Future<Output = Result<T, Failure>>,
@@ -161,9 +165,11 @@ impl Service {
         let tracer = self.gateway.runtime.tracer();
         let late = |_| Err(Failure::deadline());
         let Some(span) = tracer.request(Operation::RpcCall, None) else {
-            return tokio::time::timeout(limit, self.inside(work)).await.unwrap_or_else(late);
+            return tokio::time::timeout(limit, self.in_entity_runtime(work))
+                .await
+                .unwrap_or_else(late);
         };
-        let work = span.around(Box::pin(self.inside(work)));
+        let work = span.around(Box::pin(self.in_entity_runtime(work)));
         let result = tokio::time::timeout(limit, work).await.unwrap_or_else(late);
         span.end(match &result {
             Ok(_) => trace::Outcome::Done("done"),
@@ -172,8 +178,9 @@ impl Service {
         result
     }
 
-    /// A name for a question; questions are not remembered, the name is for the audit log.
-    pub(crate) fn question(&self) -> Origin {
+    /// Creates the origin of a query. Queries are not deduplicated; the id is only for the audit
+    /// log.
+    pub(crate) fn query_origin(&self) -> Origin {
         let count = self.asked.fetch_add(1, Ordering::Relaxed);
         Origin {
             source: SourceId::new("rpc"),
@@ -183,34 +190,36 @@ impl Service {
         }
     }
 
-    /// Asks an entity; the entity audits the access (AUD-1).
-    pub(crate) async fn ask<E: HostedEntity>(
+    /// Sends a query to an entity, which audits the access (AUD-1).
+    pub(crate) async fn query_entity<E: HostedEntity>(
         &self,
         caller: &Caller,
         entity: EntityId,
         question: E::Command,
     ) -> Result<E::Reply, Failure> {
-        let envelope = self.gateway.envelope(caller, &self.question(), entity, question);
+        let envelope = self.gateway.envelope(caller, &self.query_origin(), entity, question);
         match self.gateway.runtime.submit::<E>(envelope, Attachments::default()).await? {
             Outcome::Done { reply, .. } => Ok(reply),
             Outcome::Repeated { .. } => Err(SubmitError::OutcomeUnknown.into()),
         }
     }
 
-    /// Records an access that no entity judges, before its result is shown (AUD-1).
+    /// Audits an access that no entity authorises. Called before the result is returned (AUD-1).
     pub(crate) async fn audit(
         &self,
         caller: &Caller,
         entity: EntityId,
-        (action, operation, outcome): (AuditAction, &str, AuditOutcome),
+        action: AuditAction,
+        operation: &str,
+        outcome: AuditOutcome,
     ) -> Result<(), Failure> {
-        let origin = self.question();
+        let origin = self.query_origin();
         let draft = self.gateway.draft(caller, &origin, entity, (action, operation, outcome));
         Ok(self.gateway.runtime.record(draft, Vec::new()).await?)
     }
 
-    /// Records what was refused before any entity saw it; gives the failure back.
-    pub(crate) async fn refuse(
+    /// Audits a request that was rejected before it reached an entity, and returns the failure.
+    pub(crate) async fn audit_rejection(
         &self,
         caller: &Caller,
         (entity, action, operation): (EntityId, AuditAction, &str),
@@ -231,10 +240,30 @@ impl Service {
         } else {
             AuditOutcome::Rejected(failure.code)
         };
-        // Rare, and every call has room for a refusal: on the heap.
-        match Box::pin(self.audit(caller, entity, (action, operation, outcome))).await {
+        // Boxed because rejections are rare and would otherwise enlarge the future of every call.
+        match Box::pin(self.audit(caller, entity, action, operation, outcome)).await {
             Ok(()) => failure,
             Err(unrecorded) => unrecorded,
         }
+    }
+}
+
+/// A cache of patient keys that have a record, which avoids a lookup for each observation in a bulk
+/// load. Entries stay valid because a record never loses its key and a key takes precedence over
+/// any identifier.
+#[derive(Debug, Default)]
+pub(crate) struct KnownKeys(Mutex<BTreeSet<EntityId>>);
+
+impl KnownKeys {
+    pub(crate) fn has(&self, patient: &EntityId) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(patient)
+    }
+
+    pub(crate) fn add(&self, patient: &EntityId) {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.len() >= KNOWN_KEYS_MAX {
+            known.clear();
+        }
+        known.insert(patient.clone());
     }
 }

@@ -1,34 +1,35 @@
-//! A session: hands out objects as capabilities, takes batches, can be weakened, renewed, closed.
+//! RPC sessions. A session issues object capabilities, accepts batches, and can be attenuated,
+//! renewed and closed.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use futures::future::join_all;
-use schema_wire::rpc_capnp::{Field, patient_observation, revoker, session};
+use schema_wire::rpc_capnp::{Field, patient_observation, session};
 
 use crate::access::{AccessRights, Fields, Permission, Revocation};
 use crate::admin::AdminServer;
 use crate::alerts::AlertsServer;
+use crate::capability::{RevokerServer, key};
 use crate::cohort::CohortServer;
 use crate::connection::{Permit, RpcConnection};
 use crate::device::DeviceServer;
 use crate::facility::FacilityServer;
 use crate::failure::Failure;
-use crate::limits::{BATCH_ITEMS_MAX, TEXT_BYTES_MAX};
-use crate::observe;
+use crate::limits::BATCH_ITEMS_MAX;
 use crate::patient::{self, PatientServer};
 use crate::patient_ref::PatientRef;
-use crate::show;
 use crate::stream::StreamServer;
+use crate::{observe, to_wire};
 
-/// What `readMany` shows when no field is named.
-const SHORT: [Field; 3] = [Field::Vitals, Field::Scores, Field::Alerts];
+/// The fields that `readMany` returns by default.
+const DEFAULT_BATCH_FIELDS: [Field; 3] = [Field::Vitals, Field::Scores, Field::Alerts];
 
 /// A session of one principal.
 pub(crate) struct SessionServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
-    /// Ends this session and what came from it.
+    /// Revokes this session and every capability derived from it.
     revocation: Revocation,
     _permit: Permit,
 }
@@ -47,52 +48,30 @@ impl SessionServer {
         self.connection.begin(&self.access, need).await
     }
 
-    /// Reads an item of a batch: nobody to ask when its patient has no key.
-    fn take(
+    /// Parses a batch item. The outer result is an error if the item has no valid patient key.
+    fn parse_batch_item(
         &self,
         item: patient_observation::Reader<'_>,
         people: &mut BTreeMap<String, Rc<PatientRef>>,
     ) -> Result<(Rc<PatientRef>, Result<observe::PendingObservation, Failure>), Failure> {
         let service = &self.connection.service;
         let name = key(item.get_patient())?;
-        // Looked for once in a batch.
-        let whom =
-            people.entry(name.to_owned()).or_insert_with(|| self.connection.whom(name).into());
+        // Each patient is resolved only once per batch.
+        let whom = people
+            .entry(name.to_owned())
+            .or_insert_with(|| self.connection.patient_ref(name).into());
         let whom = Rc::clone(whom);
         let command_id = item.get_command_id()?.to_str()?;
         let stated = (item.get_observation()?, command_id);
-        let taken = observe::take(service, &self.access, stated);
+        let taken = observe::parse_observation(service, &self.access, stated);
         Ok((whom, taken))
     }
-}
-
-/// Revokes a capability that was handed out.
-pub(crate) struct RevokerServer(pub(crate) Revocation);
-
-impl revoker::Server for RevokerServer {
-    async fn revoke(
-        self: Rc<Self>,
-        _: revoker::RevokeParams,
-        _: revoker::RevokeResults,
-    ) -> Result<(), capnp::Error> {
-        self.0.revoke();
-        Ok(())
-    }
-}
-
-/// Reads the key of an entity.
-pub(crate) fn key(text: capnp::Result<capnp::text::Reader<'_>>) -> Result<&str, Failure> {
-    let key = text?.to_str()?;
-    if key.is_empty() || key.len() > TEXT_BYTES_MAX {
-        return Err(Failure::bad_request("a key has 1 to 512 bytes"));
-    }
-    Ok(key)
 }
 
 fn check_batch(length: u32) -> Result<usize, Failure> {
     let length = usize::try_from(length).unwrap_or(usize::MAX);
     if length > BATCH_ITEMS_MAX {
-        return Err(Failure::bad_request("a batch has at most 1024 items"));
+        return Err(Failure::bad_request("a batch must have at most 1024 items"));
     }
     Ok(length)
 }
@@ -104,7 +83,7 @@ impl session::Server for SessionServer {
         mut results: session::PatientResults,
     ) -> Result<(), capnp::Error> {
         let _call = self.begin(Permission::Life).await?;
-        let whom = self.connection.whom(key(params.get()?.get_key())?);
+        let whom = self.connection.patient_ref(key(params.get()?.get_key())?);
         let server = PatientServer::new(&self.connection, self.access.clone(), whom)?;
         results.get().set_patient(capnp_rpc::new_client(server));
         Ok(())
@@ -184,15 +163,15 @@ impl session::Server for SessionServer {
         let mut work = Vec::with_capacity(length);
         let mut people = BTreeMap::new();
         for item in items {
-            let taken = this.take(item, &mut people);
+            let taken = this.parse_batch_item(item, &mut people);
             work.push(async move {
                 let (whom, taken) = taken?;
-                let one = observe::observe(service, &this.access, (&whom, taken));
-                service.within(deadline_ms, one).await
+                let one = observe::observe(service, &this.access, &whom, taken);
+                service.with_deadline(deadline_ms, one).await
             });
         }
         let done = join_all(work).await;
-        let mut list = results.get().init_results(show::count(done.len()));
+        let mut list = results.get().init_results(to_wire::count(done.len()));
         for (place, one) in (0..).zip(&done) {
             let result = list.reborrow().get(place);
             match one {
@@ -221,27 +200,30 @@ impl session::Server for SessionServer {
     ) -> Result<(), capnp::Error> {
         let _call = self.begin(Permission::Life).await?;
         let params = params.get()?;
-        let fields = self.access.show(Fields::read(params.get_fields()?)?, Fields::of(SHORT))?;
+        let fields = self.access.resolve_fields(
+            Fields::read(params.get_fields()?)?,
+            Fields::of(DEFAULT_BATCH_FIELDS),
+        )?;
         let patients = params.get_patients()?;
         let length = check_batch(patients.len())?;
         let _room = self.connection.items(length)?;
         let service = &self.connection.service;
         let mut asked: Vec<PatientRef> = Vec::with_capacity(length);
         for patient in patients {
-            asked.push(self.connection.whom(key(patient)?));
+            asked.push(self.connection.patient_ref(key(patient)?));
         }
         let work = asked.iter().map(|whom| {
             let read = patient::state(service, &self.access, whom);
-            service.within(params.get_deadline_ms(), read)
+            service.with_deadline(params.get_deadline_ms(), read)
         });
         let read = join_all(work).await;
         let now = service.gateway.runtime.now();
-        let mut list = results.get().init_results(show::count(read.len()));
+        let mut list = results.get().init_results(to_wire::count(read.len()));
         for (place, one) in (0..).zip(&read) {
             let result = list.reborrow().get(place);
             match one {
                 Ok((patient, state)) => {
-                    show::state(result.init_state(), (patient, state), fields, now);
+                    to_wire::state(result.init_state(), patient, state, fields, now);
                 }
                 Err(failure) => failure.write(result.init_failure()),
             }

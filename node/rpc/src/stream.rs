@@ -1,6 +1,6 @@
-//! A bulk load of observations: a window of items in flight, with the return of `push` as flow
-//! control. Items that meet an overloaded node are retried here, so that a load slows down instead
-//! of failing.
+//! Streaming bulk load of observations. A bounded window of items is in flight, and the return of
+//! `push` provides flow control. Items rejected because of overload are retried here, so the load
+//! slows down instead of failing.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -12,15 +12,15 @@ use schema_wire::rpc_capnp::observation_stream;
 use tokio::sync::Semaphore;
 
 use crate::access::{AccessRights, Permission};
+use crate::capability::key;
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
 use crate::limits::{BATCH_ITEMS_MAX, RETRY_AFTER_MS, STREAM_FAILURES_MAX, STREAM_ITEMS_MAX};
 use crate::observe::{self, RecordedObservation};
 use crate::patient_ref::PatientRef;
-use crate::session::key;
-use crate::show;
+use crate::to_wire;
 
-/// Tries of an item that finds no room.
+/// The maximum number of attempts for an item while the node is overloaded.
 const TRIES_MAX: u32 = 100;
 
 /// The outcome of the items so far.
@@ -47,7 +47,7 @@ impl LoadTally {
     }
 }
 
-/// One load.
+/// The server for one bulk load.
 pub(crate) struct StreamServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
@@ -81,18 +81,19 @@ impl StreamServer {
     }
 }
 
-/// Submits an item, again and again while there is no room.
-async fn settle(
+/// Submits an item, retrying while the node is overloaded.
+async fn submit_with_retries(
     connection: &RpcConnection,
     access: &AccessRights,
-    (whom, taken): (PatientRef, Result<observe::PendingObservation, Failure>),
+    whom: PatientRef,
+    taken: Result<observe::PendingObservation, Failure>,
 ) -> Result<RecordedObservation, Failure> {
     let service = &connection.service;
     let mut tries = 0;
     loop {
         tries += 1;
-        let one = observe::observe(service, access, (&whom, taken.clone()));
-        match service.within(0, one).await {
+        let one = observe::observe(service, access, &whom, taken.clone());
+        match service.with_deadline(0, one).await {
             Err(failure) if failure.code == ErrorCode::Overloaded && tries < TRIES_MAX => {
                 let wait = Duration::from_millis(failure.retry_after_ms.max(RETRY_AFTER_MS));
                 tokio::time::sleep(wait).await;
@@ -114,13 +115,13 @@ impl observation_stream::Server for StreamServer {
             return Err(Failure::bad_request("the stream is finished").into());
         }
         if usize::try_from(items.len()).unwrap_or(usize::MAX) > BATCH_ITEMS_MAX {
-            return Err(Failure::bad_request("a push has at most 1024 items").into());
+            return Err(Failure::bad_request("a push must have at most 1024 items").into());
         }
         let service = &self.connection.service;
         for item in items {
             let index = self.next_index();
             let whom = match key(item.get_patient()) {
-                Ok(key) => self.connection.whom(key),
+                Ok(key) => self.connection.patient_ref(key),
                 Err(failure) => {
                     self.tally.borrow_mut().add(index, Err(failure));
                     continue;
@@ -128,13 +129,13 @@ impl observation_stream::Server for StreamServer {
             };
             let command_id = item.get_command_id()?.to_str().map_err(Failure::from)?;
             let stated = (item.get_observation()?, command_id);
-            let taken = observe::take(service, &self.access, stated);
+            let taken = observe::parse_observation(service, &self.access, stated);
             let window = Arc::clone(&self.window);
             let permit = window.acquire_owned().await.map_err(|_| Failure::deadline())?;
             let (connection, access) = (Rc::clone(&self.connection), self.access.clone());
             let tally = Rc::clone(&self.tally);
             tokio::task::spawn_local(async move {
-                let result = settle(&connection, &access, (whom, taken)).await;
+                let result = submit_with_retries(&connection, &access, whom, taken).await;
                 tally.borrow_mut().add(index, result);
                 drop(permit);
             });
@@ -157,7 +158,7 @@ impl observation_stream::Server for StreamServer {
         summary.set_recorded(tally.recorded);
         summary.set_repeated(tally.repeated);
         summary.set_failed(tally.failed);
-        let mut list = summary.init_failures(show::count(tally.failures.len()));
+        let mut list = summary.init_failures(to_wire::count(tally.failures.len()));
         for (place, (index, failure)) in (0..).zip(&tally.failures) {
             let mut shown = list.reborrow().get(place);
             shown.set_index(*index);

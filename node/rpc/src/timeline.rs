@@ -1,31 +1,32 @@
-//! What happened to a patient, from its journal: one item for each event that people ask about.
+//! A patient's timeline, built from the journal: one item for each event that is relevant to users.
 
-use actors_patient::{Event, moments};
-use node_ingest::history::HistoryItem;
+use actors_patient::{Event, effective_time};
+use node_gateway::history::HistoryItem;
 use schema_types::clinical::{Movement, Observation, ObservationStatus};
 use schema_types::ids::EncounterId;
 use schema_types::patient::AlertCondition;
 use schema_types::score::ScoreResult;
 use schema_types::time::Timestamp;
 use schema_wire::journal::JournalRecord;
-use schema_wire::rpc_capnp::{self as wire, AlertChange};
+use schema_wire::rpc_capnp as wire;
+use schema_wire::rpc_capnp::AlertChange;
 
-use crate::show;
-use crate::subscribe::alert_change;
+use crate::service::follower::alert_change;
+use crate::to_wire;
 
-/// One thing that happened.
+/// One timeline item.
 #[derive(Debug, Clone)]
 pub(crate) struct JournalItem {
     /// Journal sequence of the event.
     sequence: u64,
-    /// When it was true of the patient.
+    /// The time at which the event applied to the patient.
     at: Timestamp,
     recorded_at: Timestamp,
     event: Event,
 }
 
 impl JournalItem {
-    /// What is told of something that happened.
+    /// Converts a history item to a timeline item.
     pub(crate) fn of(happened: &HistoryItem) -> Option<Self> {
         let (place, recorded_at) = (happened.place, happened.row.record.recorded_at);
         let event = part(happened.event()?, place.part)?;
@@ -33,7 +34,8 @@ impl JournalItem {
     }
 }
 
-/// An event; of one with several results of models the one that is meant.
+/// Returns a copy of the event. For an event with several model results, keeps only the result at
+/// index `part`.
 fn part(event: &Event, part: u8) -> Option<Event> {
     let Event::ScoresRecorded { results } = event else { return Some(event.clone()) };
     let result = *results.get(usize::from(part))?;
@@ -46,7 +48,7 @@ pub(crate) fn items_of(record: &JournalRecord, events: &[Event]) -> Vec<JournalI
     let mut items = Vec::new();
     for (sequence, event) in (record.sequence..).zip(events).filter(|(_, event)| is_shown(event)) {
         let mut place = 0;
-        moments::each(event, recorded_at, &mut |at, _| {
+        effective_time::for_each_effective_time(event, recorded_at, &mut |at, _| {
             let event = part(event, place);
             items.extend(event.map(|event| JournalItem { sequence, at, recorded_at, event }));
             place += 1;
@@ -55,7 +57,7 @@ pub(crate) fn items_of(record: &JournalRecord, events: &[Event]) -> Vec<JournalI
     items
 }
 
-/// Whether people ask about an event. What only the machinery needs is left out.
+/// Returns whether an event appears in the timeline. Internal bookkeeping events are omitted.
 pub(crate) const fn is_shown(event: &Event) -> bool {
     !matches!(
         event,
@@ -68,12 +70,12 @@ pub(crate) const fn is_shown(event: &Event) -> bool {
     )
 }
 
-/// Fills an item.
+/// Writes an item to its Cap'n Proto builder.
 pub(crate) fn write(mut builder: wire::timeline_item::Builder<'_>, item: &JournalItem) {
     builder.set_at_unix_micros(item.at.unix_micros());
     builder.set_sequence(item.sequence);
     builder.set_recorded_at_unix_micros(item.recorded_at.unix_micros());
-    let (kind, text) = told(&item.event);
+    let (kind, text) = describe_event(&item.event);
     builder.set_kind(kind);
     builder.set_text(&text[..]);
     let detail = builder.init_detail();
@@ -81,13 +83,13 @@ pub(crate) fn write(mut builder: wire::timeline_item::Builder<'_>, item: &Journa
         Event::ObservationRecorded { observation: one, .. } => {
             observation(detail.init_observation(), one);
         }
-        Event::ScoreRecorded { score } => show::score(detail.init_score(), &score.result(false)),
+        Event::ScoreRecorded { score } => to_wire::score(detail.init_score(), &score.result(false)),
         Event::ScoresRecorded { results } => {
             if let Some(result) = results.first() {
-                show::score(detail.init_score(), result);
+                to_wire::score(detail.init_score(), result);
             }
         }
-        Event::AlertRaised { alert } => show::alert(detail.init_alert(), alert),
+        Event::AlertRaised { alert } => to_wire::alert(detail.init_alert(), alert),
         Event::MovementRecorded { encounter, movement: one } => {
             movement(detail.init_movement(), encounter, one);
         }
@@ -112,14 +114,14 @@ pub(crate) fn write(mut builder: wire::timeline_item::Builder<'_>, item: &Journa
     }
 }
 
-/// The kind of an event and one line for people.
-fn told(event: &Event) -> (&'static str, String) {
+/// Returns the kind of an event and a one-line description.
+fn describe_event(event: &Event) -> (&'static str, String) {
     if let Some((change, condition, _)) = alert_change(event) {
         return ("alert", alert_text(change, condition));
     }
     match event {
         Event::DemographicsStated { registration, .. } => {
-            ("person", format!("person stated, {}", show::registration(*registration)))
+            ("person", format!("demographics updated, {}", to_wire::registration(*registration)))
         }
         Event::MovementRecorded { movement, .. } => ("movement", movement.kind.label().to_owned()),
         Event::ObservationRecorded { observation, .. } => ("observation", text_of(observation)),
@@ -132,13 +134,13 @@ fn told(event: &Event) -> (&'static str, String) {
             ("resource", format!("{} {verb}, version {}", meta.key.resource_type, meta.version))
         }
         Event::DeviceAssociated { device, .. } => {
-            ("device", format!("device {} measures", device.key()))
+            ("device", format!("device {} associated", device.key()))
         }
         Event::DeviceDissociated { device, .. } => {
-            ("device", format!("device {} measures no more", device.key()))
+            ("device", format!("device {} dissociated", device.key()))
         }
-        Event::LinkAdded { .. } => ("link", "joined with another record".to_owned()),
-        Event::LinkRemoved { .. } => ("link", "separated from another record".to_owned()),
+        Event::LinkAdded { .. } => ("link", "linked to another record".to_owned()),
+        Event::LinkRemoved { .. } => ("link", "unlinked from another record".to_owned()),
         Event::AlertRaised { .. }
         | Event::AlertSuppressed { .. }
         | Event::AlertSeverityChanged { .. }
@@ -147,13 +149,13 @@ fn told(event: &Event) -> (&'static str, String) {
         | Event::AlertEscalated { .. }
         | Event::AlertHandled { .. }
         | Event::AlertResolved { .. } => ("alert", "alert".to_owned()),
-        Event::ContributionReceived { .. } => ("link", "value of a joined record".to_owned()),
-        Event::PartsReceived { .. } => ("link", "stays of a joined record".to_owned()),
+        Event::ContributionReceived { .. } => ("link", "value from a linked record".to_owned()),
+        Event::PartsReceived { .. } => ("link", "encounters from a linked record".to_owned()),
         Event::CorrectionRecorded { correction, .. } => {
             ("correction", format!("correction {}: {}", correction.id, correction.kind.label()))
         }
         Event::MonitoringStated { resource, .. } => {
-            ("resource", format!("{} changes what is expected at home", resource.resource_type))
+            ("resource", format!("{} changes the home monitoring plan", resource.resource_type))
         }
         Event::ResourceMarked { resource, .. } => {
             ("access", format!("{} changes who may see the record", resource.resource_type))
@@ -174,7 +176,7 @@ fn alert_text(change: AlertChange, condition: &AlertCondition) -> String {
         AlertChange::Resolved => "resolved",
         AlertChange::Unknown => "changed",
     };
-    format!("{} {verb}", show::condition(condition))
+    format!("{} {verb}", to_wire::condition(condition))
 }
 
 fn text_of(observation: &Observation) -> String {
@@ -193,7 +195,7 @@ fn observation(mut builder: wire::observation_view::Builder<'_>, one: &Observati
     code.set_display(&one.code.display[..]);
     if let Some((measure, value)) = one.measured {
         builder.set_measure(measure.label());
-        show::decimal(builder.reborrow().init_value(), value);
+        to_wire::decimal(builder.reborrow().init_value(), value);
         builder.set_unit(measure.unit());
     }
     builder.set_status(match one.status {
@@ -215,6 +217,6 @@ fn movement(
     builder.set_encounter(encounter.as_str());
     builder.set_kind(movement.kind.label());
     if let Some(location) = &movement.location {
-        show::location(builder.init_location(), location);
+        to_wire::location(builder.init_location(), location);
     }
 }

@@ -1,12 +1,12 @@
-//! Measures durable commits on the real disk: `commit_rate DIRECTORY [SECONDS] [ROWS] [IN_FLIGHT]`.
-//! Rows are what events leave behind: journal, dedupe, index and state rows of random entities,
-//! audit leaves in order. Without IN_FLIGHT, 1, 64 and 1024 requests are in flight. CPU is given
-//! by thread; the caller's own share is the median time of a call of `commit`. First comes the
-//! floor: appends of 4 kB to a preallocated file, each synced.
+//! Benchmarks durable commits on a real disk: `commit_rate DIRECTORY [SECONDS] [ROWS] [IN_FLIGHT]`.
+//! The rows resemble those that events produce: journal, deduplication, index and state rows of
+//! random entities, and sequential audit leaves. Without IN_FLIGHT, it runs with 1, 64 and 1024
+//! requests in flight. CPU time is reported per thread; the caller's share is the median duration
+//! of a `commit` call. It first measures a baseline: synced 4 kB appends to a preallocated file.
 
-#![expect(clippy::print_stdout, reason = "this program reports to its caller")]
-#![expect(clippy::disallowed_methods, reason = "a measurement reads the real clock")]
-#![expect(clippy::unwrap_used, reason = "a measurement ends at the first failure")]
+#![expect(clippy::print_stdout, reason = "this program prints its results")]
+#![expect(clippy::disallowed_methods, reason = "a benchmark reads the real clock")]
+#![expect(clippy::unwrap_used, reason = "a benchmark stops at the first failure")]
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -18,17 +18,17 @@ use actors_store::{CommitRequest, KeyRange, Mutation, Store};
 use bytes::Bytes;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use node_env::fake::SeededRng;
-use node_env::real::{RealClock, RealDisk, RealRng, ThreadSpawner};
-use node_env::{Disk, OpenMode, Rng};
 use node_store_embedded::{EmbeddedStore, Environment, Execution, Options};
+use schema_env::fake::SeededRng;
+use schema_env::real::{RealClock, RealDisk, RealRng, ThreadSpawner};
+use schema_env::{Disk, OpenMode, Rng};
 
 const ENTITIES: u64 = 20_000;
 const SHARDS: u64 = 16;
 
 fn main() {
     let mut arguments = std::env::args().skip(1);
-    let directory = PathBuf::from(arguments.next().expect("a directory"));
+    let directory = PathBuf::from(arguments.next().expect("the DIRECTORY argument is required"));
     let seconds = arguments.next().map_or(5, |text| text.parse().unwrap());
     let rows = arguments.next().map_or(3, |text| text.parse().unwrap());
     let in_flight = arguments.next().map(|text| text.parse().unwrap());
@@ -50,7 +50,7 @@ fn main() {
     println!("closed in {:?}: {:?}", begun.elapsed(), store.stats());
 }
 
-/// CPU of each thread of this process so far, in nanoseconds, by name.
+/// Returns the CPU time of each thread of this process in nanoseconds, by thread name.
 fn cpu_by_thread() -> BTreeMap<String, u64> {
     let mut all = BTreeMap::new();
     for thread in std::fs::read_dir("/proc/self/task").unwrap() {
@@ -68,7 +68,7 @@ fn median(times: &mut [Duration]) -> Duration {
     times[times.len() / 2]
 }
 
-/// Median time of a synced append to a file of written zeros.
+/// Returns the median time of a synced append to a zero-filled file.
 fn floor(directory: &Path) -> Duration {
     let path = directory.join("floor");
     let file = RealDisk.open(&path, OpenMode::CreateOrOpen).unwrap();
@@ -140,10 +140,10 @@ fn measure(store: &EmbeddedStore, load: &Load, in_flight: usize, duration: Durat
     println!(", total {:.3}; per commit {:.1}", total / rows, total / f64::from(count));
 }
 
-/// What is committed.
+/// The workload generator.
 struct Load {
     rng: SeededRng,
-    /// Audit leaves so far.
+    /// The number of audit leaves generated so far.
     leaf: Cell<u64>,
     rows: usize,
 }

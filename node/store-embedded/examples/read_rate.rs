@@ -1,11 +1,11 @@
-//! Measures reads on the real disk: `read_rate DIRECTORY [ROWS] [OVERLAY_MB] [kill]`. Fills a new
-//! store with rows of about 130 bytes, then reads absent and present keys, scans a quarter with
-//! one and with two threads, closes, opens again and repeats. With a large overlay everything
-//! stays in memory. With `kill` it ends as a killed process does; the next call then recovers.
+//! Benchmarks reads on a real disk: `read_rate DIRECTORY [ROWS] [OVERLAY_MB] [kill]`. Fills a new
+//! store with rows of about 130 bytes, reads absent and present keys, and scans a quarter of the
+//! keys with one and with two threads. It then reopens the store and repeats. With a large overlay,
+//! all data stays in memory. With `kill` the process aborts, so the next run performs recovery.
 
-#![expect(clippy::print_stdout, reason = "this program reports to its caller")]
-#![expect(clippy::disallowed_methods, reason = "a measurement reads the real clock")]
-#![expect(clippy::unwrap_used, reason = "a measurement ends at the first failure")]
+#![expect(clippy::print_stdout, reason = "this program prints its results")]
+#![expect(clippy::disallowed_methods, reason = "a benchmark reads the real clock")]
+#![expect(clippy::unwrap_used, reason = "a benchmark stops at the first failure")]
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use actors_store::{CommitRequest, KeyRange, Mutation, RangeQuery, Snapshot, Store};
 use futures::FutureExt;
-use node_env::Rng;
-use node_env::fake::SeededRng;
-use node_env::real::{RealClock, RealDisk, RealRng, ThreadSpawner};
 use node_store_embedded::{EmbeddedStore, Environment, Execution, Options};
+use schema_env::Rng;
+use schema_env::fake::SeededRng;
+use schema_env::real::{RealClock, RealDisk, RealRng, ThreadSpawner};
 
 const ROWS_PER_COMMIT: u64 = 2_500;
 const GETS: u64 = 100_000;
@@ -37,7 +37,8 @@ fn open(options: &Options) -> EmbeddedStore {
 
 fn main() {
     let mut arguments = std::env::args().skip(1);
-    let mut options = Options::new(PathBuf::from(arguments.next().expect("a directory")));
+    let mut options =
+        Options::new(PathBuf::from(arguments.next().expect("the DIRECTORY argument is required")));
     let rows = arguments.next().map_or(1_000_000, |text| text.parse().unwrap());
     if let Some(megabytes) = arguments.next() {
         options.overlay_bytes = megabytes.parse::<usize>().unwrap() << 20;
@@ -78,7 +79,7 @@ fn fill(store: &EmbeddedStore, rows: u64) {
     }
 }
 
-/// CPU of this thread so far; exact to some milliseconds.
+/// Returns the CPU time of this thread, accurate to a few milliseconds.
 fn own_cpu() -> Duration {
     let times = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     Duration::from_nanos(times.split_whitespace().next().unwrap().parse().unwrap())
@@ -131,7 +132,7 @@ fn measure(store: &EmbeddedStore, rows: u64) {
     }
 }
 
-/// Counts the rows of one of several equal parts of a quarter of the keys.
+/// Splits a quarter of the key space into `parts` equal ranges and counts the rows in range `part`.
 fn scan(snapshot: &dyn Snapshot, part: u8, parts: u8) -> u64 {
     let bound = |part: u8| format!("x/{:x}", u32::from(part) * 4 / u32::from(parts));
     let range = KeyRange::new(bound(part), bound(part + 1));

@@ -1,5 +1,5 @@
-//! A batch while it is put together: the log record, and the rows that it makes in the overlay.
-//! Commits and recovery go through the same steps, so both come to the same rows.
+//! A batch under construction: its log record and the rows that it adds to the overlay. Commits and
+//! recovery use the same code, so both produce the same rows.
 
 use std::ops::Range;
 
@@ -8,8 +8,8 @@ use actors_store::{KeyRange, Mutation, ReadError, Version, Versionstamp};
 use bytes::Bytes;
 
 use crate::codec::{index, length32};
+use crate::entry::Direction;
 use crate::limits::{BATCH_UNSORTED_MAX, CHUNK_KEPT_BYTES};
-use crate::merge::Direction;
 use crate::part::Part;
 use crate::record::{self, Change};
 use crate::row::{Row, SearchKey, append, same_key};
@@ -18,12 +18,13 @@ use crate::view::Layers;
 
 /// The chunk of the record that is being written.
 const RECORD: u32 = 0;
-/// The chunk of bytes that are in no record: sums and keys found in a cleared range.
+/// The chunk for bytes that are not in any log record: the sums computed by `Add` mutations, and
+/// the keys found in a cleared range.
 const EXTRA: u32 = 1;
-/// First chunk taken over from elsewhere.
-const FIRST_TAKEN: u32 = 2;
+/// The index of the first chunk copied from an existing record.
+const FIRST_IMPORTED: u32 = 2;
 
-/// See the module.
+/// A log record under construction, with its overlay rows.
 #[derive(Default)]
 pub(crate) struct Batch {
     /// The log record; its header is filled in when it is written.
@@ -31,13 +32,14 @@ pub(crate) struct Batch {
     extra: Vec<u8>,
     taken: Vec<Bytes>,
     rows: Vec<Row>,
-    /// So many rows are in order; a later row of the same key is the newer one.
+    /// The length of the sorted prefix of `rows`. Among rows with the same key, the later one is
+    /// newer.
     sorted: usize,
-    /// Hashes of the keys written since they were last asked for.
+    /// Hashes of the keys written since the last call to `written_hashes`.
     hashes: Vec<u32>,
 }
 
-/// Where the bytes of changes lie: a chunk, and what their positions count from.
+/// The location of encoded changes: a chunk, and the base offset of their positions.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChangeLocation {
     chunk: u32,
@@ -45,7 +47,7 @@ pub(crate) struct ChangeLocation {
 }
 
 impl Batch {
-    /// An empty batch in a buffer that is used again, with room for some rows.
+    /// Creates an empty batch that reuses `buffer` and has capacity for `rows` rows.
     pub(crate) fn new(buffer: Vec<u8>, rows: usize) -> Self {
         let (rows, hashes) = (Vec::with_capacity(rows), Vec::with_capacity(rows));
         let mut batch = Self { record: buffer, rows, hashes, ..Self::default() };
@@ -54,15 +56,16 @@ impl Batch {
     }
 
     fn bytes(&self, chunk: u32) -> &[u8] {
-        bytes_of((&self.record[..], &self.extra[..], &self.taken[..]), chunk)
+        bytes_of(&self.record[..], &self.extra[..], &self.taken[..], chunk)
     }
 
-    /// Number of rows, versions of one key counted each.
+    /// Returns the number of rows, counting each version of a key.
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// Bytes copied from small records, and of what changes came to.
+    /// Returns the size of the extra chunk: copies of small records, and computed results of
+    /// changes.
     pub(crate) fn extra_bytes(&self) -> usize {
         self.extra.len()
     }
@@ -72,10 +75,10 @@ impl Batch {
         self.hashes.drain(..)
     }
 
-    /// Appends a mutation to the record and makes its rows, on top of the layers below.
+    /// Appends a mutation to the record and creates its rows on top of the `below` layers.
     ///
     /// # Errors
-    /// When the layers cannot be read.
+    /// Fails if the layers cannot be read.
     pub(crate) fn push(
         &mut self,
         version: Version,
@@ -91,22 +94,25 @@ impl Batch {
         self.apply(version, ChangeLocation { chunk: RECORD, base: 0 }, &change, below)
     }
 
-    /// Takes a copy of the payload of a record that was read: sharing it would hold the whole log
-    /// segment in memory. Small ones are copied together.
-    pub(crate) fn take(&mut self, payload: &[u8]) -> ChangeLocation {
+    /// Copies the payload of a record read from the log. Sharing it would keep the entire log
+    /// segment in memory. Small payloads are packed into one chunk.
+    pub(crate) fn import_payload(&mut self, payload: &[u8]) -> ChangeLocation {
         if payload.len() >= CHUNK_KEPT_BYTES {
             self.taken.push(Bytes::copy_from_slice(payload));
-            return ChangeLocation { chunk: FIRST_TAKEN + length32(self.taken.len() - 1), base: 0 };
+            return ChangeLocation {
+                chunk: FIRST_IMPORTED + length32(self.taken.len() - 1),
+                base: 0,
+            };
         }
         let base = self.extra.len();
         self.extra.extend_from_slice(payload);
         ChangeLocation { chunk: EXTRA, base }
     }
 
-    /// Makes the rows of one change, on top of the layers below.
+    /// Creates the rows of one change on top of the `below` layers.
     ///
     /// # Errors
-    /// When the layers cannot be read; the change has no rows then.
+    /// Fails if the layers cannot be read, in which case no rows are added.
     pub(crate) fn apply(
         &mut self,
         version: Version,
@@ -122,7 +128,7 @@ impl Batch {
             Change::Add { key, delta } => {
                 let key = self.bytes(chunk)[of(key)].to_vec();
                 let wanted = SearchKey::new(&key);
-                let stored = match self.newest(&wanted) {
+                let stored = match self.latest_row(&wanted) {
                     Some(row) => row.value(self.bytes(row.chunk)).map(Bytes::copy_from_slice),
                     None => below.get(&wanted, Version::MAX)?,
                 };
@@ -186,10 +192,10 @@ impl Batch {
         Ok(())
     }
 
-    /// Newest row of a key in this batch.
-    fn newest(&mut self, wanted: &SearchKey<'_>) -> Option<Row> {
+    /// Returns the latest row for a key in this batch.
+    fn latest_row(&mut self, wanted: &SearchKey<'_>) -> Option<Row> {
         self.sort_unless_few();
-        let bytes = |chunk| bytes_of((&self.record[..], &self.extra[..], &self.taken[..]), chunk);
+        let bytes = |chunk| bytes_of(&self.record[..], &self.extra[..], &self.taken[..], chunk);
         let is =
             |row: &&Row| row.hash == wanted.short_hash() && row.key(bytes(row.chunk)) == wanted.key;
         let (sorted, recent) = self.rows.split_at(self.sorted);
@@ -204,9 +210,9 @@ impl Batch {
     }
 
     /// Whether any key of a range was written in this batch.
-    pub(crate) fn holds_any(&mut self, range: &KeyRange) -> bool {
+    pub(crate) fn writes_in_range(&mut self, range: &KeyRange) -> bool {
         self.sort_unless_few();
-        let bytes = |chunk| bytes_of((&self.record[..], &self.extra[..], &self.taken[..]), chunk);
+        let bytes = |chunk| bytes_of(&self.record[..], &self.extra[..], &self.taken[..], chunk);
         let key = |row: &Row| row.key(bytes(row.chunk));
         let (sorted, recent) = self.rows.split_at(self.sorted);
         let first = sorted.partition_point(|row| *key(row) < *range.begin);
@@ -220,32 +226,37 @@ impl Batch {
         }
     }
 
-    /// Sorts by key; rows of one key stay in the order in which they came.
+    /// Sorts by key. Rows with the same key keep their insertion order.
     fn sort(&mut self) {
-        let chunks = (&self.record[..], &self.extra[..], &self.taken[..]);
-        sort(&mut self.rows, |chunk| bytes_of(chunks, chunk));
+        sort(&mut self.rows, |chunk| {
+            bytes_of(&self.record[..], &self.extra[..], &self.taken[..], chunk)
+        });
         self.sorted = self.rows.len();
     }
 
-    /// The part that this batch is, and its buffer for the next one. Of a key the newest row
-    /// stays. `unpadded_bytes` of the record count.
+    /// Converts the batch to an overlay `Part`, and returns a buffer for the next batch. Only the
+    /// latest row of each key is kept. `unpadded_bytes` is the length of the record without
+    /// padding.
     pub(crate) fn finish(mut self, unpadded_bytes: usize) -> (Part, Vec<u8>) {
         if self.sorted < self.rows.len() {
             self.sort();
         }
-        let chunks = (&self.record[..], &self.extra[..], &self.taken[..]);
         let mut kept = 0;
         for position in 0..self.rows.len() {
             let row = self.rows[position];
             let next = self.rows.get(position + 1);
-            let same = |next: &Row| same_key(&row, next, |chunk| bytes_of(chunks, chunk));
+            let same = |next: &Row| {
+                same_key(&row, next, |chunk| {
+                    bytes_of(&self.record[..], &self.extra[..], &self.taken[..], chunk)
+                })
+            };
             if !next.is_some_and(same) {
                 self.rows[kept] = row;
                 kept += 1;
             }
         }
         self.rows.truncate(kept);
-        // A buffer with much room to spare stays for the next record.
+        // A buffer with a lot of spare capacity is reused for the next record.
         let tight = self.record.capacity() / 2 <= unpadded_bytes;
         let (record, buffer) = if tight && unpadded_bytes >= CHUNK_KEPT_BYTES {
             (Bytes::from(self.record), Vec::new())
@@ -258,14 +269,14 @@ impl Batch {
     }
 }
 
-fn bytes_of<'a>((record, extra, taken): (&'a [u8], &'a [u8], &'a [Bytes]), chunk: u32) -> &'a [u8] {
+fn bytes_of<'a>(record: &'a [u8], extra: &'a [u8], taken: &'a [Bytes], chunk: u32) -> &'a [u8] {
     match chunk {
         RECORD => record,
         EXTRA => extra,
-        taken_over => &taken[index(taken_over - FIRST_TAKEN)],
+        taken_over => &taken[index(taken_over - FIRST_IMPORTED)],
     }
 }
 
 fn inconsistent() -> ReadError {
-    ReadError::Failed { reason: "a change does not fit the limits of the store".to_owned() }
+    ReadError::Failed { reason: "a change exceeds the limits of the store".to_owned() }
 }

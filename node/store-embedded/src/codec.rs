@@ -1,30 +1,31 @@
-//! Helpers for fixed-width integers in bytes, and the checksum and hash used by all files of the
-//! store. The formats themselves are described with their files.
+//! Helpers for encoding fixed-width integers, and the checksum and hash used by all store files.
+//! Each file format is described in its own module.
 
 use bytes::Bytes;
 
-/// Length of something in memory, as stored.
+/// Converts an in-memory length to its stored form.
 pub(crate) fn length32(length: usize) -> u32 {
     u32::try_from(length).unwrap_or(u32::MAX)
 }
 
-/// Offset or length of a file, in memory; beyond the address space it is out of every buffer.
+/// Converts a file offset or length to `usize`. Larger values saturate, so they are out of bounds
+/// for every buffer.
 pub(crate) fn to_usize(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// Position in memory, as stored.
+/// Converts a stored position to an in-memory index.
 pub(crate) fn index(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// Checksum of parts, as if they were one.
+/// Returns the checksum of the concatenated parts.
 pub(crate) fn checksum(parts: &[&[u8]]) -> u32 {
     parts.iter().fold(0, |crc, part| crc32c::crc32c_append(crc, part))
 }
 
-/// Hash of a key for filters; not stable across formats, not for tables that must not be
-/// attacked.
+/// Hashes a key for filters. Not stable across format versions, and not resistant to collision
+/// attacks.
 pub(crate) fn hash64(bytes: &[u8]) -> u64 {
     const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
     let mut hash = MULTIPLIER ^ bytes.len() as u64;
@@ -40,7 +41,8 @@ pub(crate) fn hash64(bytes: &[u8]) -> u64 {
     hash.wrapping_mul(0xBF58_476D_1CE4_E5B9) ^ (hash >> 27)
 }
 
-/// Finds fixed-width little-endian integers and byte strings in a slice; `None` past its end.
+/// A reader of fixed-width little-endian integers and byte strings in a slice. Returns `None` past
+/// the end.
 #[derive(Debug, Clone)]
 pub(crate) struct Fields<'a> {
     bytes: &'a [u8],
@@ -56,7 +58,7 @@ impl<'a> Fields<'a> {
         self.position >= self.bytes.len()
     }
 
-    /// Where the next field lies.
+    /// Returns the offset of the next field.
     pub(crate) fn position(&self) -> usize {
         self.position
     }
@@ -79,7 +81,7 @@ impl<'a> Fields<'a> {
         self.array().map(i64::from_le_bytes)
     }
 
-    /// Passes a byte string; gives where it lies.
+    /// Skips a byte string and returns its offset.
     pub(crate) fn skip(&mut self, count: usize) -> Option<usize> {
         let begin = self.position;
         let end = begin.checked_add(count).filter(|end| *end <= self.bytes.len())?;
@@ -88,7 +90,8 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Reads fixed-width little-endian integers and byte strings off a buffer; `None` past its end.
+/// A reader of fixed-width little-endian integers and byte strings in a buffer. Returns `None` past
+/// the end.
 #[derive(Debug, Clone)]
 pub(crate) struct Reader {
     bytes: Bytes,
@@ -126,7 +129,7 @@ impl Reader {
         self.array().map(u64::from_le_bytes)
     }
 
-    /// A byte string of a length that was read just before.
+    /// Reads a byte string whose `u32` length was read earlier.
     pub(crate) fn take32(&mut self, count: u32) -> Option<Bytes> {
         self.take(usize::try_from(count).ok()?)
     }

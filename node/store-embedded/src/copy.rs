@@ -1,16 +1,16 @@
-//! A copy of a store's files while a process uses them: the state after some commit, with
-//! everything before it.
+//! Online backup: copies a store's files while it is in use. The copy is the state after some
+//! commit, including all earlier commits.
 //!
-//! Runs never change, and an open file stays readable when its name is gone. Log segments are used
-//! again once a checkpoint has what is in them, so they are copied first and count only if the
-//! manifest still begins with the same one. Everything is appended to the log, so it is copied from
-//! its end to its beginning: whatever was copied, all before it is in the copy too.
+//! Runs are immutable, and an open file remains readable after it is unlinked. Log segments are
+//! reused once a checkpoint covers them, so they are copied first. The copy is valid only if the
+//! manifest lists the same oldest segment afterwards. The log is append-only and is copied
+//! backwards, so the copy contains everything that precedes any copied record.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use node_env::{Disk, DiskError, DiskFile, OpenMode, read_file, replace_file};
+use schema_env::{Disk, DiskError, DiskFile, OpenMode, read_file, replace_file};
 
 use crate::error::OpenError;
 use crate::limits::{COPY_CHUNK_BYTES, COPY_TRIES_MAX};
@@ -18,23 +18,24 @@ use crate::manifest::{MANIFEST, Manifest};
 use crate::run;
 use crate::segment::{self, copy_to};
 
-/// Runs that are open, with their names.
+/// Open run files with their names.
 type Runs = Vec<(String, Arc<dyn DiskFile>)>;
 
-/// Copies a store into a directory that has none; gives the names of its files.
+/// Copies a store into a directory that does not contain one, and returns the file names.
 ///
 /// # Errors
-/// [`OpenError`] when there is no store, or checkpoints come faster than the log can be copied.
+/// Returns [`OpenError`] if there is no store, or if checkpoints occur faster than the log can be
+/// copied.
 pub fn copy(disk: &dyn Disk, from: &Path, to: &Path) -> Result<Vec<String>, OpenError> {
     disk.create_dir(to)?;
     for _ in 0..COPY_TRIES_MAX {
         let bytes = manifest_bytes(disk, from)?;
         let manifest = Manifest::decode(&Bytes::from(bytes.clone()))?;
         let runs = open_runs(disk, from, &manifest);
-        let copied = runs.and_then(|runs| Ok((runs, copy_log(disk, (from, to), &manifest)?)));
+        let copied = runs.and_then(|runs| Ok((runs, copy_log(disk, from, to, &manifest)?)));
         let (runs, mut names) = match copied {
             Ok(copied) => copied,
-            // A checkpoint took it away, and the next manifest does not name it.
+            // A checkpoint removed the file. The next manifest no longer lists it.
             Err(DiskError::NotFound { .. }) => continue,
             Err(error) => return Err(error.into()),
         };
@@ -69,7 +70,8 @@ fn open_runs(disk: &dyn Disk, from: &Path, manifest: &Manifest) -> Result<Runs, 
 
 fn copy_log(
     disk: &dyn Disk,
-    (from, to): (&Path, &Path),
+    from: &Path,
+    to: &Path,
     manifest: &Manifest,
 ) -> Result<Vec<String>, DiskError> {
     let mut names = Vec::new();

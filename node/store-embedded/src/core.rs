@@ -1,32 +1,33 @@
-//! What the stages of the store share: the published view, the layers, the sync stage, the
-//! checkpoint, and the one-way stop. Putting batches together is the writer's (`writer`).
+//! The state shared by the stages of the store: the published view, the layers, the sync stage,
+//! checkpoints, and the irreversible stop. Batches are assembled in `writer`.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use actors_store::{CommitError, KeyRange, Version};
 use arc_swap::ArcSwap;
-use node_env::{Clock, DirectoryLock, DiskError, DiskFile};
+use schema_env::{Clock, DirectoryLock, DiskError, DiskFile};
 
+use crate::entry::Direction;
 use crate::index::{Index, RunSet};
 use crate::limits::{
     CHECKPOINT_RETRY_MICROS, LOG_SEGMENTS_MAX, OVERLAY_GROWTH_MAX, PART_ROWS_MAX, PARTS_MAX,
     RECOVERED_SHARE_DIVISOR,
 };
-use crate::merge::{Direction, Merge, MergeSource};
 use crate::overlay::Overlay;
 use crate::part::Part;
 use crate::queue::{CommitReply, Queue};
 use crate::run::WriteError;
+use crate::run::merge::{Merge, MergeSource};
 use crate::segment::SegmentPool;
 use crate::signal::Signal;
-use crate::stages::{Stage, Wake};
+use crate::stage::{Stage, Wake};
 use crate::stats::{Counters, Stats, add};
 use crate::view::{Layers, View};
 
-/// A batch that was written to the log and waits for its sync.
+/// A batch that has been written to the log but not yet synced.
 pub(crate) struct WrittenBatch {
-    /// File to sync; nothing when the batch wrote nothing.
+    /// The file to sync; `None` if the batch wrote nothing.
     pub(crate) file: Option<Arc<dyn DiskFile>>,
     pub(crate) version: Version,
     pub(crate) sequence: u64,
@@ -35,15 +36,15 @@ pub(crate) struct WrittenBatch {
 
 /// Whether the overlay may grow (LIM-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OverlayRoom {
+pub(crate) enum OverlayCapacity {
     Present,
-    /// The checkpoint that is due will make some.
+    /// A pending checkpoint will free capacity.
     Awaited,
-    /// The checkpoint finds no space.
+    /// The checkpoint has run out of disk space.
     Missing,
 }
 
-/// See the module.
+/// The state shared by all stages of the store.
 pub(crate) struct Core {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) queue: Queue,
@@ -52,25 +53,26 @@ pub(crate) struct Core {
     index: Index,
     overlay_bytes: usize,
     view: ArcSwap<View>,
-    /// The layers of the newest version; changed only under this lock.
+    /// The layers of the latest version. They are only changed under this lock.
     layers: Mutex<Layers>,
     layers_changed: Condvar,
     checkpoint: Signal,
-    /// When a checkpoint that found no space is tried again; zero when the last one found some.
+    /// When to retry a checkpoint that ran out of disk space; zero if the last checkpoint
+    /// succeeded.
     retry_at_micros: AtomicU64,
     upkeep: Signal,
-    /// Whom to tell of work, when there is a driver.
+    /// The callback that notifies the driver of work, if there is a driver.
     waker: OnceLock<Wake>,
     /// Batches handed to the sync stage that it has not finished.
     unsynced: AtomicUsize,
     durable_sequence: AtomicU64,
     closed: AtomicBool,
     stopped: OnceLock<String>,
-    /// Given back when the store is closed.
+    /// The directory lock, released when the store is closed.
     lock: Mutex<Option<Box<dyn DirectoryLock>>>,
 }
 
-/// What a core starts with.
+/// The inputs for creating a `Core`.
 pub(crate) struct CoreParts {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) pool: Arc<SegmentPool>,
@@ -85,7 +87,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn answer(answers: Vec<CommitReply>) {
+fn send_replies(answers: Vec<CommitReply>) {
     for CommitReply { reply, result, .. } in answers {
         let _caller_gone = reply.send(result);
     }
@@ -115,12 +117,12 @@ impl Core {
         }
     }
 
-    /// The newest durable version with its data.
+    /// Returns the latest durable version with its data.
     pub(crate) fn view(&self) -> Arc<View> {
         self.view.load_full()
     }
 
-    /// The layers with everything written so far, durable or not; for the writer only.
+    /// Returns the layers with all writes so far, durable or not. For the writer only.
     pub(crate) fn layers(&self) -> Layers {
         locked(&self.layers).clone()
     }
@@ -129,39 +131,39 @@ impl Core {
         self.durable_sequence.load(Ordering::Acquire)
     }
 
-    /// Notes what recovery found on the disk.
+    /// Records the durable sequence that recovery found on disk.
     pub(crate) fn assume_durable(&self, sequence: u64) {
         self.durable_sequence.store(sequence, Ordering::Release);
     }
 
-    /// Notes that the store is closed; whether it was already.
+    /// Marks the store as closed, and returns whether it was already closed.
     pub(crate) fn set_closed(&self) -> bool {
         self.closed.swap(true, Ordering::AcqRel)
     }
 
-    /// Why the store has stopped, if it has.
+    /// Returns the reason why the store stopped, if it has.
     pub(crate) fn stopped(&self) -> Option<&str> {
         self.stopped.get().map(String::as_str)
     }
 
-    /// Stops the store for good; the first reason stays.
+    /// Stops the store permanently. Only the first reason is kept.
     pub(crate) fn stop(&self, reason: String) {
         tracing::error!(reason, "the store has stopped");
         let _first = self.stopped.set(reason);
         drop(locked(&self.layers));
         self.layers_changed.notify_all();
         self.end_upkeep();
-        // What waits is refused now.
+        // Wake the stages so that they reject pending commits.
         self.wake(Stage::Write);
         self.wake(Stage::Sync);
     }
 
-    /// Has a driver told of work from now on.
-    pub(crate) fn wake_by(&self, waker: Wake) {
+    /// Registers the callback that notifies a driver of work.
+    pub(crate) fn set_waker(&self, waker: Wake) {
         let _only_one = self.waker.set(waker);
     }
 
-    /// Tells the driver of work, if there is one.
+    /// Notifies the driver of work, if there is a driver.
     pub(crate) fn wake(&self, stage: Stage) {
         if let Some(wake) = self.waker.get() {
             wake(stage);
@@ -178,12 +180,13 @@ impl Core {
         self.unsynced.fetch_sub(count, Ordering::AcqRel);
     }
 
-    /// Whether the sync stage has nothing to do, now and until the writer hands something over.
+    /// Returns whether the sync stage is idle. It stays idle until the writer hands over another
+    /// batch.
     pub(crate) fn sync_is_idle(&self) -> bool {
         self.unsynced.load(Ordering::Acquire) == 0
     }
 
-    /// The sync stage: makes batches durable, publishes them, and only then answers (ACK-1).
+    /// The sync stage: makes batches durable, publishes them, and only then replies (ACK-1).
     pub(crate) fn sync(&self, group: Vec<WrittenBatch>) {
         let mut last: Option<&Arc<dyn DiskFile>> = None;
         for file in group.iter().filter_map(|written| written.file.as_ref()) {
@@ -191,7 +194,7 @@ impl Core {
             if is_next && self.stopped().is_none() {
                 match file.sync_data() {
                     Ok(()) => add(&self.counters.log_syncs, 1),
-                    Err(error) => self.stop(format!("a sync of the log failed: {error}")),
+                    Err(error) => self.stop(format!("log sync failed: {error}")),
                 }
             }
             last = Some(file);
@@ -206,12 +209,13 @@ impl Core {
                 Some(reason) if written.file.is_some() => {
                     self.fail_written(written.answers, reason);
                 }
-                Some(_) | None => answer(written.answers),
+                Some(_) | None => send_replies(written.answers),
             }
         }
     }
 
-    /// Answers a batch whose fate is unknown: its bytes may have reached the disk.
+    /// Replies to the commits of a batch with an unknown outcome: its bytes may have reached the
+    /// disk.
     fn fail_written(&self, answers: Vec<CommitReply>, reason: &str) {
         for CommitReply { reply, result, .. } in answers {
             let failed =
@@ -223,30 +227,30 @@ impl Core {
     fn publish(&self, version: Version) {
         let layers = locked(&self.layers);
         let older = self.view.load().version;
-        node_env::always!(older <= version, "STORE-3", "published versions never go back");
+        schema_env::always!(older <= version, "STORE-3", "published versions never go back");
         self.view.store(Arc::new(View { version, layers: layers.clone() }));
         let wanted = layers.frozen.as_ref().is_some_and(|frozen| frozen.version <= version);
         drop(layers);
         if wanted {
-            self.want_checkpoint();
+            self.request_checkpoint();
         }
     }
 
-    /// Puts a batch that is in the log, durable or not, above everything else.
+    /// Adds a logged batch, durable or not, as the top layer.
     pub(crate) fn add_part(&self, part: &Arc<Part>, version: Version, sequence: u64) {
         let mut layers = locked(&self.layers);
         layers.active = Arc::new(layers.active.with(part, version, sequence));
     }
 
-    /// Merges parts of the growing overlay, as long as there are many of similar size. What is
-    /// larger than `rows_max` is left to the upkeep stage, unless there are too many parts.
+    /// Merges parts of the active overlay while there are enough of similar size. Merges of more
+    /// than `rows_max` rows are left to the upkeep stage, unless there are too many parts.
     pub(crate) fn merge_parts(&self, rows_max: usize) {
         loop {
             let active = Arc::clone(&locked(&self.layers).active);
             let Some(group) = active.to_merge() else { return };
             let rows: usize = group.iter().map(|part| part.len()).sum();
             if rows > rows_max && active.parts().len() <= PARTS_MAX {
-                self.want_upkeep();
+                self.request_upkeep();
                 return;
             }
             let seen = self.view.load().version;
@@ -259,38 +263,39 @@ impl Core {
     }
 
     /// Wakes the upkeep stage.
-    pub(crate) fn want_upkeep(&self) {
+    pub(crate) fn request_upkeep(&self) {
         self.upkeep.ring();
         self.wake(Stage::Upkeep);
     }
 
-    /// The upkeep stage as a thread: what the writer would otherwise have to wait for.
+    /// Runs the upkeep stage as a thread. It does work that would otherwise block the writer.
     pub(crate) fn run_upkeep(&self) {
         while self.upkeep.wait() && self.stopped().is_none() {
             self.upkeep();
         }
     }
 
-    /// Makes log segments ready and merges parts. Without space the writer finds out by itself.
+    /// Preallocates log segments and merges parts. A full disk is ignored here because the writer
+    /// detects it itself.
     pub(crate) fn upkeep(&self) {
         if self.stopped().is_some() {
             return;
         }
         match self.pool.make_ready() {
             Ok(()) | Err(DiskError::NoSpace { .. }) => {}
-            Err(error) => self.stop(format!("a log segment could not be made: {error}")),
+            Err(error) => self.stop(format!("failed to create a log segment: {error}")),
         }
         self.merge_parts(PART_ROWS_MAX);
     }
 
     /// Wakes the checkpoint stage.
-    pub(crate) fn want_checkpoint(&self) {
+    pub(crate) fn request_checkpoint(&self) {
         self.checkpoint.ring();
         self.wake(Stage::Checkpoint);
     }
 
-    /// Freezes the growing overlay when it is large enough or the log long enough, unless one is
-    /// frozen already. Called by the writer between two batches.
+    /// Freezes the active overlay when it is large enough or the log is long enough, unless an
+    /// overlay is already frozen. Called by the writer between batches.
     pub(crate) fn rotate(&self) {
         let mut layers = locked(&self.layers);
         let due = layers.active.bytes >= self.overlay_bytes
@@ -303,11 +308,11 @@ impl Core {
         layers.frozen = Some(full);
         drop(layers);
         if published {
-            self.want_checkpoint();
+            self.request_checkpoint();
         }
     }
 
-    /// Freezes what recovery laid above the runs, if it is much. Called before the first batch.
+    /// Freezes the overlay built by recovery if it is large. Called before the first batch.
     pub(crate) fn freeze_recovered(&self) {
         let mut layers = locked(&self.layers);
         let much = self.overlay_bytes / RECOVERED_SHARE_DIVISOR;
@@ -316,52 +321,56 @@ impl Core {
         }
     }
 
-    /// Whether the overlay may grow by records of reading, when it may not by anything else.
+    /// Returns whether the overlay can accept the audit records of read accesses. The overlay's
+    /// size limit is higher for these records than for other writes.
     pub(crate) fn has_room_for_records(&self) -> bool {
         let most = self.overlay_bytes.saturating_mul(OVERLAY_GROWTH_MAX + 1);
         locked(&self.layers).active.bytes < most
     }
 
-    fn room_in(&self, layers: &Layers) -> OverlayRoom {
+    fn room_in(&self, layers: &Layers) -> OverlayCapacity {
         let most = self.overlay_bytes.saturating_mul(OVERLAY_GROWTH_MAX);
         let is_full = layers.frozen.is_some() && layers.active.bytes >= most;
         if !is_full || self.stopped().is_some() {
-            return OverlayRoom::Present;
+            return OverlayCapacity::Present;
         }
         let waits_for_space = self.retry_at_micros.load(Ordering::Acquire) > 0;
-        if waits_for_space { OverlayRoom::Missing } else { OverlayRoom::Awaited }
+        if waits_for_space { OverlayCapacity::Missing } else { OverlayCapacity::Awaited }
     }
 
-    /// Whether the overlay may still grow.
-    pub(crate) fn room(&self) -> OverlayRoom {
+    /// Returns whether the overlay may still grow.
+    pub(crate) fn overlay_capacity(&self) -> OverlayCapacity {
         self.room_in(&locked(&self.layers))
     }
 
-    /// Waits for a running checkpoint when the overlay may not grow, and gives up with `NoSpace`
-    /// when the checkpoint cannot go on (LIM-1). Without threads nobody would end the wait.
-    pub(crate) fn wait_for_room(&self, threads: bool) -> Result<(), CommitError> {
+    /// Waits for a running checkpoint while the overlay is full. Fails with `NoSpace` if the
+    /// checkpoint cannot proceed (LIM-1). It also fails if the store runs without threads, because
+    /// no checkpoint could run during the wait.
+    pub(crate) fn wait_for_capacity(&self, threads: bool) -> Result<(), CommitError> {
         let mut layers = locked(&self.layers);
         loop {
             match self.room_in(&layers) {
-                OverlayRoom::Present => return Ok(()),
-                OverlayRoom::Awaited if threads => {
-                    node_env::sometimes!(true, "store.writer_waits_for_checkpoint");
+                OverlayCapacity::Present => return Ok(()),
+                OverlayCapacity::Awaited if threads => {
+                    schema_env::sometimes!(true, "store.writer_waits_for_checkpoint");
                     let changed = self.layers_changed.wait(layers);
                     layers = changed.unwrap_or_else(PoisonError::into_inner);
                 }
-                OverlayRoom::Awaited | OverlayRoom::Missing => return Err(CommitError::NoSpace),
+                OverlayCapacity::Awaited | OverlayCapacity::Missing => {
+                    return Err(CommitError::NoSpace);
+                }
             }
         }
     }
 
-    /// The checkpoint stage as a thread.
+    /// Runs the checkpoint stage as a thread.
     pub(crate) fn run_checkpoints(&self) {
         while self.checkpoint.wait() && self.stopped().is_none() {
             self.maintain();
         }
     }
 
-    /// Gives the directory back to whoever opens it next.
+    /// Releases the directory lock.
     pub(crate) fn unlock(&self) {
         drop(locked(&self.lock).take());
     }
@@ -372,7 +381,7 @@ impl Core {
         self.upkeep.close();
     }
 
-    /// Does what is due: a checkpoint, merges. Without space it is put off.
+    /// Performs any pending checkpoint and run merges. They are postponed if the disk is full.
     pub(crate) fn maintain(&self) {
         if self.stopped().is_some() {
             return;
@@ -387,7 +396,7 @@ impl Core {
                 let retry_at = now.saturating_add(CHECKPOINT_RETRY_MICROS);
                 self.retry_at_micros.store(retry_at, Ordering::Release);
                 add(&self.counters.checkpoints_without_space, 1);
-                tracing::warn!("no space for a checkpoint, it is put off");
+                tracing::warn!("not enough disk space for a checkpoint; postponing it");
                 drop(locked(&self.layers));
                 self.layers_changed.notify_all();
             }
@@ -406,8 +415,8 @@ impl Core {
         Ok(())
     }
 
-    /// Writes the frozen overlay to a run, once everything in it is durable and published: the
-    /// runs must never hold what a reader of the newest version may not see.
+    /// Writes the frozen overlay to a run once all of it is durable and published. Runs must never
+    /// contain data that a reader of the latest version may not see.
     fn flush_frozen(&self) -> Result<(), WriteError> {
         let layers = self.layers();
         let Some(frozen) = &layers.frozen else { return Ok(()) };

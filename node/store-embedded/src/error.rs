@@ -1,25 +1,25 @@
-//! Why the store does not open, and what is damaged. Texts name files, offsets and versions,
-//! never keys (PHI-1).
+//! Errors from opening the store, and descriptions of corruption. Messages name files, offsets and
+//! versions, never keys (PHI-1).
 
 use std::path::PathBuf;
 
-use node_env::{DiskError, SpawnError};
+use schema_env::{DiskError, SpawnError};
 
-/// Something in the data directory that is not as it was written.
+/// Corruption found in the data directory.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{file} is damaged at offset {offset}, after version {version}: {what}")]
+#[error("{file} is corrupt at offset {offset}, after version {version}: {what}")]
 pub struct Problem {
     /// Name of the file in the data directory.
     pub file: String,
-    /// Offset in bytes at which the damage was noticed.
+    /// The byte offset at which the corruption was detected.
     pub offset: u64,
-    /// Last version known to be good before it; zero when there is none.
+    /// The last intact version before the corruption; zero if there is none.
     pub version: u64,
-    /// What is wrong.
+    /// A description of the corruption.
     pub what: &'static str,
 }
 
-/// Why the store does not open.
+/// An error from opening the store.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// Another process uses the data directory.
@@ -29,26 +29,26 @@ pub enum OpenError {
         path: PathBuf,
     },
     /// The data directory cannot be written.
-    #[error("data directory {path} is read-only or not permitted", path = path.display())]
+    #[error("data directory {path} is read-only or access is denied", path = path.display())]
     ReadOnly {
-        /// What could not be opened or changed.
+        /// The path that could not be opened or changed.
         path: PathBuf,
     },
-    /// No space for the first files.
+    /// There is not enough disk space to create the initial files.
     #[error("no space left for {path}", path = path.display())]
     NoSpace {
-        /// What could not be created.
+        /// The path that could not be created.
         path: PathBuf,
     },
-    /// Acknowledged data is damaged. The store refuses to open rather than lose it silently.
+    /// Acknowledged data is corrupt. The store fails to open instead of silently losing data.
     #[error(transparent)]
     Damaged(#[from] Problem),
-    /// The directory was written by a version of this software that is not known here.
-    #[error("data directory has format {found}, this software knows {known}")]
+    /// The directory has a format version that this release does not support.
+    #[error("data directory has format {found}, this software supports {known}")]
     UnknownFormat {
-        /// Format found.
+        /// The format version of the directory.
         found: u32,
-        /// Format known.
+        /// The format version that this release writes.
         known: u32,
     },
     /// The disk failed.
@@ -57,13 +57,13 @@ pub enum OpenError {
     /// The first sync of the log failed.
     #[error("store could not be started: {reason}")]
     Stopped {
-        /// First cause.
+        /// The original cause.
         reason: String,
     },
-    /// Checkpoints came faster than the log could be copied.
+    /// Checkpoints occurred faster than the log could be copied.
     #[error("the store changes too fast to be copied; try again")]
     Busy,
-    /// The log that follows a copy cannot go on, or does not give what is asked of it.
+    /// The WAL archive of a backup cannot be continued, or does not contain the requested data.
     #[error("{0}")]
     Sequel(&'static str),
     /// A thread of the store could not be started.

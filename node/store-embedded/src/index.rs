@@ -1,25 +1,27 @@
-//! The index: the runs that together hold what the log made durable, newest first. Writes a new
-//! run at a checkpoint and merges runs of similar size; both become visible by the manifest.
+//! The on-disk index: the sorted runs, newest first, that contain the checkpointed data. A
+//! checkpoint writes a new run, and runs of similar size are merged. Both take effect through a
+//! manifest update.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use actors_store::{KeyRange, ReadError};
 use bytes::Bytes;
-use node_env::{Disk, DiskError};
+use schema_env::{Disk, DiskError};
 
+use crate::entry::Direction;
 use crate::limits::RUNS_MERGED;
 use crate::manifest::Catalog;
-use crate::merge::{Direction, Merge, MergeSource};
-use crate::overlay::similar;
+use crate::overlay::find_merge_group;
 use crate::row::SearchKey;
+use crate::run::merge::{Merge, MergeSource};
 use crate::run::{Run, RunDamage, WriteError, file_name, write_run};
 
-/// The runs of one moment; readers keep theirs while newer ones appear.
+/// An immutable set of runs. Readers keep their set while newer sets are created.
 #[derive(Clone, Default)]
 pub(crate) struct RunSet {
     runs: Vec<Arc<Run>>,
-    /// Leave damaged blocks out instead of failing; for salvage only.
+    /// Whether to skip corrupt blocks instead of failing. For salvage only.
     lenient: bool,
 }
 
@@ -28,7 +30,7 @@ impl RunSet {
         Self { runs, lenient }
     }
 
-    /// Newest entry of a key; the inner `None` is a cleared key.
+    /// Returns the latest entry for a key. An inner `None` means that the key was cleared.
     pub(crate) fn get(&self, wanted: &SearchKey<'_>) -> Result<Option<Option<Bytes>>, ReadError> {
         for run in &self.runs {
             match run.get(wanted) {
@@ -59,19 +61,19 @@ impl RunSet {
         self.runs.len()
     }
 
-    /// Length of all files, in bytes.
+    /// Returns the total size of the run files, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.runs.iter().map(|run| run.bytes).sum()
     }
 
-    /// Positions of runs of similar size that should become one, if there are enough of them.
+    /// Returns the positions of similar-sized runs to merge, if there are enough of them.
     fn to_merge(&self) -> Option<std::ops::Range<usize>> {
         let sizes: Vec<u64> = self.runs.iter().map(|run| run.count).collect();
-        similar(&sizes, RUNS_MERGED)
+        find_merge_group(&sizes, RUNS_MERGED)
     }
 }
 
-/// Writes and replaces runs. One thread at a time.
+/// Writes and replaces runs. Must be used by one thread at a time.
 pub(crate) struct Index {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
@@ -94,8 +96,8 @@ impl Index {
         Self { disk, directory: directory.to_path_buf(), catalog }
     }
 
-    /// Writes entries as the newest run and makes them part of the store, up to this version
-    /// and log record; log segments below `lowest_segment` are no longer needed then.
+    /// Writes entries as the newest run and records in the manifest that the runs cover this
+    /// version and log record. Log segments below `lowest_segment` are then no longer needed.
     pub(crate) fn add(
         &self,
         runs: &RunSet,
@@ -137,8 +139,8 @@ impl Index {
         written
     }
 
-    /// Merges runs of similar size, if there are enough; nothing when there are not. Files that
-    /// are replaced are removed; readers that hold them can go on.
+    /// Merges runs of similar size, or returns `None` if there are too few. Replaced files are
+    /// removed; readers that have them open can continue.
     pub(crate) fn compact(&self, runs: &RunSet) -> Result<Option<RunSet>, WriteError> {
         let Some(positions) = runs.to_merge() else { return Ok(None) };
         let reaches_oldest = positions.end == runs.runs.len();

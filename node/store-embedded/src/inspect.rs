@@ -1,12 +1,12 @@
-//! Inspects a data directory offline, damaged or not: what is wrong with it, and a reader over
-//! everything that is still readable. Changes nothing and takes no lock, so no other process may be
+//! Offline inspection of a possibly corrupt data directory. It reports the problems and provides a
+//! reader over all readable data. It changes nothing and takes no lock, so no other process may be
 //! writing.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use actors_store::{Snapshot, Version};
-use node_env::Disk;
+use schema_env::Disk;
 
 use crate::error::{OpenError, Problem};
 use crate::index::RunSet;
@@ -15,25 +15,25 @@ use crate::recovery::{self, Mode, Scanned};
 use crate::run::{self, Run, RunDamage};
 use crate::view::{View, ViewSnapshot};
 
-/// What was found in a data directory.
+/// The result of inspecting a data directory.
 pub struct Inspection {
-    /// Everything that is not as it was written; empty for a sound directory. A torn tail of
-    /// the log, which was never acknowledged, is none.
+    /// All corruption found; empty for an intact directory. A torn log tail was never acknowledged
+    /// and is not reported.
     pub problems: Vec<Problem>,
-    /// Newest version that can be read.
+    /// The latest readable version.
     pub version: Version,
-    /// Reader over everything that can be read, damaged parts left out; never too old. With
-    /// problems it may lack acknowledged commits.
+    /// A reader over all readable data that skips corrupt parts and never expires. If there are
+    /// problems, acknowledged commits may be missing.
     pub reader: Arc<dyn Snapshot>,
-    /// Length of the log segments and runs, in bytes.
+    /// The total size of the log segments and runs, in bytes.
     pub bytes: u64,
 }
 
-/// Reads and verifies a whole data directory. Costs a read of every file.
+/// Verifies an entire data directory. Reads every file.
 ///
 /// # Errors
-/// [`OpenError`] when there is no manifest to start from, or it is damaged or of an unknown
-/// format; [`OpenError::Disk`] when the directory cannot be read.
+/// Returns [`OpenError`] if the manifest is missing, corrupt or of an unknown format, and
+/// [`OpenError::Disk`] if the directory cannot be read.
 pub fn inspect(disk: &dyn Disk, directory: &Path) -> Result<Inspection, OpenError> {
     let manifest = manifest::read(disk, directory)?.ok_or_else(|| Problem {
         file: manifest::MANIFEST.to_owned(),
@@ -56,7 +56,7 @@ pub fn inspect(disk: &dyn Disk, directory: &Path) -> Result<Inspection, OpenErro
     let log_bytes: u64 = sealed.iter().chain(&unused).map(|segment| segment.length).sum();
     let version = end.version;
     let view = Arc::new(View { version, layers });
-    let reader: Arc<dyn Snapshot> = Arc::new(ViewSnapshot::timeless(view));
+    let reader: Arc<dyn Snapshot> = Arc::new(ViewSnapshot::without_expiry(view));
     Ok(Inspection { problems, version, reader, bytes: bytes + log_bytes })
 }
 

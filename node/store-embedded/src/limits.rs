@@ -1,72 +1,78 @@
-//! Limits and sizes of the embedded store and their relations (LIM-1). The limits of the port
-//! (keys, values, transactions, the window) are in `actors_store::limits`.
+//! Limits and sizes of the embedded store, and the relations between them (LIM-1). The limits of
+//! the store interface (keys, values, transactions, the version window) are in
+//! `actors_store::limits`.
 
-/// Commits that wait for the log, at most; past it callers get `Overloaded`.
+/// The maximum number of commits queued for the log. Beyond it, callers get `Overloaded`.
 pub const QUEUE_COMMITS_MAX: usize = 8_192;
-/// Bytes of commits that wait for the log, at most; past it callers get `Overloaded`.
+/// The maximum size of commits queued for the log, in bytes. Beyond it, callers get `Overloaded`.
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
-/// Commits in one batch (one log record, one sync), at most.
+/// The maximum number of commits in a batch (one log record, one sync).
 pub const BATCH_COMMITS_MAX: usize = 4_096;
-/// Bytes after which a batch is closed; one larger commit still fits.
+/// The size in bytes at which a batch is closed. A single larger commit is still accepted.
 pub const BATCH_BYTES_MAX: usize = 1 << 20;
-/// Batches that wait for one sync, at most; past it the writer waits.
+/// The maximum number of batches awaiting a sync. Beyond it, the writer blocks.
 pub const SYNC_BATCHES_MAX: usize = 4;
-/// Commits of a batch that the writer syncs itself when nothing else is going on, at most: it
-/// saves a change of threads.
+/// The maximum number of commits in a batch that the writer syncs itself when the store is
+/// otherwise idle, which saves a thread switch.
 pub const SYNC_AT_ONCE_COMMITS_MAX: usize = 2;
-/// Bytes of such a batch, at most.
+/// The maximum size of a batch that the writer syncs itself, in bytes.
 pub const SYNC_AT_ONCE_BYTES_MAX: usize = 64 << 10;
-/// Pause after a checkpoint that found no space, before the next try, in microseconds.
+/// The delay before retrying a checkpoint that ran out of disk space, in microseconds.
 pub const CHECKPOINT_RETRY_MICROS: u64 = 1_000_000;
-/// Delay that an overloaded caller is told to wait, in milliseconds.
+/// The retry delay suggested to callers during overload, in milliseconds.
 pub const RETRY_AFTER_MS: u64 = 10;
-/// Keys remembered for conflict detection, at most; past it the window gets shorter.
+/// The maximum number of keys retained for conflict detection. Beyond it, the oldest writes are
+/// dropped early, which shortens the time in which a transaction can commit.
 pub const RESOLVER_KEYS_MAX: usize = 1 << 20;
-/// Bytes held for conflict detection, at most; past it the window gets shorter.
+/// The maximum number of bytes retained for conflict detection. Beyond it, the oldest writes are
+/// dropped early, which shortens the time in which a transaction can commit.
 pub const RESOLVER_BYTES_MAX: usize = 256 << 20;
-/// Rows of the batch being put together that are searched one by one before they are sorted.
+/// The maximum number of unsorted rows that are searched linearly in a batch under construction.
 pub const BATCH_UNSORTED_MAX: usize = 64;
-/// Slots of the filter in front of conflict detection, a power of two.
+/// The number of slots in the pre-filter for conflict detection; a power of two.
 pub const RESOLVER_FILTER_SLOTS: usize = 1 << 18;
 /// Default length of a log segment, in bytes.
 pub const SEGMENT_BYTES_DEFAULT: u64 = 16 << 20;
 /// Default size of the overlay at which it is written to the index, in bytes.
 pub const OVERLAY_BYTES_DEFAULT: usize = 192 << 20;
-/// The growing overlay may be this many times its default while the frozen one is written.
+/// The factor by which the active overlay may exceed its normal size while the frozen overlay is
+/// being written.
 pub const OVERLAY_GROWTH_MAX: usize = 3;
-/// Parts of the overlay of similar size that are merged into one.
+/// The number of similar-sized overlay parts that are merged into one.
 pub const PARTS_MERGED: usize = 8;
-/// Rows of a part that is merged from others, at most: larger merges cost more than they save.
+/// The maximum number of rows in a merged part. Larger merges cost more than they save.
 pub const PART_ROWS_MAX: usize = 1 << 18;
-/// Rows of a merge of parts that the writer does itself while a sync is under way, at most.
+/// The maximum number of rows that the writer merges itself while a sync is in progress.
 pub const PART_ROWS_AT_ONCE_MAX: usize = 4 << 10;
-/// Parts of the growing overlay, at most; past it the writer merges before it goes on.
+/// The maximum number of parts in the active overlay. Beyond it, the writer merges before
+/// continuing.
 pub const PARTS_MAX: usize = 48;
-/// Rows that recovery gathers before it sorts them into a part.
+/// The number of rows that recovery collects before sorting them into a part.
 pub const RECOVERED_ROWS_MAX: usize = 1 << 17;
-/// Share of the overlay, as a divisor, from which on what recovery found is written to the index
-/// at once: it frees the memory, and the next start need not read it from the log again.
+/// Recovered data is checkpointed immediately if it reaches the overlay size divided by this value.
+/// That frees the memory, and the next startup need not replay the data again.
 pub const RECOVERED_SHARE_DIVISOR: usize = 8;
-/// Bytes of small records that recovery gathers before it makes a part, at most.
+/// The maximum number of bytes of small records that recovery collects before creating a part.
 pub const RECOVERED_EXTRA_BYTES_MAX: usize = 16 << 20;
-/// Length from which a chunk of the overlay is kept as it is when parts are merged, in bytes;
-/// rows of smaller ones are copied together.
+/// The minimum size in bytes of an overlay chunk that is kept unchanged when parts are merged. Rows
+/// of smaller chunks are packed into a new chunk.
 pub const CHUNK_KEPT_BYTES: usize = 32 << 10;
-/// Length of the pieces into which the items of a page are copied, in bytes.
+/// The size of the buffers into which the items of a page are copied, in bytes.
 pub const PAGE_CHUNK_BYTES: usize = 16 << 10;
-/// Log segments ready for use that are kept ahead of the writer.
+/// The number of preallocated log segments kept ready for the writer.
 pub const READY_SEGMENTS: usize = 1;
-/// Finished log segments kept for reuse, at most.
+/// The maximum number of finished log segments kept for reuse.
 pub const SPARE_SEGMENTS_MAX: usize = 24;
-/// Log segments since the last checkpoint at which the next one starts, at most.
+/// The number of log segments since the last checkpoint that triggers the next one.
 pub const LOG_SEGMENTS_MAX: u64 = 16;
 /// Target size of a block of a run, in bytes.
 pub const RUN_BLOCK_BYTES: usize = 8 << 10;
-/// Blocks of a run that stay in memory after a key was looked for in them, at most.
+/// The maximum number of blocks per run that are cached after key lookups.
 pub const RUN_BLOCKS_KEPT: usize = 16;
-/// Runs of similar size that are merged into one.
+/// The number of similar-sized runs that are merged into one.
 pub const RUNS_MERGED: usize = 6;
-/// Alignment of log records, in bytes: no write touches a page that holds an acknowledged one.
+/// The alignment of log records, in bytes. It ensures that no write touches a page that contains an
+/// acknowledged record.
 pub const RECORD_ALIGNMENT_BYTES: usize = 4_096;
 
 const _: () = assert!(RESOLVER_FILTER_SLOTS.is_power_of_two());
@@ -75,11 +81,12 @@ const _: () = assert!(BATCH_COMMITS_MAX <= 1 << 16, "the order in a batch is 16 
 const _: () = assert!(BATCH_COMMITS_MAX <= QUEUE_COMMITS_MAX);
 const _: () = assert!(BATCH_BYTES_MAX <= QUEUE_BYTES_MAX);
 const _: () = assert!(actors_store::limits::TRANSACTION_BYTES_MAX <= QUEUE_BYTES_MAX);
-/// Tries to copy the log of a store between two checkpoints.
+/// The maximum number of attempts to copy a store's log. An attempt fails if a checkpoint releases
+/// log segments during the copy.
 pub const COPY_TRIES_MAX: usize = 8;
-/// Bytes of a file that are copied at once.
+/// The chunk size for copying files, in bytes.
 pub const COPY_CHUNK_BYTES: usize = 1 << 20;
-/// Length after which a file of the log that follows a copy is closed, in bytes.
-pub const SEQUEL_PART_BYTES: u64 = 256 << 20;
-/// Bytes of such a log that are laid over a copy between two checkpoints.
+/// The size at which a WAL archive file is closed, in bytes.
+pub const WAL_ARCHIVE_PART_BYTES: u64 = 256 << 20;
+/// The number of WAL archive bytes that are replayed onto a backup between two checkpoints.
 pub const REPLAY_BYTES_MAX: usize = 64 << 20;

@@ -1,16 +1,16 @@
-//! The end of the log to which records are appended, one positioned write each. Syncing is the
-//! caller's, so that the next record is written while the last one is being synced.
+//! The tail of the log, where each record is appended with one positioned write. The caller syncs,
+//! so that the next record can be written while the previous one is being synced.
 
 use std::sync::Arc;
 
 use actors_store::Version;
-use node_env::{DiskError, DiskFile};
+use schema_env::{DiskError, DiskFile};
 
 use crate::codec::to_usize;
 use crate::record::{self, RecordHeader};
 use crate::segment::{SEGMENT_HEADER_BYTES, Sealed, Segment, SegmentPool};
 
-/// Where the next record goes.
+/// The append position of the log.
 pub(crate) struct Log {
     pool: Arc<SegmentPool>,
     store_id: u64,
@@ -20,12 +20,12 @@ pub(crate) struct Log {
     previous_crc: u32,
 }
 
-/// Where room for a record was found.
+/// Where space for a record was reserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RecordRoom {
-    /// In the present segment.
+pub(crate) enum RecordSpace {
+    /// In the current segment.
     Present,
-    /// In a new segment; one more should be made ready.
+    /// In a new segment. Another segment should be preallocated.
     NewSegment,
 }
 
@@ -35,10 +35,12 @@ struct OpenSegment {
 }
 
 impl Log {
-    /// A log that goes on after the record `last_sequence` (with its checksum), in a new segment.
+    /// Creates a log that continues in a new segment after record `last_sequence`, whose checksum
+    /// is `previous_crc`.
     pub(crate) fn new(
         pool: Arc<SegmentPool>,
-        (store_id, epoch): (u64, u64),
+        store_id: u64,
+        epoch: u64,
         last_sequence: u64,
         previous_crc: u32,
     ) -> Self {
@@ -51,14 +53,14 @@ impl Log {
         self.next_sequence - 1
     }
 
-    /// Makes sure that a record of this length fits; nothing is written to the log. After
-    /// `NoSpace` the log is as it was.
-    pub(crate) fn reserve(&mut self, unpadded_bytes: usize) -> Result<RecordRoom, DiskError> {
+    /// Reserves space for a record of this length without writing to the log. After `NoSpace` the
+    /// log is unchanged.
+    pub(crate) fn reserve(&mut self, unpadded_bytes: usize) -> Result<RecordSpace, DiskError> {
         let wanted = record::stored_bytes(unpadded_bytes) as u64;
         if let Some(open) = &self.current
             && open.segment.length - open.position >= wanted
         {
-            return Ok(RecordRoom::Present);
+            return Ok(RecordSpace::Present);
         }
         let last_sequence = self.last_sequence();
         let full = self.current.as_ref().map(|open| {
@@ -67,11 +69,11 @@ impl Log {
         });
         let segment = self.pool.take(wanted, full)?;
         self.current = Some(OpenSegment { segment, position: SEGMENT_HEADER_BYTES as u64 });
-        Ok(RecordRoom::NewSegment)
+        Ok(RecordSpace::NewSegment)
     }
 
-    /// Finishes the record in the buffer and writes it; gives the file that must be synced. Room
-    /// must have been reserved.
+    /// Completes the record in the buffer, writes it, and returns the file to sync. Space must have
+    /// been reserved.
     pub(crate) fn append(
         &mut self,
         buffer: &mut Vec<u8>,
@@ -90,7 +92,7 @@ impl Log {
         };
         let crc = record::finish(buffer, &header);
         let fits = to_usize(open.segment.length - open.position) >= buffer.len();
-        node_env::always!(fits, "STORE-2", "a record fits the room reserved for it");
+        schema_env::always!(fits, "STORE-2", "a record fits the room reserved for it");
         open.segment.file.write_at(open.position, buffer)?;
         open.position += buffer.len() as u64;
         self.previous_crc = crc;

@@ -1,12 +1,12 @@
-//! The manifest: one small file that says which runs and log segments make up the store. It is
-//! replaced as a whole (write, sync, rename, sync the directory), so it is always one or the
-//! other. What is in the files it names is not known here.
+//! The manifest: a small file that lists the runs and log segments of the store. It is replaced
+//! atomically (write, sync, rename, sync the directory). This module does not interpret the listed
+//! files.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use node_env::{Disk, DiskError, OpenMode};
+use schema_env::{Disk, DiskError, OpenMode};
 
 use crate::codec::{Reader, checksum, length32, to_usize};
 use crate::error::{OpenError, Problem};
@@ -15,20 +15,20 @@ use crate::error::{OpenError, Problem};
 pub(crate) const MANIFEST: &str = "MANIFEST";
 const MANIFEST_NEW: &str = "MANIFEST.new";
 const MAGIC: u64 = 0x3146_494E_414D_4445;
-/// Format of all files of a data directory, as written. Since 2 the filters of new runs lie in
-/// blocks; a run says itself which kind it has.
+/// The format version written for all files of a data directory. Since version 2, new runs use
+/// blocked filters; each run records which kind of filter it has.
 pub(crate) const FORMAT: u32 = 2;
-/// Oldest format that is read.
+/// The oldest supported format version.
 const FORMAT_OLDEST: u32 = 1;
-/// Longest manifest that is read, in bytes.
+/// The maximum accepted manifest size, in bytes.
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;
 
-/// What the store consists of.
+/// The list of files and the log position of the store.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Manifest {
-    /// Drawn once; in every log record.
+    /// A random id chosen at creation and included in every log record.
     pub(crate) store_id: u64,
-    /// How often the store was opened.
+    /// The number of times the store has been opened.
     pub(crate) epoch: u64,
     /// Newest version in the runs.
     pub(crate) base_version: u64,
@@ -36,7 +36,7 @@ pub(crate) struct Manifest {
     pub(crate) base_sequence: u64,
     /// Oldest log segment that is still needed.
     pub(crate) lowest_segment: u64,
-    /// Newest log segment that was made ready; lower than the lowest when there is none.
+    /// The newest preallocated log segment; less than `lowest_segment` if there is none.
     pub(crate) highest_segment: u64,
     /// Id of the next run.
     pub(crate) next_run: u64,
@@ -68,14 +68,15 @@ impl Manifest {
     }
 
     pub(crate) fn decode(bytes: &Bytes) -> Result<Self, OpenError> {
-        Self::parse(bytes).unwrap_or_else(|| Err(damaged("the manifest makes no sense").into()))
+        Self::parse(bytes)
+            .unwrap_or_else(|| Err(corrupt_manifest("the manifest is malformed").into()))
     }
 
     fn parse(bytes: &Bytes) -> Option<Result<Self, OpenError>> {
         let end = bytes.len().checked_sub(4)?;
         let crc = Reader::new(bytes.slice(end..)).u32()?;
         if crc != checksum(&[&bytes[..end]]) {
-            return Some(Err(damaged("the checksum does not match").into()));
+            return Some(Err(corrupt_manifest("the checksum does not match").into()));
         }
         let mut reader = Reader::new(bytes.slice(..end));
         if reader.u64()? != MAGIC {
@@ -103,11 +104,11 @@ impl Manifest {
     }
 }
 
-fn damaged(what: &'static str) -> Problem {
+fn corrupt_manifest(what: &'static str) -> Problem {
     Problem { file: MANIFEST.to_owned(), offset: 0, version: 0, what }
 }
 
-/// Reads the manifest of a directory; nothing when the directory is new.
+/// Reads the manifest of a directory. Returns `None` if the directory is new.
 pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Manifest>, OpenError> {
     let file = match disk.open(&directory.join(MANIFEST), OpenMode::Read) {
         Ok(file) => file,
@@ -116,7 +117,7 @@ pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Manifest>
     };
     let length = file.length()?;
     if length > MANIFEST_BYTES_MAX {
-        return Err(damaged("the manifest is too long").into());
+        return Err(corrupt_manifest("the manifest is too long").into());
     }
     let mut buffer = vec![0; to_usize(length)];
     let read = file.read_at(0, &mut buffer)?;
@@ -124,7 +125,7 @@ pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Manifest>
     Manifest::decode(&Bytes::from(buffer)).map(Some)
 }
 
-/// The manifest in memory and on disk, changed together.
+/// The manifest, kept consistent in memory and on disk.
 pub(crate) struct Catalog {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
@@ -132,7 +133,7 @@ pub(crate) struct Catalog {
 }
 
 impl Catalog {
-    /// The catalogue of a directory whose manifest was read (or is still to be written).
+    /// Creates the catalogue from a manifest that has been read or is yet to be written.
     pub(crate) fn new(disk: Arc<dyn Disk>, directory: PathBuf, manifest: Manifest) -> Self {
         Self { disk, directory, manifest: Mutex::new(manifest) }
     }
@@ -141,13 +142,13 @@ impl Catalog {
         self.manifest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The manifest as it stands.
+    /// Returns the current manifest.
     pub(crate) fn get(&self) -> Manifest {
         self.lock().clone()
     }
 
-    /// Changes the manifest, durably. After `NoSpace` nothing has changed; after another error
-    /// either state may be on disk, and the store must stop.
+    /// Updates the manifest durably. After `NoSpace` nothing has changed. After any other error
+    /// either version may be on disk, and the store must stop.
     pub(crate) fn update(&self, change: impl FnOnce(&mut Manifest)) -> Result<(), DiskError> {
         let mut manifest = self.lock();
         let mut changed = manifest.clone();
@@ -166,7 +167,7 @@ impl Catalog {
 
 #[cfg(test)]
 mod tests {
-    use node_env::fake::FakeDisk;
+    use schema_env::fake::FakeDisk;
 
     use super::*;
 
@@ -175,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn comes_back_and_notices_every_flipped_bit() {
+    fn round_trips_and_detects_every_flipped_bit() {
         let disk = Arc::new(FakeDisk::new(1));
         let directory = PathBuf::from("/data");
         disk.create_dir(&directory).unwrap();
@@ -193,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn older_formats_are_read_and_newer_ones_are_named() {
+    fn older_formats_are_read_and_newer_ones_are_reported() {
         for (format, expected) in [
             (FORMAT_OLDEST, Ok(sample())),
             (FORMAT, Ok(sample())),

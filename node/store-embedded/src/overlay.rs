@@ -1,6 +1,7 @@
-//! The overlay: recent versions in memory, above the runs, as a list of sorted parts. A list
-//! never changes; the writer makes a new one for each batch, readers keep theirs. Entries of a
-//! batch that is not yet durable are in it but newer than what any reader may see.
+//! The overlay (memtable): recent versions in memory, layered above the runs as a list of sorted
+//! parts. A list is immutable: the writer creates a new one for each batch, and readers keep
+//! theirs. It includes batches that are not yet durable, but their versions are newer than any
+//! reader can see.
 
 use std::sync::Arc;
 
@@ -9,16 +10,16 @@ use actors_store::Version;
 use crate::limits::{PART_ROWS_MAX, PARTS_MERGED};
 use crate::part::Part;
 
-/// See the module.
+/// An immutable list of sorted in-memory parts.
 #[derive(Clone, Default)]
 pub(crate) struct Overlay {
     /// Newest first.
     parts: Vec<Arc<Part>>,
-    /// Memory that it holds, in bytes.
+    /// The memory usage, in bytes.
     pub(crate) bytes: usize,
-    /// Newest version in it.
+    /// The latest version in the overlay.
     pub(crate) version: Version,
-    /// Number of the newest log record in it; zero when nothing is.
+    /// The number of the latest log record in the overlay; zero if it is empty.
     pub(crate) sequence: u64,
 }
 
@@ -28,7 +29,7 @@ impl Overlay {
         &self.parts
     }
 
-    /// This overlay with one more batch in it, the newest.
+    /// Returns a copy of this overlay with a new batch on top.
     pub(crate) fn with(&self, part: &Arc<Part>, version: Version, sequence: u64) -> Self {
         let mut parts = Vec::with_capacity(self.parts.len() + 1);
         let mut bytes = self.bytes;
@@ -40,17 +41,19 @@ impl Overlay {
         Self { parts, bytes, version, sequence }
     }
 
-    /// Parts of similar size that should become one, newest first: the smallest group that is
-    /// followed by a much larger part, once there are enough of them.
+    /// Returns the parts to merge, newest first: a group of similar-sized parts chosen by
+    /// `find_merge_group`. Returns `None` if there is no such group, or if it has more than
+    /// `PART_ROWS_MAX` rows.
     pub(crate) fn to_merge(&self) -> Option<&[Arc<Part>]> {
         let sizes = self.parts.iter().map(|part| part.len() as u64);
-        let group = similar(&sizes.collect::<Vec<_>>(), PARTS_MERGED)?;
+        let group = find_merge_group(&sizes.collect::<Vec<_>>(), PARTS_MERGED)?;
         let group = &self.parts[group];
         let rows: usize = group.iter().map(|part| part.len()).sum();
         (rows <= PART_ROWS_MAX).then_some(group)
     }
 
-    /// This overlay with a group of parts replaced by one; nothing when they are not in it.
+    /// Returns a copy of this overlay with `group` replaced by `merged`, or `None` if it does not
+    /// contain the group.
     pub(crate) fn replaced(&self, group: &[Arc<Part>], merged: Arc<Part>) -> Option<Self> {
         let same = |first: &[Arc<Part>]| {
             first.iter().zip(group).all(|(mine, other)| Arc::ptr_eq(mine, other))
@@ -65,9 +68,10 @@ impl Overlay {
     }
 }
 
-/// Positions of sources of similar size, if there are at least `count`: so many of the oldest of
-/// a group that is followed by a source of a higher tier. Sizes are given newest first.
-pub(crate) fn similar(sizes: &[u64], count: usize) -> Option<std::ops::Range<usize>> {
+/// Finds at least `count` consecutive sources of similar size, and returns the positions of the
+/// `count` oldest. A group ends before the first source in a higher size tier, where tiers are
+/// powers of `count`. `sizes` are ordered newest first.
+pub(crate) fn find_merge_group(sizes: &[u64], count: usize) -> Option<std::ops::Range<usize>> {
     let factor = u64::try_from(count).unwrap_or(u64::MAX).max(2);
     let tier = |size: &u64| (*size).max(1).ilog(factor);
     let mut begin = 0;
@@ -89,8 +93,9 @@ mod tests {
 
     use super::*;
     use crate::batch::Batch;
-    use crate::merge::{Direction, Merge, MergeSource};
+    use crate::entry::Direction;
     use crate::row::SearchKey;
+    use crate::run::merge::{Merge, MergeSource};
     use crate::view::Layers;
 
     type Found = Vec<(String, Option<String>)>;
@@ -126,7 +131,7 @@ mod tests {
         found
     }
 
-    /// What a reader sees, by every way of reading.
+    /// Returns the entries visible at a version, and checks that all read methods agree.
     fn seen(overlay: &Overlay, version: Version) -> Found {
         let found = entries(overlay, version, Direction::Forward);
         let mut backward = entries(overlay, version, Direction::Backward);
@@ -215,7 +220,7 @@ mod tests {
             (vec![1, 1, 1, 1, 1, 1, 1, 1, 100, 100], Some(0..8)),
             (vec![1, 100, 100, 100, 100, 100, 100, 100], None),
         ] {
-            assert_eq!(similar(&sizes, 8), expected, "{sizes:?}");
+            assert_eq!(find_merge_group(&sizes, 8), expected, "{sizes:?}");
         }
         let mut overlay = Overlay::default();
         for version in 1..=600 {

@@ -1,5 +1,5 @@
-//! Parts: sorted, immutable pieces of the overlay. Each committed batch is one; small ones are
-//! merged into larger ones. Which parts there are is the overlay's business.
+//! Parts: sorted, immutable pieces of the overlay. Each committed batch becomes a part, and small
+//! parts are merged into larger ones. The overlay manages the list of parts.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,35 +8,36 @@ use actors_store::{KeyRange, Version};
 use bytes::Bytes;
 
 use crate::codec::{index, length32};
+use crate::entry::{Direction, Entry};
 use crate::limits::CHUNK_KEPT_BYTES;
-use crate::merge::{Direction, Entry};
 use crate::row::{Prefix, Row, SearchKey, chunk_of, same_key};
-use crate::sort::{sort, touch};
+use crate::sort::{prefetch_row, sort};
 
-/// Rows for each fence.
+/// The number of rows per fence pointer.
 const FENCE_ROWS: usize = 64;
-/// Rows of a part up to which a search costs no more than its filter.
+/// The maximum number of rows for which searching a part is as cheap as checking a filter.
 const UNFILTERED_ROWS_MAX: usize = 16;
-/// Rows whose bytes are fetched together, and how many bytes of each.
-const TOUCHED_ROWS: usize = 8;
-const TOUCHED_BYTES: usize = 320;
+/// The number of rows prefetched together, and the number of bytes prefetched from each.
+const PREFETCH_ROWS: usize = 8;
+const PREFETCH_BYTES: usize = 320;
 /// Bits of the filter for each row.
 const FILTER_BITS: usize = 16;
 
-/// See the module.
+/// A sorted, immutable set of rows.
 pub(crate) struct Part {
-    /// By key, then from the newest version to the oldest.
+    /// Sorted by key, then by version from newest to oldest.
     rows: Box<[Row]>,
     chunks: Vec<Bytes>,
     filter: Box<[u64]>,
-    /// Prefixes of every so many rows, the first included: they stay in the processor's cache.
+    /// The prefix of every `FENCE_ROWS`-th row, starting with the first. These are small enough to
+    /// stay in the CPU cache.
     fences: Box<[Prefix]>,
-    /// Memory that it holds, in bytes.
+    /// The memory usage, in bytes.
     pub(crate) bytes: usize,
 }
 
 impl Part {
-    /// A part of sorted rows.
+    /// Creates a part from sorted rows.
     pub(crate) fn new(rows: Vec<Row>, chunks: Vec<Bytes>) -> Self {
         let rows = rows.into_boxed_slice();
         let filter = filter_of(&rows);
@@ -47,8 +48,8 @@ impl Part {
         Self { rows, chunks, filter, fences, bytes }
     }
 
-    /// Several parts, newest first, as one. Versions that no reader from `published` on can see
-    /// are left out.
+    /// Merges parts, given newest first. Drops versions that no reader at `published` or later can
+    /// see.
     pub(crate) fn merged(parts: &[Arc<Self>], published: Version) -> Self {
         let count = parts.iter().map(|part| part.len()).sum();
         let mut rows: Vec<Row> = Vec::with_capacity(count);
@@ -64,7 +65,7 @@ impl Part {
         }
         chunks[0] = Bytes::from(copied);
         sort(&mut rows, |chunk| chunk_of(&chunks, chunk));
-        forget_unseen(&mut rows, &chunks, published);
+        drop_obsolete_versions(&mut rows, &chunks, published);
         rows.shrink_to_fit();
         Self::new(rows, chunks)
     }
@@ -78,8 +79,8 @@ impl Part {
         row.key(chunk_of(&self.chunks, row.chunk))
     }
 
-    /// Position of the first row that is not before a key. The fences say among which few rows
-    /// it is, or none of them.
+    /// Returns the position of the first row that is not less than a key. The fences narrow the
+    /// search to a few rows.
     fn lower_bound(&self, prefix: Prefix, key: &[u8]) -> usize {
         let low = self.fences.partition_point(|fence| *fence < prefix);
         let same = match self.fences.get(low) == Some(&prefix) {
@@ -91,7 +92,7 @@ impl Part {
         begin + self.partition_point(begin..end, prefix, key)
     }
 
-    /// As [`Part::lower_bound`] for a key that is expected soon behind a position.
+    /// Like [`Part::lower_bound`], for a key that is expected shortly after position `from`.
     fn lower_bound_after(&self, from: usize, prefix: Prefix, key: &[u8]) -> usize {
         let near = (from + FENCE_ROWS).min(self.rows.len());
         let found = from + self.partition_point(from..near, prefix, key);
@@ -107,9 +108,10 @@ impl Part {
         })
     }
 
-    /// Newest entry of a key up to a version; the inner `None` is a cleared key.
+    /// Returns the latest entry for a key up to a version. An inner `None` means that the key was
+    /// cleared.
     pub(crate) fn get(&self, wanted: &SearchKey<'_>, version: Version) -> Option<Option<&[u8]>> {
-        if !may_hold(&self.filter, wanted.short_hash()) {
+        if !filter_may_contain(&self.filter, wanted.short_hash()) {
             return None;
         }
         let first = self.lower_bound(wanted.prefix, wanted.key);
@@ -122,13 +124,14 @@ impl Part {
         Some(row.value(chunk_of(&self.chunks, row.chunk)))
     }
 
-    /// Whether any key of a range is in it, whatever the version.
-    pub(crate) fn holds_any(&self, range: &KeyRange) -> bool {
+    /// Returns whether the part contains any key of a range, in any version.
+    pub(crate) fn contains_any_in(&self, range: &KeyRange) -> bool {
         let first = self.lower_bound(Prefix::of(&range.begin), &range.begin);
         self.rows.get(first).is_some_and(|row| *self.key(row) < *range.end)
     }
 
-    /// The newest entries up to a version of the keys in a range, cleared keys included.
+    /// Returns a cursor over the latest entry, up to a version, of each key in a range, including
+    /// tombstones.
     pub(crate) fn cursor(
         &self,
         range: &KeyRange,
@@ -137,8 +140,8 @@ impl Part {
     ) -> PartCursor<'_> {
         let begin = self.lower_bound(Prefix::of(&range.begin), &range.begin);
         let end = self.lower_bound_after(begin, Prefix::of(&range.end), &range.end);
-        // Short ranges touch nothing.
-        let touched = begin + TOUCHED_ROWS;
+        // Short ranges do not prefetch.
+        let touched = begin + PREFETCH_ROWS;
         let left = begin..end;
         let mut cursor = PartCursor { part: self, version, left, touched, present: None };
         cursor.advance(direction);
@@ -146,7 +149,8 @@ impl Part {
     }
 }
 
-/// Keeps a chunk of its own if it is large; nothing when its rows should be copied together.
+/// Retains a large chunk and returns its new index. Returns `None` for a small chunk, whose rows
+/// should be copied instead.
 fn keep(chunk: &Bytes, chunks: &mut Vec<Bytes>) -> Option<u32> {
     if chunk.len() < CHUNK_KEPT_BYTES {
         return None;
@@ -155,9 +159,9 @@ fn keep(chunk: &Bytes, chunks: &mut Vec<Bytes>) -> Option<u32> {
     Some(length32(chunks.len() - 1))
 }
 
-/// Leaves out what is older than the newest version that everyone sees, and marks the rows that
-/// repeat a key.
-fn forget_unseen(rows: &mut Vec<Row>, chunks: &[Bytes], published: Version) {
+/// Drops versions older than the latest one visible to all readers, and flags rows that repeat the
+/// previous key.
+fn drop_obsolete_versions(rows: &mut Vec<Row>, chunks: &[Bytes], published: Version) {
     let mut before: Option<Row> = None;
     let mut seen_by_all = false;
     rows.retain_mut(|row| {
@@ -171,7 +175,8 @@ fn forget_unseen(rows: &mut Vec<Row>, chunks: &[Bytes], published: Version) {
     });
 }
 
-/// A filter of one word per probe: the search of an absent key costs one access of memory.
+/// Builds a Bloom filter with one word per probe, so looking up an absent key costs one memory
+/// access.
 fn filter_of(rows: &[Row]) -> Box<[u64]> {
     if rows.len() <= UNFILTERED_ROWS_MAX {
         return Box::default();
@@ -192,7 +197,7 @@ fn probe(words: usize, hash: u32) -> (usize, u64) {
     (usize::try_from(word).unwrap_or(0), mask)
 }
 
-fn may_hold(filter: &[u64], hash: u32) -> bool {
+fn filter_may_contain(filter: &[u64], hash: u32) -> bool {
     if filter.is_empty() {
         return true;
     }
@@ -204,15 +209,16 @@ fn may_hold(filter: &[u64], hash: u32) -> bool {
 pub(crate) struct PartCursor<'a> {
     part: &'a Part,
     version: Version,
-    /// Rows not looked at; between keys on the side from which they are taken.
+    /// The rows not yet visited. The end from which the cursor takes rows always lies between two
+    /// keys, never between versions of one key.
     left: Range<usize>,
-    /// Up to which row touching ahead has nothing to do.
+    /// The row at which the next prefetch is due.
     touched: usize,
     present: Option<usize>,
 }
 
 impl<'a> PartCursor<'a> {
-    /// Goes to the next entry.
+    /// Advances to the next entry.
     pub(crate) fn advance(&mut self, direction: Direction) {
         self.present = match direction {
             Direction::Forward => self.forward(),
@@ -222,7 +228,7 @@ impl<'a> PartCursor<'a> {
 
     fn forward(&mut self) -> Option<usize> {
         if self.left.start >= self.touched {
-            self.touch_ahead();
+            self.prefetch_ahead();
         }
         let rows = &self.part.rows[..self.left.end];
         let mut at = self.left.start;
@@ -237,13 +243,13 @@ impl<'a> PartCursor<'a> {
         Some(at)
     }
 
-    /// Fetches the rows behind the next few.
-    fn touch_ahead(&mut self) {
-        let begin = self.left.start + TOUCHED_ROWS;
-        let end = (begin + TOUCHED_ROWS).min(self.left.end);
-        self.touched = self.left.start + TOUCHED_ROWS;
+    /// Prefetches the second group of `PREFETCH_ROWS` rows ahead of the cursor.
+    fn prefetch_ahead(&mut self) {
+        let begin = self.left.start + PREFETCH_ROWS;
+        let end = (begin + PREFETCH_ROWS).min(self.left.end);
+        self.touched = self.left.start + PREFETCH_ROWS;
         for row in self.part.rows.get(begin..end).unwrap_or_default() {
-            touch(row, chunk_of(&self.part.chunks, row.chunk), TOUCHED_BYTES);
+            prefetch_row(row, chunk_of(&self.part.chunks, row.chunk), PREFETCH_BYTES);
         }
     }
 
@@ -263,12 +269,12 @@ impl<'a> PartCursor<'a> {
         None
     }
 
-    /// Prefix of the present key.
+    /// Returns the prefix of the current key.
     pub(crate) fn prefix(&self) -> Option<Prefix> {
         self.present.map(|present| self.part.rows[present].prefix)
     }
 
-    /// The present entry.
+    /// Returns the current entry.
     pub(crate) fn entry(&self) -> Option<Entry<'a>> {
         let part = self.part;
         let row = &part.rows[self.present?];

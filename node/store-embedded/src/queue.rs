@@ -1,20 +1,20 @@
-//! The bounded queue of commits that wait for the log (LIM-1). Callers push from any thread,
-//! one thread takes everything that waits.
+//! The bounded queue of commits awaiting the log (LIM-1). Any thread may push; a single thread
+//! drains the queue.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use actors_store::{CommitError, CommitLane, CommitRequest, Committed, Lanes};
 use futures::channel::oneshot;
-use node_env::squeezed;
+use schema_env::squeezed;
 
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMITS_MAX, QUEUE_COMMITS_MAX, RETRY_AFTER_MS};
 use crate::record::MUTATION_BYTES_MAX;
 
-/// Where the answer to a commit goes.
+/// The channel for the result of a commit.
 pub(crate) type Reply = oneshot::Sender<Result<Committed, CommitError>>;
 
-/// A commit that waits.
+/// A queued commit.
 pub(crate) struct PendingCommit {
     pub(crate) request: CommitRequest,
     pub(crate) bytes: usize,
@@ -22,13 +22,13 @@ pub(crate) struct PendingCommit {
 }
 
 impl PendingCommit {
-    /// Bytes that it takes in a log record, at most.
+    /// Returns the maximum size of this commit in a log record, in bytes.
     pub(crate) fn record_bytes(&self) -> usize {
         self.bytes + self.request.mutations.len() * MUTATION_BYTES_MAX
     }
 }
 
-/// What a commit is told, and where.
+/// The result of a commit and the channel to send it on.
 pub(crate) struct CommitReply {
     pub(crate) reply: Reply,
     pub(crate) lane: Option<CommitLane>,
@@ -39,13 +39,13 @@ pub(crate) struct CommitReply {
 struct QueueState {
     waiting: VecDeque<PendingCommit>,
     bytes: usize,
-    /// Lanes of which a commit was refused here, before it reached the writer.
+    /// Lanes in which a commit was rejected here, before reaching the writer.
     lanes: Lanes,
     closed: bool,
 }
 
 impl QueueState {
-    fn room_for(&self, pending: &PendingCommit, bytes_max: usize) -> Result<(), CommitError> {
+    fn check_capacity(&self, pending: &PendingCommit, bytes_max: usize) -> Result<(), CommitError> {
         if self.closed {
             return Err(CommitError::Stopped { reason: "the store is closed".to_owned() });
         }
@@ -58,7 +58,7 @@ impl QueueState {
     }
 }
 
-/// See the module.
+/// The bounded commit queue.
 pub(crate) struct Queue {
     bytes_max: usize,
     state: Mutex<QueueState>,
@@ -66,7 +66,7 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
-    /// An empty queue with room for so many bytes of commits.
+    /// Creates an empty queue with capacity for `bytes_max` bytes of commits.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, state: Mutex::default(), arrived: Condvar::new() }
     }
@@ -75,7 +75,8 @@ impl Queue {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Queues a commit, or refuses it at once: with the error found by the caller, if any.
+    /// Queues a commit or rejects it immediately. If `checked` is an error, the commit is rejected
+    /// with that error.
     pub(crate) fn push(
         &self,
         pending: PendingCommit,
@@ -84,8 +85,8 @@ impl Queue {
         let mut state = self.state();
         let lane = pending.request.lane;
         state.lanes.admit(lane)?;
-        let taken = checked.and_then(|()| state.room_for(&pending, self.bytes_max));
-        state.lanes.settle(lane, taken)?;
+        let taken = checked.and_then(|()| state.check_capacity(&pending, self.bytes_max));
+        state.lanes.record_result(lane, taken)?;
         let was_empty = state.waiting.is_empty();
         state.bytes += pending.bytes;
         state.waiting.push_back(pending);
@@ -96,24 +97,25 @@ impl Queue {
         Ok(())
     }
 
-    /// Takes the next batch; waits for one. `None` when the queue is closed and empty.
+    /// Blocks until the next batch is available and returns it. Returns `None` if the queue is
+    /// closed and empty.
     pub(crate) fn take(&self) -> Option<Vec<PendingCommit>> {
         let waiting = |state: &mut QueueState| state.waiting.is_empty() && !state.closed;
         let state = self.arrived.wait_while(self.state(), waiting);
         batch(&mut state.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// As [`Queue::take`], without waiting.
+    /// Like [`Queue::take`], but does not block.
     pub(crate) fn take_now(&self) -> Option<Vec<PendingCommit>> {
         batch(&mut self.state())
     }
 
-    /// Whether no commit waits.
+    /// Returns whether no commit is queued.
     pub(crate) fn is_empty(&self) -> bool {
         self.state().waiting.is_empty()
     }
 
-    /// Takes no more commits; what waits can still be taken.
+    /// Stops accepting commits. Queued commits can still be taken.
     pub(crate) fn close(&self) {
         self.state().closed = true;
         self.arrived.notify_all();

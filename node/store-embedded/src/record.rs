@@ -1,5 +1,5 @@
-//! One log record: a batch of mutations under one version, with a checksum over header and
-//! payload and a chain to the record before it. Where records lie in files is in `log`.
+//! The log record format: a batch of mutations under one version, with a checksum over header and
+//! payload, chained to the previous record. The placement of records in files is handled in `log`.
 
 use std::ops::Range;
 
@@ -11,7 +11,7 @@ use crate::limits::RECORD_ALIGNMENT_BYTES;
 
 /// Bytes before the payload.
 pub(crate) const HEADER_BYTES: usize = 64;
-/// Bytes of a mutation beside its keys and values, at most.
+/// The maximum encoding overhead of a mutation, excluding keys and values, in bytes.
 pub(crate) const MUTATION_BYTES_MAX: usize = 9;
 const MAGIC: u32 = 0x4452_434D;
 const CHECKED_FROM: usize = 8;
@@ -21,23 +21,24 @@ const TAG_CLEAR: u8 = 2;
 const TAG_CLEAR_RANGE: u8 = 3;
 const TAG_ADD: u8 = 4;
 
-/// What the header of a record says, the checksum aside.
+/// The fields of a record header, excluding the checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RecordHeader {
-    /// Checksum of the record before this one: a missing or exchanged record breaks the chain.
+    /// The checksum of the previous record. A missing or substituted record breaks the chain.
     pub(crate) previous_crc: u32,
-    /// Which store wrote it.
+    /// The id of the store that wrote the record.
     pub(crate) store_id: u64,
-    /// Which segment it was written for: a reused segment holds stale records.
+    /// The segment that the record was written for. It identifies stale records in a reused
+    /// segment.
     pub(crate) segment: u64,
-    /// Number of the record; dense.
+    /// The record number; consecutive, without gaps.
     pub(crate) sequence: u64,
     /// Version of its commits, or of the last commit for a record without mutations.
     pub(crate) version: u64,
-    /// How often the store had been opened.
+    /// The number of times the store had been opened.
     pub(crate) epoch: u64,
-    /// All records up to this one were durable before this one was written. A damaged record
-    /// that a later one names here was acknowledged; one that none names was not.
+    /// All records up to this number were durable before this record was written. A corrupt record
+    /// counts as acknowledged only if this field of a later record covers it.
     pub(crate) durable_sequence: u64,
 }
 
@@ -60,33 +61,35 @@ pub(crate) fn start(buffer: &mut Vec<u8>) {
 /// Appends one mutation, placeholders filled in with the versionstamp.
 pub(crate) fn push(buffer: &mut Vec<u8>, mutation: &Mutation, stamp: &Versionstamp) {
     match mutation {
-        Mutation::Set { key, value } => two(buffer, TAG_SET, key, value),
-        Mutation::Clear { key } => one(buffer, TAG_CLEAR, key),
-        Mutation::ClearRange { range } => two(buffer, TAG_CLEAR_RANGE, &range.begin, &range.end),
+        Mutation::Set { key, value } => push_two_operands(buffer, TAG_SET, key, value),
+        Mutation::Clear { key } => push_one_operand(buffer, TAG_CLEAR, key),
+        Mutation::ClearRange { range } => {
+            push_two_operands(buffer, TAG_CLEAR_RANGE, &range.begin, &range.end)
+        }
         Mutation::Add { key, delta } => {
-            one(buffer, TAG_ADD, key);
+            push_one_operand(buffer, TAG_ADD, key);
             buffer.extend_from_slice(&delta.to_le_bytes());
         }
         Mutation::SetVersionstampedKey { key, offset, value } => {
-            two(buffer, TAG_SET, key, value);
+            push_two_operands(buffer, TAG_SET, key, value);
             let at = buffer.len() - value.len() - key.len() + offset;
             buffer[at..at + stamp.len()].copy_from_slice(stamp);
         }
         Mutation::SetVersionstampedValue { key, value, offset } => {
-            two(buffer, TAG_SET, key, value);
+            push_two_operands(buffer, TAG_SET, key, value);
             let at = buffer.len() - value.len() + offset;
             buffer[at..at + stamp.len()].copy_from_slice(stamp);
         }
     }
 }
 
-fn one(buffer: &mut Vec<u8>, tag: u8, key: &[u8]) {
+fn push_one_operand(buffer: &mut Vec<u8>, tag: u8, key: &[u8]) {
     buffer.push(tag);
     buffer.extend_from_slice(&length32(key.len()).to_le_bytes());
     buffer.extend_from_slice(key);
 }
 
-fn two(buffer: &mut Vec<u8>, tag: u8, first: &[u8], second: &[u8]) {
+fn push_two_operands(buffer: &mut Vec<u8>, tag: u8, first: &[u8], second: &[u8]) {
     buffer.push(tag);
     buffer.extend_from_slice(&length32(first.len()).to_le_bytes());
     buffer.extend_from_slice(&length32(second.len()).to_le_bytes());
@@ -94,12 +97,12 @@ fn two(buffer: &mut Vec<u8>, tag: u8, first: &[u8], second: &[u8]) {
     buffer.extend_from_slice(second);
 }
 
-/// Length in the file of a record whose header and payload have this length.
+/// Returns the size on disk of a record whose header and payload total `unpadded` bytes.
 pub(crate) fn stored_bytes(unpadded: usize) -> usize {
     unpadded.next_multiple_of(RECORD_ALIGNMENT_BYTES)
 }
 
-/// Fills in the header, pads, and gives the checksum.
+/// Fills in the header, adds padding, and returns the checksum.
 pub(crate) fn finish(buffer: &mut Vec<u8>, header: &RecordHeader) -> u32 {
     let payload_bytes = length32(buffer.len() - HEADER_BYTES);
     buffer[..4].copy_from_slice(&MAGIC.to_le_bytes());
@@ -123,15 +126,16 @@ pub(crate) fn finish(buffer: &mut Vec<u8>, header: &RecordHeader) -> u32 {
     crc
 }
 
-/// Length of header and payload of the record that seems to begin here, before it is checked.
+/// Returns the unverified length of header and payload, or `None` if `header` does not start a
+/// record.
 pub(crate) fn claimed_bytes(header: &[u8]) -> Option<usize> {
     let mut fields = Fields::new(header, 0);
     let (magic, _crc, payload_bytes) = (fields.u32()?, fields.u32()?, fields.u32()?);
     (magic == MAGIC).then(|| HEADER_BYTES + index(payload_bytes))
 }
 
-/// The record of this store and segment at a position, or nothing when there is no whole,
-/// undamaged one (a reused segment holds stale ones of other segments).
+/// Parses the record at a position. Returns `None` unless it is complete, intact, and belongs to
+/// this store and segment (a reused segment contains stale records).
 pub(crate) fn parse(segment: &Bytes, at: usize, owner: (u64, u64)) -> Option<Record> {
     if segment.len() < at.checked_add(HEADER_BYTES)? {
         return None;
@@ -165,7 +169,7 @@ pub(crate) fn parse(segment: &Bytes, at: usize, owner: (u64, u64)) -> Option<Rec
 }
 
 impl Record {
-    /// The changes, or nothing when the payload makes no sense although its checksum holds.
+    /// Returns the changes, or `None` if the payload is malformed despite a valid checksum.
     pub(crate) fn changes(&self) -> Option<Vec<Change>> {
         let mut changes = Vec::new();
         let mut at = 0;
@@ -178,20 +182,20 @@ impl Record {
     }
 }
 
-/// One logged mutation; keys are given by where they lie.
+/// A logged mutation. Keys are given as byte ranges of the payload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Change {
-    /// The length of the value stands before the key, the value behind it.
+    /// Sets a key. The value's length precedes the key, and the value follows it.
     Set { key: Range<usize> },
-    /// See the mutation.
+    /// Clears a key.
     Clear { key: Range<usize> },
-    /// See the mutation.
+    /// Clears a range of keys.
     ClearRange { begin: Range<usize>, end: Range<usize> },
-    /// See the mutation.
+    /// Adds `delta` to the integer value of a key.
     Add { key: Range<usize>, delta: i64 },
 }
 
-/// The change at a position of a payload, and where the next one is.
+/// Parses the change at a payload offset, and returns it with the offset of the next change.
 pub(crate) fn change(payload: &[u8], at: usize) -> Option<(Change, usize)> {
     let mut fields = Fields::new(payload, at);
     let tag = fields.u8()?;
@@ -239,7 +243,7 @@ mod tests {
 
     const STAMP: Versionstamp = *b"0123456789";
 
-    /// Changes as tag, two texts and a number.
+    /// Returns each change as a tag, two strings and a number.
     fn found(record: &Record) -> Option<Vec<(&'static str, String, String, i64)>> {
         let text = |range: &Range<usize>| {
             String::from_utf8(record.payload[range.clone()].to_vec()).unwrap()
@@ -304,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_comes_back() {
+    fn a_record_round_trips() {
         let (buffer, crc) = record();
         assert_eq!(buffer.len(), RECORD_ALIGNMENT_BYTES);
         let parsed = parse(&Bytes::from(buffer), 0, (2, 3)).unwrap();
@@ -314,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_is_noticed_or_lies_in_the_padding() {
+    fn every_flipped_bit_outside_the_padding_is_detected() {
         let (buffer, _) = record();
         let used =
             HEADER_BYTES + buffer[HEADER_BYTES..].iter().rposition(|&byte| byte != 0).unwrap() + 1;
@@ -331,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn cut_records_are_noticed() {
+    fn truncated_records_are_detected() {
         let (buffer, _) = record();
         for length in [0, 1, HEADER_BYTES - 1, HEADER_BYTES, HEADER_BYTES + 10] {
             assert!(

@@ -1,14 +1,14 @@
-//! Recovery: reads the log segments that the manifest names and follows the chain of records to
-//! its end. A break is a torn tail only if no later record says that what is missing was
-//! durable; otherwise acknowledged data is damaged and the store refuses to open (ACK-1).
+//! Crash recovery: reads the log segments listed in the manifest and follows the chain of records
+//! to its end. A break is a torn tail only if no later record shows that the missing records were
+//! durable. Otherwise acknowledged data is corrupt and the store fails to open (ACK-1).
 
 use std::path::Path;
 use std::sync::Arc;
 
 use actors_store::{ReadError, Version};
 use bytes::Bytes;
-use node_env::squeezed;
-use node_env::{Disk, DiskError, OpenMode};
+use schema_env::squeezed;
+use schema_env::{Disk, DiskError, OpenMode};
 
 use crate::batch::Batch;
 use crate::codec::to_usize;
@@ -21,12 +21,12 @@ use crate::record::{self, Record};
 use crate::segment::{self, SEGMENT_HEADER_BYTES, Sealed, Segment};
 use crate::view::Layers;
 
-/// What to do about damage of acknowledged data.
+/// How to handle corruption of acknowledged data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// Refuse.
+    /// Fail with an error.
     Strict,
-    /// Note it and go on behind it.
+    /// Record the problem and continue after it.
     Salvage,
 }
 
@@ -38,24 +38,24 @@ pub(crate) struct LogEnd {
     pub(crate) crc: u32,
 }
 
-/// What recovery found.
+/// The result of recovery.
 #[derive(Default)]
 pub(crate) struct Scanned {
     pub(crate) end: LogEnd,
-    /// Segment and offset behind the last record of the chain.
+    /// The segment and offset after the last record of the chain.
     end_at: (u64, u64),
-    /// Newest record that any record found says was durable.
+    /// The highest durable sequence reported by any record found.
     durable_sequence: u64,
     pub(crate) records: u64,
     pub(crate) sealed: Vec<Sealed>,
     /// Newest segments, without any record.
     pub(crate) unused: Vec<Sealed>,
     pub(crate) problems: Vec<Problem>,
-    /// The runs, and above them what the log holds beyond them.
+    /// The runs, with the newer log contents layered above them.
     pub(crate) layers: Layers,
 }
 
-/// Reads the log and lays above the runs what they do not hold yet.
+/// Reads the log and layers the changes that the runs do not yet contain above them.
 pub(crate) fn scan(
     disk: &dyn Disk,
     directory: &Path,
@@ -76,7 +76,8 @@ pub(crate) fn scan(
     for number in manifest.lowest_segment..=manifest.highest_segment {
         match load(disk, directory, manifest, number) {
             Ok(Ok(bytes)) => chain.follow(number, &bytes)?,
-            // The next start may do better: nothing says that acknowledged data is gone.
+            // An I/O error does not prove that acknowledged data is lost; the next startup may
+            // succeed.
             Err(error) if mode == Mode::Strict => return Err(error.into()),
             unusable => {
                 let what = match unusable {
@@ -85,15 +86,16 @@ pub(crate) fn scan(
                 };
                 let file = segment::file_name(number);
                 let problem = Problem { file, offset: 0, version: chain.end.version, what };
-                chain.note(problem)?;
+                chain.report_problem(problem)?;
             }
         }
     }
     chain.finish()
 }
 
-/// Makes durable what no record says was: it may be in the system's cache only, and from now on it
-/// counts. That is the end of the log, a segment or two.
+/// Makes the last records of the log durable: those whose durability no later record confirms. They
+/// may exist only in the OS page cache, and the store is about to rely on them. This affects the
+/// last one or two segments of the log.
 pub(crate) fn make_durable(
     disk: &dyn Disk,
     directory: &Path,
@@ -103,7 +105,7 @@ pub(crate) fn make_durable(
     for sealed in scanned.sealed.iter().filter(in_doubt) {
         let (last, end) = scanned.end_at;
         let end = if sealed.number == last { end } else { sealed.length };
-        segment::write_anew(disk, directory, sealed, end)?;
+        segment::rewrite_segment(disk, directory, sealed, end)?;
     }
     disk.sync_dir(directory)
 }
@@ -142,9 +144,9 @@ fn load(
         Err(error) => return Err(error),
     };
     Ok(match segment::parse_header(&bytes, manifest.store_id, number) {
-        None => Err("the header of the log segment is damaged"),
+        None => Err("the log segment header is corrupt"),
         Some(length) if (bytes.len() as u64) < length => {
-            Err("the log segment is shorter than it was made")
+            Err("the log segment is shorter than its header specifies")
         }
         Some(_) => Ok(bytes),
     })
@@ -157,16 +159,16 @@ struct RecordChain<'a> {
     batch: Batch,
     mode: Mode,
     end: LogEnd,
-    /// Segment and offset behind the last record of the chain.
+    /// The segment and offset after the last record of the chain.
     end_at: (u64, u64),
-    /// Newest record that any record found says was durable.
+    /// The highest durable sequence reported by any record found.
     durable_sequence: u64,
     scanned: Scanned,
 }
 
 impl RecordChain<'_> {
-    /// Follows the chain through one segment. Behind the break, if there is one, the rest is
-    /// searched for records that tell what was durable.
+    /// Follows the chain through one segment. After a break, the rest of the segment is searched
+    /// for records that show what was durable.
     fn follow(&mut self, number: u64, segment: &Bytes) -> Result<(), OpenError> {
         let owner = (self.manifest.store_id, number);
         let length = segment.len() as u64;
@@ -196,8 +198,8 @@ impl RecordChain<'_> {
         Ok(())
     }
 
-    /// Whether the record is the next one of the chain, or the chain may start again with it
-    /// because all before it is in the runs.
+    /// Returns whether the record is next in the chain, or may restart the chain because all
+    /// earlier records are already in the runs.
     fn continues(&self, record: &Record) -> bool {
         let header = &record.header;
         let next = header.sequence == self.end.sequence + 1
@@ -208,13 +210,14 @@ impl RecordChain<'_> {
         next || in_runs
     }
 
-    /// In salvage, whether to go on with this record although records before it are missing.
+    /// Returns whether salvage mode should continue with this record although earlier records are
+    /// missing.
     fn skips(&mut self, record: &Record) -> Result<bool, OpenError> {
         if self.mode == Mode::Strict || record.header.sequence <= self.end.sequence {
             return Ok(false);
         }
         let problem = self.break_problem();
-        self.note(problem)?;
+        self.report_problem(problem)?;
         Ok(true)
     }
 
@@ -233,20 +236,22 @@ impl RecordChain<'_> {
             what,
         };
         let Some(changes) = record.changes() else {
-            return self.note(problem("a record makes no sense"));
+            return self.report_problem(problem("a record is malformed"));
         };
-        let place = self.batch.take(&record.payload);
+        let place = self.batch.import_payload(&record.payload);
         for change in &changes {
             match self.batch.apply(version, place, change, &self.layers) {
                 Ok(()) => {}
                 Err(ReadError::Corrupt { .. }) => {
-                    self.note(problem("a record changes a key whose stored value is damaged"))?;
+                    self.report_problem(problem(
+                        "a record changes a key whose stored value is corrupt",
+                    ))?;
                 }
                 Err(error) if self.mode == Mode::Strict => {
                     return Err(OpenError::Stopped { reason: error.to_string() });
                 }
                 Err(ReadError::TooOld | ReadError::Stopped { .. } | ReadError::Failed { .. }) => {
-                    self.note(problem("a record changes a key that cannot be read"))?;
+                    self.report_problem(problem("a record changes a key that cannot be read"))?;
                 }
             }
         }
@@ -258,7 +263,8 @@ impl RecordChain<'_> {
         Ok(())
     }
 
-    /// Makes a part of the rows gathered so far. What they replaced nobody can see any more.
+    /// Turns the rows collected so far into a part. Overwritten versions are dropped because no
+    /// reader can see them.
     fn seal(&mut self) {
         let (part, _) = std::mem::take(&mut self.batch).finish(0);
         let (version, sequence) = (self.end.version, self.end.sequence);
@@ -276,11 +282,11 @@ impl RecordChain<'_> {
             file: segment::file_name(self.end_at.0),
             offset: self.end_at.1,
             version: self.end.version.max(self.manifest.base_version),
-            what: "an acknowledged record is damaged or missing",
+            what: "an acknowledged record is corrupt or missing",
         }
     }
 
-    fn note(&mut self, problem: Problem) -> Result<(), OpenError> {
+    fn report_problem(&mut self, problem: Problem) -> Result<(), OpenError> {
         match self.mode {
             Mode::Strict => Err(problem.into()),
             Mode::Salvage => {
@@ -301,7 +307,7 @@ impl RecordChain<'_> {
         let lost = self.durable_sequence > self.end.sequence;
         if lost {
             let problem = self.break_problem();
-            self.note(problem)?;
+            self.report_problem(problem)?;
         }
         self.scanned.end = self.end;
         self.scanned.end_at = self.end_at;

@@ -1,6 +1,6 @@
-//! The resolver: decides whether what a transaction read was written since. Exact within its
-//! window, which ends by time or by what is remembered. Knows nothing of values; the keys are
-//! those of the parts that the batches became.
+//! Conflict detection: decides whether anything that a transaction read has been written since. It
+//! is exact within its window of recent writes, which is limited by time and memory. It ignores
+//! values, and looks up the written keys in the overlay `Part` of each batch.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::limits::{RESOLVER_BYTES_MAX, RESOLVER_FILTER_SLOTS, RESOLVER_KEYS_MAX
 use crate::part::Part;
 use crate::row::SearchKey;
 
-/// What one batch wrote.
+/// The writes of one batch.
 struct BatchWrites {
     version: Version,
     written_at_micros: u64,
@@ -23,10 +23,10 @@ struct BatchWrites {
     marked: MarkedWrites,
 }
 
-/// What counts as written beside the keys of the rows.
+/// Keys and ranges that count as written in addition to the keys of the rows.
 #[derive(Default)]
 struct MarkedWrites {
-    /// Sorted, once the batch is at its end.
+    /// Sorted when the batch is finished.
     keys: Vec<Bytes>,
     ranges: Vec<KeyRange>,
 }
@@ -37,7 +37,7 @@ impl BatchWrites {
     }
 }
 
-/// Writes of the window, and those of the batch that is being put together.
+/// The writes within the window, and those of the batch under construction.
 pub(crate) struct Resolver {
     past: VecDeque<BatchWrites>,
     keys_remembered: usize,
@@ -45,14 +45,14 @@ pub(crate) struct Resolver {
     ranges_remembered: usize,
     /// Read versions below this cannot be checked any more.
     oldest_version: Version,
-    /// Per slot the newest version of any key that hashes to it: the common question, about one
-    /// key that was not written lately, is answered without a search.
+    /// For each slot, the latest version of any key that hashes to it. This handles the common
+    /// case, a single key that was not written recently, without a search.
     filter: Vec<Version>,
     marked: MarkedWrites,
 }
 
 impl Resolver {
-    /// A resolver that knows nothing of writes up to this version.
+    /// Creates a resolver with no history up to this version.
     pub(crate) fn new(version: Version) -> Self {
         Self {
             past: VecDeque::new(),
@@ -60,14 +60,14 @@ impl Resolver {
             bytes_remembered: 0,
             ranges_remembered: 0,
             oldest_version: version,
-            // Who read before `version` is refused in any case. Zeros take no memory until they are
-            // written over.
+            // Reads older than `version` are rejected anyway. Zeroed pages use no memory until they
+            // are written.
             filter: vec![0; RESOLVER_FILTER_SLOTS],
             marked: MarkedWrites::default(),
         }
     }
 
-    /// Whether everything the request read is unchanged up to now, this batch included.
+    /// Checks that nothing the request read has changed since, including in this batch.
     pub(crate) fn check(
         &self,
         request: &CommitRequest,
@@ -87,7 +87,7 @@ impl Resolver {
         Ok(())
     }
 
-    /// Remembers what an accepted request writes, whose rows are in the batch already.
+    /// Records the writes of an accepted request, whose rows are already in the batch.
     pub(crate) fn accept(&mut self, version: Version, request: CommitRequest, batch: &mut Batch) {
         for hash in batch.written_hashes() {
             self.filter[slot(hash)] = version;
@@ -124,7 +124,7 @@ impl Resolver {
         self.marked = MarkedWrites::default();
     }
 
-    /// Forgets batches that left the window.
+    /// Drops batches that have left the window.
     pub(crate) fn forget_old(&mut self, now_micros: u64) {
         while let Some(oldest) = self.past.front() {
             let end = oldest.written_at_micros.saturating_add(TRANSACTION_WINDOW_MICROS_MAX);
@@ -155,15 +155,16 @@ impl Resolver {
             return false;
         }
         let mut marked_keys = marked.keys.iter();
-        let is_in_batch =
-            !untouched && (batch.holds_any(read) || marked_keys.any(|key| read.contains(key)));
+        let is_in_batch = !untouched
+            && (batch.writes_in_range(read) || marked_keys.any(|key| read.contains(key)));
         if is_in_batch {
             return true;
         }
         let newer = self.past.iter().rev().take_while(|past| past.version > version);
         newer.into_iter().any(|past| {
             past.marked.ranges.iter().any(|range| range.intersects(read))
-                || (!untouched && (past.part.holds_any(read) || holds_key(&past.marked.keys, read)))
+                || (!untouched
+                    && (past.part.contains_any_in(read) || holds_key(&past.marked.keys, read)))
         })
     }
 }

@@ -1,16 +1,16 @@
-//! Rows: where a version of a key lies in memory, small and movable. The bytes themselves lie in
-//! chunks, most of which are log records as they were written; a row only points into them.
+//! Rows: small, movable references to a version of a key in memory. The bytes are stored in chunks,
+//! most of which are log records as written; a row only points into a chunk.
 
 use actors_store::Version;
 use bytes::Bytes;
 
 use crate::codec::{hash64, index, length32};
 
-/// Length of what stands before a key with a value, in bytes: the length of the value.
+/// The size of the value-length field that precedes a key with a value, in bytes.
 pub(crate) const LENGTH_BYTES: usize = 4;
 
-/// First bytes of a key as numbers, so that most comparisons touch no other memory. A shorter
-/// key is filled up with zeros, so equal prefixes say nothing.
+/// The first bytes of a key as integers, so that most comparisons need no other memory access.
+/// Shorter keys are padded with zeros, so equal prefixes do not imply equal keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) struct Prefix(u64, u64);
 
@@ -26,7 +26,7 @@ impl Prefix {
     }
 }
 
-/// A key as it is looked for.
+/// A lookup key with its precomputed prefix and hash.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SearchKey<'a> {
     pub(crate) key: &'a [u8],
@@ -39,13 +39,13 @@ impl<'a> SearchKey<'a> {
         Self { key, prefix: Prefix::of(key), hash: hash64(key) }
     }
 
-    /// The part of the hash that rows keep.
+    /// Returns the part of the hash that rows store.
     pub(crate) fn short_hash(&self) -> u32 {
         short(self.hash)
     }
 }
 
-/// The part of a hash that rows keep.
+/// Returns the part of a hash that rows store.
 fn short(hash: u64) -> u32 {
     u32::try_from(hash >> 32).unwrap_or(0)
 }
@@ -55,23 +55,25 @@ fn short(hash: u64) -> u32 {
 pub(crate) struct Row {
     pub(crate) prefix: Prefix,
     pub(crate) version: Version,
-    /// Chunk, and offset of the key in it. The length of the value (unless cleared) stands
-    /// before the key, the value behind it.
+    /// The chunk, and the offset of the key in it. Unless the key is cleared, the value's length
+    /// precedes the key and the value follows it.
     pub(crate) chunk: u32,
     pub(crate) at: u32,
     /// Part of the hash of the key.
     pub(crate) hash: u32,
     pub(crate) key_bytes: u16,
     pub(crate) cleared: bool,
-    /// The row before has the same key and a newer version.
+    /// Whether the previous row has the same key and a newer version.
     pub(crate) again: bool,
 }
 
-const _: () = assert!(size_of::<Row>() == 40, "rows are what the overlay costs beside its data");
-const _: () = assert!(actors_store::limits::KEY_BYTES_MAX <= 65_535, "lengths of keys fit");
+const _: () = assert!(size_of::<Row>() == 40, "the row size is the overlay's overhead per entry");
+const _: () =
+    assert!(actors_store::limits::KEY_BYTES_MAX <= 65_535, "key lengths must fit in 16 bits");
 
 impl Row {
-    /// A row for a key that lies in a chunk; nothing when it does not fit the limits.
+    /// Creates a row for a key stored in a chunk. Returns `None` if the offset or key length is too
+    /// large.
     pub(crate) fn new(
         version: Version,
         chunk: u32,
@@ -97,7 +99,7 @@ impl Row {
         &bytes[at..at + usize::from(self.key_bytes)]
     }
 
-    /// The value, in the bytes of the row's chunk; nothing when cleared.
+    /// Returns the value from the bytes of the row's chunk, or `None` if the key is cleared.
     pub(crate) fn value<'a>(&self, bytes: &'a [u8]) -> Option<&'a [u8]> {
         if self.cleared {
             return None;
@@ -109,7 +111,7 @@ impl Row {
         Some(&bytes[begin..begin + length])
     }
 
-    /// Copies key and value to the end of another chunk and points there.
+    /// Copies the key and value to the end of another chunk, and returns a row that points there.
     pub(crate) fn moved(self, from: &[u8], to: &mut Vec<u8>, chunk: u32) -> Self {
         let value = self.value(from);
         append(to, self.key(from), value);
@@ -118,7 +120,7 @@ impl Row {
     }
 }
 
-/// Appends a key and its value (nothing when cleared), as a row finds them.
+/// Appends a key and its value (`None` if cleared) in the layout that rows expect.
 pub(crate) fn append(to: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) {
     if let Some(value) = value {
         to.extend_from_slice(&length32(value.len()).to_le_bytes());

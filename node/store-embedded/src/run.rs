@@ -1,9 +1,10 @@
-//! Runs: immutable sorted files of keys and values, the durable form of the index. Each block
-//! has a checksum that covers where it belongs and is verified on every read, so damage is
-//! noticed and never served. Which runs exist is the manifest's business.
+//! Runs (SSTables): immutable sorted files of keys and values that form the durable index. Each
+//! block has a checksum that also covers its location and is verified on every read, so corrupt
+//! data is detected and never served. The manifest lists the runs.
 
 mod cursor;
 mod filter;
+pub(crate) mod merge;
 mod reader;
 mod writer;
 
@@ -23,15 +24,15 @@ pub(crate) fn is_run(name: &str) -> bool {
 
 /// First bytes of the trailer.
 const MAGIC: u64 = 0x324E_5552_4C55_4445;
-/// The same of the first format, which differs in its filter only.
+/// The magic number of format version 1, which differs only in its filter.
 const MAGIC_FIRST: u64 = 0x314E_5552_4C55_4445;
-/// Fixed end of the file.
+/// The size of the fixed trailer at the end of the file.
 const TRAILER_BYTES: usize = 64;
-/// Value length that stands for a cleared key.
+/// The value length that marks a cleared key.
 const CLEARED: u32 = u32::MAX;
 
-/// Checksum of a part of a run; includes the run and the offset, so that a block that was
-/// written to or read from the wrong place does not pass.
+/// Returns the checksum of a section of a run file, such as a block. It includes the run id and the
+/// offset, so misdirected writes and reads are detected.
 fn part_checksum(id: u64, offset: u64, payload: &[u8]) -> u32 {
     crate::codec::checksum(&[&id.to_le_bytes(), &offset.to_le_bytes(), payload])
 }
@@ -43,14 +44,15 @@ mod tests {
 
     use actors_store::{KeyRange, Version};
     use bytes::Bytes;
-    use node_env::fake::FakeDisk;
-    use node_env::{Disk, OpenMode};
+    use schema_env::fake::FakeDisk;
+    use schema_env::{Disk, OpenMode};
 
     use super::*;
     use crate::codec::length32;
-    use crate::merge::{Direction, Merge, MergeSource};
+    use crate::entry::Direction;
     use crate::part::Part;
     use crate::row::{Row, SearchKey, append};
+    use crate::run::merge::{Merge, MergeSource};
 
     const COUNT: u32 = 2_000;
 
@@ -87,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_gives_back_what_was_written_with_or_without_cleared_keys() {
+    fn a_run_round_trips_with_or_without_cleared_keys() {
         for keep_cleared in [true, false] {
             let run = written(&FakeDisk::new(1), keep_cleared);
             let kept = (0..COUNT).filter(|number| keep_cleared || value(*number).is_some());
@@ -112,7 +114,7 @@ mod tests {
         }
     }
 
-    /// A run as the first format has it: one block and a filter without blocks.
+    /// Builds a run in format version 1, with one block and an unblocked filter.
     fn of_first_format(disk: &FakeDisk) -> Run {
         let directory = Path::new("/data");
         disk.create_dir(directory).unwrap();
@@ -138,7 +140,7 @@ mod tests {
         let mut trailer = numbers.map(u64::to_le_bytes).concat();
         trailer.extend_from_slice(&[0; 4]);
         part(&trailer);
-        let stored: Arc<dyn node_env::DiskFile> =
+        let stored: Arc<dyn schema_env::DiskFile> =
             disk.open(&directory.join(file_name(id)), OpenMode::CreateOrOpen).unwrap();
         stored.write_at(0, &file).unwrap();
         Run::open(disk, directory, id).unwrap()

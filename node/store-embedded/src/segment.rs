@@ -1,13 +1,12 @@
-//! Log segments: preallocated, zero-filled files made ready before they are needed and reused
-//! after the checkpoint. The manifest names the segments that count; what is in a segment is
-//! the log's business.
+//! Log segments: zero-filled files that are preallocated before they are needed and reused after a
+//! checkpoint. The manifest lists the live segments; their contents are handled in `log`.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use node_env::{Disk, DiskError, DiskFile, OpenMode};
+use schema_env::{Disk, DiskError, DiskFile, OpenMode};
 
 use crate::codec::{Reader, checksum, to_usize};
 use crate::limits::{COPY_CHUNK_BYTES, READY_SEGMENTS, RECORD_ALIGNMENT_BYTES, SPARE_SEGMENTS_MAX};
@@ -29,28 +28,28 @@ fn spare_name(segment: u64) -> String {
     format!("{SPARE_PREFIX}{segment:016x}")
 }
 
-/// Number of a segment from the name of its file.
+/// Parses a segment number from its file name.
 pub(crate) fn parse_name(name: &str) -> Option<u64> {
     u64::from_str_radix(name.strip_prefix(PREFIX)?, 16).ok()
 }
 
-/// Whether the file is a segment kept for reuse (or one that was being made).
+/// Returns whether the file is a segment kept for reuse, or a partly created one.
 pub(crate) fn is_spare(name: &str) -> bool {
     name.starts_with(SPARE_PREFIX)
 }
 
-/// Writes a segment into a new file, up to the end of its records. After a failed sync the system
-/// takes what it shows of a file for clean and has nothing to sync, whoever opens it next (Rebello
-/// et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020). Writing in place
-/// could tear what is durable.
-pub(crate) fn write_anew(
+/// Rewrites a segment into a new file, up to the end of its records. Syncing the old file is not
+/// enough: after a failed sync the OS marks the cached pages as clean, so a later sync writes
+/// nothing, even from another process (Rebello et al., "Can Applications Recover from fsync
+/// Failures?", USENIX ATC 2020). Rewriting in place could tear durable data.
+pub(crate) fn rewrite_segment(
     disk: &dyn Disk,
     directory: &Path,
     segment: &Sealed,
     end: u64,
 ) -> Result<(), DiskError> {
     let path = directory.join(file_name(segment.number));
-    // A spare that a crash leaves is removed at the next opening.
+    // A spare file left by a crash is removed at the next startup.
     let temporary = directory.join(spare_name(segment.number));
     let (from, to) =
         (disk.open(&path, OpenMode::Read)?, disk.open(&temporary, OpenMode::CreateNew)?);
@@ -59,7 +58,7 @@ pub(crate) fn write_anew(
     disk.rename(&temporary, &path)
 }
 
-/// Copies a file up to `end`, or to its own, and syncs the copy.
+/// Copies a file up to offset `end` or to its end, whichever comes first, and syncs the copy.
 pub(crate) fn copy_to(from: &dyn DiskFile, to: &dyn DiskFile, end: u64) -> Result<(), DiskError> {
     let mut buffer = vec![0; COPY_CHUNK_BYTES.min(to_usize(end))];
     let mut offset = 0;
@@ -93,7 +92,7 @@ fn encode_header(store_id: u64, number: u64, length: u64) -> Vec<u8> {
     header
 }
 
-/// Length that a segment was made with, or nothing when its header is damaged.
+/// Returns the segment length recorded in the header, or `None` if the header is corrupt.
 pub(crate) fn parse_header(segment: &Bytes, store_id: u64, number: u64) -> Option<u64> {
     if segment.len() < SEGMENT_HEADER_BYTES {
         return None;
@@ -106,12 +105,12 @@ pub(crate) fn parse_header(segment: &Bytes, store_id: u64, number: u64) -> Optio
     (sound && magic == MAGIC && store == store_id && found == number).then_some(length)
 }
 
-/// A segment that takes no more records.
+/// A segment that accepts no more records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Sealed {
     pub(crate) number: u64,
     pub(crate) length: u64,
-    /// Last record in it; zero when there is none.
+    /// The number of its last record; zero if it has none.
     pub(crate) last_sequence: u64,
 }
 
@@ -122,14 +121,14 @@ struct PoolState {
     sealed: VecDeque<Sealed>,
     /// Segment that is being written.
     current: u64,
-    /// Numbers in the names of files kept for reuse.
+    /// The numbers in the file names of spare segments.
     spares: Vec<u64>,
-    /// There was no space for a further segment.
+    /// Whether the last attempt to create a segment ran out of disk space.
     is_short: bool,
 }
 
 impl PoolState {
-    /// The next ready segment, if it is long enough.
+    /// Takes the next preallocated segment if it is long enough.
     fn take_ready(&mut self, needed: u64, full: Option<Sealed>) -> Option<Segment> {
         self.ready.front().filter(|ready| ready.length >= needed)?;
         let segment = self.ready.pop_front()?;
@@ -139,14 +138,15 @@ impl PoolState {
     }
 }
 
-/// Makes segments ready and takes them back.
+/// Preallocates and recycles log segments.
 pub(crate) struct SegmentPool {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     catalog: Arc<Catalog>,
     segment_bytes: u64,
     state: Mutex<PoolState>,
-    /// Held while a segment is made, which takes long; the state is not.
+    /// Held during the slow creation of a segment, so that the `state` lock can stay free in the
+    /// meantime.
     making: Mutex<()>,
 }
 
@@ -166,15 +166,15 @@ impl SegmentPool {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes over the segments that recovery found: those with records, and unused ones.
+    /// Adopts the segments that recovery found, both used and unused.
     pub(crate) fn adopt(&self, sealed: Vec<Sealed>, ready: Vec<Segment>) {
         let mut state = self.state();
         state.sealed.extend(sealed);
         state.ready.extend(ready);
     }
 
-    /// A segment with room for a record of this length, usually one that is ready; the one that
-    /// is full is sealed in the same step. After `NoSpace` nothing has changed.
+    /// Returns a segment with space for a record of this length, usually a preallocated one, and
+    /// seals the `full` segment in the same step. After `NoSpace` nothing has changed.
     pub(crate) fn take(
         &self,
         record_bytes: u64,
@@ -184,11 +184,11 @@ impl SegmentPool {
         if let Some(segment) = self.state().take_ready(needed, full) {
             return Ok(segment);
         }
-        let _making = self.making();
+        let _making = self.lock_creation();
         if let Some(segment) = self.state().take_ready(needed, full) {
             return Ok(segment);
         }
-        let segment = self.make(needed)?;
+        let segment = self.create_segment(needed)?;
         let mut state = self.state();
         state.sealed.extend(full);
         let skipped: Vec<Segment> = state.ready.drain(..).collect();
@@ -199,24 +199,24 @@ impl SegmentPool {
         Ok(segment)
     }
 
-    /// Makes segments ready until there are enough; whoever takes one does not wait for it.
+    /// Preallocates segments until there are enough, so that the writer need not wait for one.
     pub(crate) fn make_ready(&self) -> Result<(), DiskError> {
-        let _making = self.making();
+        let _making = self.lock_creation();
         while self.state().ready.len() < READY_SEGMENTS {
-            let segment = self.make(0)?;
+            let segment = self.create_segment(0)?;
             self.state().ready.push_back(segment);
         }
         Ok(())
     }
 
-    /// Whether a further segment is ready or can be made. When not, what is left of the present
-    /// one, which was made ready before, is for records of reading (AUD-1).
-    pub(crate) fn has_room(&self) -> Result<bool, DiskError> {
+    /// Returns whether another segment is ready or can be created. If not, the rest of the current
+    /// preallocated segment is reserved for the audit records of read accesses (AUD-1).
+    pub(crate) fn has_disk_space(&self) -> Result<bool, DiskError> {
         if !self.state().is_short {
             return Ok(true);
         }
-        let _making = self.making();
-        match self.make(0) {
+        let _making = self.lock_creation();
+        match self.create_segment(0) {
             Ok(segment) => {
                 self.state().ready.push_back(segment);
                 Ok(true)
@@ -226,18 +226,18 @@ impl SegmentPool {
         }
     }
 
-    fn making(&self) -> MutexGuard<'_, ()> {
+    fn lock_creation(&self) -> MutexGuard<'_, ()> {
         self.making.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes a segment; one at a time.
-    fn make(&self, needed: u64) -> Result<Segment, DiskError> {
-        let made = self.try_make(needed);
+    /// Creates a segment. Only one may be created at a time.
+    fn create_segment(&self, needed: u64) -> Result<Segment, DiskError> {
+        let made = self.try_create_segment(needed);
         self.state().is_short = matches!(made, Err(DiskError::NoSpace { .. }));
         made
     }
 
-    fn try_make(&self, needed: u64) -> Result<Segment, DiskError> {
+    fn try_create_segment(&self, needed: u64) -> Result<Segment, DiskError> {
         let manifest = self.catalog.get();
         let number = manifest.highest_segment + 1;
         let length = needed.max(self.segment_bytes);
@@ -277,14 +277,14 @@ impl SegmentPool {
         Ok(file)
     }
 
-    /// Lowest segment that is still needed when everything up to a record is in the runs.
+    /// Returns the lowest segment still needed once all records up to `sequence` are in the runs.
     pub(crate) fn lowest_needed(&self, sequence: u64) -> u64 {
         let state = self.state();
         let needed = state.sealed.iter().find(|sealed| sealed.last_sequence > sequence);
         needed.map_or(state.current, |sealed| sealed.number)
     }
 
-    /// Takes back the segments below `lowest`, which the manifest no longer names.
+    /// Recycles or removes the segments below `lowest`, which the manifest no longer lists.
     pub(crate) fn release(&self, lowest: u64) -> Result<(), DiskError> {
         let mut state = self.state();
         while let Some(Sealed { number, length, .. }) = state.sealed.front().copied() {
@@ -303,7 +303,7 @@ impl SegmentPool {
         Ok(())
     }
 
-    /// How many segments are sealed and not taken back.
+    /// Returns the number of sealed segments that have not been released.
     pub(crate) fn sealed_count(&self) -> u64 {
         self.state().sealed.len() as u64
     }

@@ -8,7 +8,7 @@ struct SignalState {
     closed: bool,
 }
 
-/// See the module.
+/// A coalescing wake-up signal for one worker thread.
 #[derive(Default)]
 pub(crate) struct Signal {
     state: Mutex<SignalState>,
@@ -20,7 +20,7 @@ impl Signal {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Says that there is work.
+    /// Signals that there is work.
     pub(crate) fn ring(&self) {
         let mut state = self.state();
         if !std::mem::replace(&mut state.rung, true) {
@@ -29,13 +29,13 @@ impl Signal {
         }
     }
 
-    /// Says that the thread should end.
+    /// Signals the thread to exit.
     pub(crate) fn close(&self) {
         self.state().closed = true;
         self.changed.notify_all();
     }
 
-    /// Waits for work; false when the thread should end.
+    /// Waits for work. Returns `false` if the thread should exit.
     pub(crate) fn wait(&self) -> bool {
         let idle = |state: &mut SignalState| !state.rung && !state.closed;
         let state = self.changed.wait_while(self.state(), idle);

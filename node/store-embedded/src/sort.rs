@@ -1,19 +1,19 @@
-//! Sorts rows by key while looking at the keys as seldom as possible: a row has the first bytes of
-//! its key, and the rest lies anywhere in memory.
+//! Sorts rows by key while reading the full keys as rarely as possible. A row contains the first
+//! bytes of its key; the rest is scattered in memory.
 
 use std::cmp::Ordering;
 
 use crate::codec::index;
 use crate::row::{Prefix, Row};
 
-/// Rows with one prefix up to which their whole keys are compared.
+/// The maximum number of rows with the same prefix that are sorted by comparing full keys.
 const COMPARED_ROWS_MAX: usize = 12;
-/// Rows whose keys are fetched together.
-const TOUCHED_ROWS: usize = 64;
+/// The number of rows whose keys are prefetched together.
+const PREFETCH_ROWS: usize = 64;
 const CACHE_LINE_BYTES: usize = 64;
 
-/// Sorts rows whose chunks are found by a function. Rows of one key stay in their order, and runs
-/// that are in order already cost little.
+/// Sorts rows by key; `bytes` returns the contents of a chunk. The sort is stable, and fast on
+/// already sorted sequences.
 pub(crate) fn sort<'a>(rows: &mut [Row], bytes: impl Fn(u32) -> &'a [u8]) {
     let key = |row: &Row| row.key(bytes(row.chunk));
     let by_key = |first: &Row, second: &Row| key(first).cmp(key(second));
@@ -21,17 +21,17 @@ pub(crate) fn sort<'a>(rows: &mut [Row], bytes: impl Fn(u32) -> &'a [u8]) {
     let (mut begin, mut touched) = (0, 0);
     while begin < rows.len() {
         if begin >= touched {
-            touched = begin + TOUCHED_ROWS;
-            let pairs = rows[begin..].windows(2).take(TOUCHED_ROWS + COMPARED_ROWS_MAX);
+            touched = begin + PREFETCH_ROWS;
+            let pairs = rows[begin..].windows(2).take(PREFETCH_ROWS + COMPARED_ROWS_MAX);
             for row in pairs.filter(|pair| pair[0].prefix == pair[1].prefix).flatten() {
-                touch(row, bytes(row.chunk), 2 * CACHE_LINE_BYTES);
+                prefetch_row(row, bytes(row.chunk), 2 * CACHE_LINE_BYTES);
             }
         }
         let prefix = rows[begin].prefix;
         let count = rows[begin..].iter().take_while(|row| row.prefix == prefix).count();
         let alike = &mut rows[begin..begin + count];
         if count > COMPARED_ROWS_MAX {
-            sort_behind_common(alike, key, by_key);
+            sort_after_common_prefix(alike, key, by_key);
         } else if count > 1 {
             alike.sort_by(by_key);
         }
@@ -39,8 +39,9 @@ pub(crate) fn sort<'a>(rows: &mut [Row], bytes: impl Fn(u32) -> &'a [u8]) {
     }
 }
 
-/// Sorts rows that have one prefix, as all of an index do, by the first bytes in which they differ.
-fn sort_behind_common<'a>(
+/// Sorts rows that share a prefix, such as the rows of one index, by the first bytes in which they
+/// differ.
+fn sort_after_common_prefix<'a>(
     rows: &mut [Row],
     key: impl Fn(&Row) -> &'a [u8],
     by_key: impl Fn(&Row, &Row) -> Ordering,
@@ -62,9 +63,9 @@ fn sort_behind_common<'a>(
     }
 }
 
-/// Reads the bytes of a row that will be needed soon. Rows point anywhere in memory; reading
-/// several at once lets the processor fetch them together instead of one after the other.
-pub(crate) fn touch(row: &Row, chunk: &[u8], bytes: usize) {
+/// Prefetches the bytes of a row that will be needed soon. Rows point to scattered memory, and
+/// reading several at once lets the CPU overlap the fetches.
+pub(crate) fn prefetch_row(row: &Row, chunk: &[u8], bytes: usize) {
     for line in (0..bytes).step_by(CACHE_LINE_BYTES) {
         std::hint::black_box(chunk.get(index(row.at) + line).copied());
     }
@@ -76,7 +77,8 @@ mod tests {
 
     use super::*;
 
-    /// Keys that begin alike for shorter and longer than a prefix, and may end in zeros.
+    /// Generates keys with common beginnings that are shorter or longer than a `Prefix`, and that
+    /// may end in zeros.
     fn key() -> impl Strategy<Value = Vec<u8>> {
         let length = prop::sample::select(vec![0, 3, 15, 16, 17, 40]);
         (length, prop::collection::vec(0..3_u8, 0..20))
@@ -89,7 +91,7 @@ mod tests {
         })]
 
         #[test]
-        fn rows_are_in_the_order_of_their_keys_and_then_as_they_came(
+        fn rows_are_sorted_stably_by_key(
             keys in prop::collection::vec(key(), 0..300),
         ) {
             let row = |(chunk, key): (u32, &Vec<u8>)| Row::new(1, chunk, 0, key, true).unwrap();

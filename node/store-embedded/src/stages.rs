@@ -1,55 +1,34 @@
-//! The work of the store in steps, for environments without threads: the caller of `commit` runs
-//! them at once, or a driver runs them when it likes. The steps do what the threads do.
+//! Stepwise execution of the store's stages, for environments without threads. Either the caller of
+//! `commit` runs the steps immediately, or a driver schedules them. The steps do the same work as
+//! the threads.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use crate::core::{Core, OverlayRoom, WrittenBatch};
+use crate::core::{Core, OverlayCapacity, WrittenBatch};
 use crate::limits::{PART_ROWS_AT_ONCE_MAX, SYNC_BATCHES_MAX};
-use crate::store::StageGuard;
+use crate::stage::{Stage, Wake};
 use crate::writer::Writer;
 
-/// A part of the store's work.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Stage {
-    /// Writes what waits to the log, as one batch, and does not sync it.
-    Write,
-    /// Syncs what was written; then it is seen, and its commits are answered (ACK-1).
-    Sync,
-    /// Writes memory that is full to the index, and merges runs of the index.
-    Checkpoint,
-    /// Makes log segments ready, and merges what is in memory.
-    Upkeep,
-}
-
-impl Stage {
-    /// All, in the order in which a commit meets them.
-    pub const ALL: [Self; 4] = [Self::Write, Self::Sync, Self::Upkeep, Self::Checkpoint];
-}
-
-/// Tells a driver that there may be work for a stage. Called by whoever made it, also from within
-/// a step, so it must not step itself.
-pub type Wake = Box<dyn Fn(Stage) + Send + Sync>;
-
-/// Decides when the work of a store is done. May have several stores, at once or one after another.
+/// Schedules the work of a store. A driver may serve several stores, concurrently or in sequence.
 pub trait Driver: Send + Sync + 'static {
-    /// Takes over a store that is being opened. After each call of what it gives back it must
-    /// step that stage until there is nothing to do, in its own time; until then commits wait.
-    /// When the store is gone, so is what the weak reference leads to.
+    /// Attaches to a store that is being opened. After each call of the returned callback, the
+    /// driver must eventually step that stage until it has no more work; commits wait until then.
+    /// The weak reference expires when the store is dropped.
     fn drive(&self, stages: Weak<Stages>) -> Wake;
 }
 
-/// The stages of one store. Steps from several threads go one after another.
+/// The stages of one store. Steps from different threads are serialised.
 pub struct Stages {
     core: Arc<Core>,
     state: Mutex<StagesState>,
-    /// Who sends a commit does all that it brings.
+    /// Whether the caller of `commit` runs all resulting work immediately.
     at_once: bool,
 }
 
 struct StagesState {
     writer: Writer,
-    /// Batches between the first two stages, at most [`SYNC_BATCHES_MAX`].
+    /// Batches written but not yet synced, at most [`SYNC_BATCHES_MAX`].
     written: VecDeque<WrittenBatch>,
 }
 
@@ -63,8 +42,8 @@ impl Stages {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does one step of a stage on the calling thread; false when there was nothing that could be
-    /// done. What a step could not do for another stage's sake is told again when it can be.
+    /// Runs one step of a stage on the calling thread. Returns `false` if there was nothing it
+    /// could do. A stage that was blocked by another stage is woken again when it can proceed.
     pub fn step(&self, stage: Stage) -> bool {
         let mut state = self.state();
         let _guard = StageGuard(&self.core);
@@ -73,7 +52,7 @@ impl Stages {
             Stage::Sync => self.sync(&mut state),
             Stage::Checkpoint => {
                 self.core.maintain();
-                self.tell_writer();
+                self.wake_writer();
                 false
             }
             Stage::Upkeep => {
@@ -87,8 +66,8 @@ impl Stages {
         if state.written.len() >= SYNC_BATCHES_MAX {
             return false;
         }
-        if self.core.room() == OverlayRoom::Awaited {
-            self.core.want_checkpoint();
+        if self.core.overlay_capacity() == OverlayCapacity::Awaited {
+            self.core.request_checkpoint();
             return false;
         }
         let Some(waiting) = self.core.queue.take_now() else { return false };
@@ -104,19 +83,19 @@ impl Stages {
             return false;
         }
         self.core.sync(group);
-        self.tell_writer();
+        self.wake_writer();
         true
     }
 
-    /// The write stage may have waited for another.
-    fn tell_writer(&self) {
+    /// Wakes the write stage, which may have been blocked by another stage.
+    fn wake_writer(&self) {
         if !self.core.queue.is_empty() {
             self.core.wake(Stage::Write);
         }
     }
 
-    /// Sees to a commit that was queued.
-    pub(crate) fn arrived(&self) {
+    /// Processes or schedules a newly queued commit.
+    pub(crate) fn on_commit_queued(&self) {
         if self.at_once {
             self.drain();
         } else {
@@ -128,7 +107,7 @@ impl Stages {
         self.core.queue.is_empty() && self.state().written.is_empty()
     }
 
-    /// Does everything that waits.
+    /// Runs all pending work.
     fn drain(&self) {
         while !self.is_idle() {
             for stage in Stage::ALL {
@@ -137,12 +116,25 @@ impl Stages {
         }
     }
 
-    /// Does everything that waits, for the last time, and marks the end of the log.
+    /// Runs all pending work for the last time, and marks the end of the log.
     pub(crate) fn finish(&self) {
         self.drain();
         let mut state = self.state();
         if !self.core.set_closed() {
             state.writer.finish(&self.core, |written| self.core.sync(vec![written]));
+        }
+    }
+}
+
+/// Stops the store if a stage panics, so that no caller waits forever for a reply.
+pub(crate) struct StageGuard<'a>(pub(crate) &'a Core);
+
+impl Drop for StageGuard<'_> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.0.stop("a stage of the store panicked".to_owned());
+            self.0.queue.close();
+            while self.0.queue.take_now().is_some() {}
         }
     }
 }

@@ -1,13 +1,13 @@
-//! Counters of the store. Export to a metrics system is not here.
+//! Counters of the store. Exporting them to a metrics system is done elsewhere.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counters at one moment, all since the store was opened.
+/// A snapshot of the counters since the store was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {
     /// Commits that are durable.
     pub commits: u64,
-    /// Commits refused by a conflict or because they were too old.
+    /// Commits rejected because of a conflict or because they were too old.
     pub conflicts: u64,
     /// Batches written, each one log record.
     pub batches: u64,
@@ -21,7 +21,7 @@ pub struct Stats {
     pub checkpoints: u64,
     /// Merges of runs finished.
     pub compactions: u64,
-    /// Checkpoints and merges put off because there was no space.
+    /// Checkpoints and merges postponed because the disk was full.
     pub checkpoints_without_space: u64,
     /// Runs in the index now.
     pub runs: u64,

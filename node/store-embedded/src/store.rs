@@ -1,5 +1,5 @@
-//! The store itself: opening a directory, the threads (or the steps in their place), the port,
-//! closing.
+//! The embedded store: opening a directory, running the stages on threads or in steps, the `Store`
+//! implementation, and closing.
 
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -11,7 +11,7 @@ use actors_store::{
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::ready;
-use node_env::{Clock, Disk, JoinThread, Rng, Spawner};
+use schema_env::{Clock, Disk, JoinThread, Rng, Spawner};
 
 use crate::core::{Core, CoreParts, WrittenBatch};
 use crate::error::{OpenError, Problem};
@@ -26,27 +26,26 @@ use crate::queue::PendingCommit;
 use crate::recovery::{self, LogEnd, Mode, Scanned};
 use crate::run::{self, Run, RunDamage};
 use crate::segment::{self, SegmentPool};
-use crate::stages::{Driver, Stages};
+use crate::stages::{Driver, StageGuard, Stages};
 use crate::stats::{Stats, add};
 use crate::view::{View, ViewSnapshot};
 use crate::writer::Writer;
 
-/// Who does the work of the store.
+/// How the store's stages are executed.
 #[derive(Clone)]
 pub enum Execution {
-    /// Four threads: one writes, one syncs, one checkpoints, one makes segments and merges
-    /// what is in memory. For production.
+    /// Four threads: one each for writing, syncing, checkpoints, and upkeep (preallocating segments
+    /// and merging the overlay). For production.
     Threads(Arc<dyn Spawner>),
-    /// The caller of `commit`, before `commit` returns. No batching, but every step happens at
-    /// a known moment: for simulation and tests.
+    /// On the caller's thread, before `commit` returns. There is no batching, but every step
+    /// happens at a deterministic point. For simulation and tests.
     Inline,
-    /// A driver, in steps of its own choice and in its own time. Batches form as with threads:
-    /// for simulation.
+    /// In steps scheduled by a driver. Batches form as they do with threads. For simulation.
     Stepped(Arc<dyn Driver>),
 }
 
 impl Execution {
-    /// What starts threads, where there may be any.
+    /// Returns the thread spawner, if this mode uses threads.
     #[must_use]
     pub fn spawner(&self) -> Option<&Arc<dyn Spawner>> {
         match self {
@@ -56,34 +55,35 @@ impl Execution {
     }
 }
 
-/// The outside world of a store.
+/// The external dependencies of a store.
 #[derive(Clone)]
 pub struct Environment {
-    /// Where the files are.
+    /// The file system.
     pub disk: Arc<dyn Disk>,
-    /// For the transaction window only.
+    /// The clock, used only to measure the time limit of transactions.
     pub clock: Arc<dyn Clock>,
-    /// Draws the id of a new store.
+    /// Generates the id of a new store.
     pub rng: Arc<dyn Rng>,
-    /// Who does the work.
+    /// How the stages are executed.
     pub execution: Execution,
 }
 
-/// Sizes that tests make small.
+/// The store's directory and size settings. Tests use small sizes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
     /// Data directory; created when missing.
     pub directory: PathBuf,
     /// Length of a log segment, in bytes.
     pub segment_bytes: u64,
-    /// Memory of recent versions at which a checkpoint begins, in bytes.
+    /// The overlay size that triggers a checkpoint, in bytes.
     pub overlay_bytes: usize,
-    /// Bytes of commits that wait for the log; past it callers get `Overloaded` (LIM-1).
+    /// The maximum size of commits queued for the log, in bytes. Beyond it, callers get
+    /// `Overloaded` (LIM-1).
     pub queue_bytes_max: usize,
 }
 
 impl Options {
-    /// The default sizes.
+    /// Creates options with the default sizes.
     #[must_use]
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self {
@@ -95,23 +95,24 @@ impl Options {
     }
 }
 
-/// How many of the threads, the first ones, end when no commits are left. The others serve them
-/// until then.
+/// The number of threads that process commits. They come first in the thread list and exit once no
+/// commits remain. The other threads must keep running until then.
 const COMMIT_STAGES: usize = 2;
 
 /// The embedded store. Dropping it closes it.
 pub struct EmbeddedStore {
     core: Arc<Core>,
-    /// The work, when there are no threads.
+    /// The stages, if they run without threads.
     stages: Option<Arc<Stages>>,
     threads: Mutex<Vec<Box<dyn JoinThread>>>,
 }
 
 impl EmbeddedStore {
-    /// Opens a data directory, creating it when it is new, and recovers what was acknowledged.
+    /// Opens a data directory, creating it if necessary, and recovers all acknowledged commits.
     ///
     /// # Errors
-    /// [`OpenError`]; the directory is as it was then, beside files that do not count.
+    /// Returns [`OpenError`] on failure. The directory is unchanged, apart from files that are not
+    /// part of the store.
     pub fn open(environment: Environment, options: &Options) -> Result<Self, OpenError> {
         let Environment { disk, clock, rng, execution } = environment;
         disk.create_dir(&options.directory)?;
@@ -147,12 +148,17 @@ impl EmbeddedStore {
         end: LogEnd,
         execution: &Execution,
     ) -> Result<Self, OpenError> {
-        let owner = (manifest.store_id, manifest.epoch);
-        let log = Log::new(Arc::clone(&core.pool), owner, end.sequence, end.crc);
+        let log = Log::new(
+            Arc::clone(&core.pool),
+            manifest.store_id,
+            manifest.epoch,
+            end.sequence,
+            end.crc,
+        );
         let mut writer = Writer::new(log, end.version, execution.spawner().is_some());
         core.assume_durable(end.sequence);
         core.freeze_recovered();
-        core.sync(vec![writer.mark(&core)?]);
+        core.sync(vec![writer.append_marker(&core)?]);
         if let Some(reason) = core.stopped() {
             tracing::error!(reason, "the store could not be started");
             return Err(OpenError::Stopped { reason: reason.to_owned() });
@@ -163,13 +169,13 @@ impl EmbeddedStore {
             Execution::Inline => store.stages = Some(store.stages_of(writer, true)),
             Execution::Stepped(driver) => {
                 let stages = store.stages_of(writer, false);
-                store.core.wake_by(driver.drive(Arc::downgrade(&stages)));
+                store.core.set_waker(driver.drive(Arc::downgrade(&stages)));
                 store.stages = Some(stages);
             }
         }
         if !matches!(execution, Execution::Inline) {
-            store.core.want_upkeep();
-            store.core.want_checkpoint();
+            store.core.request_upkeep();
+            store.core.request_checkpoint();
         }
         Ok(store)
     }
@@ -207,8 +213,8 @@ impl EmbeddedStore {
         )
     }
 
-    /// Takes no more commits, finishes those that wait, ends the threads and gives the directory
-    /// back. Later calls do nothing.
+    /// Stops accepting commits, completes the queued ones, joins the threads and unlocks the
+    /// directory. Further calls do nothing.
     pub fn close(&self) {
         self.core.queue.close();
         if let Some(stages) = &self.stages {
@@ -226,18 +232,18 @@ impl EmbeddedStore {
         self.core.unlock();
     }
 
-    /// Does a checkpoint that is due now, on the caller's thread. For a store without threads.
+    /// Runs a pending checkpoint on the calling thread. For a store without threads.
     pub(crate) fn maintain(&self) {
         self.core.maintain();
     }
 
-    /// Why the store has stopped for good, if it has (a failed write or sync).
+    /// Returns the reason if the store has stopped permanently after a failed write or sync.
     #[must_use]
     pub fn stopped(&self) -> Option<String> {
         self.core.stopped().map(str::to_owned)
     }
 
-    /// Counters.
+    /// Returns the current counters.
     #[must_use]
     pub fn stats(&self) -> Stats {
         self.core.stats()
@@ -272,28 +278,16 @@ impl Store for EmbeddedStore {
             return ready(Err(error)).boxed();
         }
         if let Some(stages) = &self.stages {
-            stages.arrived();
+            stages.on_commit_queued();
         }
         answer.map(|answer| answer.unwrap_or_else(|_| Err(lost_reply()))).boxed()
     }
 }
 
-/// The stage that owed the answer is gone; whether it wrote the commit is not known.
+/// Returns the error for a commit whose stage exited without replying. The commit may or may not
+/// have been written.
 fn lost_reply() -> CommitError {
-    CommitError::UnknownResult { reason: "the store ended before it answered".to_owned() }
-}
-
-/// Stops the store when its stage panics, so that nobody waits for an answer for ever.
-pub(crate) struct StageGuard<'a>(pub(crate) &'a Core);
-
-impl Drop for StageGuard<'_> {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.0.stop("a stage of the store panicked".to_owned());
-            self.0.queue.close();
-            while self.0.queue.take_now().is_some() {}
-        }
-    }
+    CommitError::UnknownResult { reason: "the store shut down before replying".to_owned() }
 }
 
 fn run_writer(core: &Core, mut writer: Writer, to_sync: &SyncSender<WrittenBatch>) {
@@ -315,7 +309,7 @@ fn run_writer(core: &Core, mut writer: Writer, to_sync: &SyncSender<WrittenBatch
 fn hand_over(core: &Core, to_sync: &SyncSender<WrittenBatch>, written: WrittenBatch) {
     core.hand_over();
     if to_sync.send(written).is_err() {
-        core.stop("the sync thread of the store is gone".to_owned());
+        core.stop("the sync thread of the store has exited".to_owned());
     }
 }
 
@@ -336,14 +330,14 @@ fn load_manifest(disk: &dyn Disk, rng: &dyn Rng, options: &Options) -> Result<Ma
     }
     let names = disk.list(&options.directory)?;
     if names.iter().any(|name| segment::parse_name(name).is_some() || run::is_run(name)) {
-        let what = "the manifest is missing although other files of a store are there";
+        let what = "the manifest is missing although other store files exist";
         let problem = Problem { file: MANIFEST.to_owned(), offset: 0, version: 0, what };
         return Err(problem.into());
     }
     Ok(Manifest { store_id: rng.next_u64(), lowest_segment: 1, next_run: 1, ..Manifest::default() })
 }
 
-/// Removes files that the manifest does not name: they were being made, or are no longer needed.
+/// Removes files that the manifest does not list, which are either incomplete or obsolete.
 fn remove_leftovers(
     disk: &dyn Disk,
     manifest: &Manifest,
@@ -379,7 +373,7 @@ pub(crate) fn open_runs(
 
 fn run_error(id: u64, version: u64, damage: RunDamage) -> OpenError {
     let (offset, what) = match damage {
-        RunDamage::Disk(node_env::DiskError::NotFound { .. }) => (0, "the run is missing"),
+        RunDamage::Disk(schema_env::DiskError::NotFound { .. }) => (0, "the run is missing"),
         RunDamage::Disk(error) => return error.into(),
         RunDamage::Bytes { offset, what } => (offset, what),
     };

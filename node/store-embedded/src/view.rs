@@ -1,6 +1,6 @@
-//! A view: one version together with exactly the data that shows it (growing overlay, frozen
-//! overlay, runs). It is published as one value, so version and snapshot can never be of
-//! different moments. The snapshot that callers hold is here too.
+//! Views and snapshots. A view pairs a version with the data needed to read it (active overlay,
+//! frozen overlay and runs). It is published as a single value, so the version and the data are
+//! always consistent.
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use actors_store::{
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::ready;
-use node_env::Clock;
-use node_env::squeezed;
+use schema_env::{Clock, squeezed};
 
+use crate::entry::Direction;
 use crate::index::RunSet;
 use crate::limits::PAGE_CHUNK_BYTES;
-use crate::merge::{Direction, Merge, MergeSource};
 use crate::overlay::Overlay;
 use crate::row::SearchKey;
+use crate::run::merge::{Merge, MergeSource};
 
-/// Where data is: overlays above runs.
+/// The data layers: overlays on top of runs.
 #[derive(Clone, Default)]
 pub(crate) struct Layers {
     pub(crate) active: Arc<Overlay>,
@@ -34,8 +34,8 @@ impl Layers {
         std::iter::once(&self.active).chain(&self.frozen).map(Arc::as_ref)
     }
 
-    /// Value of a key at a version. Copied out of the overlay, so that a value which is held for
-    /// long holds nothing else in memory.
+    /// Returns the value of a key at a version. The value is copied out of the overlay, so a
+    /// long-lived value does not keep other memory alive.
     pub(crate) fn get(
         &self,
         wanted: &SearchKey<'_>,
@@ -49,7 +49,7 @@ impl Layers {
         Ok(self.runs.get(wanted)?.flatten())
     }
 
-    /// Entries of a range at a version, cleared keys included.
+    /// Returns the entries of a range at a version, including tombstones.
     pub(crate) fn merged<'a>(
         &'a self,
         range: &'a KeyRange,
@@ -92,8 +92,8 @@ impl Layers {
     }
 }
 
-/// Copies items into chunks of some kilobytes: two allocations for many items instead of two for
-/// each, and still no item holds much more than itself in memory.
+/// Copies items into chunks of a few kilobytes. That needs two allocations for many items instead
+/// of two per item, while no item keeps much extra memory alive.
 #[derive(Default)]
 struct PageBuilder {
     items: Vec<KeyValue>,
@@ -131,7 +131,7 @@ impl PageBuilder {
     }
 }
 
-/// A version and the data that shows it.
+/// A version and the data needed to read it.
 #[derive(Clone, Default)]
 pub(crate) struct View {
     pub(crate) version: Version,
@@ -141,7 +141,7 @@ pub(crate) struct View {
 /// A view held by a caller.
 pub(crate) struct ViewSnapshot {
     view: Arc<View>,
-    /// Clock and moment of the beginning; without it the snapshot never gets too old.
+    /// The clock and start time of the snapshot. If `None`, the snapshot never expires.
     begun: Option<(Arc<dyn Clock>, u64)>,
 }
 
@@ -151,7 +151,7 @@ impl ViewSnapshot {
         Self { view, begun }
     }
 
-    pub(crate) fn timeless(view: Arc<View>) -> Self {
+    pub(crate) fn without_expiry(view: Arc<View>) -> Self {
         Self { view, begun: None }
     }
 

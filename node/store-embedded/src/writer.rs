@@ -1,17 +1,17 @@
-//! The write stage: takes everything that waits, resolves it in order, gives it one version,
-//! writes one log record and inserts it, still invisible, into the overlay. Syncing and
-//! answering is the sync stage's (`core`).
+//! The write stage. It takes the queued commits, checks them for conflicts in order, assigns them
+//! one version, writes one log record, and inserts it into the overlay, where it is not yet
+//! visible. The sync stage (`core`) syncs and replies.
 
 use std::sync::Arc;
 
 use actors_store::mutation::versionstamp;
 use actors_store::{CommitError, CommitRequest, Committed, Lanes, ReadError, Version};
-use node_env::{DiskError, DiskFile};
+use schema_env::{DiskError, DiskFile};
 
 use crate::batch::Batch;
 use crate::core::{Core, WrittenBatch};
 use crate::limits::RECORD_ALIGNMENT_BYTES;
-use crate::log::{Log, RecordRoom};
+use crate::log::{Log, RecordSpace};
 use crate::queue::{CommitReply, PendingCommit};
 use crate::record;
 use crate::resolver::Resolver;
@@ -22,25 +22,25 @@ use crate::view::Layers;
 pub(crate) struct Writer {
     log: Log,
     resolver: Resolver,
-    /// Lanes of which a commit failed here.
+    /// Lanes in which a commit failed in this stage.
     lanes: Lanes,
-    /// Newest version that was given out.
+    /// The latest version assigned.
     version: Version,
-    /// Kept for the next record.
+    /// The buffer reused for the next record.
     buffer: Vec<u8>,
-    /// Whether other threads sync and checkpoint meanwhile.
+    /// Whether other threads sync and checkpoint concurrently.
     threads: bool,
 }
 
-/// A batch with its answers, before it is in the log.
-struct Resolved {
+/// A batch with its replies, before it is written to the log.
+struct ResolvedBatch {
     batch: Batch,
     version: Version,
     answers: Vec<CommitReply>,
-    /// Commits accepted that write; each has its order in the batch.
+    /// The number of accepted commits that write. Each has its own order number in the batch.
     writing: u16,
     accepted: u64,
-    /// Why a change could not be made.
+    /// The error that prevented a change from being applied.
     broken: Option<ReadError>,
 }
 
@@ -55,9 +55,9 @@ impl Writer {
     pub(crate) fn write(&mut self, core: &Core, waiting: Vec<PendingCommit>) -> WrittenBatch {
         if let Some(reason) = core.stopped() {
             let error = CommitError::Stopped { reason: reason.to_owned() };
-            return self.refused(waiting, &error);
+            return self.reject_commits(waiting, &error);
         }
-        let (waiting, refused) = self.admitted(core, waiting);
+        let (waiting, refused) = self.admit_commits(core, waiting);
         if waiting.is_empty() {
             return refused;
         }
@@ -66,31 +66,35 @@ impl Writer {
         written
     }
 
-    /// Sorts out what there is no room for: all but records of reading, for which a little is kept.
-    fn admitted(
+    /// Splits commits into admitted and rejected. When space runs out, only the audit records of
+    /// read accesses are admitted, using a small reserve.
+    fn admit_commits(
         &mut self,
         core: &Core,
         waiting: Vec<PendingCommit>,
     ) -> (Vec<PendingCommit>, WrittenBatch) {
-        let has_room = match (core.wait_for_room(self.threads), core.pool.has_room()) {
+        let has_room = match (core.wait_for_capacity(self.threads), core.pool.has_disk_space()) {
             (Ok(()), Ok(has_room)) => has_room,
             (Err(_), Ok(_)) => false,
             (_, Err(error)) => {
-                let reason = format!("a log segment could not be made: {error}");
+                let reason = format!("failed to create a log segment: {error}");
                 core.stop(reason.clone());
-                return (Vec::new(), self.refused(waiting, &CommitError::Stopped { reason }));
+                return (
+                    Vec::new(),
+                    self.reject_commits(waiting, &CommitError::Stopped { reason }),
+                );
             }
         };
         if has_room {
-            return (waiting, self.refused(Vec::new(), &CommitError::NoSpace));
+            return (waiting, self.reject_commits(Vec::new(), &CommitError::NoSpace));
         }
-        core.want_checkpoint();
-        let is_kept = |pending: &PendingCommit| pending.request.is_record_of_reading();
+        core.request_checkpoint();
+        let is_kept = |pending: &PendingCommit| pending.request.is_audit_only();
         let (kept, others) = match core.has_room_for_records() {
             true => waiting.into_iter().partition(is_kept),
             false => (Vec::new(), waiting),
         };
-        (kept, self.refused(others, &CommitError::NoSpace))
+        (kept, self.reject_commits(others, &CommitError::NoSpace))
     }
 
     fn write_admitted(&mut self, core: &Core, waiting: Vec<PendingCommit>) -> WrittenBatch {
@@ -102,7 +106,7 @@ impl Writer {
         if let Some(error) = resolved.broken.take() {
             let reason = format!("a batch could not be applied: {error}");
             core.stop(reason.clone());
-            return self.failed(resolved, &CommitError::Stopped { reason });
+            return self.fail_batch(resolved, &CommitError::Stopped { reason });
         }
         if resolved.writing == 0 {
             self.resolver.abandon_batch();
@@ -111,9 +115,9 @@ impl Writer {
             return WrittenBatch { file: None, version, sequence, answers: resolved.answers };
         }
         match self.log.reserve(resolved.batch.record.len()) {
-            Ok(RecordRoom::Present) => {}
-            Ok(RecordRoom::NewSegment) => core.want_upkeep(),
-            Err(error) => return self.unwritten(core, resolved, &error),
+            Ok(RecordSpace::Present) => {}
+            Ok(RecordSpace::NewSegment) => core.request_upkeep(),
+            Err(error) => return self.fail_reservation(core, resolved, &error),
         }
         match self.append(core, &mut resolved) {
             Ok((file, unpadded_bytes)) => {
@@ -128,18 +132,18 @@ impl Writer {
                 WrittenBatch { file, version, sequence, answers: resolved.answers }
             }
             Err(error) => {
-                let reason = format!("a write of the log failed: {error}");
+                let reason = format!("log write failed: {error}");
                 core.stop(reason.clone());
-                self.failed(resolved, &CommitError::UnknownResult { reason })
+                self.fail_batch(resolved, &CommitError::UnknownResult { reason })
             }
         }
     }
 
-    /// Writes the record; gives the file to sync and the length without padding.
+    /// Writes the record. Returns the file to sync and the unpadded length.
     fn append(
         &mut self,
         core: &Core,
-        resolved: &mut Resolved,
+        resolved: &mut ResolvedBatch,
     ) -> Result<AppendedRecord, DiskError> {
         self.version = resolved.version;
         let record = &mut resolved.batch.record;
@@ -150,8 +154,9 @@ impl Writer {
         Ok((file, unpadded_bytes))
     }
 
-    /// Appends a record without mutations: it tells recovery that everything before is durable.
-    pub(crate) fn mark(&mut self, core: &Core) -> Result<WrittenBatch, DiskError> {
+    /// Appends a record without mutations, which shows recovery that all earlier records are
+    /// durable.
+    pub(crate) fn append_marker(&mut self, core: &Core) -> Result<WrittenBatch, DiskError> {
         record::start(&mut self.buffer);
         self.log.reserve(self.buffer.len())?;
         let (version, durable) = (self.version, core.durable_sequence());
@@ -159,45 +164,52 @@ impl Writer {
         Ok(WrittenBatch { file, version, sequence: self.log.last_sequence(), answers: Vec::new() })
     }
 
-    /// Marks a clean end: damage of the last records is noticed at the next opening.
+    /// Marks a clean shutdown, so that corruption of the last records is detected at the next
+    /// startup.
     pub(crate) fn finish(&mut self, core: &Core, sync: impl Fn(WrittenBatch)) {
         if core.stopped().is_some() {
             return;
         }
-        match self.mark(core) {
+        match self.append_marker(core) {
             Ok(written) => sync(written),
-            Err(error) => tracing::warn!(%error, "the log could not be marked as ended"),
+            Err(error) => tracing::warn!(%error, "failed to write the end marker of the log"),
         }
     }
 
-    /// Answers a batch of which nothing was written.
-    fn refused(&mut self, waiting: Vec<PendingCommit>, error: &CommitError) -> WrittenBatch {
+    /// Builds the error replies for commits that were not written.
+    fn reject_commits(&mut self, waiting: Vec<PendingCommit>, error: &CommitError) -> WrittenBatch {
         let answers = waiting.into_iter().map(|PendingCommit { request, reply, .. }| {
             let lane = request.lane;
             let result = self.lanes.admit(lane).and_then(|()| Err(error.clone()));
-            CommitReply { reply, lane, result: self.lanes.settle(lane, result) }
+            CommitReply { reply, lane, result: self.lanes.record_result(lane, result) }
         });
         let answers = answers.collect();
         let (version, sequence) = (self.version, self.log.last_sequence());
         WrittenBatch { file: None, version, sequence, answers }
     }
 
-    /// Answers a batch for which there was no room in the log.
-    fn unwritten(&mut self, core: &Core, batch: Resolved, error: &DiskError) -> WrittenBatch {
+    /// Builds the error replies for a batch for which no log space could be reserved.
+    fn fail_reservation(
+        &mut self,
+        core: &Core,
+        batch: ResolvedBatch,
+        error: &DiskError,
+    ) -> WrittenBatch {
         self.resolver.abandon_batch();
         if matches!(error, DiskError::NoSpace { .. }) {
-            tracing::warn!("no space for a log segment, commits are refused");
-            core.want_checkpoint();
-            return self.failed(batch, &CommitError::NoSpace);
+            tracing::warn!("not enough disk space for a log segment; rejecting commits");
+            core.request_checkpoint();
+            return self.fail_batch(batch, &CommitError::NoSpace);
         }
-        let reason = format!("a log segment could not be made: {error}");
+        let reason = format!("failed to create a log segment: {error}");
         core.stop(reason.clone());
-        self.failed(batch, &CommitError::Stopped { reason })
+        self.fail_batch(batch, &CommitError::Stopped { reason })
     }
 
-    /// Replaces the good answers of a batch; conflicts stay. Where a record may have been written
-    /// nobody is told that his commit was abandoned, whatever failed behind it in its lane.
-    fn failed(&mut self, batch: Resolved, error: &CommitError) -> WrittenBatch {
+    /// Replaces the successful replies of a batch with an error; conflicts are kept. If the record
+    /// may have been written, no commit is reported as abandoned, even if a later commit in its
+    /// lane failed.
+    fn fail_batch(&mut self, batch: ResolvedBatch, error: &CommitError) -> WrittenBatch {
         let may_be_written = matches!(error, CommitError::UnknownResult { .. });
         let answers = batch.answers.into_iter().map(|CommitReply { reply, lane, result }| {
             let lanes = &mut self.lanes;
@@ -205,20 +217,20 @@ impl Writer {
                 true => Err(error.clone()),
                 false => lanes.admit(lane).and_then(|()| Err(error.clone())),
             });
-            CommitReply { reply, lane, result: self.lanes.settle(lane, result) }
+            CommitReply { reply, lane, result: self.lanes.record_result(lane, result) }
         });
         let answers = answers.collect();
         let (version, sequence) = (self.version, self.log.last_sequence());
         WrittenBatch { file: None, version, sequence, answers }
     }
 
-    fn resolve(&mut self, core: &Core, waiting: Vec<PendingCommit>) -> Resolved {
+    fn resolve(&mut self, core: &Core, waiting: Vec<PendingCommit>) -> ResolvedBatch {
         let bytes: usize = waiting.iter().map(PendingCommit::record_bytes).sum();
         let rows: usize = waiting.iter().map(|pending| pending.request.mutations.len()).sum();
         let mut buffer = std::mem::take(&mut self.buffer);
         buffer.clear();
         buffer.reserve(bytes + RECORD_ALIGNMENT_BYTES);
-        let mut resolved = Resolved {
+        let mut resolved = ResolvedBatch {
             batch: Batch::new(buffer, rows),
             version: self.version + 1,
             answers: Vec::with_capacity(waiting.len()),
@@ -231,7 +243,7 @@ impl Writer {
             let lane = request.lane;
             let checked = self.lanes.admit(lane);
             let checked = checked.and_then(|()| self.check(&request, &mut resolved.batch));
-            let result = self.lanes.settle(lane, checked);
+            let result = self.lanes.record_result(lane, checked);
             let result = result.map(|()| self.accept(request, &mut resolved, &below));
             resolved.answers.push(CommitReply { reply, lane, result });
         }
@@ -248,7 +260,7 @@ impl Writer {
     fn accept(
         &mut self,
         request: CommitRequest,
-        resolved: &mut Resolved,
+        resolved: &mut ResolvedBatch,
         below: &Layers,
     ) -> Committed {
         resolved.accepted += 1;

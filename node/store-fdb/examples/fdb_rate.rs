@@ -1,9 +1,9 @@
-//! How fast a cluster commits through the adapter: `fdb_rate CLUSTER_FILE [SECONDS]`. First alone,
-//! then with 1,024 clients, each a closed loop in a lane of its own: a blind set; and begin, get,
-//! set behind that read, which is the shape of a fenced commit. Last, batches of 256 rows, as the
-//! node's committer makes them. The store that it makes is removed again.
+//! Benchmarks commits through the adapter: `fdb_rate CLUSTER_FILE [SECONDS]`. It runs with one
+//! client and then with 1,024, each a closed loop in its own lane. The workloads are a blind set; a
+//! begin, get and dependent set, which is the shape of a fenced commit; and batches of 256 rows,
+//! like those of the node's committer. The test store is removed afterwards.
 
-#![expect(clippy::print_stdout, reason = "an example tells what it measured")]
+#![expect(clippy::print_stdout, reason = "this example prints its results")]
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -12,9 +12,9 @@ use std::sync::Arc;
 use actors_store::{CommitLane, CommitRequest, KeyRange, Mutation, Store};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
-use node_env::real::{RealClock, RealRng};
-use node_env::{Clock, Rng};
 use node_store_fdb::{Environment, FdbConfig, FdbStore, stop_network};
+use schema_env::real::{RealClock, RealRng};
+use schema_env::{Clock, Rng};
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -22,7 +22,7 @@ const CLIENTS: u64 = 1_024;
 const VALUE_BYTES: usize = 100;
 const BATCH_ROWS: u64 = 256;
 
-/// What a client does over and over.
+/// The operation that each client repeats.
 #[derive(Debug, Clone, Copy)]
 enum Work {
     Set,
@@ -52,7 +52,7 @@ async fn main() -> Result<(), Failure> {
         (Work::GetSet, CLIENTS),
         (Work::Batch, 4),
     ] {
-        measure(&store, &clock, work, (lanes, clients), seconds).await?;
+        measure(&store, &clock, work, lanes, clients, seconds).await?;
         lanes += clients;
     }
     println!("{:?}", store.stats());
@@ -67,7 +67,8 @@ async fn measure(
     store: &Arc<FdbStore>,
     clock: &Arc<RealClock>,
     work: Work,
-    (first_lane, clients): (u64, u64),
+    first_lane: u64,
+    clients: u64,
     seconds: u64,
 ) -> Result<(), Failure> {
     let begun_at = clock.monotonic_micros();

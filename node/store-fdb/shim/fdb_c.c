@@ -1,16 +1,16 @@
-/* Stand-in for the FoundationDB client library at link time. Every function of its C API that the
- * Rust binding names is here and passes the call on to the real libfdb_c.so, which is loaded when
- * one of them is first called. Declared after the documentation of the C API, version 730.
+/* Link-time stub for the FoundationDB client library. It defines every C API function that the Rust
+ * binding uses and forwards each call to the real libfdb_c.so, which is loaded on the first call.
+ * The declarations follow the documentation of the C API, version 730.
  *
- * Where the library is looked for, in this order:
- *   1. the file FDB_LOCAL_CLIENT_LIBRARY_PATH names (FoundationDB's own name), and only it;
- *   2. libfdb_c.so in the folder FDB_CLIENT_LIB_PATH names;
- *   3. libfdb_c.so where the loader looks (LD_LIBRARY_PATH, /etc/ld.so.conf, /usr/lib).
+ * Search order for the library:
+ *   1. the file in FDB_LOCAL_CLIENT_LIBRARY_PATH (FoundationDB's own variable), with no fallback;
+ *   2. libfdb_c.so in the directory FDB_CLIENT_LIB_PATH;
+ *   3. libfdb_c.so on the loader's search path (LD_LIBRARY_PATH, /etc/ld.so.conf, /usr/lib).
  *
- * Without a library fdb_get_max_api_version gives 0, functions with an error code give
- * STAND_IN_NO_LIBRARY, and fdb_get_error gives what the loader said. The caller asks for the
- * version first and then calls nothing else; until a library is found each such question looks
- * again.
+ * Without a library, fdb_get_max_api_version returns 0, functions with an error code return
+ * STAND_IN_NO_LIBRARY, and fdb_get_error returns the loader's message. The caller queries the
+ * version first and calls nothing else if it is 0. Until a library is found, each version query
+ * repeats the search.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -22,9 +22,9 @@
 #include <string.h>
 #include <time.h>
 
-/* No code of FoundationDB's; they end below 5,000. */
+/* Cannot collide with FoundationDB's error codes, which are below 5,000. */
 #define STAND_IN_NO_LIBRARY 29999
-/* The network thread gets so long to end when the process does. */
+/* Time allowed for the network thread to stop at process exit. */
 #define STAND_IN_EXIT_SECONDS_MAX 5
 
 typedef int code_t;
@@ -117,14 +117,14 @@ static void *open_library(void) {
   return dlopen("libfdb_c.so", RTLD_NOW | RTLD_LOCAL);
 }
 
-/* Keeps the library once it is there: its threads cannot be taken back. */
+/* The library is never unloaded, because its threads cannot be stopped safely. */
 static int load(void) {
   pthread_mutex_lock(&lock);
   int was_loaded = is_loaded;
   void *library = was_loaded ? NULL : open_library();
   if (library) {
     for (int at = 0; at < FUNCTION_COUNT; at++) functions[at] = dlsym(library, names[at]);
-    /* The table first: who sees the flag takes no lock. */
+    /* Fill the table first: a thread that sees the flag takes no lock. */
     __atomic_store_n(&is_loaded, 1, __ATOMIC_RELEASE);
   } else if (!was_loaded) {
     const char *said = dlerror();
@@ -135,12 +135,12 @@ static int load(void) {
   return is_there;
 }
 
-/* A function that the library does not have is one of an API version that is refused before. */
+/* A library can lack a function only if its API version has already been rejected. */
 static void *function(int at) {
   return __atomic_load_n(&is_loaded, __ATOMIC_ACQUIRE) || load() ? functions[at] : NULL;
 }
 
-/* TYPE is the function's type; PASS calls it, or gives OTHERWISE when it is not there. */
+/* TYPE is the function's type; PASS calls it, or returns OTHERWISE if it is missing. */
 #define PASS(name, type, otherwise, arguments) \
   type *call = (type *)function(AT_##name); \
   return call ? call arguments : (otherwise)
@@ -153,7 +153,7 @@ const char *fdb_get_error(code_t code) {
   if (code == STAND_IN_NO_LIBRARY) return reason;
   PASS(fdb_get_error, type, reason, (code));
 }
-/* The question that comes first. */
+/* The first function that the binding calls. */
 int fdb_get_max_api_version(void) {
   typedef int type(void);
   PASS(fdb_get_max_api_version, type, 0, ());
@@ -171,8 +171,8 @@ code_t fdb_network_set_option(int option, const uint8_t *value, int length) {
   PASS(fdb_network_set_option, type, STAND_IN_NO_LIBRARY, (option, value, length));
 }
 
-/* The network thread must not run while the process takes down its static objects. Whoever ends the
- * process without stopping it (a test, an early exit) is seen to here. */
+/* The network thread must not run while the process destroys its static objects. This handles
+ * a process that exits without stopping the thread (a test, an early exit). */
 enum { NETWORK_IDLE, NETWORK_RUNNING, NETWORK_ENDED };
 static pthread_mutex_t network_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t network_changed = PTHREAD_COND_INITIALIZER;

@@ -1,11 +1,12 @@
-//! One try of a commit: the request as a transaction of FoundationDB, with a ticket in it by which
-//! its outcome can be found out.
+//! One commit attempt: the request as a FoundationDB transaction, plus a ticket that allows its
+//! outcome to be determined later.
 //!
-//! The ticket is a number that is used once. The transaction writes it, with the versionstamp,
-//! under the marker key of its slot, which nobody else uses at the time. And it has a conflict
-//! range of its own, the ticket's key, on both sides: whoever writes that key afterwards keeps it
-//! from taking effect. This also is what the client means by self-conflicting, so it need not see
-//! to that itself (`causal_write_risky`).
+//! The ticket is a single-use number. Each commit in flight has exclusive use of a numbered slot,
+//! and each slot has a marker key. The transaction writes the ticket and the versionstamp to that
+//! marker key. The ticket also has a key of its own, which is both a read and a write conflict
+//! range, so a later write to that key prevents the transaction from committing. This makes the
+//! transaction self-conflicting, so the client library need not add such a range itself
+//! (`causal_write_risky`).
 
 use actors_store::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use actors_store::mutation::VERSIONSTAMP_BYTES;
@@ -14,19 +15,19 @@ use bytes::Bytes;
 
 use crate::client::{Atomic, ClientTransaction, CommittedAt, ConflictSide, TransactionPurpose};
 use crate::code::Code;
-use crate::core::{Core, within};
+use crate::core::{Core, with_client_timeout};
 use crate::layout::{Layout, offset_bytes};
 use crate::limits::STAMP_OFFSET_BYTES;
 
 const NUMBER_BYTES: usize = 8;
 
-/// See the module.
+/// Identifies one commit attempt so that its outcome can be determined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ticket {
     number: u64,
     pub(crate) marker: Bytes,
     pub(crate) own_range: KeyRange,
-    /// Version at which the transaction counts as having read.
+    /// The read version of the transaction.
     pub(crate) read_version: i64,
 }
 
@@ -41,7 +42,8 @@ impl Ticket {
         }
     }
 
-    /// What is written under the marker: the number, room for a versionstamp, and where that is.
+    /// Returns the value written to the marker: the number, a versionstamp placeholder, and the
+    /// placeholder's offset.
     fn operand(&self) -> Vec<u8> {
         let mut operand = self.number.to_be_bytes().to_vec();
         operand.extend_from_slice(&[0; VERSIONSTAMP_BYTES]);
@@ -49,8 +51,8 @@ impl Ticket {
         operand
     }
 
-    /// The versionstamp, if what is stored under the marker is this ticket's.
-    pub(crate) fn landed(&self, stored: Option<&[u8]>) -> Option<Versionstamp> {
+    /// Returns the versionstamp if the stored marker value belongs to this ticket.
+    pub(crate) fn committed_stamp(&self, stored: Option<&[u8]>) -> Option<Versionstamp> {
         let (number, stamp) = stored?.split_at_checked(NUMBER_BYTES)?;
         if number != self.number.to_be_bytes() {
             return None;
@@ -59,7 +61,7 @@ impl Ticket {
     }
 }
 
-/// The versionstamp under a marker, whosever it is.
+/// Returns the versionstamp in a marker value, regardless of the ticket.
 pub(crate) fn marker_stamp(stored: &[u8]) -> Option<Versionstamp> {
     stored.get(NUMBER_BYTES..)?.try_into().ok()
 }
@@ -71,8 +73,8 @@ pub(crate) fn stamp_version(stamp: &Versionstamp) -> i64 {
     i64::from_be_bytes(version)
 }
 
-/// What the port takes and FoundationDB does not: a versionstamped key or value travels with four
-/// bytes more, which count.
+/// Rejects mutations that the store interface allows but FoundationDB does not: a versionstamped
+/// key or value is sent with four extra bytes, which count towards its size limit.
 pub(crate) fn check_stamped(request: &CommitRequest) -> Result<(), CommitError> {
     for mutation in &request.mutations {
         match mutation {
@@ -97,7 +99,7 @@ pub(crate) fn check_stamped(request: &CommitRequest) -> Result<(), CommitError> 
     Ok(())
 }
 
-/// Sends the request and waits for what is said of it.
+/// Sends the request and waits for the result.
 pub(crate) async fn attempt(
     core: &Core,
     request: &CommitRequest,
@@ -110,7 +112,7 @@ pub(crate) async fn attempt(
     for side in [ConflictSide::Read, ConflictSide::Write] {
         transaction.add_conflict(side, &ticket.own_range.begin, &ticket.own_range.end)?;
     }
-    within(core.config.commit_try_ms_max, transaction.commit()).await
+    with_client_timeout(core.config.commit_try_ms_max, transaction.commit()).await
 }
 
 fn fill(
@@ -130,9 +132,9 @@ fn fill(
     Ok(())
 }
 
-/// The same changes, as far as possible in the order of their keys: a storage server then finds the
-/// way to a row in its caches. Changes of one key keep their order, and none passes a change that
-/// may concern other keys.
+/// Sorts mutations by key where that is safe, which improves cache locality on the storage servers.
+/// Mutations of the same key keep their order, and none moves past a mutation that may affect other
+/// keys.
 fn by_key(mutations: &[Mutation]) -> Vec<&Mutation> {
     let mut sorted: Vec<&Mutation> = mutations.iter().collect();
     for run in sorted.split_mut(|mutation| only_key(mutation).is_none()) {
@@ -182,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_are_sorted_where_that_changes_nothing() {
+    fn mutations_are_sorted_only_where_order_does_not_matter() {
         let all = Mutation::ClearRange { range: KeyRange::prefix(b"") };
         let (set, clear) = (Mutation::set, Mutation::clear);
         let given = [set("c", "1"), set("b", "2"), clear("b"), all, set("d", "3"), set("a", "4")];

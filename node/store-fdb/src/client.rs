@@ -1,6 +1,6 @@
-//! The seam to FoundationDB: the few calls of its client that the adapter makes, as traits. Behind
-//! them is the real client (feature `fdb`) or, in tests, a cluster in memory that does its worst.
-//! Everything above works the same over both.
+//! Traits for the few FoundationDB client calls that the adapter makes. They are implemented by the
+//! real client (feature `fdb`) and, for tests, by a fault-injecting in-memory cluster. The rest of
+//! the adapter works the same with both.
 
 use actors_store::Versionstamp;
 use bytes::Bytes;
@@ -8,36 +8,36 @@ use futures::future::BoxFuture;
 
 use crate::code::Code;
 
-/// Result of a call, later. Dropping it takes the call back, except that a commit on its way may
-/// still take effect.
+/// The future result of a call. Dropping it cancels the call, although a commit in flight may still
+/// take effect.
 pub type ClientFuture<T> = BoxFuture<'static, Result<T, Code>>;
 
-/// What a transaction is for.
+/// The purpose of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TransactionPurpose {
-    /// Only reads; it is never committed.
+    /// Read-only; never committed.
     Read,
-    /// Writes; what it reads it reads before it writes.
+    /// Writes. Any reads precede the writes.
     Commit,
 }
 
 /// An atomic change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Atomic {
-    /// Adds little-endian integers as long as the operand.
+    /// Adds little-endian integers of the operand's length.
     Add,
-    /// Sets a key whose last four bytes say, little-endian, where its versionstamp goes.
+    /// Sets a key whose last four bytes are the little-endian offset of its versionstamp.
     VersionstampedKey,
-    /// Sets a value whose last four bytes say, little-endian, where its versionstamp goes.
+    /// Sets a value whose last four bytes are the little-endian offset of its versionstamp.
     VersionstampedValue,
 }
 
-/// Which side of a conflict a range is on.
+/// The type of a conflict range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConflictSide {
-    /// As if it had been read.
+    /// A read conflict range.
     Read,
-    /// As if it had been written.
+    /// A write conflict range.
     Write,
 }
 
@@ -48,20 +48,20 @@ pub struct RangeRead {
     pub begin: Bytes,
     /// Last key, excluded.
     pub end: Bytes,
-    /// Rows wanted at most, at least 1.
+    /// The maximum number of rows; at least 1.
     pub limit: usize,
-    /// Bytes wanted at most, about.
+    /// The approximate maximum number of bytes.
     pub target_bytes: usize,
-    /// From the end downwards.
+    /// Whether to read in descending order.
     pub reverse: bool,
 }
 
-/// Rows of a range, with whether there may be more behind them.
+/// Rows of a range, and whether more may follow.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Rows {
     /// Keys and values in the order of the read.
     pub items: Vec<(Bytes, Bytes)>,
-    /// False means certainly none. A short answer says nothing.
+    /// `false` means that no more rows follow. A short result alone does not imply that.
     pub more: bool,
 }
 
@@ -79,24 +79,24 @@ pub trait Client: Send + Sync + 'static {
     /// A new transaction. Touches no network.
     ///
     /// # Errors
-    /// A [`Code`].
+    /// Returns the FoundationDB error [`Code`].
     fn transaction(&self, purpose: TransactionPurpose) -> Result<Box<dyn ClientTransaction>, Code>;
 }
 
-/// A transaction. Reads see neither its own writes nor add conflicts. Writes apply in the order of
-/// the calls; each counts as written, and what is wrong with one is said by the commit.
+/// A transaction. Reads do not see its own writes and add no conflict ranges. Writes apply in call
+/// order and each adds a write conflict; invalid writes are reported by the commit.
 pub trait ClientTransaction: Send + Sync + 'static {
-    /// Fixes the version of reads; before the first of them.
+    /// Sets the read version. Must be called before the first read.
     fn set_read_version(&self, version: i64);
 
-    /// The read version: the one that was set, else a new one that shows every commit that was
+    /// Returns the read version that was set, or else a new one that includes every commit
     /// acknowledged before this call.
     fn read_version(&self) -> ClientFuture<i64>;
 
     /// Value of a key.
     fn get(&self, key: &[u8]) -> ClientFuture<Option<Bytes>>;
 
-    /// Some rows of a range, at least one if there is any.
+    /// Returns some rows of a range; at least one unless the range is empty.
     fn get_range(&self, read: &RangeRead) -> ClientFuture<Rows>;
 
     /// Sets a key.
@@ -105,15 +105,15 @@ pub trait ClientTransaction: Send + Sync + 'static {
     /// Removes the keys from `begin` (included) to `end` (excluded).
     fn clear_range(&self, begin: &[u8], end: &[u8]);
 
-    /// Changes a key.
+    /// Applies an atomic operation to a key.
     fn atomic(&self, kind: Atomic, key: &[u8], operand: &[u8]);
 
     /// Adds a conflict range.
     ///
     /// # Errors
-    /// A [`Code`].
+    /// Returns the FoundationDB error [`Code`].
     fn add_conflict(&self, side: ConflictSide, begin: &[u8], end: &[u8]) -> Result<(), Code>;
 
-    /// Commits: is on its way when this returns, whatever becomes of the future.
+    /// Commits. The commit is in flight when this returns, even if the future is dropped.
     fn commit(self: Box<Self>) -> ClientFuture<CommittedAt>;
 }

@@ -1,5 +1,5 @@
-//! FoundationDB's error codes, as far as the adapter tells them apart, and what each means for a
-//! commit and for a read. The numbers are those of `flow/error_definitions.h` of release 7.3.
+//! The FoundationDB error codes that the adapter distinguishes, and their meaning for commits and
+//! reads. The numbers are from `flow/error_definitions.h` in release 7.3.
 
 use std::fmt;
 
@@ -7,78 +7,81 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Code(pub i32);
 
-/// What an error of a commit says about its effect, and what to do.
+/// The classification of a commit error by its effect and the action required.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CommitErrorKind {
     /// No effect: something that was read has changed.
     Conflict,
     /// No effect: the read version is too old.
     TooOld,
-    /// No effect: the transaction is larger than the cluster takes.
+    /// No effect: the transaction exceeds the cluster's size limit.
     TooLarge,
-    /// No effect now; the same may succeed later.
+    /// No effect: a retry may succeed.
     Transient,
-    /// Perhaps it took effect, perhaps it will.
+    /// The commit may have taken effect, or may still do so.
     Unknown,
-    /// No effect: the client will never take it.
+    /// No effect: the client library rejects it permanently.
     Refused,
 }
 
 impl Code {
-    /// The read version, or what was read at it, is no longer known.
+    /// The cluster no longer has the data for the read version.
     pub const TRANSACTION_TOO_OLD: Self = Self(1_007);
-    /// The version is not there yet.
+    /// The version is not available yet.
     pub const FUTURE_VERSION: Self = Self(1_009);
     /// Something that was read was written since.
     pub const NOT_COMMITTED: Self = Self(1_020);
     /// The commit may have taken effect.
     pub const COMMIT_UNKNOWN_RESULT: Self = Self(1_021);
-    /// Taken back by the client.
+    /// The client cancelled the transaction.
     pub const TRANSACTION_CANCELLED: Self = Self(1_025);
-    /// The transaction took longer than it may.
+    /// The transaction timed out.
     pub const TRANSACTION_TIMED_OUT: Self = Self(1_031);
     /// A storage server lags behind.
     pub const PROCESS_BEHIND: Self = Self(1_037);
     /// An operator has locked the database.
     pub const DATABASE_LOCKED: Self = Self(1_038);
-    /// The cluster was upgraded; a new transaction finds it again. A commit may have taken effect.
+    /// The cluster was upgraded, and a new transaction will reconnect. A commit may have taken
+    /// effect.
     pub const CLUSTER_VERSION_CHANGED: Self = Self(1_039);
-    /// A commit proxy has no memory left for this.
+    /// A commit proxy has reached its memory limit.
     pub const COMMIT_PROXY_MEMORY_LIMIT: Self = Self(1_042);
-    /// The rate keeper refuses work of low priority.
+    /// The ratekeeper is throttling low-priority transactions.
     pub const BATCH_THROTTLED: Self = Self(1_051);
-    /// A read-version proxy has no memory left for this.
+    /// A read-version proxy has reached its memory limit.
     pub const GRV_PROXY_MEMORY_LIMIT: Self = Self(1_078);
-    /// The rate keeper refuses work with this tag.
+    /// The ratekeeper is throttling transactions with this tag.
     pub const TAG_THROTTLED: Self = Self(1_213);
-    /// A proxy refuses work with this tag.
+    /// A proxy is throttling transactions with this tag.
     pub const PROXY_TAG_THROTTLED: Self = Self(1_223);
-    /// A version that no transaction can have.
+    /// The version is invalid.
     pub const VERSION_INVALID: Self = Self(2_011);
-    /// More bytes than a transaction may have.
+    /// The transaction exceeds the size limit.
     pub const TRANSACTION_TOO_LARGE: Self = Self(2_101);
     /// A key is too long.
     pub const KEY_TOO_LARGE: Self = Self(2_102);
     /// A value is too long.
     pub const VALUE_TOO_LARGE: Self = Self(2_103);
 
-    /// Misuse of the interface and wrong configuration: the client says so, nothing was sent.
-    const REFUSED: std::ops::RangeInclusive<i32> = 2_000..=2_299;
+    /// The codes for API misuse and misconfiguration. The client library reports them without
+    /// sending anything.
+    const CLIENT_ERRORS: std::ops::RangeInclusive<i32> = 2_000..=2_299;
 
-    pub(crate) fn verdict(self) -> CommitErrorKind {
+    pub(crate) fn commit_error_kind(self) -> CommitErrorKind {
         match self {
             Self::NOT_COMMITTED => CommitErrorKind::Conflict,
             Self::TRANSACTION_TOO_OLD => CommitErrorKind::TooOld,
             Self::TRANSACTION_TOO_LARGE => CommitErrorKind::TooLarge,
             code if code.is_transient() => CommitErrorKind::Transient,
-            code if Self::REFUSED.contains(&code.0) => CommitErrorKind::Refused,
-            // Whatever is not known to be without effect may have one.
+            code if Self::CLIENT_ERRORS.contains(&code.0) => CommitErrorKind::Refused,
+            // Any other error may have had an effect.
             Self(_) => CommitErrorKind::Unknown,
         }
     }
 
-    /// Nothing happened, and trying again may help. With `NOT_COMMITTED` and
-    /// `TRANSACTION_TOO_OLD` these are what the client calls retryable and not committed.
+    /// Returns whether the operation had no effect and a retry may succeed. Together with
+    /// `NOT_COMMITTED` and `TRANSACTION_TOO_OLD`, these are the client library's "retryable, not
+    /// committed" errors.
     pub(crate) fn is_transient(self) -> bool {
         [
             Self::FUTURE_VERSION,
@@ -93,10 +96,10 @@ impl Code {
         .contains(&self)
     }
 
-    /// Whether a read that failed with it can be tried again: it changed nothing, so all but what
-    /// the client will never take and what is too old.
+    /// Returns whether a read can be retried after this error. Reads have no effects, so only
+    /// permanent rejections and a too-old version are excluded.
     pub(crate) fn is_read_retryable(self) -> bool {
-        match self.verdict() {
+        match self.commit_error_kind() {
             CommitErrorKind::Conflict | CommitErrorKind::Transient | CommitErrorKind::Unknown => {
                 true
             }
@@ -137,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_known_to_have_no_effect_counts_as_such() {
+    fn unrecognised_errors_are_treated_as_unknown_outcomes() {
         for (code, expected) in [
             (Code::NOT_COMMITTED, CommitErrorKind::Conflict),
             (Code::TRANSACTION_TOO_OLD, CommitErrorKind::TooOld),
@@ -148,7 +151,7 @@ mod tests {
             (Code::CLUSTER_VERSION_CHANGED, CommitErrorKind::Unknown),
             (Code::TRANSACTION_TIMED_OUT, CommitErrorKind::Unknown),
             (Code::TRANSACTION_CANCELLED, CommitErrorKind::Unknown),
-            // Broken promise, cancelled operation, disk error, something new.
+            // Broken promise, cancelled operation, disk error, and an unrecognised code.
             (Code(1_100), CommitErrorKind::Unknown),
             (Code(1_101), CommitErrorKind::Unknown),
             (Code(1_510), CommitErrorKind::Unknown),
@@ -156,12 +159,12 @@ mod tests {
             (Code::KEY_TOO_LARGE, CommitErrorKind::Refused),
             (Code::VERSION_INVALID, CommitErrorKind::Refused),
         ] {
-            assert_eq!(code.verdict(), expected, "{code}");
+            assert_eq!(code.commit_error_kind(), expected, "{code}");
         }
     }
 
     #[test]
-    fn a_read_is_tried_again_unless_that_is_useless() {
+    fn a_read_is_retried_unless_the_error_is_permanent() {
         for (code, expected) in [
             (Code::FUTURE_VERSION, true),
             (Code::CLUSTER_VERSION_CHANGED, true),

@@ -1,6 +1,6 @@
-//! A commit from its turn to its answer: tried until it is decided, looked into when a try does not
-//! say what became of it (ONCE-1: it is never tried again before that is known), given up at its
-//! deadline.
+//! The retry loop of a commit. A commit is retried until it has a definite outcome or reaches its
+//! deadline. If an attempt has an unknown outcome, that outcome is resolved before any retry
+//! (ONCE-1).
 
 use actors_store::limits::TRANSACTION_BYTES_MAX;
 use actors_store::mutation::versionstamp;
@@ -11,26 +11,26 @@ use crate::client::CommittedAt;
 use crate::code::{Code, CommitErrorKind};
 use crate::core::{Core, RetryTimer};
 use crate::limits::RETRY_AFTER_MS;
-use crate::settle::{CommitFate, settle};
-use crate::versions::ask_once;
+use crate::resolution::{ResolvedOutcome, resolve_outcome};
+use crate::versions::fetch_read_version;
 
 pub(crate) type CommitResult = Result<Committed, CommitError>;
 
-/// How it ended.
+/// The outcome of a commit.
 pub(crate) enum CommitEnd {
-    /// Decided.
+    /// The outcome is known.
     Known(CommitResult),
-    /// Not within the time; the ticket tells later.
+    /// The outcome was not resolved in time. The ticket allows resolving it later.
     InDoubt(Ticket, CommitError),
 }
 
-/// What a failed try means for the next one.
+/// The action to take after a failed attempt.
 enum NextStep {
     Again(Code),
     End(CommitEnd),
 }
 
-/// Runs one commit in a slot that nobody else uses meanwhile.
+/// Runs one commit. The caller must have exclusive use of `slot`.
 pub(crate) async fn run(core: &Core, request: &CommitRequest, slot: u32) -> CommitEnd {
     let mut tries = RetryTimer::within_ms(core.config.commit_ms_max);
     let mut is_recent_usable = true;
@@ -41,20 +41,23 @@ pub(crate) async fn run(core: &Core, request: &CommitRequest, slot: u32) -> Comm
             Ok(version) => {
                 let ticket = Ticket::new(core, slot, version);
                 match attempt(core, request, &ticket).await {
-                    Ok(landed) => return CommitEnd::Known(Ok(committed(core, landed))),
-                    Err(code) => match judge(core, request, ticket, code, &mut tries).await {
-                        NextStep::End(ended) => return ended,
-                        NextStep::Again(code) => code,
-                    },
+                    Ok(landed) => return CommitEnd::Known(Ok(record_commit(core, landed))),
+                    Err(code) => {
+                        match handle_failed_attempt(core, request, ticket, code, &mut tries).await {
+                            NextStep::End(ended) => return ended,
+                            NextStep::Again(code) => code,
+                        }
+                    }
                 }
             }
         };
         is_recent_usable = false;
-        if code.verdict() == CommitErrorKind::Refused {
+        if code.commit_error_kind() == CommitErrorKind::Refused {
             return CommitEnd::Known(Err(CommitError::Stopped { reason: code.to_string() }));
         }
-        if core.is_closed() || !tries.again(core).await {
-            // What was tried is known to have had no effect.
+        if core.is_closed() || !tries.wait_for_retry(core).await {
+            // All attempts are known to have had no effect, so the result is `Overloaded` rather
+            // than `UnknownResult`.
             core.counters.overloaded.add();
             return CommitEnd::Known(Err(CommitError::Overloaded {
                 retry_after_ms: RETRY_AFTER_MS,
@@ -68,23 +71,24 @@ fn has_read(request: &CommitRequest) -> bool {
 }
 
 enum MissingVersion {
-    /// The caller gets this.
+    /// An error to return to the caller.
     Answer(CommitError),
-    /// No version could be had.
+    /// Fetching a read version failed.
     Version(Code),
 }
 
-/// The version at which the request counts as having read. What has read nothing takes a version
-/// that was read just now: all that it conflicts with is its own ticket, which is newer.
+/// Returns the read version for the request. A request without reads may use a recently seen
+/// version. Its only read conflict range is its own ticket's key, which cannot have been written
+/// before this attempt.
 async fn read_version(
     core: &Core,
     request: &CommitRequest,
     is_recent_usable: bool,
 ) -> Result<i64, MissingVersion> {
     if !has_read(request) {
-        return match core.recent().filter(|_| is_recent_usable) {
+        return match core.recent_version().filter(|_| is_recent_usable) {
             Some(version) => Ok(version),
-            None => ask_once(core).await.map_err(MissingVersion::Version),
+            None => fetch_read_version(core).await.map_err(MissingVersion::Version),
         };
     }
     let future = CommitError::Invalid { reason: "the read version is in the future" };
@@ -97,11 +101,11 @@ async fn read_version(
     if core.has_reached(version) {
         return Ok(version);
     }
-    let newest = ask_once(core).await.map_err(MissingVersion::Version)?;
+    let newest = fetch_read_version(core).await.map_err(MissingVersion::Version)?;
     if version > newest { Err(MissingVersion::Answer(future)) } else { Ok(version) }
 }
 
-async fn judge(
+async fn handle_failed_attempt(
     core: &Core,
     request: &CommitRequest,
     ticket: Ticket,
@@ -110,7 +114,7 @@ async fn judge(
 ) -> NextStep {
     let has_read = has_read(request);
     let known = |error| NextStep::End(CommitEnd::Known(Err(error)));
-    match code.verdict() {
+    match code.commit_error_kind() {
         CommitErrorKind::Conflict if has_read => {
             core.counters.conflicts.add();
             known(CommitError::Conflict)
@@ -120,23 +124,30 @@ async fn judge(
             let (bytes, bytes_max) = (request.size_bytes(), TRANSACTION_BYTES_MAX);
             known(CommitError::TooLarge { bytes, bytes_max })
         }
-        // What has read nothing has nothing to be too late for.
+        // A request without reads has no real conflicts and cannot be too old, so retry it.
         CommitErrorKind::Conflict | CommitErrorKind::TooOld | CommitErrorKind::Transient => {
             NextStep::Again(code)
         }
-        // Said by the client before anything was sent.
+        // Reported by the client library before anything was sent.
         CommitErrorKind::Refused => known(CommitError::Stopped { reason: code.to_string() }),
-        CommitErrorKind::Unknown => find_out(core, ticket, code, tries).await,
+        CommitErrorKind::Unknown => resolve_unknown_outcome(core, ticket, code, tries).await,
     }
 }
 
-async fn find_out(core: &Core, ticket: Ticket, code: Code, tries: &mut RetryTimer) -> NextStep {
+async fn resolve_unknown_outcome(
+    core: &Core,
+    ticket: Ticket,
+    code: Code,
+    tries: &mut RetryTimer,
+) -> NextStep {
     core.counters.unknown.add();
     let unknown = |reason: String| CommitError::UnknownResult { reason };
-    match settle(core, &ticket, tries).await {
-        Ok(CommitFate::Landed(stamp)) => NextStep::End(CommitEnd::Known(Ok(found(core, stamp)))),
-        Ok(CommitFate::Void) => NextStep::Again(code),
-        Ok(CommitFate::Lost) => {
+    match resolve_outcome(core, &ticket, tries).await {
+        Ok(ResolvedOutcome::Landed(stamp)) => {
+            NextStep::End(CommitEnd::Known(Ok(record_resolved_commit(core, stamp))))
+        }
+        Ok(ResolvedOutcome::Void) => NextStep::Again(code),
+        Ok(ResolvedOutcome::Lost) => {
             let reason = format!("{code}, and its marker is out of date");
             NextStep::End(CommitEnd::Known(Err(unknown(reason))))
         }
@@ -147,11 +158,11 @@ async fn find_out(core: &Core, ticket: Ticket, code: Code, tries: &mut RetryTime
     }
 }
 
-fn committed(core: &Core, landed: CommittedAt) -> Committed {
-    core.heard_of(landed.version);
+fn record_commit(core: &Core, landed: CommittedAt) -> Committed {
+    core.observe_version(landed.version);
     core.counters.commits.add();
     let version = u64::try_from(landed.version).unwrap_or(0);
-    node_env::always!(
+    schema_env::always!(
         landed.versionstamp[..8] == version.to_be_bytes(),
         "STORE-1",
         "a versionstamp begins with the version of its commit"
@@ -159,12 +170,12 @@ fn committed(core: &Core, landed: CommittedAt) -> Committed {
     Committed { version, versionstamp: landed.versionstamp }
 }
 
-fn found(core: &Core, stamp: Versionstamp) -> Committed {
+fn record_resolved_commit(core: &Core, stamp: Versionstamp) -> Committed {
     let version = stamp_version(&stamp);
-    node_env::always!(
+    schema_env::always!(
         stamp >= versionstamp(1, 0),
         "STORE-1",
         "a marker holds the versionstamp of a commit"
     );
-    committed(core, CommittedAt { version, versionstamp: stamp })
+    record_commit(core, CommittedAt { version, versionstamp: stamp })
 }

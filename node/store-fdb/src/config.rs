@@ -1,10 +1,10 @@
-//! What an operator may set, with the defaults, and what the world supplies.
+//! Operator settings with their defaults, and the adapter's external dependencies.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use actors_store::limits::TRANSACTION_BYTES_MAX;
-use node_env::{Clock, Rng};
+use schema_env::{Clock, Rng};
 
 use crate::error::FdbError;
 use crate::limits::{DATABASES_MAX, NAME_CHARACTERS_MAX};
@@ -15,35 +15,37 @@ pub struct FdbConfig {
     /// Cluster file. Default: the client's own (`FDB_CLUSTER_FILE`, else
     /// `/etc/foundationdb/fdb.cluster`).
     pub cluster_file: Option<PathBuf>,
-    /// Name of the store: stores with different names in one cluster do not meet. 1 to 100 ASCII
-    /// characters without spaces. Default `medulla`.
+    /// The name of the store. Stores with different names in one cluster are isolated from each
+    /// other. 1 to 100 ASCII characters without spaces. Default `medulla`.
     pub prefix: String,
-    /// Database handles among which work goes round. They share the client's network thread unless
-    /// `client_threads` is above 1. Default 2.
+    /// The number of database handles, used round robin. They share the client's network thread
+    /// unless `client_threads` is above 1. Default 2.
     pub databases: usize,
-    /// Network threads of the client. Above 1 it needs `client_library` and as many `databases`;
-    /// counts for the process, set by whoever opens first. Default 1.
+    /// The number of client network threads. A value above 1 requires `client_library` and at least
+    /// as many `databases`. It applies to the entire process and is set by the first store opened.
+    /// Default 1.
     pub client_threads: usize,
     /// Path of `libfdb_c.so`, of which the client loads a copy for each thread. Default none.
     pub client_library: Option<PathBuf>,
     /// Folder for the client's own trace files; it must exist. Default none: no traces.
     pub trace_directory: Option<PathBuf>,
-    /// Time for which opening tries to reach the cluster, milliseconds. Default 30 000: a new
-    /// cluster takes some 25 s to get healthy.
+    /// The timeout for reaching the cluster when opening, in milliseconds. Default 30 000, since a
+    /// new cluster takes about 25 s to become healthy.
     pub open_ms_max: u64,
-    /// Time within which a read must be answered, tries and waits included, milliseconds. Default
-    /// 5 000.
+    /// The timeout for a read, including retries and waiting, in milliseconds. Default 5 000.
     pub read_ms_max: u64,
-    /// Time after which one try of a commit is given up and looked into, milliseconds. Default
-    /// 6 000: longer than the cluster takes to replace a process.
+    /// The timeout for one commit attempt, after which its outcome is resolved, in milliseconds.
+    /// Default 6 000, which is longer than the cluster takes to replace a process.
     pub commit_try_ms_max: u64,
-    /// Time within which a commit is tried again, and its outcome looked for, milliseconds; then
-    /// the caller gets `Overloaded` if it had no effect, else `UnknownResult`. Default 20 000.
+    /// The total time for retrying a commit and resolving its outcome, in milliseconds. After that,
+    /// the caller gets `Overloaded` if the commit had no effect, and `UnknownResult` otherwise.
+    /// Default 20 000.
     pub commit_ms_max: u64,
-    /// Commits that wait or are in flight; past it callers get `Overloaded`. Default 8 192.
+    /// The maximum number of commits queued or in flight. Beyond it, callers get `Overloaded`.
+    /// Default 8 192.
     pub commits_max: usize,
-    /// Bytes of commits that wait or are in flight; past it callers get `Overloaded`. Default
-    /// 128 Mi.
+    /// The maximum size of commits queued or in flight, in bytes. Beyond it, callers get
+    /// `Overloaded`. Default 128 Mi.
     pub commit_bytes_max: usize,
 }
 
@@ -70,7 +72,7 @@ impl FdbConfig {
     /// Checks the settings and their relations.
     ///
     /// # Errors
-    /// [`FdbError::Config`].
+    /// Returns [`FdbError::Config`] if a setting is invalid.
     pub fn validate(&self) -> Result<(), FdbError> {
         let length = self.prefix.len();
         let is_plain = self.prefix.bytes().all(|byte| byte.is_ascii_graphic());
@@ -97,7 +99,10 @@ impl FdbConfig {
                 self.commit_try_ms_max >= 1 && self.commit_try_ms_max < self.commit_ms_max,
                 "commit_ms_max must be above commit_try_ms_max",
             ),
-            (self.read_ms_max >= 1 && self.open_ms_max >= 1, "a time limit must not be zero"),
+            (
+                self.read_ms_max >= 1 && self.open_ms_max >= 1,
+                "read_ms_max and open_ms_max must be at least 1",
+            ),
         ];
         match checks.into_iter().find(|(holds, _)| !holds) {
             None => Ok(()),
@@ -106,12 +111,12 @@ impl FdbConfig {
     }
 }
 
-/// What the world supplies. Threads are the client library's own and tokio's.
+/// The adapter's external dependencies. Threads come from the client library and from Tokio.
 #[derive(Clone)]
 pub struct Environment {
-    /// Ages of snapshots and of known versions; no promise rests on it (TIME-1).
+    /// Measures the age of snapshots and cached versions. No guarantee depends on it (TIME-1).
     pub clock: Arc<dyn Clock>,
-    /// Tells this opening of the store from others, and spreads what is tried again.
+    /// Generates the id of this store instance, and jitter for retries.
     pub rng: Arc<dyn Rng>,
 }
 
@@ -120,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_without_sense_are_refused() {
+    fn invalid_settings_are_rejected() {
         let wrong: [fn(&mut FdbConfig); 8] = [
             |config| config.prefix.clear(),
             |config| config.prefix = "two words".to_owned(),

@@ -1,5 +1,5 @@
-//! What the parts of an open store share: the handles, the settings, the counters, whether it is
-//! open, and how something is tried again.
+//! The state shared by the parts of an open store: database handles, settings, counters, the closed
+//! flag, and retry timing.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,7 +19,7 @@ use crate::limits::{
 };
 use crate::stats::Counters;
 
-/// See the module.
+/// The state shared by the parts of an open store.
 pub(crate) struct Core {
     clients: Vec<Arc<dyn Client>>,
     next_client: AtomicUsize,
@@ -33,12 +33,12 @@ pub(crate) struct Core {
     pub(crate) reads: Semaphore,
     pub(crate) in_flight: Semaphore,
     newest: Mutex<NewestVersion>,
-    /// Commits that were answered `UnknownResult` and of which nobody knows yet what became.
+    /// The number of commits that returned `UnknownResult` and whose outcome is still unresolved.
     in_doubt: watch::Sender<usize>,
     closed: AtomicBool,
 }
 
-/// The newest known version, and when it was read.
+/// The latest version seen, and when it was seen.
 #[derive(Debug, Clone, Copy, Default)]
 struct NewestVersion {
     version: i64,
@@ -79,7 +79,7 @@ impl Core {
         self.closed.store(true, Ordering::Release);
     }
 
-    /// A transaction on the next handle in turn.
+    /// Creates a transaction on the next handle, round robin.
     pub(crate) fn transaction(
         &self,
         purpose: TransactionPurpose,
@@ -97,8 +97,8 @@ impl Core {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes a version that the cluster has reached.
-    pub(crate) fn heard_of(&self, version: i64) {
+    /// Records a version that the cluster has reached.
+    pub(crate) fn observe_version(&self, version: i64) {
         let heard_at_micros = self.environment.clock.monotonic_micros();
         let mut newest = self.newest();
         if version >= newest.version {
@@ -111,32 +111,32 @@ impl Core {
         version <= self.newest().version
     }
 
-    /// A version that was read just now.
-    pub(crate) fn recent(&self) -> Option<i64> {
+    /// Returns the latest version seen, if it is recent enough to reuse.
+    pub(crate) fn recent_version(&self) -> Option<i64> {
         let now = self.environment.clock.monotonic_micros();
         let newest = *self.newest();
         let age = now.saturating_sub(newest.heard_at_micros);
         (newest.version > 0 && age <= RECENT_VERSION_MICROS_MAX).then_some(newest.version)
     }
 
-    /// Adds a commit in doubt, until the guard is dropped.
-    pub(crate) fn doubt(self: &Arc<Self>) -> DoubtGuard {
+    /// Counts a commit as in doubt until the guard is dropped.
+    pub(crate) fn track_in_doubt(self: &Arc<Self>) -> DoubtGuard {
         self.in_doubt.send_modify(|count| *count += 1);
         DoubtGuard(Arc::clone(self))
     }
 
-    /// Ends when no commit is in doubt.
-    pub(crate) async fn without_doubt(&self) {
+    /// Waits until no commit is in doubt.
+    pub(crate) async fn wait_until_resolved(&self) {
         if *self.in_doubt.borrow() == 0 {
             return;
         }
         let mut in_doubt = self.in_doubt.subscribe();
-        // The sender lives as long as this.
+        // This cannot fail, because `self` owns the sender.
         let _is_zero = in_doubt.wait_for(|count| *count == 0).await.is_ok();
     }
 }
 
-/// See [`Core::doubt`].
+/// See [`Core::track_in_doubt`].
 pub(crate) struct DoubtGuard(Arc<Core>);
 
 impl Drop for DoubtGuard {
@@ -145,13 +145,16 @@ impl Drop for DoubtGuard {
     }
 }
 
-/// Waits for a call of the client, which has its own time limit, and not much longer than that.
-pub(crate) async fn within<T>(limit_ms: u64, call: ClientFuture<T>) -> Result<T, Code> {
+/// Awaits a client call for the client's own timeout plus a short grace period.
+pub(crate) async fn with_client_timeout<T>(
+    limit_ms: u64,
+    call: ClientFuture<T>,
+) -> Result<T, Code> {
     let limit = Duration::from_millis(limit_ms.saturating_add(CLIENT_GRACE_MS));
     tokio::time::timeout(limit, call).await.unwrap_or(Err(Code::TRANSACTION_TIMED_OUT))
 }
 
-/// Tries and pauses up to a deadline.
+/// Exponential backoff with an optional deadline.
 pub(crate) struct RetryTimer {
     deadline: Option<Instant>,
     pause_ms: u64,
@@ -167,8 +170,8 @@ impl RetryTimer {
         Self { deadline: None, pause_ms: BACKOFF_MS_MIN }
     }
 
-    /// Pauses before the next try; `false` when there is no time for one.
-    pub(crate) async fn again(&mut self, core: &Core) -> bool {
+    /// Sleeps before the next attempt. Returns `false` if the deadline leaves no time for one.
+    pub(crate) async fn wait_for_retry(&mut self, core: &Core) -> bool {
         let half = self.pause_ms / 2;
         let drawn = core.environment.rng.next_u64().checked_rem(half + 1).unwrap_or(0);
         let pause = Duration::from_millis(half + drawn);

@@ -1,12 +1,12 @@
-//! Where the keys of a store lie in the cluster: eight bytes before each. Seven name the store, the
-//! eighth tells the port's keys from the adapter's own.
+//! The layout of a store's keys in the cluster. Every key has an eight-byte prefix: seven bytes
+//! identify the store, and the eighth separates application keys from the adapter's internal keys.
 //!
-//! | key | value | what for |
+//! | key | value | purpose |
 //! |---|---|---|
-//! | prefix `00` `h` | format and name | whose keys these are |
+//! | prefix `00` `h` | format and name | header: identifies the store |
 //! | prefix `00` `m` instance slot | number, versionstamp | marker: the last commit of a slot |
 //! | prefix `00` `t` instance number | never stored | a conflict range for one commit alone |
-//! | prefix `01` key | value | the port's data |
+//! | prefix `01` key | value | application data |
 
 use actors_store::KeyRange;
 use bytes::Bytes;
@@ -17,15 +17,16 @@ const OWN: u8 = 0;
 const DATA: u8 = 1;
 const BEYOND: u8 = 2;
 const NAME_BYTES: usize = PREFIX_BYTES - 1;
-/// First byte of every store; no type code of the tuple encoding that other layers use.
+/// The first byte of every store's prefix. It is not a type code of the tuple encoding that other
+/// layers use.
 const FIRST: u8 = b'M';
-/// Format of what is stored beside the data.
+/// The format version of the adapter's internal keys.
 const FORMAT: &str = "medulla store 1";
 
-/// Which opening of the store: random, so that no two in the world are the same.
+/// A random, globally unique id for one opening of the store.
 pub(crate) type Instance = [u8; 16];
 
-/// Where the keys of one store lie.
+/// The key layout of one store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Layout {
     name: String,
@@ -40,7 +41,7 @@ impl Layout {
         Self { name: name.to_owned(), prefix }
     }
 
-    fn place(&self, kind: u8, parts: [&[u8]; 3]) -> Bytes {
+    fn build_key(&self, kind: u8, parts: [&[u8]; 3]) -> Bytes {
         let length = parts.iter().map(|part| part.len()).sum::<usize>();
         let mut key = Vec::with_capacity(PREFIX_BYTES + length);
         key.extend_from_slice(&self.prefix);
@@ -49,70 +50,70 @@ impl Layout {
         Bytes::from(key)
     }
 
-    /// Everything of the store.
+    /// Returns the range of all keys of the store.
     pub(crate) fn all(&self) -> KeyRange {
-        KeyRange { begin: self.place(OWN, [b""; 3]), end: self.place(BEYOND, [b""; 3]) }
+        KeyRange { begin: self.build_key(OWN, [b""; 3]), end: self.build_key(BEYOND, [b""; 3]) }
     }
 
     pub(crate) fn header(&self) -> Bytes {
-        self.place(OWN, [b"h", b"", b""])
+        self.build_key(OWN, [b"h", b"", b""])
     }
 
-    /// What the header says.
+    /// Returns the value of the header key.
     pub(crate) fn header_value(&self) -> Bytes {
         Bytes::from(format!("{FORMAT} {}", self.name))
     }
 
-    /// A key of the port.
+    /// Returns the cluster key for an application key.
     pub(crate) fn data(&self, key: &[u8]) -> Bytes {
-        self.place(DATA, [key, b"", b""])
+        self.build_key(DATA, [key, b"", b""])
     }
 
-    /// A key of the port with an offset for a versionstamp behind it.
+    /// Returns the cluster key for an application key, followed by its versionstamp offset.
     pub(crate) fn stamped(&self, key: &[u8], offset: usize) -> Bytes {
-        self.place(DATA, [key, &offset_bytes(PREFIX_BYTES.saturating_add(offset)), b""])
+        self.build_key(DATA, [key, &offset_bytes(PREFIX_BYTES.saturating_add(offset)), b""])
     }
 
-    /// A range of the port.
+    /// Returns the cluster range for an application key range.
     pub(crate) fn range(&self, range: &KeyRange) -> KeyRange {
         KeyRange { begin: self.data(&range.begin), end: self.data(&range.end) }
     }
 
-    /// The port's key, without the prefix; shares the bytes.
+    /// Returns the application key without the prefix, sharing the bytes.
     pub(crate) fn strip(key: &Bytes) -> Bytes {
         key.slice(PREFIX_BYTES.min(key.len())..)
     }
 
-    /// The port's key behind one of the cluster, if it is one of its data.
+    /// Returns the application key for a cluster key, or `None` for an internal key.
     #[cfg(feature = "model")]
     pub(crate) fn data_key(key: &Bytes) -> Option<Bytes> {
         (key.get(NAME_BYTES) == Some(&DATA)).then(|| Self::strip(key))
     }
 
-    /// Markers of every opening of the store.
+    /// Returns the range of the markers of all instances of the store.
     pub(crate) fn markers(&self) -> KeyRange {
-        KeyRange::prefix(&self.place(OWN, [b"m", b"", b""]))
+        KeyRange::prefix(&self.build_key(OWN, [b"m", b"", b""]))
     }
 
     pub(crate) fn markers_of(&self, instance: &Instance) -> KeyRange {
-        KeyRange::prefix(&self.place(OWN, [b"m", instance, b""]))
+        KeyRange::prefix(&self.build_key(OWN, [b"m", instance, b""]))
     }
 
     pub(crate) fn marker(&self, instance: &Instance, slot: u32) -> Bytes {
-        self.place(OWN, [b"m", instance, &slot.to_be_bytes()])
+        self.build_key(OWN, [b"m", instance, &slot.to_be_bytes()])
     }
 
     pub(crate) fn ticket(&self, instance: &Instance, number: u64) -> Bytes {
-        self.place(OWN, [b"t", instance, &number.to_be_bytes()])
+        self.build_key(OWN, [b"t", instance, &number.to_be_bytes()])
     }
 }
 
-/// The offset as FoundationDB wants it behind a versionstamped key or value.
+/// Encodes the offset that FoundationDB expects after a versionstamped key or value.
 pub(crate) fn offset_bytes(offset: usize) -> [u8; 4] {
     u32::try_from(offset).unwrap_or(u32::MAX).to_le_bytes()
 }
 
-/// FNV-1a, 64 bits; the header finds names that meet.
+/// 64-bit FNV-1a. Collisions between store names are detected through the header.
 fn fnv1a(bytes: &[u8]) -> u64 {
     const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
     const PRIME: u64 = 0x0000_0100_0000_01b3;
@@ -127,7 +128,7 @@ mod tests {
     use crate::limits::CLUSTER_KEY_BYTES_MAX;
 
     #[test]
-    fn families_do_not_meet_and_lie_in_the_store() {
+    fn key_families_are_disjoint_and_within_the_store() {
         let layout = Layout::new("medulla");
         let instance = [7; 16];
         let keys = [
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn the_port_s_whole_range_stays_inside() {
+    fn the_full_application_range_stays_within_the_store() {
         let layout = Layout::new("medulla");
         let whole = layout.range(&KeyRange::prefix(b""));
         assert!(whole.contains(&layout.data(b"")));
@@ -157,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn offsets_count_the_prefix() {
+    fn offsets_include_the_prefix() {
         let key = Layout::new("medulla").stamped(b"log/0123456789", 4);
         assert_eq!(key[key.len() - 4..], [12, 0, 0, 0]);
         assert_ne!(Layout::new("a").all(), Layout::new("b").all());

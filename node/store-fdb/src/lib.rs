@@ -1,7 +1,7 @@
-//! The FoundationDB adapter of the store port. With the feature `fdb` it talks to a cluster;
-//! without it, opening says that the program was built so. All of the adapter's own logic (order,
-//! unknown outcomes, retries, pages, limits) is above a narrow seam, [`client`], and is built and
-//! tested either way. What it promises is in the README.
+//! The FoundationDB implementation of the store interface. With the `fdb` feature it connects to a
+//! cluster; without it, opening fails with an error that names the feature. The adapter's own logic
+//! (ordering, unknown outcomes, retries, paging, limits) sits above a narrow interface, [`client`],
+//! and is built and tested in both cases. The README lists its guarantees.
 
 mod attempt;
 pub mod client;
@@ -19,7 +19,7 @@ mod native;
 #[cfg(feature = "fdb")]
 mod network;
 mod queues;
-mod settle;
+mod resolution;
 mod snapshot;
 mod stats;
 mod store;

@@ -1,14 +1,14 @@
-//! A FoundationDB cluster in memory that does its worst: behind the adapter's seam, with the
-//! semantics of the C API at version 730 as far as they are used. Commits of one client overtake
-//! each other, replies get lost, commits land long after they were given up, versions jump as in a
-//! recovery, reads and read versions fail for the reasons that FoundationDB has, pages are short,
-//! and everything can hang.
+//! A fault-injecting in-memory FoundationDB cluster. It implements the adapter's client traits with
+//! the semantics of C API version 730, as far as the adapter uses them. Commits of one client can
+//! be reordered, replies can be lost, commits can take effect long after being abandoned, versions
+//! can jump as in a recovery, reads and read versions can fail with realistic errors, pages can be
+//! short, and any call can hang.
 //!
 //! For tests and for the simulator; behind the feature `model`.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what cannot be here is a fault of the test, which must fail"
+    reason = "a violated assumption is a bug in the test, which must fail"
 )]
 
 mod dice;
@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use actors_store::{Mutation, Versionstamp};
 use bytes::Bytes;
 use dice::Dice;
-use node_env::{Clock, Rng};
+use schema_env::{Clock, Rng};
 use state::ClusterState;
 use tokio::sync::Notify;
 use transaction::ModelTransaction;
@@ -28,7 +28,7 @@ use transaction::ModelTransaction;
 use crate::client::{Client, ClientTransaction, TransactionPurpose};
 use crate::code::Code;
 
-/// How often what goes wrong, in per mille.
+/// Fault probabilities, in per mille.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Faults {
     /// Read versions that fail.
@@ -37,18 +37,19 @@ pub struct Faults {
     pub read: u64,
     /// Pages that are shorter than they could be.
     pub short_page: u64,
-    /// Commits that fail and say so.
+    /// Commits that fail with a definite error.
     pub commit: u64,
-    /// Commits that do not say what became of them.
+    /// Commits that report an unknown outcome.
     pub unknown: u64,
-    /// Commits that conflict with nothing; FoundationDB may say so.
+    /// Commits that report a spurious conflict, which FoundationDB is allowed to do.
     pub false_conflict: u64,
     /// Commits during which the cluster recovers: versions jump, older commits cannot be checked.
     pub recovery: u64,
 }
 
 impl Faults {
-    /// Bad enough to meet everything, and nothing that a caller may see.
+    /// Fault rates high enough to exercise every case, using only faults that the adapter must hide
+    /// from callers.
     pub const HOSTILE: Self = Self {
         read_version: 60,
         read: 60,
@@ -60,29 +61,30 @@ impl Faults {
     };
 }
 
-/// What becomes of the next commits, first come first served.
+/// A scripted outcome for an upcoming commit. Outcomes are consumed in FIFO order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mishap {
-    /// Takes effect, says this.
+pub enum ScriptedOutcome {
+    /// The commit takes effect but returns this error.
     Landed(Code),
-    /// Has no effect, says this.
+    /// The commit has no effect and returns this error.
     Lost(Code),
-    /// Says this, and takes effect later, if nothing is in the way then.
+    /// The commit returns this error and takes effect later, unless it conflicts by then.
     Late(Code),
-    /// Goes well.
+    /// The commit proceeds normally.
     Nothing,
 }
 
-/// A commit that took effect, whatever its sender was told.
+/// A commit that took effect, regardless of the result returned to its sender.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LandedCommit {
-    /// Who sent it.
+    /// The id of the sending client.
     pub client: u64,
-    /// When, microseconds of the clock.
+    /// The commit time, in microseconds of the clock.
     pub at_micros: u64,
-    /// Its place in the order of commits.
+    /// Its position in the commit order.
     pub versionstamp: Versionstamp,
-    /// What it set and cleared of the port's data; versionstamped and added values are left out.
+    /// The application keys that it set and cleared. Versionstamped values and additions are
+    /// omitted.
     pub mutations: Vec<Mutation>,
 }
 
@@ -97,13 +99,13 @@ impl ModelShared {
         self.state.lock().unwrap()
     }
 
-    /// Microseconds, which versions follow.
+    /// Returns the current time in microseconds, from which versions are derived.
     fn now(&self) -> i64 {
         i64::try_from(self.clock.monotonic_micros()).unwrap()
     }
 
-    /// Hangs while the cluster does.
-    async fn reachable(&self) {
+    /// Waits while the cluster is unavailable.
+    async fn wait_until_available(&self) {
         loop {
             let restored = self.restored.notified();
             tokio::pin!(restored);
@@ -116,14 +118,15 @@ impl ModelShared {
     }
 }
 
-/// The cluster; clones are the same.
+/// The model cluster. Clones share the same state.
 #[derive(Clone)]
 pub struct Cluster {
     shared: Arc<ModelShared>,
 }
 
 impl Cluster {
-    /// An empty cluster whose versions follow a clock and whose mishaps follow from a seed.
+    /// Creates an empty cluster whose versions follow `clock` and whose faults are drawn from
+    /// `rng`.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>, rng: Arc<dyn Rng>) -> Self {
         let shared = ModelShared {
@@ -134,53 +137,55 @@ impl Cluster {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Handles on it, as the adapter wants them.
+    /// Returns client handles for the adapter.
     #[must_use]
     pub fn clients(&self) -> Vec<Arc<dyn Client>> {
         (0..2).map(|_| Arc::new(self.clone()) as Arc<dyn Client>).collect()
     }
 
-    /// The same for somebody with a number above 0, whose commits are noted.
+    /// Returns client handles whose commits are recorded under the id `client`, which must be above
+    /// 0.
     #[must_use]
     pub fn clients_of(&self, client: u64) -> Vec<Arc<dyn Client>> {
         (0..2).map(|_| Arc::new(RecordingClient(self.clone(), client)) as Arc<dyn Client>).collect()
     }
 
-    /// Takes out the commits that were noted, in their order.
+    /// Removes and returns the recorded commits, in commit order.
     #[must_use]
     pub fn take_landed(&self) -> Vec<LandedCommit> {
         std::mem::take(&mut self.shared.state().landed)
     }
 
-    /// From now on so much goes wrong.
+    /// Sets the fault probabilities.
     pub fn set_faults(&self, faults: Faults) {
         self.shared.state().faults = faults;
     }
 
-    /// What becomes of a commit to come.
-    pub fn mishap(&self, mishap: Mishap) {
+    /// Scripts the outcome of an upcoming commit.
+    pub fn script_outcome(&self, mishap: ScriptedOutcome) {
         self.shared.state().mishaps.push_back(mishap);
     }
 
-    /// Nothing is answered any more, until it is.
-    pub fn set_out(&self, is_out: bool) {
+    /// Starts or ends an outage, during which all calls hang.
+    pub fn set_outage(&self, is_out: bool) {
         self.shared.state().is_out = is_out;
         self.shared.restored.notify_waiters();
     }
 
-    /// The cluster recovers: versions jump, and no older commit can be checked any more.
+    /// Simulates a cluster recovery: versions jump, and older commits can no longer be checked for
+    /// conflicts.
     pub fn recover(&self) {
         self.shared.state().recover(self.shared.now());
     }
 
-    /// Lets what is late arrive.
+    /// Delivers all delayed commits.
     pub fn deliver_late(&self) {
         let now = self.shared.now();
         let mut state = self.shared.state();
         while state.deliver_one_late(now) {}
     }
 
-    /// Everything stored, as the cluster sees it.
+    /// Returns all stored data with its cluster keys.
     #[must_use]
     pub fn dump(&self) -> Vec<(Bytes, Bytes)> {
         self.shared.state().dump()
@@ -205,7 +210,7 @@ impl Client for Cluster {
     }
 }
 
-/// A handle of somebody whose commits are noted, unless the number is 0.
+/// A client handle whose commits are recorded, unless its id is 0.
 struct RecordingClient(Cluster, u64);
 
 impl Client for RecordingClient {

@@ -1,5 +1,5 @@
-//! The real client behind the seam: handles of the `foundationdb` binding, the options of their
-//! transactions, and what their answers mean.
+//! The client traits implemented with the real `foundationdb` binding: database handles,
+//! transaction options and result conversion.
 
 use std::sync::Arc;
 
@@ -20,10 +20,10 @@ use crate::config::FdbConfig;
 use crate::error::FdbError;
 use crate::network;
 
-/// An answer that no client gives; looked into as if nothing had been said.
+/// An error code that the client library never returns. It is handled as an unknown outcome.
 const NO_STAMP: Code = Code(2_021 + 10_000);
 
-/// Handles on the cluster; starts the network thread if it does not run.
+/// Creates database handles, starting the network thread if necessary.
 pub(crate) fn connect(config: &FdbConfig) -> Result<Vec<Arc<dyn Client>>, FdbError> {
     let path = match &config.cluster_file {
         None => None,
@@ -43,7 +43,8 @@ pub(crate) fn connect(config: &FdbConfig) -> Result<Vec<Arc<dyn Client>>, FdbErr
     (0..config.databases).map(handle).collect()
 }
 
-/// The client waits for a cluster file that is not there; here that is said at once.
+/// Validates the cluster file path. The client library would wait for a missing file; this fails
+/// immediately.
 fn cluster_file(file: &std::path::Path) -> Result<String, FdbError> {
     let config = |reason: String| FdbError::Config { reason };
     if !file.is_file() {
@@ -64,7 +65,7 @@ impl Client for NativeClient {
         let options: &[TransactionOption] = match purpose {
             TransactionPurpose::Read => &[TransactionOption::ReadYourWritesDisable],
             TransactionPurpose::Commit => &[
-                // Writes go to the cluster as they come, in their order; nothing reads them here.
+                // Writes are sent to the cluster in call order and are never read back here.
                 TransactionOption::ReadYourWritesDisable,
                 // Keys may be eight bytes longer; see `limits::PREFIX_BYTES`.
                 TransactionOption::RawAccess,
@@ -147,12 +148,13 @@ impl ClientTransaction for NativeTransaction {
     }
 
     fn commit(self: Box<Self>) -> ClientFuture<CommittedAt> {
-        // Must be asked for before the commit; is answered after it.
+        // The versionstamp must be requested before the commit, and is available after it.
         let stamp = self.transaction.get_versionstamp();
         let committing = self.transaction.commit();
         let landed = async move {
             let committed = committing.await.map_err(|error| Code(error.code()))?;
-            // It has taken effect. What goes wrong now is no answer about it: the marker has one.
+            // The commit took effect. Later errors are reported as an unknown outcome, which the
+            // marker resolves.
             let version = committed.committed_version().map_err(|_| NO_STAMP)?;
             let stamp = stamp.await.map_err(|_| NO_STAMP)?;
             let versionstamp: [u8; VERSIONSTAMP_BYTES] =

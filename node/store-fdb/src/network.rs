@@ -1,5 +1,5 @@
-//! The client library of the process: found, asked for its version, and its network thread started
-//! once and stopped once. The one place with unsafe code.
+//! The process-wide client library: locating it, checking its version, and starting and stopping
+//! its network thread once. This is the only module with unsafe code.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,11 +9,11 @@ use foundationdb::options::NetworkOption;
 use crate::config::FdbConfig;
 use crate::error::FdbError;
 
-/// API version that is asked for.
+/// The requested API version.
 const API_VERSION: i32 = 730;
 /// Release of the client library with that API version.
 const RELEASE: &str = "7.3";
-/// What the stand-in for the library says when there is none; see `shim/fdb_c.c`.
+/// The error code that the stub returns when the library is missing; see `shim/fdb_c.c`.
 const NO_LIBRARY: i32 = 29_999;
 
 enum Network {
@@ -29,13 +29,14 @@ fn network() -> MutexGuard<'static, Network> {
     NETWORK.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Starts the network thread unless it runs.
+/// Starts the network thread unless it is already running.
 pub(crate) fn start(config: &FdbConfig) -> Result<(), FdbError> {
     let mut network = network();
     match &*network {
         Network::Running(_) => return Ok(()),
         Network::Stopped => return Err(FdbError::NetworkStopped),
-        // The API version can be chosen once in a process.
+        // The API version can be chosen only once in a process, so a failed start cannot be
+        // retried.
         Network::Failed(error) => return Err(error.clone()),
         Network::NotStarted => {}
     }
@@ -52,10 +53,10 @@ pub(crate) fn start(config: &FdbConfig) -> Result<(), FdbError> {
     }
 }
 
-/// Stops the client's network thread and waits for its end. Call it after the stores were closed,
-/// before the process ends; no store can be opened afterwards. A process that ends without it stops
-/// the thread on its way out, which is too late for what the library made while it ran: its own
-/// exit handlers come first, and the thread can crash.
+/// Stops the client's network thread and waits for it to exit. Call this after closing all stores
+/// and before the process exits; no store can be opened afterwards. Otherwise the thread is only
+/// stopped during process exit, after the library's own exit handlers have destroyed its runtime
+/// state, and the thread can crash.
 pub fn stop_network() {
     let mut network = network();
     if let Network::Running(running) = std::mem::replace(&mut *network, Network::Stopped) {
@@ -63,7 +64,8 @@ pub fn stop_network() {
     }
 }
 
-/// Asks for nothing that a missing library could not answer, so it can be repeated.
+/// Checks that the library is present and recent enough. It only uses calls that work without the
+/// library, so it can be repeated.
 fn check_library() -> Result<(), FdbError> {
     match get_max_api_version() {
         0 => Err(FdbError::ClientLibraryMissing {
@@ -78,7 +80,7 @@ fn check_library() -> Result<(), FdbError> {
 }
 
 fn build(config: &FdbConfig) -> Result<NetworkBuilder, FdbError> {
-    let mut builder = FdbApiBuilder::default().build().map_err(refused)?;
+    let mut builder = FdbApiBuilder::default().build().map_err(client_error)?;
     let text = |path: &std::path::Path| path.to_string_lossy().into_owned();
     let mut options = Vec::new();
     if let Some(folder) = &config.trace_directory {
@@ -92,20 +94,20 @@ fn build(config: &FdbConfig) -> Result<NetworkBuilder, FdbError> {
         options.push(NetworkOption::ClientThreadsPerVersion(threads));
     }
     for option in options {
-        builder = builder.set_option(option).map_err(refused)?;
+        builder = builder.set_option(option).map_err(client_error)?;
     }
     Ok(builder)
 }
 
 #[expect(unsafe_code, reason = "the binding has no safe way to start the network thread")]
 fn boot(builder: NetworkBuilder) -> Result<NetworkAutoStop, FdbError> {
-    // SAFETY: the network must be stopped before the process ends. The guard is kept in a static
-    // and dropped by `stop_network`; if nobody calls that, the exit handler of the stand-in
-    // library (`at_exit` in shim/fdb_c.c) stops the network and waits for its thread.
+    // SAFETY: the network must be stopped before the process exits. The guard is kept in a static
+    // and dropped by `stop_network`. If that is never called, the exit handler of the stub library
+    // (`at_exit` in shim/fdb_c.c) stops the network and waits for its thread.
     let running = unsafe { builder.boot() };
-    running.map_err(refused)
+    running.map_err(client_error)
 }
 
-fn refused(error: foundationdb::FdbError) -> FdbError {
+fn client_error(error: foundationdb::FdbError) -> FdbError {
     FdbError::Client { reason: format!("{} ({})", error.message(), error.code()) }
 }

@@ -1,7 +1,7 @@
-//! Commits in line. A cluster decides about commits in any order, so the order that the port
-//! promises is made here: one commit at a time of each line, the next one only when what became of
-//! the last is known. A line is a lane; without a lane, the task that calls, or else the thread.
-//! Lines do not wait for each other.
+//! Ordered commit queues. A cluster may resolve commits in any order, so the ordering that the
+//! store interface guarantees is enforced here: each queue sends one commit at a time, and the next
+//! only once the previous outcome is known. There is one queue per lane; commits without a lane are
+//! queued per calling task or thread. Queues do not block each other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,13 +15,13 @@ use crate::attempt::{Ticket, check_stamped};
 use crate::commit::{CommitEnd, CommitResult, run};
 use crate::core::{Core, RetryTimer};
 use crate::limits::RETRY_AFTER_MS;
-use crate::settle::settle;
+use crate::resolution::resolve_outcome;
 
-/// Whose commits follow each other.
+/// Identifies a queue whose commits are ordered.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum CommitLine {
+enum QueueKey {
     Lane(u64),
-    /// A task or thread; the id as text, because neither kind of id has an order.
+    /// A task or thread. The id is stored as text because neither id type implements `Ord`.
     Caller(String),
 }
 
@@ -33,20 +33,22 @@ struct QueuedCommit {
 
 #[derive(Default)]
 struct QueuesState {
-    /// Lines with something to do; each is worked on by one task.
-    lines: BTreeMap<CommitLine, VecDeque<QueuedCommit>>,
-    /// Lanes as the calls leave them: a refused call ends its generation for later calls.
+    /// The active queues, each drained by one task.
+    lines: BTreeMap<QueueKey, VecDeque<QueuedCommit>>,
+    /// Lane state at submission. After a commit is rejected, later commits of the same lane
+    /// generation are rejected too.
     asked: Lanes,
-    /// Lanes as the commits leave them, in their order.
+    /// Lane state at execution, updated in commit order.
     decided: Lanes,
     commits: usize,
     bytes: usize,
-    /// Slots in use; the lowest free one is taken, so that few marker keys exist.
+    /// The slots in use. The lowest free slot is allocated first, to keep the number of marker keys
+    /// small.
     slots: BTreeSet<u32>,
     is_closed: bool,
 }
 
-/// See the module.
+/// The ordered commit queues of a store.
 pub(crate) struct Queues {
     core: Arc<Core>,
     state: Mutex<QueuesState>,
@@ -62,27 +64,28 @@ impl Queues {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Commits that wait or are in flight.
+    /// Returns the number of commits queued or in flight.
     pub(crate) fn waiting(&self) -> usize {
         self.state().commits
     }
 
-    /// Puts a request at the end of its line, or refuses it at once; a refusal ends the generation
-    /// of its lane for later calls and leaves those before it alone.
+    /// Appends a request to its queue or rejects it immediately. After a rejection, later commits
+    /// of the same lane generation are rejected too. Commits that are already queued are not
+    /// affected.
     pub(crate) fn push(
         self: &Arc<Self>,
         request: CommitRequest,
     ) -> Result<oneshot::Receiver<CommitResult>, CommitError> {
         let checked = request.validate().and_then(|()| check_stamped(&request));
-        let line = request.lane.map_or_else(caller, |lane| CommitLine::Lane(lane.id));
+        let line = request.lane.map_or_else(caller, |lane| QueueKey::Lane(lane.id));
         let (lane, bytes) = (request.lane, memory_bytes(&request));
         let mut state = self.state();
         if state.is_closed {
             return Err(CommitError::Stopped { reason: "the store was closed".to_owned() });
         }
         state.asked.admit(lane)?;
-        let taken = checked.and_then(|()| self.room_for(&state, bytes));
-        state.asked.settle(lane, taken)?;
+        let taken = checked.and_then(|()| self.check_capacity(&state, bytes));
+        state.asked.record_result(lane, taken)?;
         let (reply, answer) = oneshot::channel();
         state.commits += 1;
         state.bytes += bytes;
@@ -93,11 +96,11 @@ impl Queues {
         }
         state.lines.insert(line.clone(), VecDeque::from([job]));
         drop(state);
-        drop(self.core.runtime.spawn(Arc::clone(self).work_off(line)));
+        drop(self.core.runtime.spawn(Arc::clone(self).drain_queue(line)));
         Ok(answer)
     }
 
-    fn room_for(&self, state: &QueuesState, bytes: usize) -> Result<(), CommitError> {
+    fn check_capacity(&self, state: &QueuesState, bytes: usize) -> Result<(), CommitError> {
         let config = &self.core.config;
         let fits = state.commits == 0 || state.bytes + bytes <= config.commit_bytes_max;
         if state.commits < config.commits_max && fits {
@@ -107,14 +110,14 @@ impl Queues {
         Err(CommitError::Overloaded { retry_after_ms: RETRY_AFTER_MS })
     }
 
-    async fn work_off(self: Arc<Self>, line: CommitLine) {
+    async fn drain_queue(self: Arc<Self>, line: QueueKey) {
         while let Some(job) = self.next(&line) {
             self.decide(job).await;
         }
     }
 
-    /// The next commit of a line, or the end of the line.
-    fn next(&self, line: &CommitLine) -> Option<QueuedCommit> {
+    /// Returns the next commit of a queue, or removes the queue if it is empty.
+    fn next(&self, line: &QueueKey) -> Option<QueuedCommit> {
         let mut state = self.state();
         let job = state.lines.get_mut(line)?.pop_front();
         if job.is_none() {
@@ -131,31 +134,31 @@ impl Queues {
         let lane = request.lane;
         let admitted = self.state().decided.admit(lane);
         if let Err(abandoned) = admitted {
-            return self.answer(lane, bytes, reply, Err(abandoned));
+            return self.send_reply(lane, bytes, reply, Err(abandoned));
         }
         // The semaphore is never closed.
         let _place = self.core.in_flight.acquire().await.ok();
         let slot = self.take_slot();
         match run(&self.core, &request, slot).await {
-            CommitEnd::Known(outcome) => self.answer(lane, bytes, reply, outcome),
+            CommitEnd::Known(outcome) => self.send_reply(lane, bytes, reply, outcome),
             CommitEnd::InDoubt(ticket, error) => {
-                // Who begins after this answer waits for the end of the doubt, and so does the
-                // line.
-                let doubt = self.core.doubt();
+                // This queue, and any snapshot opened after this reply, wait until the outcome is
+                // resolved.
+                let doubt = self.core.track_in_doubt();
                 self.core.counters.unknown_answered.add();
-                self.answer(lane, bytes, reply, Err(error));
-                self.find_out(&ticket).await;
+                self.send_reply(lane, bytes, reply, Err(error));
+                self.resolve_in_doubt(&ticket).await;
                 drop(doubt);
             }
         }
         self.state().slots.remove(&slot);
     }
 
-    async fn find_out(&self, ticket: &Ticket) {
-        let found = settle(&self.core, ticket, &mut RetryTimer::forever()).await;
+    async fn resolve_in_doubt(&self, ticket: &Ticket) {
+        let found = resolve_outcome(&self.core, ticket, &mut RetryTimer::forever()).await;
         match found {
-            Ok(fate) => tracing::info!(?fate, "a commit in doubt was settled"),
-            Err(code) => tracing::warn!(%code, "a commit stayed in doubt"),
+            Ok(fate) => tracing::info!(?fate, "an in-doubt commit was resolved"),
+            Err(code) => tracing::warn!(%code, "an in-doubt commit could not be resolved"),
         }
     }
 
@@ -166,7 +169,7 @@ impl Queues {
         free
     }
 
-    fn answer(
+    fn send_reply(
         &self,
         lane: Option<CommitLane>,
         bytes: usize,
@@ -181,11 +184,11 @@ impl Queues {
             state.asked.fail(lane);
         }
         drop(state);
-        // Who asked may be gone; the commit stands.
+        // The caller may be gone; that does not affect the commit.
         let _is_heard = reply.send(outcome).is_ok();
     }
 
-    /// Takes nothing more and waits until every line is worked off.
+    /// Stops accepting commits and waits until all queues are drained.
     pub(crate) async fn close(&self) {
         self.state().is_closed = true;
         loop {
@@ -200,18 +203,17 @@ impl Queues {
     }
 }
 
-/// Who calls: the task, unless all tasks share the thread, as in a runtime of one thread.
-fn caller() -> CommitLine {
+/// Returns the caller's queue: that of its task, or that of its thread if all tasks share one, as
+/// in a current-thread runtime.
+fn caller() -> QueueKey {
     let is_shared = Handle::try_current()
         .is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread);
     let task = tokio::task::try_id().filter(|_| !is_shared);
     let thread = || -> ThreadId { std::thread::current().id() };
-    CommitLine::Caller(
-        task.map_or_else(|| format!("{:?}", thread()), |task| format!("task {task}")),
-    )
+    QueueKey::Caller(task.map_or_else(|| format!("{:?}", thread()), |task| format!("task {task}")))
 }
 
-/// Bytes of memory that a request is reckoned at.
+/// Estimates the memory usage of a request, in bytes.
 fn memory_bytes(request: &CommitRequest) -> usize {
     const ITEM_BYTES: usize = 96;
     let ranges = request.read_conflicts.len() + request.write_conflicts.len();

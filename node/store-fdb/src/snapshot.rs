@@ -1,5 +1,6 @@
-//! Reading at one version: keys, and pages of ranges put together from what the cluster gives at a
-//! time. A snapshot is never moved to another version; past the window it is too old.
+//! Snapshot reads at one version: single keys, and range pages assembled from partial cluster
+//! responses. A snapshot never changes its version, and becomes too old once it leaves the version
+//! window.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -8,20 +9,20 @@ use actors_store::limits::{KEY_BYTES_MAX, RANGE_ITEMS_MAX, TRANSACTION_WINDOW_MI
 use actors_store::{KeyRange, RangePage, RangeQuery, ReadError, ReadFuture, Snapshot, Version};
 use bytes::Bytes;
 use futures::FutureExt;
-use node_env::squeezed;
+use schema_env::squeezed;
 
 use crate::client::{ClientFuture, ClientTransaction, RangeRead, Rows, TransactionPurpose};
 use crate::code::Code;
-use crate::core::{Core, RetryTimer, within};
+use crate::core::{Core, RetryTimer, with_client_timeout};
 use crate::layout::Layout;
 use crate::limits::{PAGE_BYTES_MAX, PAGE_PART_BYTES};
 
-/// See the module.
+/// A snapshot of the store at one read version.
 pub(crate) struct FdbSnapshot {
     core: Arc<Core>,
     version: i64,
     begun_at_micros: u64,
-    /// Made by the first read, and again after one that failed.
+    /// Created by the first read, and recreated after a failed read.
     transaction: Mutex<Option<Arc<dyn ClientTransaction>>>,
 }
 
@@ -57,7 +58,7 @@ impl FdbSnapshot {
         *self.transaction.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
-    /// Reads until it works, it is too late, or it is of no use.
+    /// Retries a read until it succeeds, times out, or fails permanently.
     async fn read<T>(
         &self,
         call: impl Fn(&dyn ClientTransaction) -> ClientFuture<T> + Send + Sync,
@@ -68,7 +69,9 @@ impl FdbSnapshot {
             self.check()?;
             core.counters.reads.add();
             let found = match self.transaction() {
-                Ok(transaction) => within(core.config.read_ms_max, call(&*transaction)).await,
+                Ok(transaction) => {
+                    with_client_timeout(core.config.read_ms_max, call(&*transaction)).await
+                }
                 Err(code) => Err(code),
             };
             let code = match found {
@@ -79,15 +82,15 @@ impl FdbSnapshot {
             if code == Code::TRANSACTION_TOO_OLD {
                 return Err(ReadError::TooOld);
             }
-            if !code.is_read_retryable() || !tries.again(core).await {
+            if !code.is_read_retryable() || !tries.wait_for_retry(core).await {
                 return Err(ReadError::Failed { reason: code.to_string() });
             }
         }
     }
 
-    /// A place among the reads in flight (LIM-1), for as long as the work takes; all within the
-    /// time of a read.
-    async fn in_turn<T>(
+    /// Runs `work` while holding a read permit (LIM-1). The read timeout covers both waiting and
+    /// working.
+    async fn with_read_permit<T>(
         &self,
         work: impl Future<Output = Result<T, ReadError>> + Send,
     ) -> Result<T, ReadError> {
@@ -97,7 +100,7 @@ impl FdbSnapshot {
             let _place = self.core.reads.acquire().await.ok();
             work.await
         };
-        let late = || ReadError::Failed { reason: format!("no answer within {limit_ms} ms") };
+        let late = || ReadError::Failed { reason: format!("no response within {limit_ms} ms") };
         let limited = tokio::time::timeout(Duration::from_millis(limit_ms), in_turn);
         limited.await.unwrap_or_else(|_| Err(late()))
     }
@@ -126,7 +129,7 @@ impl FdbSnapshot {
             let rows = self.rows(&read).await?;
             bytes += rows.items.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
             if let Some((last, _)) = rows.items.last() {
-                continue_behind(&mut read, last);
+                continue_after(&mut read, last);
             }
             page.more = rows.more && read.begin < read.end;
             let items = rows.items.into_iter().take(read.limit);
@@ -135,8 +138,8 @@ impl FdbSnapshot {
         Ok(page)
     }
 
-    /// Some rows. The client gives at least one while there are more; should it not, that is an
-    /// error and no endless loop.
+    /// Reads some rows. The client returns at least one row while more remain; an empty result is
+    /// treated as an error to avoid an endless loop.
     async fn rows(&self, read: &RangeRead) -> Result<Rows, ReadError> {
         let call = |transaction: &dyn ClientTransaction| {
             let rows = transaction.get_range(read);
@@ -150,7 +153,7 @@ impl FdbSnapshot {
     }
 }
 
-fn continue_behind(read: &mut RangeRead, last: &Bytes) {
+fn continue_after(read: &mut RangeRead, last: &Bytes) {
     if read.reverse {
         read.end = last.clone();
     } else {
@@ -166,16 +169,16 @@ impl Snapshot for FdbSnapshot {
     fn get<'a>(&'a self, key: &'a [u8]) -> ReadFuture<'a, Option<Bytes>> {
         let work = async move {
             if key.len() > KEY_BYTES_MAX {
-                // No commit takes such a key.
+                // A key this long cannot have been committed.
                 return self.check().map(|()| None);
             }
             let key = self.core.layout.data(key);
             self.read(|transaction| transaction.get(&key)).await
         };
-        self.in_turn(work).boxed()
+        self.with_read_permit(work).boxed()
     }
 
     fn range(&self, query: RangeQuery) -> ReadFuture<'_, RangePage> {
-        self.in_turn(self.page(query)).boxed()
+        self.with_read_permit(self.page(query)).boxed()
     }
 }

@@ -1,33 +1,34 @@
-//! What a store has done since it was opened, as counters. Exporting them is the node's.
+//! Counters of a store's activity since it was opened. The node exports them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counts since the store was opened; of each counter for itself, so not of one moment.
+/// Counts since the store was opened. Each counter is read separately, so they are not an atomic
+/// snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct FdbStats {
     /// Snapshots opened.
     pub begins: u64,
-    /// Read versions asked for; fewer than snapshots when they were shared.
+    /// Read versions requested; fewer than snapshots if they were shared.
     pub read_versions: u64,
     /// Reads of a key or of a part of a range sent to the cluster.
     pub reads: u64,
     /// Commits that took effect.
     pub commits: u64,
-    /// Commits answered `Conflict`.
+    /// Commits that returned `Conflict`.
     pub conflicts: u64,
-    /// Tries of reads, read versions and commits beyond the first.
+    /// Retries of reads, read versions and commits.
     pub retries: u64,
-    /// Tries of commits that ended without saying what became of them.
+    /// Commit attempts with an unknown outcome.
     pub unknown: u64,
-    /// Of these, found to have taken effect.
+    /// Unknown outcomes resolved as committed.
     pub found_done: u64,
-    /// Of these, found (and made sure) to have no effect.
+    /// Unknown outcomes resolved as not committed, and fenced off.
     pub found_void: u64,
-    /// Commits answered `UnknownResult`.
+    /// Commits that returned `UnknownResult`.
     pub unknown_answered: u64,
-    /// Commits refused or given up as `Overloaded`.
+    /// Commits rejected or abandoned with `Overloaded`.
     pub overloaded: u64,
-    /// Commits that wait or are in flight now.
+    /// Commits currently queued or in flight.
     pub commits_waiting: u64,
 }
 

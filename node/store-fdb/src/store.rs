@@ -1,5 +1,5 @@
-//! The store: opened over a client, checked to be ours, swept of what crashed processes left, and
-//! closed in order.
+//! The FoundationDB store: opening it with a client, verifying that it owns its key range, removing
+//! markers left by crashed processes, and closing it gracefully.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::attempt::{marker_stamp, stamp_version};
 use crate::client::{Client, ClientTransaction, ConflictSide, RangeRead, TransactionPurpose};
 use crate::code::Code;
 use crate::config::{Environment, FdbConfig};
-use crate::core::{Core, RetryTimer, within};
+use crate::core::{Core, RetryTimer, with_client_timeout};
 use crate::error::FdbError;
 use crate::limits::{MARKER_VERSIONS_MAX, PAGE_PART_BYTES, SWEEP_KEYS_MAX};
 use crate::queues::Queues;
@@ -29,13 +29,20 @@ pub struct FdbStore {
 }
 
 impl FdbStore {
-    /// Opens the store in the cluster that the configuration names, in a tokio runtime. Makes it if
-    /// it does not exist. The first call starts the client's network thread, which runs until
-    /// [`stop_network`](crate::stop_network) or the end of the process.
+    /// Opens the store in the configured cluster, creating it if necessary. Must be called within a
+    /// Tokio runtime. The first call starts the client's network thread, which runs until
+    /// [`stop_network`](crate::stop_network) is called or the process exits.
     ///
     /// # Errors
-    /// [`FdbError`]; without the feature `fdb` always [`FdbError::NotBuilt`].
-    #[cfg_attr(not(feature = "fdb"), expect(clippy::unused_async, reason = "the same signature"))]
+    /// Returns [`FdbError`] if the store cannot be opened; always [`FdbError::NotBuilt`] without
+    /// the `fdb` feature.
+    #[cfg_attr(
+        not(feature = "fdb"),
+        expect(
+            clippy::unused_async,
+            reason = "the signature is the same with and without the feature"
+        )
+    )]
     pub async fn open(config: FdbConfig, environment: Environment) -> Result<Arc<Self>, FdbError> {
         config.validate()?;
         #[cfg(feature = "fdb")]
@@ -50,10 +57,11 @@ impl FdbStore {
         }
     }
 
-    /// Opens the store over handles that exist; the last part of [`FdbStore::open`], for tests.
+    /// Opens the store with existing client handles. This is the last step of [`FdbStore::open`],
+    /// exposed for tests.
     ///
     /// # Errors
-    /// [`FdbError`].
+    /// Returns [`FdbError`] if the store cannot be opened.
     pub async fn open_over(
         clients: Vec<Arc<dyn Client>>,
         config: FdbConfig,
@@ -63,7 +71,7 @@ impl FdbStore {
         let core = Arc::new(Core::new(clients, config, environment));
         claim(&core).await?;
         if let Err(code) = sweep(&core).await {
-            // What is left behind is small and swept by the next who opens.
+            // Leftover markers are small, and are swept the next time the store is opened.
             tracing::info!(%code, "markers of earlier processes were not swept");
         }
         let versions = Arc::new(Versions::new(Arc::clone(&core)));
@@ -71,14 +79,14 @@ impl FdbStore {
         Ok(Arc::new(Self { core, versions, queues }))
     }
 
-    /// What was done since the store was opened.
+    /// Returns the counters since the store was opened.
     #[must_use]
     pub fn stats(&self) -> FdbStats {
         self.core.counters.read(self.queues.waiting())
     }
 
-    /// Takes no more commits, waits for those that it has, and removes its own marker keys. Reads
-    /// and later calls fail with `Stopped`. Takes at most about `commit_ms_max`.
+    /// Stops accepting commits, waits for the pending ones, and removes this instance's marker
+    /// keys. Reads and later calls fail with `Stopped`. Takes at most about `commit_ms_max`.
     pub async fn close(&self) {
         let limit = Duration::from_millis(self.core.config.commit_ms_max);
         let is_drained = tokio::time::timeout(limit, self.queues.close()).await.is_ok();
@@ -91,17 +99,17 @@ impl FdbStore {
         }
     }
 
-    /// Removes everything that the store holds: for tests and for operators who mean it.
+    /// Deletes all data of the store. For tests and for deliberate use by operators.
     ///
     /// # Errors
-    /// [`CommitError::UnknownResult`] when the cluster does not say that it was done.
+    /// Returns [`CommitError::UnknownResult`] if the cluster does not confirm the deletion.
     pub async fn erase(&self) -> Result<(), CommitError> {
         let mut tries = RetryTimer::within_ms(self.core.config.commit_ms_max);
         loop {
             match clear(&self.core, &self.core.layout.all()).await {
                 Ok(()) => return Ok(()),
-                // To remove it twice is no harm.
-                Err(_) if tries.again(&self.core).await => {}
+                // Clearing is idempotent, so a retry is safe.
+                Err(_) if tries.wait_for_retry(&self.core).await => {}
                 Err(code) => return Err(CommitError::UnknownResult { reason: code.to_string() }),
             }
         }
@@ -113,7 +121,7 @@ impl Store for FdbStore {
         let core = &self.core;
         let beginning = async move {
             core.counters.begins.add();
-            core.without_doubt().await;
+            core.wait_until_resolved().await;
             if core.is_closed() {
                 return Err(ReadError::Stopped { reason: "the store was closed".to_owned() });
             }
@@ -121,7 +129,8 @@ impl Store for FdbStore {
         };
         let limit_ms = core.config.read_ms_max;
         let limited = tokio::time::timeout(Duration::from_millis(limit_ms), beginning);
-        let late = move || ReadError::Failed { reason: format!("no answer within {limit_ms} ms") };
+        let late =
+            move || ReadError::Failed { reason: format!("no response within {limit_ms} ms") };
         limited.map(move |begun| begun.unwrap_or_else(|_| Err(late()))).boxed()
     }
 
@@ -138,44 +147,45 @@ impl Store for FdbStore {
     }
 }
 
-/// Makes sure that the keys of the store are ours, and writes so where nobody has.
+/// Verifies that the key range belongs to this store, and writes the header if the range is unused.
 async fn claim(core: &Arc<Core>) -> Result<(), FdbError> {
     let limit_ms = core.config.open_ms_max;
     let mut tries = RetryTimer::within_ms(limit_ms);
     loop {
-        // The time of the client's calls is longer than that of opening may be.
+        // The client's call timeouts may exceed the open timeout, so enforce it here.
         let limit = Duration::from_millis(limit_ms);
         let claimed = tokio::time::timeout(limit, claim_once(core)).await;
         let code = match claimed.unwrap_or(Err(Code::TRANSACTION_TIMED_OUT)) {
             Ok(found) => return found.map_err(|reason| FdbError::Foreign { reason }),
             Err(code) => code,
         };
-        if !tries.again(core).await {
+        if !tries.wait_for_retry(core).await {
             let reason = code.to_string();
             return Err(FdbError::Unreachable { waited_ms: limit_ms, reason });
         }
     }
 }
 
-/// The inner error is what stands where our header should.
+/// Makes one attempt to claim the key range. The inner error describes what was found instead of
+/// the expected header.
 async fn claim_once(core: &Core) -> Result<Result<(), String>, Code> {
     let limit_ms = core.config.commit_try_ms_max;
     let transaction = core.transaction(TransactionPurpose::Commit)?;
-    core.heard_of(within(limit_ms, transaction.read_version()).await?);
+    core.observe_version(with_client_timeout(limit_ms, transaction.read_version()).await?);
     let (key, value) = (core.layout.header(), core.layout.header_value());
     let all = core.layout.all();
-    match within(limit_ms, transaction.get(&key)).await? {
+    match with_client_timeout(limit_ms, transaction.get(&key)).await? {
         Some(found) if found == value => return Ok(Ok(())),
-        Some(_) => return Ok(Err("another header: another name or format".to_owned())),
+        Some(_) => return Ok(Err("the header has a different store name or format".to_owned())),
         None => {}
     }
-    let rows = within(limit_ms, transaction.get_range(&part(&all, 1))).await?;
+    let rows = with_client_timeout(limit_ms, transaction.get_range(&part(&all, 1))).await?;
     if !rows.items.is_empty() {
         return Ok(Err("keys without a header".to_owned()));
     }
     transaction.add_conflict(ConflictSide::Read, &all.begin, &all.end)?;
     transaction.set(&key, &value);
-    within(limit_ms, transaction.commit()).await.map(|_| Ok(()))
+    with_client_timeout(limit_ms, transaction.commit()).await.map(|_| Ok(()))
 }
 
 fn part(range: &KeyRange, limit: usize) -> RangeRead {
@@ -183,15 +193,16 @@ fn part(range: &KeyRange, limit: usize) -> RangeRead {
     RangeRead { begin, end, limit, target_bytes: PAGE_PART_BYTES, reverse: false }
 }
 
-/// Removes markers of processes that did not close their store, a week of versions ago or more.
+/// Removes markers left by processes that did not close the store, once the markers are older than
+/// `MARKER_VERSIONS_MAX` versions (about a week).
 async fn sweep(core: &Core) -> Result<(), Code> {
     let limit_ms = core.config.commit_try_ms_max;
     let transaction = core.transaction(TransactionPurpose::Commit)?;
-    let now = within(limit_ms, transaction.read_version()).await?;
+    let now = with_client_timeout(limit_ms, transaction.read_version()).await?;
     let mut read = part(&core.layout.markers(), SWEEP_KEYS_MAX);
     let (mut swept, mut more) = (0_usize, true);
     while more && read.limit > 0 {
-        let rows = within(limit_ms, transaction.get_range(&read)).await?;
+        let rows = with_client_timeout(limit_ms, transaction.get_range(&read)).await?;
         let Some((last, _)) = rows.items.last() else { break };
         read.begin = KeyRange::single(last).end;
         read.limit = read.limit.saturating_sub(rows.items.len());
@@ -205,13 +216,13 @@ async fn sweep(core: &Core) -> Result<(), Code> {
         }
     }
     if swept > 0 {
-        within(limit_ms, transaction.commit()).await?;
+        with_client_timeout(limit_ms, transaction.commit()).await?;
         tracing::info!(swept, "markers of earlier processes were swept");
     }
     Ok(())
 }
 
-/// Removes a marker unless it changes meanwhile.
+/// Removes a marker unless it changes concurrently.
 fn remove(transaction: &dyn ClientTransaction, key: &bytes::Bytes) -> Result<(), Code> {
     let range = KeyRange::single(key);
     transaction.add_conflict(ConflictSide::Read, &range.begin, &range.end)?;
@@ -219,10 +230,11 @@ fn remove(transaction: &dyn ClientTransaction, key: &bytes::Bytes) -> Result<(),
     Ok(())
 }
 
-/// Conflicts with itself, so that a try of which nothing was heard has no effect behind the next.
+/// Clears a range. The transaction is self-conflicting, so an attempt with an unknown outcome
+/// cannot take effect after its retry.
 async fn clear(core: &Core, range: &KeyRange) -> Result<(), Code> {
     let transaction = core.transaction(TransactionPurpose::Commit)?;
     transaction.add_conflict(ConflictSide::Read, &range.begin, &range.end)?;
     transaction.clear_range(&range.begin, &range.end);
-    within(core.config.commit_try_ms_max, transaction.commit()).await.map(|_| ())
+    with_client_timeout(core.config.commit_try_ms_max, transaction.commit()).await.map(|_| ())
 }

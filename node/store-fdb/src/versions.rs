@@ -1,6 +1,7 @@
-//! Read versions, shared: who opens a snapshot while a few read versions are on their way joins the
-//! next one. Never one that has left, which could show too little. All who joined get the same
-//! snapshot, and so one transaction of the client.
+//! Shared read versions. While the maximum number of read version requests is in flight, callers
+//! that open a snapshot wait for the next request. They never join a request that was already sent,
+//! because its version could miss recent commits. All callers of one request share a snapshot, and
+//! therefore one client transaction.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -9,13 +10,13 @@ use tokio::sync::oneshot;
 
 use crate::client::TransactionPurpose;
 use crate::code::Code;
-use crate::core::{Core, RetryTimer, within};
+use crate::core::{Core, RetryTimer, with_client_timeout};
 use crate::limits::{BEGINS_WAITING_MAX, READ_VERSIONS_IN_FLIGHT_MAX};
 use crate::snapshot::FdbSnapshot;
 
 type Opened = Result<Arc<FdbSnapshot>, ReadError>;
 
-/// See the module.
+/// Batches read version requests.
 pub(crate) struct Versions {
     core: Arc<Core>,
     state: Mutex<VersionsState>,
@@ -36,7 +37,7 @@ impl Versions {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A snapshot that shows every commit acknowledged before this call.
+    /// Returns a snapshot that includes every commit acknowledged before this call.
     pub(crate) async fn take(self: &Arc<Self>) -> Opened {
         let (reply, answer) = oneshot::channel();
         {
@@ -60,9 +61,9 @@ impl Versions {
         let waiting = std::mem::take(&mut state.waiting);
         let versions = Arc::clone(self);
         drop(self.core.runtime.spawn(async move {
-            let answer = ask(&versions.core).await;
+            let answer = fetch_snapshot(&versions.core).await;
             for reply in waiting {
-                // Who asked may be gone.
+                // The caller may be gone.
                 let _is_heard = reply.send(answer.clone()).is_ok();
             }
             let mut state = versions.state();
@@ -72,25 +73,25 @@ impl Versions {
     }
 }
 
-async fn ask(core: &Arc<Core>) -> Opened {
+async fn fetch_snapshot(core: &Arc<Core>) -> Opened {
     let mut tries = RetryTimer::within_ms(core.config.read_ms_max);
     loop {
-        // Before the answer: the version is not older than this.
+        // Read the clock before the response, so that the version is at least this recent.
         let asked_at_micros = core.environment.clock.monotonic_micros();
-        match ask_once(core).await {
+        match fetch_read_version(core).await {
             Ok(version) => {
                 return Ok(Arc::new(FdbSnapshot::new(Arc::clone(core), version, asked_at_micros)));
             }
-            Err(code) if code.is_read_retryable() && tries.again(core).await => {}
+            Err(code) if code.is_read_retryable() && tries.wait_for_retry(core).await => {}
             Err(code) => return Err(ReadError::Failed { reason: code.to_string() }),
         }
     }
 }
 
-pub(crate) async fn ask_once(core: &Core) -> Result<i64, Code> {
+pub(crate) async fn fetch_read_version(core: &Core) -> Result<i64, Code> {
     core.counters.read_versions.add();
     let transaction = core.transaction(TransactionPurpose::Read)?;
-    let version = within(core.config.read_ms_max, transaction.read_version()).await?;
-    core.heard_of(version);
+    let version = with_client_timeout(core.config.read_ms_max, transaction.read_version()).await?;
+    core.observe_version(version);
     Ok(version)
 }

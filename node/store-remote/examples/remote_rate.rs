@@ -1,8 +1,8 @@
-//! How many commits a second pass through the protocol over loopback TCP, before the reference
-//! model in memory: `remote_rate COMMITS IN_FLIGHT VALUE_BYTES`. Alone, with one in flight, it is
-//! the round trip. Gets and begins are measured with the same number in flight.
+//! Benchmarks commits per second through the protocol over loopback TCP, backed by the in-memory
+//! reference store: `remote_rate COMMITS IN_FLIGHT VALUE_BYTES`. With one request in flight, it
+//! measures the round trip. Gets and begins are measured at the same concurrency.
 
-#![expect(clippy::print_stdout, reason = "an example tells what it measured")]
+#![expect(clippy::print_stdout, reason = "this example prints its results")]
 
 use std::error::Error;
 use std::sync::Arc;
@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use actors_store::{CommitRequest, MemoryStore, Mutation, Store};
 use futures::stream::{self, StreamExt};
-use node_env::Clock;
-use node_env::real::{RealClock, RealRng, TcpNetwork};
 use node_store_remote::{
     ClientConfig, ClientIdentity, RemoteServer, RemoteStore, ServedStore, ServerConfig,
 };
+use schema_env::Clock;
+use schema_env::real::{RealClock, RealRng, TcpNetwork};
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -26,11 +26,11 @@ async fn main() -> Result<(), Failure> {
     let clock = Arc::new(RealClock::new());
     let served = ServedStore::new(Arc::new(MemoryStore::new(clock.clone())));
     let server =
-        RemoteServer::listen(served, (&TcpNetwork, "127.0.0.1:0"), ServerConfig::default()).await?;
+        RemoteServer::listen(served, &TcpNetwork, "127.0.0.1:0", ServerConfig::default()).await?;
     let address = server.local_address().map(|address| address.to_string()).unwrap_or_default();
     let identity = ClientIdentity::ephemeral(&RealRng);
     let config = ClientConfig::new(identity, Arc::new(RealRng));
-    let store = RemoteStore::connect((Arc::new(TcpNetwork), &address), config).await?;
+    let store = RemoteStore::connect(Arc::new(TcpNetwork), &address, config).await?;
 
     let commit = |number: usize| {
         let key = format!("{:05}", number % 50_000);

@@ -1,4 +1,4 @@
-//! The client: a store that is somewhere else.
+//! The client: a `Store` implementation backed by a remote server.
 
 mod link;
 mod pending;
@@ -13,7 +13,7 @@ use actors_store::{
 };
 use futures::FutureExt;
 use futures::future::ready;
-use node_env::Network;
+use schema_env::Network;
 use tokio::task::JoinHandle;
 
 use crate::client::pending::ReadFailure;
@@ -22,22 +22,23 @@ use crate::config::ClientConfig;
 use crate::error::ConnectError;
 use crate::stream::{Connector, PlainConnector};
 
-/// A store at the other end of a connection that mends itself. Reads must be polled on a tokio
-/// runtime with timers; `commit` may be called from anywhere. Dropping it ends the connection:
-/// the results of commits in flight are unknown then.
+/// A remote store with automatic reconnection. Reads must be polled on a Tokio runtime with timers;
+/// `commit` may be called from anywhere. Dropping it closes the connection, which leaves the
+/// results of commits in flight unknown.
 pub struct RemoteStore {
     shared: Arc<ClientShared>,
     connecting: JoinHandle<()>,
 }
 
 impl RemoteStore {
-    /// Connects to `host:port` without protection and waits for the first greeting. Must be called
-    /// on the tokio runtime that carries the network.
+    /// Connects to `host:port` in plaintext and waits for the first greeting. Must be called within
+    /// the Tokio runtime that drives the network.
     ///
     /// # Errors
-    /// [`ConnectError`].
+    /// Returns [`ConnectError`] if the server is unreachable or rejects this client.
     pub async fn connect(
-        (network, address): (Arc<dyn Network>, &str),
+        network: Arc<dyn Network>,
+        address: &str,
         config: ClientConfig,
     ) -> Result<Arc<Self>, ConnectError> {
         let store = Self::start(Arc::new(PlainConnector::new(network, address)), config);
@@ -45,22 +46,23 @@ impl RemoteStore {
         Ok(store)
     }
 
-    /// Begins to connect, by any kind of stream, and does not wait. Must be called on a tokio
+    /// Starts connecting through any connector, without waiting. Must be called within a Tokio
     /// runtime with timers.
     #[must_use]
     pub fn start(connector: Arc<dyn Connector>, config: ClientConfig) -> Arc<Self> {
         let shared = Arc::new(ClientShared::new(config));
-        let connecting = tokio::spawn(link::keep(Arc::clone(&shared), connector));
+        let connecting = tokio::spawn(link::maintain_connection(Arc::clone(&shared), connector));
         Arc::new(Self { shared, connecting })
     }
 
     /// Waits until there is a connection.
     ///
     /// # Errors
-    /// [`ConnectError`] after `first_connect_ms_max`, or when the server refuses for good.
+    /// Returns [`ConnectError`] after `first_connect_ms_max`, or if the server rejects this client
+    /// permanently.
     pub async fn wait_connected(&self) -> Result<(), ConnectError> {
         let waited_ms = self.shared.config.first_connect_ms_max;
-        let settled = self.shared.link_is(|link| !matches!(link, LinkState::Down(_)));
+        let settled = self.shared.wait_for_link(|link| !matches!(link, LinkState::Down(_)));
         let waited = tokio::time::timeout(Duration::from_millis(waited_ms), settled).await;
         match waited.unwrap_or_else(|_| self.shared.link()) {
             LinkState::Up(_) => Ok(()),
@@ -79,14 +81,14 @@ impl RemoteStore {
         matches!(self.shared.link(), LinkState::Up(_))
     }
 
-    /// How many connections the server has greeted so far.
+    /// Returns the number of connections established so far.
     #[must_use]
     pub fn connections(&self) -> u64 {
         self.shared.connections()
     }
 
-    /// Why this client has stopped for good (the server refuses it), if it has. That the store
-    /// behind the server has stopped is told to each call.
+    /// Returns the reason if this client has stopped permanently because the server rejected it. A
+    /// stopped store on the server is instead reported to each call.
     #[must_use]
     pub fn stopped(&self) -> Option<String> {
         match self.shared.link() {
@@ -101,11 +103,11 @@ impl RemoteStore {
 
     async fn begin_when_connected(&self) -> Result<Arc<dyn Snapshot>, ReadError> {
         loop {
-            let link = self.shared.link_is(|link| !matches!(link, LinkState::Down(_))).await;
+            let link = self.shared.wait_for_link(|link| !matches!(link, LinkState::Down(_))).await;
             if let LinkState::Stopped(reason) = link {
                 return Err(ReadError::Stopped { reason: reason.as_ref().to_owned() });
             }
-            let _place = self.shared.place().await;
+            let _place = self.shared.acquire_read_permit().await;
             let answer = match self.shared.queue_begin() {
                 Ok(answer) => answer.await.unwrap_or(Err(ReadFailure::Lost)),
                 Err(why) => Err(why),
@@ -113,7 +115,7 @@ impl RemoteStore {
             match answer {
                 Ok(snapshot) => return Ok(snapshot),
                 Err(ReadFailure::Read(error)) => return Err(error),
-                // It had no effect: it is asked for again on the next connection.
+                // The request had no effect, so retry it on the next connection.
                 Err(ReadFailure::Lost) => {}
             }
         }
@@ -134,13 +136,17 @@ impl Store for RemoteStore {
 
     fn commit(&self, request: CommitRequest) -> CommitFuture {
         match self.shared.queue_commit(&request) {
-            Ok(answer) => answer.map(|answer| answer.unwrap_or_else(|_| Err(lost()))).boxed(),
+            Ok(answer) => {
+                answer.map(|answer| answer.unwrap_or_else(|_| Err(lost_reply_error()))).boxed()
+            }
             Err(error) => ready(Err(error)).boxed(),
         }
     }
 }
 
-/// Whoever owed the answer is gone.
-fn lost() -> CommitError {
-    CommitError::UnknownResult { reason: "the client ended before the server answered".to_owned() }
+/// Returns the error for a commit whose reply channel was dropped.
+fn lost_reply_error() -> CommitError {
+    CommitError::UnknownResult {
+        reason: "the client shut down before the server responded".to_owned(),
+    }
 }

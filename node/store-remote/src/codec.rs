@@ -1,5 +1,5 @@
-//! Fields of messages: integers little-endian and of fixed width, byte strings with their length
-//! before them. Nothing here panics or allocates by what a peer merely announces.
+//! Encoding of message fields: fixed-width little-endian integers and length-prefixed byte strings.
+//! Decoding never panics, and never allocates based on a length that a peer has merely announced.
 
 use actors_store::{
     CommitError, CommitLane, CommitRequest, Committed, KeyRange, Mutation, RangePage, RangeQuery,
@@ -12,12 +12,12 @@ use crate::limits::{ITEMS_MAX, REASON_BYTES_MAX};
 
 type FieldResult<T> = Result<T, ProtocolError>;
 
-const CUT: ProtocolError = ProtocolError::Malformed { what: "a message is cut short" };
+const TRUNCATED: ProtocolError = ProtocolError::Malformed { what: "a message is truncated" };
 
-/// Fewest bytes that a mutation, a range or an item of a page takes.
+/// The minimum encoded size of a mutation, a range or a page item, in bytes.
 const ITEM_BYTES_MIN: usize = 5;
 
-/// Reads fields off the body of a frame.
+/// Reads fields from the body of a frame.
 #[derive(Debug)]
 pub(crate) struct Fields {
     bytes: Bytes,
@@ -29,7 +29,7 @@ impl Fields {
     }
 
     fn has(&self, count: usize) -> FieldResult<()> {
-        if self.bytes.len() < count { Err(CUT) } else { Ok(()) }
+        if self.bytes.len() < count { Err(TRUNCATED) } else { Ok(()) }
     }
 
     pub(crate) fn u8(&mut self) -> FieldResult<u8> {
@@ -85,7 +85,7 @@ impl Fields {
         Ok(String::from_utf8_lossy(&self.bytes()?).into_owned())
     }
 
-    /// How many items follow; no more than can be in what is left.
+    /// Reads an item count, and checks that the remaining bytes can contain that many items.
     fn count(&mut self) -> FieldResult<usize> {
         let count = self.size()?;
         if count > ITEMS_MAX || count.saturating_mul(ITEM_BYTES_MIN) > self.bytes.len() {
@@ -98,7 +98,7 @@ impl Fields {
         if self.bytes.is_empty() {
             return Ok(());
         }
-        Err(ProtocolError::Malformed { what: "a message goes on behind its end" })
+        Err(ProtocolError::Malformed { what: "a message has trailing bytes" })
     }
 
     fn range(&mut self) -> FieldResult<KeyRange> {
@@ -122,8 +122,8 @@ impl Fields {
         let more = self.flag()?;
         let items = (0..self.count()?).map(|_| {
             let (key, value) = (self.size()?, self.size()?);
-            let total = key.checked_add(value).ok_or(CUT)?;
-            // Copied, so that an item which is held for long holds no page in memory.
+            let total = key.checked_add(value).ok_or(TRUNCATED)?;
+            // Copy the item, so that a long-lived item does not keep the entire page in memory.
             let mut both = Bytes::copy_from_slice(&self.exactly(total)?);
             let key = both.split_to(key);
             Ok((key, both))
@@ -168,7 +168,7 @@ impl Fields {
     pub(crate) fn committed(&mut self) -> FieldResult<Committed> {
         let version = self.u64()?;
         let stamp = self.exactly(actors_store::mutation::VERSIONSTAMP_BYTES)?;
-        let versionstamp = stamp.as_ref().try_into().map_err(|_| CUT)?;
+        let versionstamp = stamp.as_ref().try_into().map_err(|_| TRUNCATED)?;
         Ok(Committed { version, versionstamp })
     }
 
@@ -200,12 +200,12 @@ impl Fields {
     }
 }
 
-/// The port wants reasons that live for ever; those that a store gives behind its validation,
-/// which the client does itself, are few.
+/// Maps a reason to the `&'static str` that the store interface requires. The client validates
+/// requests itself, so the server can return only a few reasons.
 fn known_reason(text: &str) -> &'static str {
     const KNOWN: [&str; 2] = ["the read version is in the future", "there are too many lanes"];
     let known = KNOWN.iter().find(|known| **known == text);
-    known.copied().unwrap_or("the store at the other end finds the request invalid")
+    known.copied().unwrap_or("the remote store rejected the request as invalid")
 }
 
 fn put_size(out: &mut Vec<u8>, size: usize) {
@@ -221,7 +221,7 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// A reason, cut to its limit.
+/// Writes a reason, truncated to its limit.
 fn put_text(out: &mut Vec<u8>, text: &str) {
     let mut end = text.len().min(REASON_BYTES_MAX);
     while !text.is_char_boundary(end) {
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn every_error_comes_out_as_it_went_in() {
+    fn every_error_round_trips() {
         let reason = || "why".to_owned();
         for error in [
             CommitError::Conflict,
@@ -427,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_comes_out_as_it_went_in_and_no_part_of_it_does() {
+    fn a_commit_round_trips_and_truncations_are_rejected() {
         let mut out = Vec::new();
         put_commit_request(&mut out, &request());
         let mut whole = Fields::new(Bytes::from(out.clone()));
@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_reason_is_cut_between_characters_lim_1() {
+    fn a_long_reason_is_truncated_at_a_character_boundary_lim_1() {
         let reason = "x".repeat(REASON_BYTES_MAX - 1) + "é and more";
         let mut fields = fields(|out| put_read_error(out, &ReadError::Failed { reason }));
         let expected = ReadError::Failed { reason: "x".repeat(REASON_BYTES_MAX - 1) };
@@ -448,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_reserved_for_items_that_are_not_there_lim_1() {
+    fn announced_but_missing_items_allocate_nothing_lim_1() {
         for count in [1, 2, u32::MAX] {
             let mut fields = fields(|out| {
                 out.push(0);

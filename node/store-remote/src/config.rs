@@ -1,17 +1,17 @@
-//! What an operator may set on either side, with the defaults; and who a client is.
+//! Client and server settings with their defaults, and client identity.
 
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_env::Rng;
+use schema_env::Rng;
 
-/// Which client: the same over restarts of its process, different between clients of one server.
+/// A client id. It is stable across process restarts and unique among the clients of a server.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientId(pub u128);
 
 impl ClientId {
-    /// The id of a client that has a name, such as a node: a hash (FNV-1a) of it.
+    /// Returns the id of a named client, such as a node: the FNV-1a hash of the name.
     #[must_use]
     pub fn from_name(name: &str) -> Self {
         const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
@@ -27,22 +27,23 @@ impl fmt::Debug for ClientId {
     }
 }
 
-/// Who a client says it is. Of one client id, the server serves the highest incarnation that it
-/// has seen and refuses lower ones: what a dead or paused process sent takes effect before a
-/// newer one is let in, or never.
+/// The identity that a client presents. For each client id, the server serves the highest
+/// incarnation it has seen and rejects lower ones. A request from a dead or paused process
+/// therefore either takes effect before a newer process is admitted, or does not take effect at
+/// all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClientIdentity {
-    /// Which client.
+    /// The client id.
     pub client_id: ClientId,
-    /// Grows with each start of the client's process: a counter that the process keeps on its own
-    /// disk ([`next_incarnation`](crate::next_incarnation)), not a time (TIME-1). 0 is for
-    /// clients that live once, see [`ClientIdentity::ephemeral`].
+    /// Increases with each start of the client process. It is a counter on the client's own disk
+    /// ([`next_incarnation`](crate::next_incarnation)), not a timestamp (TIME-1). 0 is for
+    /// ephemeral clients; see [`ClientIdentity::ephemeral`].
     pub incarnation: u64,
 }
 
 impl ClientIdentity {
-    /// An identity that no earlier process had, for tools that keep nothing between their runs.
-    /// What an earlier run had in flight can still take effect; a node must not use this.
+    /// Returns a new random identity, for tools that keep no state between runs. Requests in flight
+    /// from an earlier run can still take effect, so a node must not use this.
     #[must_use]
     pub fn ephemeral(rng: &dyn Rng) -> Self {
         let mut id = [0; 16];
@@ -50,20 +51,20 @@ impl ClientIdentity {
         Self { client_id: ClientId(u128::from_le_bytes(id)), incarnation: 0 }
     }
 
-    /// Whether the server forgets it with its last connection.
+    /// Returns whether the server forgets this client when its last connection closes.
     pub(crate) fn is_ephemeral(incarnation: u64) -> bool {
         incarnation == 0
     }
 }
 
-/// How either side finds out that the other is gone. Times serve liveness only: no promise of the
-/// store rests on them (TIME-1).
+/// Failure detection settings for either side. These times only affect liveness; no store guarantee
+/// depends on them (TIME-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Liveness {
-    /// How often something is sent at least, milliseconds. Default 500.
+    /// The maximum interval between messages, in milliseconds. Default 500.
     pub heartbeat_ms: u64,
-    /// Time without a byte from the other side, or without room for one to it, after which a
-    /// connection is given up, milliseconds. Default 2 000.
+    /// How long a connection may go without receiving a byte, or without being able to send one,
+    /// before it is closed, in milliseconds. Default 2 000.
     pub silence_ms_max: u64,
 }
 
@@ -86,35 +87,34 @@ impl Liveness {
 /// Settings of a client.
 #[derive(Clone)]
 pub struct ClientConfig {
-    /// Who the client is.
+    /// The client's identity.
     pub identity: ClientIdentity,
-    /// Tells this process from others and spreads reconnects.
+    /// Generates the id of this process, and jitter for reconnects.
     pub rng: Arc<dyn Rng>,
-    /// How a lost server is noticed.
+    /// The settings for detecting a lost server.
     pub liveness: Liveness,
-    /// Time within which a connection must be made and greeted, milliseconds. Longer than the
-    /// server's `drain_ms_max`, so that it is the server that says why. Default 4 000.
+    /// The timeout for connecting and greeting, in milliseconds. It should exceed the server's
+    /// `drain_ms_max`, so that the server can report the reason for a failure. Default 4 000.
     pub connect_ms_max: u64,
-    /// Time for which [`RemoteStore::connect`](crate::RemoteStore::connect) tries, milliseconds.
-    /// Default 10 000.
+    /// How long [`RemoteStore::connect`](crate::RemoteStore::connect) keeps trying, in
+    /// milliseconds. Default 10 000.
     pub first_connect_ms_max: u64,
-    /// First pause between tries to connect, milliseconds; doubles. Default 20.
+    /// The initial reconnect backoff, in milliseconds. It doubles after each attempt. Default 20.
     pub backoff_ms_min: u64,
-    /// Longest pause, milliseconds. Default 500.
+    /// The maximum reconnect backoff, in milliseconds. Default 500.
     pub backoff_ms_max: u64,
-    /// Time within which a read must be answered, the wait for a connection included,
-    /// milliseconds. Default 5 000.
+    /// The timeout for a read, including any wait for a connection, in milliseconds. Default 5 000.
     pub read_ms_max: u64,
-    /// Commits in flight; past it callers get `Overloaded`. The server may allow fewer. Default
-    /// 4 096.
+    /// The maximum number of commits in flight. Beyond it, callers get `Overloaded`. The server may
+    /// allow fewer. Default 4 096.
     pub commits_max: usize,
-    /// Bytes of commits in flight; past it callers get `Overloaded`. The server may allow fewer.
-    /// Default 64 Mi.
+    /// The maximum size of commits in flight, in bytes. Beyond it, callers get `Overloaded`. The
+    /// server may allow less. Default 64 Mi.
     pub commit_bytes_max: usize,
 }
 
 impl ClientConfig {
-    /// The defaults.
+    /// Creates a configuration with the default settings.
     #[must_use]
     pub fn new(identity: ClientIdentity, rng: Arc<dyn Rng>) -> Self {
         Self {
@@ -135,22 +135,23 @@ impl ClientConfig {
 /// Settings of a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerConfig {
-    /// Sessions at once. Default 64.
+    /// The maximum number of concurrent sessions. Default 64.
     pub sessions_max: usize,
-    /// Commits in flight of one session. Default 4 096.
+    /// The maximum number of commits in flight per session. Default 4 096.
     pub commits_max: usize,
-    /// Bytes of commits in flight of one session. Default 64 Mi.
+    /// The maximum size of commits in flight per session, in bytes. Default 64 Mi.
     pub commit_bytes_max: usize,
-    /// Bytes of commits in flight of all sessions together. Default 256 Mi.
+    /// The maximum size of commits in flight across all sessions, in bytes. Default 256 Mi.
     pub commit_bytes_total_max: usize,
-    /// Snapshots that one session holds; past it the oldest one is gone. Default 1 024.
+    /// The maximum number of snapshots per session. Beyond it, the oldest is dropped. Default 1
+    /// 024.
     pub snapshots_max: usize,
-    /// How a lost client is noticed.
+    /// The settings for detecting a lost client.
     pub liveness: Liveness,
-    /// Time within which a client must greet, milliseconds. Default 2 000.
+    /// The timeout for a client's greeting, in milliseconds. Default 2 000.
     pub greeting_ms_max: u64,
-    /// Time for which a new session waits until the commits of its client's last one are over,
-    /// and a shutdown until all are, milliseconds. Default 3 000.
+    /// How long a new session waits for the commits of its client's previous session to finish, and
+    /// how long shutdown waits for all commits, in milliseconds. Default 3 000.
     pub drain_ms_max: u64,
 }
 

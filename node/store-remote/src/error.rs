@@ -1,15 +1,16 @@
-//! Why two sides do not get together, as values. Errors of reads and commits are the port's. No
-//! text here holds a key or a value (PHI-1).
+//! Connection errors. Reads and commits use the errors of the store interface. No message contains
+//! a key or a value (PHI-1).
 
 use std::fmt;
 use std::io;
 
-/// Why a side ends a connection, or will not begin one; sent to the other side as one byte.
+/// The reason why one side closes or declines a connection. It is sent to the other side as one
+/// byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Farewell {
+pub enum CloseReason {
     /// The two sides speak different versions of the protocol.
     Version,
-    /// The first frame was no greeting.
+    /// The first frame was not a greeting.
     NoGreeting,
     /// A newer incarnation of the client has connected.
     Superseded,
@@ -17,33 +18,33 @@ pub enum Farewell {
     SameIncarnation,
     /// The same process has connected again.
     Reconnected,
-    /// Commits of the client's last connection are still under way.
+    /// Commits from the client's previous connection are still in flight.
     Draining,
-    /// The server remembers as many clients as it may.
+    /// The server has reached its client limit.
     TooManyClients,
-    /// The server has as many sessions as it may.
+    /// The server has reached its session limit.
     TooManySessions,
     /// The server is being shut down.
     ShuttingDown,
-    /// What was sent breaks the protocol.
+    /// The peer violated the protocol.
     Protocol,
-    /// Nothing came for too long.
+    /// The connection timed out without receiving data.
     Silent,
 }
 
-impl Farewell {
+impl CloseReason {
     const ALL: [(u8, Self, &'static str); 11] = [
         (1, Self::Version, "the server speaks another version of the protocol"),
-        (2, Self::NoGreeting, "the first frame is no greeting"),
+        (2, Self::NoGreeting, "the first frame is not a greeting"),
         (3, Self::Superseded, "a newer incarnation of this client has connected"),
         (4, Self::SameIncarnation, "another process uses this client id and incarnation"),
         (5, Self::Reconnected, "this client has connected again"),
-        (6, Self::Draining, "commits of the last connection are still under way"),
-        (7, Self::TooManyClients, "the server remembers as many clients as it may"),
-        (8, Self::TooManySessions, "the server has as many sessions as it may"),
+        (6, Self::Draining, "commits from the previous connection are still in flight"),
+        (7, Self::TooManyClients, "the server has reached its client limit"),
+        (8, Self::TooManySessions, "the server has reached its session limit"),
         (9, Self::ShuttingDown, "the server is being shut down"),
-        (10, Self::Protocol, "what was sent breaks the protocol"),
-        (11, Self::Silent, "nothing was heard for too long"),
+        (10, Self::Protocol, "the data received violates the protocol"),
+        (11, Self::Silent, "no data was received before the timeout"),
     ];
 
     pub(crate) fn code(self) -> u8 {
@@ -55,7 +56,7 @@ impl Farewell {
         found.map(|(_, farewell, _)| *farewell)
     }
 
-    /// Whether the client must not try again: what is wrong does not pass by itself.
+    /// Returns whether the problem is permanent, so that the client must not retry.
     #[must_use]
     pub fn is_final(self) -> bool {
         match self {
@@ -71,17 +72,17 @@ impl Farewell {
     }
 }
 
-impl fmt::Display for Farewell {
+impl fmt::Display for CloseReason {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let found = Self::ALL.iter().find(|(_, farewell, _)| farewell == self);
         formatter.write_str(found.map_or("", |(_, _, text)| text))
     }
 }
 
-/// Why a stream is not, or no longer, one of this protocol.
+/// A protocol violation in a stream.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProtocolError {
-    /// A frame is longer than a frame may be.
+    /// A frame exceeds the size limit.
     #[error("frame of {bytes} bytes exceeds {bytes_max}")]
     FrameTooLarge {
         /// Announced length.
@@ -92,10 +93,10 @@ pub enum ProtocolError {
     /// A frame does not match its checksum.
     #[error("a frame does not match its checksum")]
     Checksum,
-    /// A frame has a length or a content that no peer sends.
+    /// A frame has an invalid length or content.
     #[error("malformed: {what}")]
     Malformed {
-        /// What is wrong.
+        /// A description of the problem.
         what: &'static str,
     },
 }
@@ -108,21 +109,21 @@ pub(crate) enum LinkError {
     #[error(transparent)]
     Protocol(#[from] ProtocolError),
     #[error("{0}")]
-    Farewell(Farewell),
+    Farewell(CloseReason),
     #[error("the server speaks version {theirs} of the protocol, this client {ours}")]
     Version { theirs: u16, ours: u16 },
     #[error("the other side closed the connection")]
     Closed,
-    #[error("nothing was heard for {0} ms")]
+    #[error("no data was received for {0} ms")]
     Silent(u64),
-    #[error("the other side takes no bytes for {0} ms")]
+    #[error("the other side accepted no data for {0} ms")]
     Stalled(u64),
     #[error("no connection within {0} ms")]
     ConnectTimeout(u64),
 }
 
 impl LinkError {
-    /// Whether trying again cannot help.
+    /// Returns whether the error is permanent.
     pub(crate) fn is_final(&self) -> bool {
         match self {
             Self::Farewell(farewell) => farewell.is_final(),
@@ -140,18 +141,18 @@ impl LinkError {
 /// Why a client could not be connected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConnectError {
-    /// The server will not have this client, now and later.
-    #[error("the store server refuses this client: {reason}")]
+    /// The server rejected this client permanently.
+    #[error("the store server rejected this client: {reason}")]
     Refused {
-        /// Why.
+        /// The server's reason.
         reason: String,
     },
-    /// No connection came about within the time.
+    /// No connection was established before the timeout.
     #[error("the store server could not be reached within {waited_ms} ms: {reason}")]
     Unreachable {
-        /// How long it was tried, in milliseconds.
+        /// The time spent trying, in milliseconds.
         waited_ms: u64,
-        /// What happened last.
+        /// The last error.
         reason: String,
     },
 }
@@ -161,13 +162,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn farewells_have_one_code_each() {
-        for (code, farewell, text) in Farewell::ALL {
+    fn each_close_reason_has_a_unique_code() {
+        for (code, farewell, text) in CloseReason::ALL {
             assert_eq!(farewell.code(), code);
-            assert_eq!(Farewell::from_code(code), Some(farewell));
+            assert_eq!(CloseReason::from_code(code), Some(farewell));
             assert_eq!(farewell.to_string(), text);
         }
-        assert_eq!(Farewell::from_code(0), None);
-        assert_eq!(Farewell::from_code(200), None);
+        assert_eq!(CloseReason::from_code(0), None);
+        assert_eq!(CloseReason::from_code(200), None);
     }
 }

@@ -1,5 +1,5 @@
-//! Frames: how messages are told apart on a stream of bytes, with a checksum over each. What the
-//! messages mean is in `message`. The layout is in the README.
+//! Framing: delimits messages on a byte stream, with a checksum for each. The messages are defined
+//! in `message`, and the layout is documented in the README.
 
 use std::io;
 
@@ -9,21 +9,21 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use crate::error::ProtocolError;
 use crate::limits::{GREETING_BYTES_MAX, READ_BUFFER_BYTES};
 
-/// Length and checksum, which come before everything that they speak of.
+/// The size of the length and checksum fields that start a frame.
 const PREFIX_BYTES: usize = 8;
-/// Kind and request id, the first of what the length counts.
+/// The size of the kind and request id, the first fields that the length covers.
 const HEAD_BYTES: usize = 9;
 
-/// One message as it came.
+/// A received message, with its body not yet decoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Frame {
     pub(crate) kind: u8,
-    /// Which request it is or answers; 0 for messages that belong to none.
+    /// The id of the request that this frame is or responds to; 0 for other messages.
     pub(crate) id: u64,
     pub(crate) body: Bytes,
 }
 
-/// Appends a frame to what will be written.
+/// Appends a frame to an output buffer.
 pub(crate) fn put(out: &mut Vec<u8>, kind: u8, id: u64, body: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();
     out.extend_from_slice(&[0; PREFIX_BYTES]);
@@ -31,13 +31,13 @@ pub(crate) fn put(out: &mut Vec<u8>, kind: u8, id: u64, body: impl FnOnce(&mut V
     out.extend_from_slice(&id.to_le_bytes());
     body(out);
     let (prefix, counted) = out[start..].split_at_mut(PREFIX_BYTES);
-    // A length that does not fit says so to every peer: it is above any limit.
+    // A length that overflows saturates, which exceeds every peer's limit.
     let length = u32::try_from(counted.len()).unwrap_or(u32::MAX);
     prefix[..4].copy_from_slice(&length.to_le_bytes());
     prefix[4..].copy_from_slice(&crc32c::crc32c(counted).to_le_bytes());
 }
 
-/// Finds frames in what was read.
+/// Extracts frames from the bytes read.
 #[derive(Debug)]
 pub(crate) struct FrameReader {
     buffer: BytesMut,
@@ -45,27 +45,28 @@ pub(crate) struct FrameReader {
 }
 
 impl FrameReader {
-    /// Takes small frames only, until [`FrameReader::allow`] is called.
+    /// Creates a reader that accepts only small frames until [`FrameReader::allow`] is called.
     pub(crate) fn new() -> Self {
         Self { buffer: BytesMut::new(), frame_bytes_max: GREETING_BYTES_MAX }
     }
 
-    /// Takes frames up to a length from now on.
+    /// Sets the maximum frame size.
     pub(crate) fn allow(&mut self, frame_bytes_max: usize) {
         self.frame_bytes_max = frame_bytes_max;
     }
 
-    /// Reads what is there; gives 0 at the end of the stream. May be dropped while it waits.
+    /// Reads the available bytes and returns their number, or 0 at the end of the stream. Cancel
+    /// safe.
     pub(crate) async fn fill(
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
     ) -> io::Result<usize> {
-        // Grows with what came, not with what was announced.
+        // The buffer grows with the data received, not with the announced length.
         self.buffer.reserve(READ_BUFFER_BYTES.max(self.buffer.len()));
         stream.read_buf(&mut self.buffer).await
     }
 
-    /// The next whole frame.
+    /// Returns the next complete frame.
     pub(crate) fn next(&mut self) -> Result<Option<Frame>, ProtocolError> {
         let Some(prefix) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
         let [a, b, c, d, e, f, g, h] = *prefix;
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_come_out_as_they_went_in_wherever_the_stream_is_split() {
+    fn frames_round_trip_wherever_the_stream_is_split() {
         let (expected, bytes) = three();
         for split in 0..=bytes.len() {
             let mut reader = filled(&bytes[..split], 1_000);
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn no_changed_byte_goes_unnoticed() {
+    fn every_changed_byte_is_detected() {
         let mut bytes = Vec::new();
         put(&mut bytes, 1, 7, |out| out.extend_from_slice(b"body"));
         for position in 0..bytes.len() {
@@ -144,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_beyond_the_limit_is_refused_before_its_bytes_come_lim_1() {
+    fn an_oversized_length_is_rejected_before_its_bytes_arrive_lim_1() {
         for (announced, expected) in [(1_001_u32, true), (u32::MAX, true), (1_000, false)] {
             let bytes = [announced.to_le_bytes(), [0; 4]].concat();
             let found = filled(&bytes, 1_000).next();

@@ -1,5 +1,5 @@
-//! The writing end of a connection, for both sides: what is ready in one turn of the executor
-//! leaves in one system call. Where the bytes come from is the caller's.
+//! Write coalescing for both ends of a connection: all data that becomes ready in one executor
+//! iteration is sent in one system call. The caller supplies the source of the bytes.
 
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,28 +11,28 @@ use tokio::sync::Notify;
 use crate::error::LinkError;
 use crate::limits::{REPLIES_WAITING_BYTES_MAX, WRITE_BUFFER_KEPT_BYTES};
 
-/// What a source has for the socket.
+/// The result of polling a source for output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NextBytes {
-    /// The batch has bytes now.
+    /// The batch now contains bytes.
     Bytes,
-    /// Not yet; the source tells by its `Notify`.
+    /// No bytes yet. The source signals its `Notify` when there are some.
     Nothing,
-    /// Nothing, for ever.
+    /// The source is closed.
     Closed,
 }
 
-/// Where the bytes come from.
+/// A source of outgoing bytes.
 pub(crate) trait ByteSource {
-    /// Told when there is something to take.
+    /// Returns the `Notify` that is signalled when bytes are available.
     fn ready(&self) -> &Notify;
-    /// Moves what waits into an empty batch.
+    /// Moves the pending bytes into an empty batch.
     fn take(&self, batch: &mut Vec<u8>) -> NextBytes;
-    /// The batch is in the socket.
+    /// Called after the batch has been written to the socket.
     fn written(&self);
 }
 
-/// Writes until the source is closed, the socket fails, or it takes nothing for too long.
+/// Writes until the source is closed, the socket fails, or a write stalls for too long.
 pub(crate) async fn write_gathered(
     outgoing: &impl ByteSource,
     socket: &mut (impl AsyncWrite + Unpin),
@@ -45,7 +45,7 @@ pub(crate) async fn write_gathered(
             NextBytes::Closed => break,
             NextBytes::Nothing => {
                 outgoing.ready().notified().await;
-                // Everybody who is ready to write in this turn does so first.
+                // Let all other ready tasks queue their output first.
                 tokio::task::yield_now().await;
                 continue;
             }
@@ -55,7 +55,7 @@ pub(crate) async fn write_gathered(
         batch.clear();
         batch.shrink_to(WRITE_BUFFER_KEPT_BYTES);
     }
-    // The peer sees the end of the stream; one that is gone needs no farewell.
+    // Signal the end of the stream. Errors are ignored, since the peer may already be gone.
     drop(tokio::time::timeout(stall, socket.shutdown()).await);
     Ok(())
 }
@@ -76,7 +76,7 @@ async fn write_all(
     Ok(())
 }
 
-/// Replies of a session that wait for the socket.
+/// The replies of a session that are waiting to be written.
 #[derive(Debug, Default)]
 pub(crate) struct Replies {
     state: Mutex<QueuedReplies>,
@@ -87,7 +87,7 @@ pub(crate) struct Replies {
 #[derive(Debug, Default)]
 struct QueuedReplies {
     bytes: Vec<u8>,
-    /// Bytes that the socket is being given.
+    /// The number of bytes currently being written to the socket.
     leaving_bytes: usize,
     is_closed: bool,
 }
@@ -97,7 +97,7 @@ impl Replies {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a reply; after the end it is dropped.
+    /// Queues a reply, or drops it if the queue is closed.
     pub(crate) fn put(&self, put: impl FnOnce(&mut Vec<u8>)) {
         let mut state = self.state();
         if state.is_closed {
@@ -108,18 +108,18 @@ impl Replies {
         self.ready.notify_one();
     }
 
-    /// Whether the reply to one more request may be added (LIM-1).
-    pub(crate) fn has_room(&self) -> bool {
+    /// Returns whether there is capacity for the reply to one more request (LIM-1).
+    pub(crate) fn has_capacity(&self) -> bool {
         let state = self.state();
         state.bytes.len() + state.leaving_bytes < REPLIES_WAITING_BYTES_MAX
     }
 
-    /// Ends when there may be room again.
-    pub(crate) async fn room(&self) {
+    /// Waits until capacity may be available again.
+    pub(crate) async fn wait_for_capacity(&self) {
         self.room.notified().await;
     }
 
-    /// Takes no more replies; those that wait still leave.
+    /// Stops accepting replies. Queued replies are still sent.
     pub(crate) fn close(&self) {
         self.state().is_closed = true;
         self.ready.notify_one();

@@ -1,35 +1,35 @@
-//! The counter from which a process of a client draws its incarnation: a small file that is
-//! durable before its number is used, so that no two processes have the same one (OWN-1).
+//! The incarnation counter of a client: a small file that is made durable before its number is
+//! used, so that no two processes get the same incarnation (OWN-1).
 
 use std::path::{Path, PathBuf};
 
-use node_env::{Disk, DiskError, read_file, replace_file};
+use schema_env::{Disk, DiskError, read_file, replace_file};
 
 const FILE: &str = "incarnation";
 /// The number and its checksum.
 const NUMBER_BYTES: usize = 8;
 const FILE_BYTES: usize = NUMBER_BYTES + 4;
 
-/// Why there is no incarnation.
+/// An error from allocating an incarnation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IncarnationError {
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The counter does not match its checksum. A number that is higher than any before must be
-    /// given by hand, or the client must get another name.
-    #[error("the counter in {path} is damaged", path = path.display())]
+    /// The counter does not match its checksum. Manually supply a number higher than any used
+    /// before, or give the client a different name.
+    #[error("the counter in {path} is corrupt", path = path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
     },
 }
 
-/// The next incarnation of the client that keeps its counter in this directory, from 1 on;
-/// durable when this returns. The caller holds the directory's lock, or is otherwise the only one.
+/// Durably increments the counter in `directory` and returns the new incarnation, starting at 1.
+/// The caller must hold the directory's lock or otherwise have exclusive access.
 ///
 /// # Errors
-/// [`IncarnationError`]; no number is used then.
+/// Returns [`IncarnationError`] on failure, in which case no incarnation is issued.
 pub fn next_incarnation(disk: &dyn Disk, directory: &Path) -> Result<u64, IncarnationError> {
     disk.create_dir(directory)?;
     let next = read(disk, &directory.join(FILE))?.saturating_add(1);
@@ -55,12 +55,12 @@ fn read(disk: &dyn Disk, path: &Path) -> Result<u64, IncarnationError> {
 
 #[cfg(test)]
 mod tests {
-    use node_env::fake::FakeDisk;
+    use schema_env::fake::FakeDisk;
 
     use super::*;
 
     #[test]
-    fn incarnations_only_grow_whenever_the_power_goes_own_1() {
+    fn incarnations_increase_across_power_failures_own_1() {
         for seed in 0..20 {
             let disk = FakeDisk::new(seed);
             let directory = Path::new("/client");
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_counter_is_told() {
+    fn a_corrupt_counter_is_reported() {
         let disk = FakeDisk::new(1);
         let directory = Path::new("/client");
         assert_eq!(next_incarnation(&disk, directory), Ok(1));

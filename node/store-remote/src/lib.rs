@@ -1,7 +1,8 @@
-//! The remote adapter of the store port: a server that serves any open store, and a
-//! client that is a store. For the development cluster without FoundationDB: the server is one
-//! process and not highly available; a plain connection is neither encrypted nor authenticated
-//! (`node_rpc::secured` goes under it for that). What the two sides promise is in the README.
+//! The remote implementation of the store interface: a server that exposes any open store, and a
+//! client that implements `Store`. It is meant for development clusters without FoundationDB. The
+//! server is a single process and is not highly available. A plain connection is neither encrypted
+//! nor authenticated; use `node_rpc::secured` as the transport for that. The README lists the
+//! guarantees of both sides.
 
 mod client;
 mod codec;
@@ -18,7 +19,7 @@ pub mod stream;
 
 pub use client::RemoteStore;
 pub use config::{ClientConfig, ClientId, ClientIdentity, Liveness, ServerConfig};
-pub use error::{ConnectError, Farewell, ProtocolError};
+pub use error::{CloseReason, ConnectError, ProtocolError};
 pub use incarnation::{IncarnationError, next_incarnation};
 pub use message::PROTOCOL_VERSION;
 pub use server::{RemoteServer, ServedStore, ServerStats};

@@ -1,6 +1,6 @@
-//! The messages of the protocol: what a client asks, what the server answers, and the greeting
-//! with which both begin. The layout of the greeting's first two fields, and of farewells, stays
-//! the same in all versions, so that two versions can tell each other that they differ.
+//! The protocol messages: client requests, server replies, and the initial greeting. The first two
+//! fields of the greeting and the layout of close messages are the same in all protocol versions,
+//! so that a version mismatch can be reported.
 
 use actors_store::{
     CommitError, CommitRequest, Committed, RangePage, RangeQuery, ReadError, Version,
@@ -8,10 +8,10 @@ use actors_store::{
 use bytes::Bytes;
 
 use crate::codec::{self, Fields};
-use crate::error::{Farewell, ProtocolError};
+use crate::error::{CloseReason, ProtocolError};
 use crate::frame::{self, Frame};
 
-/// Version of the protocol that this crate speaks.
+/// The protocol version that this crate implements.
 pub const PROTOCOL_VERSION: u16 = 1;
 /// First bytes of a greeting.
 const MAGIC: u64 = u64::from_le_bytes(*b"MEDSTORE");
@@ -34,38 +34,38 @@ mod kind {
     pub(super) const COMMIT_FAILED: u8 = 72;
 }
 
-/// Which connection of which process of which client this is. The later pair of incarnation and
-/// connection ends the earlier one.
+/// The client's greeting, which identifies the client, process and connection. A higher
+/// (incarnation, connection) pair supersedes a lower one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Hello {
     pub(crate) client_id: u128,
     pub(crate) incarnation: u64,
-    /// Drawn by the process: tells two processes with one incarnation apart.
+    /// A random value that distinguishes two processes with the same incarnation.
     pub(crate) instance: u64,
-    /// Counts the connections of the process.
+    /// The sequence number of this connection within the process.
     pub(crate) connection: u64,
 }
 
-/// What the server promises to a session.
+/// The server's greeting, with the limits of the session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Welcome {
-    /// Commits in flight that the server takes.
+    /// The maximum number of commits in flight.
     pub(crate) commits_max: usize,
-    /// Their bytes.
+    /// The maximum size of commits in flight, in bytes.
     pub(crate) commit_bytes_max: usize,
 }
 
-/// How a greeting was understood.
+/// The result of parsing a greeting.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Greeting<T> {
     Understood(T),
-    Farewell(Farewell, u16),
+    Farewell(CloseReason, u16),
 }
 
-/// What a client asks.
+/// A request from a client.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// The snapshot gets the id of this request.
+    /// Opens a snapshot, which is then identified by this request's id.
     Begin,
     Get {
         snapshot: u64,
@@ -82,7 +82,7 @@ pub(crate) enum Request {
     Heartbeat,
 }
 
-/// What the server says.
+/// A reply from the server.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Reply {
     Began { version: Version },
@@ -92,7 +92,7 @@ pub(crate) enum Reply {
     Committed(Committed),
     CommitFailed(CommitError),
     Heartbeat,
-    Farewell(Farewell),
+    Farewell(CloseReason),
 }
 
 pub(crate) fn put_hello(out: &mut Vec<u8>, version: u16, hello: &Hello) {
@@ -106,16 +106,16 @@ pub(crate) fn put_hello(out: &mut Vec<u8>, version: u16, hello: &Hello) {
     });
 }
 
-/// Understands the first frame of a client.
-pub(crate) fn hello(frame: Frame) -> Greeting<Hello> {
+/// Parses the first frame from a client.
+pub(crate) fn parse_hello(frame: Frame) -> Greeting<Hello> {
     let (kind, mut fields) = (frame.kind, Fields::new(frame.body));
     let (magic, version) = (fields.u64(), fields.u16());
     match (kind, magic, version) {
         (kind::HELLO, Ok(MAGIC), Ok(PROTOCOL_VERSION)) => {}
         (kind::HELLO, Ok(MAGIC), Ok(theirs)) => {
-            return Greeting::Farewell(Farewell::Version, theirs);
+            return Greeting::Farewell(CloseReason::Version, theirs);
         }
-        (_, _, _) => return Greeting::Farewell(Farewell::NoGreeting, 0),
+        (_, _, _) => return Greeting::Farewell(CloseReason::NoGreeting, 0),
     }
     let hello = || -> Result<Hello, ProtocolError> {
         let hello = Hello {
@@ -129,7 +129,7 @@ pub(crate) fn hello(frame: Frame) -> Greeting<Hello> {
     };
     match hello() {
         Ok(hello) => Greeting::Understood(hello),
-        Err(_) => Greeting::Farewell(Farewell::Protocol, PROTOCOL_VERSION),
+        Err(_) => Greeting::Farewell(CloseReason::Protocol, PROTOCOL_VERSION),
     }
 }
 
@@ -141,15 +141,15 @@ pub(crate) fn put_welcome(out: &mut Vec<u8>, welcome: &Welcome) {
     });
 }
 
-/// Understands the first frame of a server.
-pub(crate) fn welcome(frame: Frame) -> Result<Greeting<Welcome>, ProtocolError> {
+/// Parses the first frame from a server.
+pub(crate) fn parse_welcome(frame: Frame) -> Result<Greeting<Welcome>, ProtocolError> {
     let (kind, mut fields) = (frame.kind, Fields::new(frame.body));
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     match kind {
         kind::WELCOME => {
             let version = fields.u16()?;
             if version != PROTOCOL_VERSION {
-                return Ok(Greeting::Farewell(Farewell::Version, version));
+                return Ok(Greeting::Farewell(CloseReason::Version, version));
             }
             let welcome =
                 Welcome { commits_max: size(fields.u64()?), commit_bytes_max: size(fields.u64()?) };
@@ -157,24 +157,26 @@ pub(crate) fn welcome(frame: Frame) -> Result<Greeting<Welcome>, ProtocolError> 
             Ok(Greeting::Understood(welcome))
         }
         kind::FAREWELL => {
-            let (farewell, version) = farewell(&mut fields)?;
+            let (farewell, version) = parse_close_reason(&mut fields)?;
             Ok(Greeting::Farewell(farewell, version))
         }
-        _other => Err(ProtocolError::Malformed { what: "the server does not greet" }),
+        _other => {
+            Err(ProtocolError::Malformed { what: "the server's first frame is not a greeting" })
+        }
     }
 }
 
-pub(crate) fn put_farewell(out: &mut Vec<u8>, farewell: Farewell) {
+pub(crate) fn put_close_reason(out: &mut Vec<u8>, farewell: CloseReason) {
     frame::put(out, kind::FAREWELL, 0, |out| {
         out.push(farewell.code());
         out.extend_from_slice(&PROTOCOL_VERSION.to_le_bytes());
     });
 }
 
-fn farewell(fields: &mut Fields) -> Result<(Farewell, u16), ProtocolError> {
+fn parse_close_reason(fields: &mut Fields) -> Result<(CloseReason, u16), ProtocolError> {
     let code = fields.u8()?;
-    let farewell = Farewell::from_code(code)
-        .ok_or(ProtocolError::Malformed { what: "a farewell of an unknown kind" })?;
+    let farewell = CloseReason::from_code(code)
+        .ok_or(ProtocolError::Malformed { what: "a close reason of an unknown kind" })?;
     Ok((farewell, fields.u16()?))
 }
 
@@ -208,7 +210,7 @@ pub(crate) fn put_release(out: &mut Vec<u8>, snapshot: u64) {
     frame::put(out, kind::RELEASE, 0, |out| codec::put_u64(out, snapshot));
 }
 
-/// Understands a frame of a client that has greeted.
+/// Parses a client frame after the greeting.
 pub(crate) fn request(frame: Frame) -> Result<(u64, Request), ProtocolError> {
     let (kind, id, mut fields) = (frame.kind, frame.id, Fields::new(frame.body));
     let request = match kind {
@@ -270,13 +272,13 @@ pub(crate) fn put_commit_reply(
     }
 }
 
-/// Understands a frame of a server that has greeted.
+/// Parses a server frame after the greeting.
 pub(crate) fn reply(frame: Frame) -> Result<(u64, Reply), ProtocolError> {
     let (kind, id, mut fields) = (frame.kind, frame.id, Fields::new(frame.body));
     let reply = match kind {
         kind::BEGAN => Reply::Began { version: fields.u64()? },
         kind::VALUE => match fields.flag()? {
-            // Copied, so that a value which is held for long holds no read buffer in memory.
+            // Copy the value, so that a long-lived value does not keep the read buffer in memory.
             true => Reply::Value(Some(Bytes::copy_from_slice(&fields.bytes()?))),
             false => Reply::Value(None),
         },
@@ -285,7 +287,7 @@ pub(crate) fn reply(frame: Frame) -> Result<(u64, Reply), ProtocolError> {
         kind::COMMITTED => Reply::Committed(fields.committed()?),
         kind::COMMIT_FAILED => Reply::CommitFailed(fields.commit_error()?),
         kind::HEARTBEAT => Reply::Heartbeat,
-        kind::FAREWELL => Reply::Farewell(farewell(&mut fields)?.0),
+        kind::FAREWELL => Reply::Farewell(parse_close_reason(&mut fields)?.0),
         _other => return Err(ProtocolError::Malformed { what: "a reply of an unknown kind" }),
     };
     fields.end()?;

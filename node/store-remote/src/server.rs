@@ -1,4 +1,4 @@
-//! The server: takes connections, greets, and runs a session for each.
+//! The server: accepts connections, exchanges greetings, and runs a session for each.
 
 mod connection;
 mod counters;
@@ -14,12 +14,12 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-use node_env::Network;
+use schema_env::Network;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 
 use crate::config::ServerConfig;
-use crate::limits::ACCEPT_PAUSE_MS;
+use crate::limits::ACCEPT_BACKOFF_MS;
 use crate::server::counters::Counters;
 use crate::stream::{Acceptor, PlainAcceptor};
 
@@ -27,7 +27,7 @@ pub use counters::ServerStats;
 pub use served::ServedStore;
 pub(crate) use session::{item_count, memory_bytes};
 
-/// What the sessions of a server share.
+/// The state shared by the sessions of a server.
 pub(crate) struct ServerShared {
     pub(crate) served: Arc<ServedStore>,
     pub(crate) config: ServerConfig,
@@ -36,36 +36,37 @@ pub(crate) struct ServerShared {
     pub(crate) commit_bytes: AtomicUsize,
 }
 
-/// A running server. Dropping it ends it as [`RemoteServer::shut_down`] does, without waiting.
+/// A running server. Dropping it stops it like [`RemoteServer::shut_down`], but without waiting.
 pub struct RemoteServer {
     shared: Arc<ServerShared>,
     address: Option<SocketAddr>,
     stop: watch::Sender<bool>,
-    /// One permit for each session that may be.
+    /// One permit per allowed session.
     room: Arc<Semaphore>,
     accepting: JoinHandle<()>,
 }
 
 impl RemoteServer {
-    /// Listens at `host:port` of a network (port 0 is any free one) and serves, without
-    /// protection. Must be called on the tokio runtime that carries the network.
+    /// Listens on `host:port` and serves in plaintext; port 0 selects a free port. Must be called
+    /// within the Tokio runtime that drives the network.
     ///
     /// # Errors
-    /// When the address cannot be had.
+    /// Fails if the address cannot be bound.
     pub async fn listen(
         served: Arc<ServedStore>,
-        (network, address): (&dyn Network, &str),
+        network: &dyn Network,
+        address: &str,
         config: ServerConfig,
     ) -> io::Result<Self> {
         let acceptor = PlainAcceptor::bind(network, address).await?;
         let address = acceptor.local_address()?;
         let mut server = Self::start(served, acceptor, config);
         server.address = Some(address);
-        tracing::info!(%address, "the store is served; it is not highly available");
+        tracing::info!(%address, "serving the store; this server is not highly available");
         Ok(server)
     }
 
-    /// Serves whoever comes by any kind of stream. Must be called on a tokio runtime with timers.
+    /// Serves connections from any acceptor. Must be called within a Tokio runtime with timers.
     #[must_use]
     pub fn start(served: Arc<ServedStore>, acceptor: impl Acceptor, config: ServerConfig) -> Self {
         let room = Arc::new(Semaphore::new(config.sessions_max));
@@ -81,27 +82,27 @@ impl RemoteServer {
         Self { shared, address: None, stop, room, accepting }
     }
 
-    /// Where it listens; nothing when it was started on an acceptor.
+    /// Returns the listening address, or `None` if the server was started with an acceptor.
     #[must_use]
     pub fn local_address(&self) -> Option<SocketAddr> {
         self.address
     }
 
-    /// Counters.
+    /// Returns the current counters.
     #[must_use]
     pub fn stats(&self) -> ServerStats {
         self.shared.counters.stats()
     }
 
-    /// The store that is served; it says whether it has stopped.
+    /// Returns the served store, which reports whether it has stopped.
     #[must_use]
     pub fn served(&self) -> &Arc<ServedStore> {
         &self.shared.served
     }
 
-    /// Takes no more connections and requests, answers the commits that the store has, and ends.
-    /// Gives whether all sessions ended within `drain_ms_max`; the store's work of the others
-    /// goes on, and holds back the next sessions of their clients.
+    /// Stops accepting connections and requests, replies to the commits in flight, and shuts down.
+    /// Returns whether all sessions ended within `drain_ms_max`. Commits of the remaining sessions
+    /// continue in the store, and delay the next sessions of their clients.
     pub async fn shut_down(self) -> bool {
         self.stop.send_replace(true);
         let all = u32::try_from(self.shared.config.sessions_max).unwrap_or(u32::MAX);
@@ -134,7 +135,7 @@ async fn accept(
         match accepted {
             Ok(stream) => {
                 let Ok(permit) = Arc::clone(&room).try_acquire_owned() else {
-                    connection::refuse_connection(&shared, stream);
+                    connection::reject_at_session_limit(&shared, stream);
                     continue;
                 };
                 let serving = connection::serve(Arc::clone(&shared), stream, stopped.clone());
@@ -145,14 +146,14 @@ async fn accept(
             }
             Err(error) => {
                 tracing::warn!(%error, "a connection could not be accepted");
-                tokio::time::sleep(Duration::from_millis(ACCEPT_PAUSE_MS)).await;
+                tokio::time::sleep(Duration::from_millis(ACCEPT_BACKOFF_MS)).await;
             }
         }
     }
 }
 
-/// Ends when the server is to stop.
+/// Waits until the server is asked to stop.
 pub(crate) async fn until_stopped(stopped: &mut watch::Receiver<bool>) {
-    // An error is a server that was dropped.
+    // An error means that the server was dropped.
     drop(stopped.wait_for(|stopped| *stopped).await);
 }

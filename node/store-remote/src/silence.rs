@@ -1,9 +1,9 @@
-//! How long the other side has been silent, in heartbeats of this side and not by the clock: a
-//! pause of this process counts as one, so it is not taken for a silence of the other.
+//! Measures how long the peer has been silent. It counts local heartbeats instead of clock time, so
+//! a pause of this process counts as a single heartbeat and is not mistaken for peer silence.
 
 use crate::config::Liveness;
 
-/// See the module. The first heartbeat comes at once and counts.
+/// A heartbeat-based silence timer. The first heartbeat occurs immediately and is counted.
 #[derive(Debug)]
 pub(crate) struct SilenceTimer {
     liveness: Liveness,
@@ -16,12 +16,12 @@ impl SilenceTimer {
         Self { liveness, was_heard: true, silent_ms: 0 }
     }
 
-    /// A byte has come, or none could because this side does not listen.
-    pub(crate) fn heard(&mut self) {
+    /// Records that data was received, or that none could be because this side is not reading.
+    pub(crate) fn record_activity(&mut self) {
         self.was_heard = true;
     }
 
-    /// A heartbeat has passed. Gives whether the other side has been silent for too long.
+    /// Records a heartbeat, and returns whether the peer has been silent for too long.
     pub(crate) fn is_too_long(&mut self) -> bool {
         if self.was_heard {
             self.was_heard = false;
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_heartbeats_in_a_row_without_a_byte_count() {
+    fn only_consecutive_heartbeats_without_data_count() {
         let mut silence = SilenceTimer::new(Liveness { heartbeat_ms: 500, silence_ms_max: 2_000 });
         for (step, (is_heard, expected)) in [
             (false, false),
@@ -55,7 +55,7 @@ mod tests {
         .enumerate()
         {
             if is_heard {
-                silence.heard();
+                silence.record_activity();
             }
             assert_eq!(silence.is_too_long(), expected, "step {step}");
         }

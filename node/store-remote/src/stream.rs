@@ -1,5 +1,5 @@
-//! The seam under the protocol: who makes a connection and who takes one. Unprotected connections
-//! of a network are here; TLS or a proxy go in their place.
+//! The transport interface beneath the protocol: traits for opening and accepting connections.
+//! Plaintext implementations are provided here, and can be replaced by TLS or a proxy.
 
 use std::io;
 use std::net::SocketAddr;
@@ -7,34 +7,34 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use node_env::{BoxedDuplex, Listener, Network};
+use schema_env::{BoxedDuplex, Listener, Network};
 
-/// Makes connections to one server.
+/// Opens connections to one server.
 pub trait Connector: Send + Sync + 'static {
-    /// A new connection. The caller gives up when it takes too long.
+    /// Opens a new connection. The caller applies the timeout.
     ///
     /// # Errors
-    /// When there is none; it is tried again later.
+    /// Fails if no connection can be made. The caller retries later.
     fn connect(&self) -> BoxFuture<'_, io::Result<BoxedDuplex>>;
 }
 
-/// Takes connections of clients.
+/// Accepts connections from clients.
 pub trait Acceptor: Send + 'static {
-    /// The next connection. Dropping the future loses none.
+    /// Returns the next connection. Cancel safe: dropping the future loses no connection.
     ///
     /// # Errors
-    /// When one could not be taken; the next one may.
+    /// Fails if a connection cannot be accepted. Later calls may succeed.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<BoxedDuplex>>;
 }
 
-/// Connects without protection.
+/// A plaintext connector.
 pub struct PlainConnector {
     network: Arc<dyn Network>,
     address: String,
 }
 
 impl PlainConnector {
-    /// Connects to `host:port`; the name is looked up again for each connection.
+    /// Creates a connector for `host:port`. The host name is resolved for each connection.
     #[must_use]
     pub fn new(network: Arc<dyn Network>, address: impl Into<String>) -> Self {
         Self { network, address: address.into() }
@@ -47,24 +47,24 @@ impl Connector for PlainConnector {
     }
 }
 
-/// Accepts without protection.
+/// A plaintext acceptor.
 pub struct PlainAcceptor {
     listener: Box<dyn Listener>,
 }
 
 impl PlainAcceptor {
-    /// Listens at `host:port`; port 0 is any free one.
+    /// Listens on `host:port`; port 0 selects a free port.
     ///
     /// # Errors
-    /// When the address cannot be had.
+    /// Fails if the address cannot be bound.
     pub async fn bind(network: &dyn Network, address: &str) -> io::Result<Self> {
         Ok(Self { listener: network.listen(address).await? })
     }
 
-    /// Where it listens.
+    /// Returns the listening address.
     ///
     /// # Errors
-    /// When the operating system does not say.
+    /// Fails if the operating system cannot report the address.
     pub fn local_address(&self) -> io::Result<SocketAddr> {
         self.listener.local_address()
     }

@@ -1,4 +1,4 @@
-//! AES-256-GCM over whole byte strings, for keyrings and the keys that wrap them.
+//! One-shot AES-256-GCM encryption, for keyrings and the keys that wrap them.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
@@ -6,12 +6,12 @@ use crate::secret::Secret;
 
 pub(crate) type NonceBytes = [u8; NONCE_LEN];
 
-/// A cipher for a key. `None` never happens: the length is right by its type.
+/// Creates a cipher for a key. Never returns `None`, because the type guarantees the key length.
 pub(crate) fn cipher(key: &Secret) -> Option<LessSafeKey> {
     UnboundKey::new(&AES_256_GCM, key.expose()).ok().map(LessSafeKey::new)
 }
 
-/// Ciphertext with its tag. The caller never gives a nonce twice with one key.
+/// Returns the ciphertext with its tag. The caller must never reuse a nonce with the same key.
 pub(crate) fn seal(key: &Secret, nonce: NonceBytes, bytes: &[u8]) -> Option<Vec<u8>> {
     let mut sealed = bytes.to_vec();
     let nonce = Nonce::assume_unique_for_key(nonce);
@@ -19,7 +19,7 @@ pub(crate) fn seal(key: &Secret, nonce: NonceBytes, bytes: &[u8]) -> Option<Vec<
     Some(sealed)
 }
 
-/// What was sealed; `None` when the key is another one or a bit was changed.
+/// Returns the plaintext, or `None` if the key is wrong or the ciphertext was modified.
 pub(crate) fn open(key: &Secret, nonce: NonceBytes, sealed: &[u8]) -> Option<Vec<u8>> {
     let mut bytes = sealed.to_vec();
     let nonce = Nonce::assume_unique_for_key(nonce);

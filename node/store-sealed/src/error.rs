@@ -1,33 +1,35 @@
-//! Why a sealed store does not open. No text here holds a key of any kind.
+//! Errors from opening an encrypted store. No message contains a key of any kind.
 
 use actors_store::{CommitError, ReadError};
-use node_env::DiskError;
+use schema_env::DiskError;
 
-/// Why the root key did not do its work.
+/// An error from a root key operation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RootError {
-    /// There is none, though something was wrapped with one.
-    #[error("the root key {name} is missing: name the one that opens this store with --root-key")]
+    /// The root key is missing, although data was wrapped with it.
+    #[error("the root key {name} is missing: specify the key for this store with --root-key")]
     Missing {
-        /// Which file or service.
+        /// The name of the file or service.
         name: String,
     },
-    /// It is not the key that wrapped this, or what was wrapped is damaged.
-    #[error("the root key {name} does not fit the keyring: name the right one with --root-key")]
+    /// The data was wrapped with a different key, or is corrupt.
+    #[error(
+        "the root key {name} does not match the keyring: specify the correct key with --root-key"
+    )]
     Foreign {
-        /// Which file or service.
+        /// The name of the file or service.
         name: String,
     },
     /// The file is not a root key.
-    #[error("the root key {name} is damaged")]
+    #[error("the root key {name} is corrupt")]
     Damaged {
-        /// Which file.
+        /// The name of the file.
         name: String,
     },
-    /// The service did not answer as it should.
+    /// The key service returned an error or an unexpected response.
     #[error("the key service failed: {reason}")]
     Service {
-        /// What happened.
+        /// A description of the failure.
         reason: String,
     },
     /// A file could not be read or written.
@@ -35,37 +37,37 @@ pub enum RootError {
     Disk(#[from] DiskError),
 }
 
-/// Why a sealed store does not open, or a key was not destroyed.
+/// An error from opening an encrypted store or destroying a key.
 #[derive(Debug, thiserror::Error)]
 pub enum SealError {
-    /// The root key.
+    /// A root key operation failed.
     #[error(transparent)]
     Root(#[from] RootError),
-    /// A file beside the store.
+    /// Accessing a file next to the store failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The store is sealed and its keyring is not there: without it nothing can be read.
-    #[error("the store is sealed, and its keyring is missing")]
+    /// The store is encrypted and its keyring is missing, so nothing can be read.
+    #[error("the store is encrypted, and its keyring is missing")]
     KeyringMissing,
-    /// The keyring does not decode.
-    #[error("the keyring is damaged")]
+    /// The keyring cannot be decoded.
+    #[error("the keyring is corrupt")]
     KeyringDamaged,
-    /// The keyring is that of another store.
-    #[error("the keyring is not the one of this store")]
+    /// The keyring belongs to another store.
+    #[error("the keyring belongs to another store")]
     KeyringForeign,
-    /// Something is stored already, in plain text.
-    #[error("the store holds plain text")]
+    /// The store already contains plaintext data.
+    #[error("the store contains unencrypted data")]
     Plain,
-    /// Another node has sealed the store meanwhile.
-    #[error("the store is sealed by another node")]
+    /// Another node enabled encryption for the store concurrently.
+    #[error("the store has been encrypted by another node")]
     Sealed,
-    /// A change of keys is not finished, and there is no room for another.
+    /// Earlier key rotations are unfinished, and the limit on key generations is reached.
     #[error("too many generations of keys")]
     GenerationsFull,
-    /// The store below.
+    /// A read from the underlying store failed.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// The store below.
+    /// A commit to the underlying store failed.
     #[error(transparent)]
     Commit(#[from] CommitError),
 }

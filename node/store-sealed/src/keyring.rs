@@ -1,12 +1,12 @@
-//! The keyring: what all keys are made from, wrapped by the root key. Where it is kept is in
-//! `keyring_storage`.
+//! The keyring: the secrets from which all keys are derived, wrapped by the root key. Its storage
+//! is handled in `keyring_storage`.
 //!
-//! It is replaced as a whole. Who has a copy and the root key has the keys that were not destroyed
-//! when it was written. The root key, which may be a service far away, is asked when a process
-//! starts and in the background; while somebody waits only by a node that has not heard yet of a
-//! keyring that is wrapped again.
+//! A keyring is replaced atomically. A copy of it together with the root key yields all keys that
+//! had not been destroyed when it was written. The root key may be a remote service, so it is used
+//! at process startup and in the background. A request only waits for it on a node that has not yet
+//! seen a rewrapped keyring.
 
-use node_env::Rng;
+use schema_env::Rng;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroize;
 
@@ -14,34 +14,35 @@ use crate::aead::{self, NonceBytes};
 use crate::error::SealError;
 use crate::keys::{Generation, Keys, KeysToDestroy};
 use crate::limits::STARTS_MAX;
-use crate::nonces::NonceStart;
+use crate::nonces::NoncePrefix;
 use crate::root::RootKey;
 use crate::secret::Secret;
 
 const FORMAT: u16 = 2;
-/// The key that wraps was made again at each start and its uses were counted.
+/// The earlier format, in which the wrapping key was regenerated at each startup and its uses were
+/// counted.
 const FORMAT_COUNTED: u16 = 1;
 
-/// What a keyring says once it is unwrapped.
+/// The contents of an unwrapped keyring.
 #[derive(Serialize, Deserialize)]
 struct KeyringContent {
-    /// Which store it belongs to.
+    /// The id of the store that it belongs to.
     store: [u8; 16],
     blinding: Secret,
-    /// Starts of processes, each with its own nonces.
-    starts: Vec<NonceStart>,
+    /// The nonce prefixes issued so far, one per process start.
+    starts: Vec<NoncePrefix>,
     generations: Vec<Generation>,
 }
 
-/// A key that encrypts keyrings, and the same as the root key wrapped it.
+/// A key that encrypts keyrings, in plaintext and as wrapped by the root key.
 #[derive(Clone)]
-pub(crate) struct Wrapping {
+pub(crate) struct WrappingKey {
     key: Secret,
     pub(crate) wrapped: Vec<u8>,
 }
 
-impl Wrapping {
-    /// A new one.
+impl WrappingKey {
+    /// Generates a new wrapping key.
     pub(crate) async fn draw(rng: &dyn Rng, root: &dyn RootKey) -> Result<Self, SealError> {
         let key = Secret::draw(rng);
         let wrapped = root.wrap(&key).await?;
@@ -54,42 +55,44 @@ impl Wrapping {
 pub(crate) struct Keyring {
     pub(crate) store: [u8; 16],
     pub(crate) blinding: Secret,
-    starts: Vec<NonceStart>,
+    starts: Vec<NoncePrefix>,
     pub(crate) keys: Keys,
-    pub(crate) wrapping: Wrapping,
+    pub(crate) wrapping: WrappingKey,
 }
 
-/// Whether a root key opens a keyring as it is kept.
+/// Checks that a root key can unwrap a stored keyring.
 ///
 /// # Errors
 /// [`SealError`]: it does not, or there is none.
 pub async fn open_keyring(bytes: &[u8], root: &dyn RootKey) -> Result<(), SealError> {
-    Keyring::unwrap(bytes, (root, None)).await.map(drop)
+    Keyring::unwrap(bytes, root, None).await.map(drop)
 }
 
-/// Which generation of keys a keyring writes with: another one once all keys are being changed.
+/// Returns the key generation that a keyring uses for writes. It changes when a key rotation
+/// starts.
 ///
 /// # Errors
-/// Like [`open_keyring`].
+/// Same as [`open_keyring`].
 pub async fn keyring_generation(bytes: &[u8], root: &dyn RootKey) -> Result<u8, SealError> {
-    Ok(Keyring::unwrap(bytes, (root, None)).await?.keys.newest().0)
+    Ok(Keyring::unwrap(bytes, root, None).await?.keys.newest().0)
 }
 
 impl Keyring {
-    /// A keyring for a store that has none.
+    /// Creates a keyring for a new store.
     pub(crate) async fn new(rng: &dyn Rng, root: &dyn RootKey) -> Result<Self, SealError> {
         let mut store = [0; 16];
         rng.fill(&mut store);
         let blinding = Secret::draw(rng);
         let keys = Keys::first(Secret::draw(rng));
-        let wrapping = Wrapping::draw(rng, root).await?;
+        let wrapping = WrappingKey::draw(rng, root).await?;
         Ok(Self { store, blinding, starts: Vec::new(), keys, wrapping })
     }
 
-    /// Unwraps a keyring. The root key is not asked for what `known` wraps.
+    /// Unwraps a keyring. The root key is not used if the keyring's wrapping key is `known`.
     pub(crate) async fn unwrap(
         bytes: &[u8],
-        (root, known): (&dyn RootKey, Option<&Wrapping>),
+        root: &dyn RootKey,
+        known: Option<&WrappingKey>,
     ) -> Result<Self, SealError> {
         let (wrapped, nonce, content) = parts(bytes).ok_or(SealError::KeyringDamaged)?;
         let key = match known.filter(|known| known.wrapped == wrapped) {
@@ -101,17 +104,18 @@ impl Keyring {
         plain.zeroize();
         let content: KeyringContent = content.map_err(|_| SealError::KeyringDamaged)?;
         let KeyringContent { store, blinding, starts, generations } = content;
-        let keys = Keys::from_kept(generations).ok_or(SealError::KeyringDamaged)?;
-        Ok(Self { store, blinding, starts, keys, wrapping: Wrapping { key, wrapped } })
+        let keys = Keys::from_stored(generations).ok_or(SealError::KeyringDamaged)?;
+        Ok(Self { store, blinding, starts, keys, wrapping: WrappingKey { key, wrapped } })
     }
 
-    /// The bytes to keep. The nonce is used for nothing else.
+    /// Encrypts and serialises the keyring for storage. The nonce must not be used for anything
+    /// else.
     pub(crate) fn wrap(&self, nonce: NonceBytes) -> Result<Vec<u8>, SealError> {
         let content = KeyringContent {
             store: self.store,
             blinding: self.blinding.clone(),
             starts: self.starts.clone(),
-            generations: self.keys.to_kept(),
+            generations: self.keys.to_stored(),
         };
         let mut plain = postcard::to_stdvec(&content).map_err(|_| SealError::KeyringDamaged)?;
         let sealed = aead::seal(&self.wrapping.key, nonce, &plain);
@@ -121,11 +125,12 @@ impl Keyring {
         postcard::to_stdvec(&whole).map_err(|_| SealError::KeyringDamaged)
     }
 
-    /// Notes a start of a process: the beginning of its nonces. It counts when this keyring is
-    /// kept; else another one is taken, so that none is ever used by two.
-    pub(crate) fn take_start(&mut self, rng: &dyn Rng) -> NonceStart {
-        let mut start = NonceStart::default();
-        while start == NonceStart::default() || self.starts.contains(&start) {
+    /// Allocates a nonce prefix for this process. The prefix may only be used once this keyring has
+    /// been stored. If storing fails, a new prefix must be allocated, so that no two processes
+    /// share one.
+    pub(crate) fn allocate_nonce_prefix(&mut self, rng: &dyn Rng) -> NoncePrefix {
+        let mut start = NoncePrefix::default();
+        while start == NoncePrefix::default() || self.starts.contains(&start) {
             rng.fill(&mut start);
         }
         let surplus = (self.starts.len() + 1).saturating_sub(STARTS_MAX);
@@ -134,13 +139,13 @@ impl Keyring {
         start
     }
 
-    /// KEY-1: without keys that were named.
+    /// Destroys the given keys (KEY-1).
     pub(crate) fn destroy(&mut self, doomed: &[KeysToDestroy]) {
         self.keys = self.keys.without(doomed);
     }
 }
 
-/// The wrapped key, the nonce and what was encrypted.
+/// Splits a stored keyring into the wrapped key, the nonce and the ciphertext.
 fn parts(bytes: &[u8]) -> Option<(Vec<u8>, NonceBytes, Vec<u8>)> {
     let (format, rest) = postcard::take_from_bytes::<u16>(bytes).ok()?;
     match format {
@@ -160,12 +165,12 @@ mod tests {
     use std::sync::Arc;
 
     use futures::executor::block_on;
-    use node_env::fake::{FakeDisk, SeededRng};
+    use schema_env::fake::{FakeDisk, SeededRng};
 
     use super::*;
     use crate::FileRoot;
 
-    /// Keyrings of the first format are read, and their nonces never met again.
+    /// Keyrings in format version 1 can be read, and their nonces are never reused.
     #[test]
     fn keyrings_of_the_first_format_are_read() {
         let rng = Arc::new(SeededRng::new(3));
@@ -176,10 +181,10 @@ mod tests {
         let bytes = ring.wrap(nonce).unwrap();
         let (key, _, content) = parts(&bytes).unwrap();
         let former = postcard::to_stdvec(&(FORMAT_COUNTED, key, 5_u64, content)).unwrap();
-        let read = block_on(Keyring::unwrap(&former, (&root, None))).unwrap();
+        let read = block_on(Keyring::unwrap(&former, &root, None)).unwrap();
         assert_eq!((read.store, read.blinding), (ring.store, ring.blinding));
         let later = postcard::to_stdvec(&(9_u16, 1_u8)).unwrap();
-        let refused = block_on(Keyring::unwrap(&later, (&root, None)));
+        let refused = block_on(Keyring::unwrap(&later, &root, None));
         assert!(matches!(refused, Err(SealError::KeyringDamaged)));
     }
 }

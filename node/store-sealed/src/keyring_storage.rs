@@ -1,74 +1,77 @@
-//! Where a keyring is kept: in a file beside the store, for the one process that has it, or in rows
-//! of the store itself, for all nodes that share it. Those rows are outside of what is sealed.
+//! Keyring storage. A store used by one process keeps its keyring in a file next to it. A store
+//! shared by several nodes keeps it in its own rows, which are exempt from row encryption.
 //!
-//! A keyring in rows is named by its digest. One row, the head, says which one counts; it changes
-//! only in a transaction that has read it, so of two nodes one wins, and the other is told.
+//! A keyring in rows is identified by its digest, and a head row names the current one. The head
+//! only changes in a transaction that has read it, so if two nodes race, one wins and the other
+//! gets a conflict.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use actors_store::limits::{CHUNK_BYTES_MAX, RANGE_ITEMS_MAX, TRANSACTION_BYTES_WANTED_MAX};
+use actors_store::limits::{CHUNK_BYTES_MAX, RANGE_ITEMS_MAX, TRANSACTION_BYTES_SOFT_MAX};
 use actors_store::mutation::VERSIONSTAMP_BYTES;
 use actors_store::tuple::TupleWriter;
-use actors_store::{CommitError, CommitRequest, KeyRange, Mutation, RangeQuery, Snapshot, Store};
-use actors_store::{ReadError, Versionstamp, keys};
+use actors_store::{
+    CommitError, CommitRequest, KeyRange, Mutation, RangeQuery, ReadError, Snapshot, Store,
+    Versionstamp, keys,
+};
 use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
-use node_env::{Disk, read_file, replace_file};
+use schema_env::{Disk, read_file, replace_file};
 use sha2::{Digest, Sha256};
 
 use crate::error::SealError;
-use crate::store::{StoreCondition, condition_at, marker_key};
+use crate::marker::{StoreCondition, condition_at, marker_key};
 
-/// The keyring's name in its folder.
+/// The file name of the keyring.
 pub const KEYRING_FILE: &str = "keyring";
-/// Parts of a keyring that are written in one commit.
-const PARTS_TOGETHER: usize = TRANSACTION_BYTES_WANTED_MAX / CHUNK_BYTES_MAX - 1;
+/// The number of keyring chunks, one row each, written in one commit.
+const PARTS_TOGETHER: usize = TRANSACTION_BYTES_SOFT_MAX / CHUNK_BYTES_MAX - 1;
 const NAME_BYTES: usize = 16;
 
-pub(crate) type KeeperFuture<'a, T> = BoxFuture<'a, Result<T, SealError>>;
+pub(crate) type KeyringFuture<'a, T> = BoxFuture<'a, Result<T, SealError>>;
 
-/// Which keyring is kept; `None` when there is none.
+/// Identifies the stored keyring; `None` if there is none.
 pub(crate) type KeyringEdition = Option<Bytes>;
 
-/// A keyring as it is kept.
+/// A keyring in its stored form.
 pub(crate) struct StoredKeyring {
     pub(crate) edition: KeyringEdition,
     pub(crate) bytes: Vec<u8>,
 }
 
-/// Another keyring.
+/// A replacement keyring.
 pub(crate) struct KeyringChange {
     pub(crate) bytes: Vec<u8>,
-    /// In whose place it comes.
+    /// The edition that it replaces.
     pub(crate) former: KeyringEdition,
-    /// With it the store, which is new, becomes a sealed one of this name.
+    /// If set, the change initialises a new store as an encrypted store with this id.
     pub(crate) begins: Option<[u8; 16]>,
-    /// Whether all nodes need it before they read or write again.
+    /// Whether all nodes must load it before they read or write again.
     pub(crate) is_news: bool,
 }
 
-/// Keeps a keyring.
+/// Storage for a keyring.
 pub(crate) trait KeyringStorage: Send + Sync {
     /// Whether other nodes have the same keyring.
     fn is_shared(&self) -> bool;
 
-    /// Which keyring is kept as of a snapshot of the store.
-    fn edition<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeeperFuture<'a, KeyringEdition>;
+    /// Returns the edition of the keyring as of a snapshot of the store.
+    fn edition<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeyringFuture<'a, KeyringEdition>;
 
     /// The keyring as of a snapshot of the store.
-    fn read<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeeperFuture<'a, Option<StoredKeyring>>;
+    fn read<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeyringFuture<'a, Option<StoredKeyring>>;
 
-    /// Keeps another one, durably, and gives its edition. `None` when somebody was faster: nothing
-    /// was done, or it was done and is past.
-    fn replace(&self, change: KeyringChange) -> KeeperFuture<'_, Option<KeyringEdition>>;
+    /// Durably stores a replacement and returns its edition. Returns `None` if another node won the
+    /// race: the change was either not applied or has already been superseded.
+    fn replace(&self, change: KeyringChange) -> KeyringFuture<'_, Option<KeyringEdition>>;
 }
 
-/// A file, for one process alone.
+/// Keyring storage in a file, for a single process.
 pub(crate) struct KeyringFile {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) folder: PathBuf,
-    /// The store beside it; `None` when it is only looked at.
+    /// The store that the keyring belongs to; `None` for read-only access.
     pub(crate) store: Option<Arc<dyn Store>>,
 }
 
@@ -77,17 +80,17 @@ impl KeyringStorage for KeyringFile {
         false
     }
 
-    fn edition<'a>(&'a self, _snapshot: &'a dyn Snapshot) -> KeeperFuture<'a, KeyringEdition> {
+    fn edition<'a>(&'a self, _snapshot: &'a dyn Snapshot) -> KeyringFuture<'a, KeyringEdition> {
         Box::pin(ready(Ok(None)))
     }
 
-    fn read<'a>(&'a self, _snapshot: &'a dyn Snapshot) -> KeeperFuture<'a, Option<StoredKeyring>> {
+    fn read<'a>(&'a self, _snapshot: &'a dyn Snapshot) -> KeyringFuture<'a, Option<StoredKeyring>> {
         let bytes = read_file(&*self.disk, &self.folder.join(KEYRING_FILE));
         let kept = bytes.map(|bytes| bytes.map(|bytes| StoredKeyring { edition: None, bytes }));
         Box::pin(ready(kept.map_err(Into::into)))
     }
 
-    fn replace(&self, change: KeyringChange) -> KeeperFuture<'_, Option<KeyringEdition>> {
+    fn replace(&self, change: KeyringChange) -> KeyringFuture<'_, Option<KeyringEdition>> {
         Box::pin(async move {
             replace_file(&*self.disk, &self.folder, KEYRING_FILE, &change.bytes)?;
             if let (Some(name), Some(store)) = (change.begins, &self.store) {
@@ -99,33 +102,36 @@ impl KeyringStorage for KeyringFile {
     }
 }
 
-/// Rows of the store that it opens.
+/// Keyring storage in rows of the encrypted store itself.
 pub(crate) struct KeyringRows(pub(crate) Arc<dyn Store>);
 
-/// Says which keyring counts.
+/// Returns the key of the row that names the current keyring.
 fn head_key() -> Bytes {
     keys::meta("keyring")
 }
 
-/// Written by every commit after which keys that somebody has are not the right ones any more.
-pub(crate) fn news_key() -> Bytes {
+/// Returns the key of the row written by every commit that invalidates cached keys.
+pub(crate) fn key_change_row_key() -> Bytes {
     keys::meta("keyring-news")
 }
 
-/// The row that tells all nodes to look at the keys again.
-pub(crate) fn news() -> Mutation {
+/// Returns the mutation that makes all nodes reload the keys.
+pub(crate) fn key_change_mutation() -> Mutation {
     let value = Bytes::from_static(&[0; VERSIONSTAMP_BYTES]);
-    Mutation::SetVersionstampedValue { key: news_key(), value, offset: 0 }
+    Mutation::SetVersionstampedValue { key: key_change_row_key(), value, offset: 0 }
 }
 
-/// When keys changed last, as of a snapshot.
-pub(crate) async fn last_news(snapshot: &dyn Snapshot) -> Result<Versionstamp, ReadError> {
-    let stored = snapshot.get(&news_key()).await?;
+/// Returns the versionstamp of the last key change, as of a snapshot.
+pub(crate) async fn read_last_key_change(
+    snapshot: &dyn Snapshot,
+) -> Result<Versionstamp, ReadError> {
+    let stored = snapshot.get(&key_change_row_key()).await?;
     let stamp = stored.map_or(Ok(Versionstamp::default()), |stored| stored[..].try_into());
-    stamp.map_err(|_| ReadError::Corrupt { place: "news of the keyring".to_owned() })
+    stamp.map_err(|_| ReadError::Corrupt { place: "key change marker of the keyring".to_owned() })
 }
 
-/// The rows of all keyrings, or of one.
+/// Returns the range of the rows that hold the chunks of one keyring, or of all keyrings if `name`
+/// is empty.
 fn parts_range(name: &[u8]) -> KeyRange {
     KeyRange::prefix(&[&keys::meta("keyring-part"), name].concat())
 }
@@ -137,14 +143,15 @@ fn part(name: &[u8], (number, bytes): (usize, &[u8])) -> Mutation {
 }
 
 fn name_of(bytes: &[u8]) -> Bytes {
-    // Written as a text, so that it stands in a key.
+    // Encoded as text so that it can be part of a key.
     let digest = Sha256::digest(bytes);
     let name = hex::encode(&digest[..NAME_BYTES]);
     TupleWriter::with_capacity(2 * NAME_BYTES + 2).text(&name).finish()
 }
 
 impl KeyringRows {
-    /// Writes the parts that do not fit into one commit; nobody reads them yet. Gives the others.
+    /// Writes the keyring chunks that do not fit in the final commit. Readers do not use them until
+    /// that commit. Returns the remaining chunks.
     async fn stage(&self, mut parts: Vec<Mutation>) -> Result<Vec<Mutation>, CommitError> {
         while parts.len() > PARTS_TOGETHER {
             let mutations = parts.split_off(parts.len() - PARTS_TOGETHER);
@@ -178,7 +185,7 @@ impl KeyringRows {
         let others = [KeyRange::new(all.begin, these.begin), KeyRange::new(these.end, all.end)];
         mutations.extend(others.map(|range| Mutation::ClearRange { range }));
         mutations.push(Mutation::set(head_key(), name.clone()));
-        mutations.extend(change.is_news.then(news));
+        mutations.extend(change.is_news.then(key_change_mutation));
         let read_version = snapshot.version();
         let request =
             CommitRequest { read_version, read_conflicts, mutations, ..CommitRequest::default() };
@@ -210,15 +217,15 @@ impl KeyringStorage for KeyringRows {
         true
     }
 
-    fn edition<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeeperFuture<'a, KeyringEdition> {
+    fn edition<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeyringFuture<'a, KeyringEdition> {
         Box::pin(async { Ok(snapshot.get(&head_key()).await?) })
     }
 
-    fn read<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeeperFuture<'a, Option<StoredKeyring>> {
+    fn read<'a>(&'a self, snapshot: &'a dyn Snapshot) -> KeyringFuture<'a, Option<StoredKeyring>> {
         Box::pin(self.get(snapshot))
     }
 
-    fn replace(&self, change: KeyringChange) -> KeeperFuture<'_, Option<KeyringEdition>> {
+    fn replace(&self, change: KeyringChange) -> KeyringFuture<'_, Option<KeyringEdition>> {
         Box::pin(self.put(change))
     }
 }

@@ -1,67 +1,68 @@
-//! The keys that were not destroyed, in generations, and which of them are to be destroyed. What
-//! wraps and keeps them is in `keyring` and `keeper`.
+//! The live keys, grouped in generations, and the keys scheduled for destruction. Wrapping and
+//! storage are handled in `keyring` and `keyring_storage`.
 
 use actors_store::{Version, Versionstamp};
 use serde::{Deserialize, Serialize};
 
 use crate::error::SealError;
 use crate::limits::{GENERATIONS_MAX, INCARNATIONS_MAX};
-use crate::sealer::Subject;
 use crate::secret::Secret;
+use crate::subject::Subject;
 use crate::tree::{KeyTree, TreeNode};
 
-/// A generation of keys. All rows are written with the newest one.
+/// The number of a key generation. All rows are written with the latest generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub(crate) struct GenerationNumber(pub(crate) u8);
 
-/// A generation as it is kept.
+/// A generation in its stored form.
 pub(crate) type Generation = (GenerationNumber, Vec<TreeNode>);
 
-/// The last change of keys by any node, with a version of the store at which it was the last. Only
-/// versions order it: a store that was restored may have stamps from another cluster.
+/// The last key change by any node, with a store version at which it was the latest. Compare only
+/// the versions: a restored store may contain versionstamps from another cluster.
 pub(crate) type LastKeyChange = (Version, Versionstamp);
 
 /// All keys that were not destroyed.
 #[derive(Clone)]
 pub(crate) struct Keys {
-    /// Another one after every change, given by who seals with them.
+    /// A number that changes with every key change, assigned by the code that encrypts with these
+    /// keys.
     pub(crate) edition: u64,
-    /// Which changes these keys have in them, where nodes share a store.
+    /// The last key change that these keys include, if nodes share the store.
     pub(crate) news: Option<LastKeyChange>,
-    /// The newest last; never empty.
+    /// Ordered from oldest to newest; never empty.
     generations: Vec<(GenerationNumber, KeyTree)>,
 }
 
 impl Keys {
-    /// The first keys of a store.
+    /// Creates the initial keys of a store.
     pub(crate) fn first(seed: Secret) -> Self {
-        let generations = vec![(GenerationNumber(1), KeyTree::whole(seed))];
+        let generations = vec![(GenerationNumber(1), KeyTree::from_root_seed(seed))];
         Self { edition: 0, news: None, generations }
     }
 
-    /// Keys as they were kept; `None` when there are none.
-    pub(crate) fn from_kept(kept: Vec<Generation>) -> Option<Self> {
+    /// Restores keys from their stored form. Returns `None` if there are none.
+    pub(crate) fn from_stored(kept: Vec<Generation>) -> Option<Self> {
         let trees = kept.into_iter().map(|(number, nodes)| (number, KeyTree::from_nodes(nodes)));
         let generations: Vec<_> = trees.collect();
         (!generations.is_empty()).then_some(Self { edition: 0, news: None, generations })
     }
 
-    /// The same under another edition.
-    pub(crate) fn numbered(self, edition: u64) -> Self {
+    /// Returns the same keys with another edition.
+    pub(crate) fn with_edition(self, edition: u64) -> Self {
         Self { edition, ..self }
     }
 
-    /// The same, known to be right since a change.
-    pub(crate) fn with_news(self, news: Option<LastKeyChange>) -> Self {
+    /// Returns the same keys, marked as current as of a key change.
+    pub(crate) fn with_last_change(self, news: Option<LastKeyChange>) -> Self {
         Self { news, ..self }
     }
 
-    /// Whether they are right while this is the last change.
+    /// Returns whether these keys are current if `last` is the latest key change.
     pub(crate) fn are_as_of(&self, last: Versionstamp) -> bool {
         self.news.is_some_and(|(_, stamp)| stamp == last)
     }
 
-    pub(crate) fn to_kept(&self) -> Vec<Generation> {
+    pub(crate) fn to_stored(&self) -> Vec<Generation> {
         self.generations.iter().map(|(number, tree)| (*number, tree.nodes())).collect()
     }
 
@@ -69,7 +70,7 @@ impl Keys {
         self.generations.last().map_or_else(GenerationNumber::default, |(number, _)| *number)
     }
 
-    /// Whether older keys are still in use.
+    /// Returns whether older key generations are still in use.
     pub(crate) fn is_renewing(&self) -> bool {
         self.generations.len() > 1
     }
@@ -78,15 +79,16 @@ impl Keys {
         self.generations.iter().find(|(number, _)| *number == wanted).map(|(_, tree)| tree)
     }
 
-    /// Which of its keys a subject has now; `None` when it used them all.
+    /// Returns the index of a subject's current key, or `None` if all its keys have been destroyed.
     pub(crate) fn incarnation(&self, of: GenerationNumber, subject: Subject) -> Option<u8> {
         let tree = self.tree(of)?;
         (0..=INCARNATIONS_MAX).find(|incarnation| tree.has(&subject.path(*incarnation)))
     }
 
-    /// The keys that a subject has now, to be destroyed, and those that it had: the row that says
-    /// so takes the place of an earlier one, which may not have been carried out everywhere.
-    pub(crate) fn doom(&self, subject: Subject) -> KeysToDestroy {
+    /// Returns a subject's current and former keys, for destruction. The row that records this
+    /// destruction replaces the subject's earlier destruction row, which some nodes may not have
+    /// applied yet, so the former keys are listed again.
+    pub(crate) fn keys_to_destroy(&self, subject: Subject) -> KeysToDestroy {
         let generations = self.generations.iter().map(|(number, _)| *number);
         let keys = generations
             .filter_map(|number| Some((number, self.incarnation(number, subject)?)))
@@ -95,7 +97,7 @@ impl Keys {
         KeysToDestroy { subject, keys }
     }
 
-    /// KEY-1: without keys that were named before, however often that is asked.
+    /// Returns these keys without the given ones (KEY-1). Idempotent.
     pub(crate) fn without(&self, doomed: &[KeysToDestroy]) -> Self {
         let mut keys = self.clone();
         for KeysToDestroy { subject, keys: named } in doomed {
@@ -109,18 +111,19 @@ impl Keys {
         keys
     }
 
-    /// With a new generation, which is written with from then on.
-    pub(crate) fn renewed(&self, seed: Secret) -> Result<Self, SealError> {
+    /// Returns these keys with a new generation, which is used for all later writes.
+    pub(crate) fn with_new_generation(&self, seed: Secret) -> Result<Self, SealError> {
         if self.generations.len() >= GENERATIONS_MAX {
             return Err(SealError::GenerationsFull);
         }
         let mut keys = self.clone();
         let number = GenerationNumber(self.newest().0.wrapping_add(1));
-        keys.generations.push((number, KeyTree::whole(seed)));
+        keys.generations.push((number, KeyTree::from_root_seed(seed)));
         Ok(keys)
     }
 
-    /// Without all generations before one; the same when it is not there.
+    /// Returns these keys without the generations before `first`, or unchanged if `first` is not
+    /// present.
     pub(crate) fn since(&self, first: GenerationNumber) -> Self {
         let mut keys = self.clone();
         let known = keys.generations.iter().position(|(number, _)| *number == first);
@@ -129,8 +132,8 @@ impl Keys {
     }
 }
 
-/// Keys to be destroyed: named one by one, since a record that is started again has another key,
-/// which must not be destroyed by somebody who is late.
+/// Keys scheduled for destruction. They are listed individually because a recreated record gets a
+/// new key, which a delayed destruction must not affect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeysToDestroy {
     subject: Subject,

@@ -1,30 +1,34 @@
-//! The store port over any other adapter, with everything encrypted that the other keeps (KEY-1).
+//! Encryption at rest: an implementation of the store interface that wraps any other and encrypts
+//! everything it stores (KEY-1).
 //!
-//! A row's value is sealed with AES-256-GCM under the key of whom it is about; the texts in its key
-//! are replaced by keyed digests, and the texts themselves lie in the sealed value. Numbers,
-//! shards, hashes and the names of tenants stay, so that ranges of rows are where they were.
+//! A row's value is encrypted with AES-256-GCM under the encryption key of the subject that the row
+//! describes. The strings in the row's key are replaced by keyed digests, and the strings
+//! themselves are stored in the encrypted value. Numbers, shards, hashes and tenant names are
+//! unchanged, so key ranges are preserved.
 //!
-//! Keys of patients are leaves of one tree (`tree`), so none has to be looked up or stored, and
-//! any can be destroyed: what the keyring keeps from then on cannot make it again. A row whose key
-//! is destroyed is not there any more, in this store and in every copy of it.
+//! Patient keys are leaves of one key tree (`tree`), so they are derived instead of stored or
+//! looked up. Any key can be destroyed (crypto-shredding): the keyring then can no longer derive
+//! it. A row whose key is destroyed is effectively deleted, in this store and in every copy of it.
 //!
-//! The keyring has all keys, wrapped by a root key. It lies in a file beside a store that one
-//! process has alone, and in rows of a store that nodes share: then each of them may erase a record
-//! or change the keys, and the others neither read nor write with former keys from that commit on.
+//! The keyring contains all keys, wrapped by a root key. It is stored in a file next to a
+//! single-process store, and in rows of a store that nodes share. In a shared store any node may
+//! erase a record or rotate the keys, and from that commit on no other node reads or writes with
+//! the former keys.
 //!
-//! Not sealed: who owns which shard, and facts about the store itself. What somebody with the disk
-//! still learns is in decision 021.
+//! Shard ownership and the store's own metadata are not encrypted. Decision 021 describes what an
+//! attacker with access to the disk can still learn.
 
 mod aead;
-mod draft;
+mod blinding;
+mod encrypt_commit;
 mod error;
+mod key_change_cache;
 mod keyring;
 mod keyring_storage;
 mod keys;
 pub mod limits;
+mod marker;
 mod nonces;
-mod place;
-mod recent_news;
 mod root;
 mod rotation;
 mod sealer;
@@ -32,16 +36,16 @@ mod secret;
 mod shared;
 mod snapshot;
 mod store;
+mod subject;
 mod tree;
 
 pub use error::{RootError, SealError};
 pub use keyring::{keyring_generation, open_keyring};
 pub use keyring_storage::KEYRING_FILE;
+pub use marker::StoreCondition;
 pub use root::{FileRoot, RootFuture, RootKey};
-pub use rotation::Rotated;
+pub use rotation::RotationSummary;
 pub use secret::Secret;
 pub use shared::Copies;
-pub use snapshot::Inspected;
-pub use store::{
-    KeyringIn, SealedStore, SealingEnvironment, StoreCondition, condition, stay_plain,
-};
+pub use snapshot::OfflineInspection;
+pub use store::{KeyringLocation, SealedStore, SealingEnvironment, condition, mark_as_plaintext};

@@ -1,23 +1,24 @@
-//! Limits of a sealed store.
+//! Limits of an encrypted store.
 
-/// How often the key of one record can be destroyed while a generation of keys lasts.
+/// The maximum number of times that a record's key can be destroyed within one key generation.
 pub const INCARNATIONS_MAX: u8 = u8::MAX;
-/// Generations of keys at once: the one that is written with, and older ones until nothing is
-/// sealed with them.
+/// The maximum number of concurrent key generations: the one used for writes, plus older ones that
+/// still encrypt some rows.
 pub const GENERATIONS_MAX: usize = 8;
-/// Keys of those who were written lately, ready for use. One takes about 1 kB.
-pub const KEYS_READY_MAX: usize = 32_768;
-/// Bytes by which a sealed value is longer than the value and the texts of its key.
+/// The maximum number of cached keys for recently written subjects. Each takes about 1 kB.
+pub const KEYS_CACHED_MAX: usize = 32_768;
+/// The maximum size by which an encrypted value exceeds the plaintext value plus the strings of its
+/// key, in bytes.
 pub const OVERHEAD_BYTES_MAX: usize = 40;
-/// Bytes of sealed rows that lie together in memory. The memory allocator gives much larger pieces
-/// back to the system each time, and takes them again.
-pub const SHEET_BYTES: usize = 32_768;
-/// Rows that a change of keys rewrites in one commit.
+/// The size of a buffer shared by encrypted rows, in bytes. The allocator would return much larger
+/// buffers to the OS and request them again each time.
+pub const ROW_BUFFER_BYTES: usize = 32_768;
+/// The number of rows that a key rotation re-encrypts in one commit.
 pub const RESEAL_ROWS: usize = 256;
-/// Starts that a keyring remembers, the newest ones. An older one is drawn again with a chance of
-/// one in 2^48.
+/// The number of most recent nonce prefixes that a keyring remembers. An older prefix is chosen
+/// again with a probability of one in 2^48.
 pub const STARTS_MAX: usize = 65_536;
-/// Times that a change of a shared keyring is tried again because other nodes were faster.
+/// The maximum number of attempts to change a shared keyring when other nodes win the race.
 pub const TRIES_MAX: usize = 64;
-/// Versions of a shared store of which it is remembered when keys had changed last.
-pub const NEWS_VERSIONS_MAX: usize = 16;
+/// The number of versions of a shared store for which the last key change is cached.
+pub const KEY_CHANGE_VERSIONS_MAX: usize = 16;

@@ -1,29 +1,29 @@
-//! Nonces that nobody uses twice, whatever the key: the start of the process, which a keyring gives
-//! once, and a count.
+//! Nonces that are unique across all keys. Each consists of a per-process prefix, which the keyring
+//! issues only once, and a counter.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::aead::NonceBytes;
 
-/// Bytes of a nonce that name the start; the others count.
+/// The length of the per-process prefix of a nonce. The remaining bytes are the counter.
 const START_BYTES: usize = 6;
 
-/// The start of a process.
-pub(crate) type NonceStart = [u8; START_BYTES];
+/// The nonce prefix of one process start.
+pub(crate) type NoncePrefix = [u8; START_BYTES];
 
-/// The nonces of one start.
+/// The nonce generator of one process.
 pub(crate) struct Nonces {
-    start: NonceStart,
+    start: NoncePrefix,
     used: AtomicU64,
 }
 
 impl Nonces {
-    pub(crate) const fn new(start: NonceStart) -> Self {
+    pub(crate) const fn new(start: NoncePrefix) -> Self {
         Self { start, used: AtomicU64::new(0) }
     }
 
     pub(crate) fn next(&self) -> NonceBytes {
-        // 2^48 rows are a million a second for nine years.
+        // 2^48 nonces last for nine years at a million rows per second.
         let count = self.used.fetch_add(1, Ordering::Relaxed);
         let mut nonce = NonceBytes::default();
         nonce[..START_BYTES].copy_from_slice(&self.start);

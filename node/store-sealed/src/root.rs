@@ -1,59 +1,61 @@
-//! The root key: wraps the keyring and nothing else. From a file for development and small houses;
-//! a key management service is another implementation of [`RootKey`].
+//! The root key, which wraps only the keyring. The file implementation is for development and small
+//! sites; a key management service is another implementation of [`RootKey`].
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aws_lc_rs::aead::NONCE_LEN;
 use futures::future::{BoxFuture, ready};
-use node_env::{Disk, DiskError, OpenMode, Rng, read_file, replace_file};
+use schema_env::{Disk, DiskError, OpenMode, Rng, read_file, replace_file};
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::aead;
 use crate::error::RootError;
 use crate::secret::Secret;
 
-/// An answer of a root key, later: a service may be asked.
+/// The future result of a root key operation, which may call a remote service.
 pub type RootFuture<'a, T> = BoxFuture<'a, Result<T, RootError>>;
 
-/// A key that wraps keys and never leaves where it is.
+/// A key that wraps other keys and is never exported.
 pub trait RootKey: Send + Sync {
     /// Wraps a key with the newest version.
     ///
     /// # Errors
-    /// [`RootError`].
+    /// Returns [`RootError`] if the key cannot be wrapped.
     fn wrap<'a>(&'a self, key: &'a Secret) -> RootFuture<'a, Vec<u8>>;
 
-    /// Unwraps what any version wrapped that was not retired.
+    /// Unwraps a key that was wrapped by any version that has not been retired.
     ///
     /// # Errors
-    /// [`RootError::Foreign`] when none did; others.
+    /// Returns [`RootError::Foreign`] if no such version wrapped it, or another error if the root
+    /// key is unavailable.
     fn unwrap<'a>(&'a self, wrapped: &'a [u8]) -> RootFuture<'a, Secret>;
 
-    /// Makes a new version beside the others.
+    /// Creates a new version and keeps the existing ones.
     ///
     /// # Errors
-    /// [`RootError`].
+    /// Returns [`RootError`] if the version cannot be created.
     fn renew(&self) -> RootFuture<'_, ()>;
 
-    /// Destroys all versions before the one that wrapped this: what they wrapped is lost.
+    /// Destroys all versions older than the one that wrapped `wrapped`. Keys wrapped by those
+    /// versions are lost.
     ///
     /// # Errors
-    /// [`RootError`].
+    /// Returns [`RootError`] if the versions cannot be destroyed.
     fn retire<'a>(&'a self, wrapped: &'a [u8]) -> RootFuture<'a, ()>;
 
-    /// Whether a new version is there at once for everybody who has the key.
+    /// Returns whether a new version is immediately available to all users of the key.
     fn is_common(&self) -> bool;
 }
 
 /// The first word of each line of the file.
 const MARK: &str = "medulla-root-key";
-/// Between the file's name and a random number, in the name under which it is first written.
+/// The separator between the file name and a random number in the name of the temporary file.
 const DRAFT: &str = ".draft-";
 const NUMBER_BYTES: usize = 4;
 
-/// A root key in a file: a line a version, the newest first. Whoever reads it and the keyring reads
-/// everything, so it belongs on another medium than the data.
+/// A root key in a file, with one line per version, newest first. Anyone who can read this file and
+/// the keyring can read all data, so store it on a different medium from the data.
 pub struct FileRoot {
     disk: Arc<dyn Disk>,
     rng: Arc<dyn Rng>,
@@ -61,10 +63,10 @@ pub struct FileRoot {
 }
 
 impl FileRoot {
-    /// The root key in a file, which is made when it is first needed.
+    /// Creates a root key backed by a file, which is generated on first use.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, rng: Arc<dyn Rng>, path: impl Into<PathBuf>) -> Self {
-        Self { disk, rng, path: in_a_folder(path.into()) }
+        Self { disk, rng, path: with_explicit_folder(path.into()) }
     }
 
     fn name(&self) -> String {
@@ -80,15 +82,16 @@ impl FileRoot {
         versions.ok_or_else(|| RootError::Damaged { name: self.name() })
     }
 
-    /// Folder and name of the file.
-    fn place(&self) -> (&Path, &str) {
+    /// Returns the folder and name of the file.
+    fn folder_and_name(&self) -> (&Path, &str) {
         let name = self.path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         (self.path.parent().unwrap_or(Path::new(".")), name)
     }
 
     fn write(&self, versions: &[(u32, Secret)]) -> Result<(), RootError> {
-        let (folder, name) = self.place();
-        // A crash may have left the first version under its draft's name too.
+        let (folder, name) = self.folder_and_name();
+        // Remove leftover temporary files: after a crash, one may still contain the first version
+        // of the root key.
         let draft = format!("{name}{DRAFT}");
         let files = match self.disk.list(folder) {
             Err(DiskError::NotFound { .. }) => Vec::new(),
@@ -100,10 +103,10 @@ impl FileRoot {
         Ok(replace_file(&*self.disk, folder, name, text(versions).as_bytes())?)
     }
 
-    /// Makes the file, unless another node that starts just now was faster: the key of that one may
-    /// have wrapped a keyring already, and must stay (KEY-1).
+    /// Creates the file unless a concurrently starting node has already done so. That node's key
+    /// may already have wrapped a keyring and must be kept (KEY-1).
     fn create(&self) -> Result<(), RootError> {
-        let (folder, name) = self.place();
+        let (folder, name) = self.folder_and_name();
         let draft = folder.join(format!("{name}{DRAFT}{:016x}", self.rng.next_u64()));
         let file = self.disk.open(&draft, OpenMode::CreateNew)?;
         file.write_at(0, text(&[(1, Secret::draw(&*self.rng))]).as_bytes())?;
@@ -123,7 +126,7 @@ impl FileRoot {
         }
         let (number, root) =
             versions.first().ok_or_else(|| RootError::Missing { name: self.name() })?;
-        // Drawn, and used a few times in the life of a key.
+        // A random nonce is safe because a key version is only used a few times.
         let mut nonce = [0; NONCE_LEN];
         self.rng.fill(&mut nonce);
         let sealed = aead::seal(root, nonce, key.expose());
@@ -158,12 +161,12 @@ impl FileRoot {
         let mut versions = self.versions()?;
         let all = versions.len();
         let used = versions.iter().position(|(number, _)| *number == least);
-        // The newest is first.
+        // Versions are ordered newest first.
         versions.truncate(used.map_or(all, |used| used + 1));
         if versions.len() < all { self.write(&versions) } else { Ok(()) }
     }
 
-    /// Which version wrapped this, and the rest.
+    /// Splits wrapped data into the version number of the root key and the remaining bytes.
     fn number<'a>(&self, wrapped: &'a [u8]) -> Result<(u32, &'a [u8]), RootError> {
         let parts = wrapped.split_first_chunk::<NUMBER_BYTES>();
         let parts = parts.map(|(number, rest)| (u32::from_be_bytes(*number), rest));
@@ -171,8 +174,8 @@ impl FileRoot {
     }
 }
 
-/// The path of a file with its folder, which has to be synced, also when it was named without any.
-fn in_a_folder(path: PathBuf) -> PathBuf {
+/// Prefixes a bare file name with `.`, because the file's folder has to be synced.
+fn with_explicit_folder(path: PathBuf) -> PathBuf {
     let is_bare = path.parent().is_some_and(|folder| folder.as_os_str().is_empty());
     if is_bare { Path::new(".").join(path) } else { path }
 }
@@ -213,7 +216,7 @@ impl RootKey for FileRoot {
         Box::pin(ready(self.retire_now(wrapped)))
     }
 
-    /// Each node has a copy of the file.
+    /// Returns `false`, because each node has its own copy of the file.
     fn is_common(&self) -> bool {
         false
     }
@@ -222,7 +225,7 @@ impl RootKey for FileRoot {
 #[cfg(test)]
 mod tests {
     use futures::executor::block_on;
-    use node_env::fake::{FakeDisk, SeededRng};
+    use schema_env::fake::{FakeDisk, SeededRng};
 
     use super::*;
 
@@ -233,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_found_no_key_leaves_the_one_of_a_faster_node_key_1() {
+    fn a_node_keeps_the_key_created_by_a_faster_node_key_1() {
         let disk = Arc::new(FakeDisk::new(1));
         let (fast, slow) = (root(&disk, 2), root(&disk, 3));
         let wrapped = block_on(fast.wrap(&Secret::new([7; 32]))).unwrap();
@@ -243,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_draft_that_a_crash_left_goes_with_the_version_that_it_may_hold_key_1() {
+    fn a_temporary_key_file_left_by_a_crash_is_removed_key_1() {
         let disk = Arc::new(FakeDisk::new(1));
         let root = root(&disk, 2);
         root.create().unwrap();
@@ -253,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_root_key_that_is_named_without_a_folder_is_found_again() {
+    fn a_root_key_path_without_a_folder_works() {
         for path in ["root.key", "keys/root.key", "/keys/root.key"] {
             let disk = Arc::new(FakeDisk::new(1));
             let root = FileRoot::new(disk, Arc::new(SeededRng::new(2)), path);

@@ -1,60 +1,64 @@
-//! Change of all keys while the store is used: a new generation is written with from now on, every
-//! older row is sealed again, then the older generations are destroyed.
+//! Online key rotation. A new generation is used for all further writes, every older row is
+//! re-encrypted, and then the older generations are destroyed.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors_store::ReadError;
-use actors_store::{CommitError, CommitRequest, KeyRange, KeyValue, Mutation, RangeQuery};
-use node_env::Rng;
+use actors_store::{
+    CommitError, CommitRequest, KeyRange, KeyValue, Mutation, RangeQuery, ReadError,
+};
+use schema_env::Rng;
 
+use crate::blinding::{is_clear, is_data_key};
 use crate::error::SealError;
 use crate::keys::Keys;
 use crate::limits::RESEAL_ROWS;
-use crate::place::{is_clear, is_data_key};
 use crate::sealer::{OpenedRow, Opener, RowSpan, SealMemo};
 use crate::secret::Secret;
 use crate::shared::depend_on_keys;
 use crate::store::SealedStore;
 
-/// How often it is looked whether commits with the former keys are settled.
-const SETTLED_INTERVAL: Duration = Duration::from_millis(10);
+/// The polling interval while waiting for commits that use the former keys.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What a change of keys did.
+/// The result of a key rotation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Rotated {
-    /// Rows sealed again.
+pub struct RotationSummary {
+    /// The number of rows re-encrypted.
     pub resealed: u64,
     /// Rows removed because their key was destroyed.
     pub removed: u64,
-    /// Rows that no key opens; they stay as they are.
+    /// The number of rows that no key can decrypt. They are left unchanged.
     pub damaged: u64,
 }
 
 impl SealedStore {
-    /// Whether a change of keys was begun and not finished.
+    /// Returns whether a key rotation has started and is not finished.
     #[must_use]
     pub fn is_renewing(&self) -> bool {
         self.shared.sealer.keys().is_renewing()
     }
 
-    /// Changes all keys, or finishes a change that was interrupted. The store is used meanwhile.
+    /// Rotates all keys, or finishes an interrupted rotation. The store remains in use meanwhile.
     ///
     /// # Errors
-    /// [`SealError`]; what was done stays, and the next call goes on.
-    pub async fn renew_keys(&self, rng: &dyn Rng) -> Result<Rotated, SealError> {
+    /// Returns [`SealError`] on failure. Completed work is kept, and the next call resumes.
+    pub async fn renew_keys(&self, rng: &dyn Rng) -> Result<RotationSummary, SealError> {
         if !self.is_renewing() {
-            // Nothing is sealed with keys that a crash could take away.
+            // Store the new keys before using them, so that a crash cannot lose keys that encrypt
+            // data.
             let seed = Secret::draw(rng);
-            let former = self.shared.change_keys(|keys| keys.renewed(seed.clone())).await?;
-            // Whoever began to seal with the former keys is done before rows are looked for.
+            let former =
+                self.shared.change_keys(|keys| keys.with_new_generation(seed.clone())).await?;
+            // Wait for all users of the former keys to finish before scanning the rows.
             while Arc::strong_count(&former) > 1 {
-                tokio::time::sleep(SETTLED_INTERVAL).await;
+                tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
             }
         }
-        // Another node may begin a further change meanwhile, and seals what is left here once more.
+        // Only generations before `first` are destroyed below, because another node may start a
+        // further rotation meanwhile. That rotation re-encrypts the rows written here.
         let first = self.shared.sealer.keys().newest();
-        let mut rotated = Rotated::default();
+        let mut rotated = RotationSummary::default();
         let mut rest = Some(RangeQuery::forward(KeyRange::prefix(&[]), RESEAL_ROWS));
         while let Some(query) = rest {
             rest = self.reseal(query, &mut rotated).await?;
@@ -64,12 +68,12 @@ impl SealedStore {
         Ok(rotated)
     }
 
-    /// Seals the rows of one page again and gives what is left; the same again when somebody wrote
-    /// one of them meanwhile.
+    /// Re-encrypts the rows of one page and returns the query for the rest. Returns the same query
+    /// if one of the rows was written concurrently.
     async fn reseal(
         &self,
         query: RangeQuery,
-        rotated: &mut Rotated,
+        rotated: &mut RotationSummary,
     ) -> Result<Option<RangeQuery>, SealError> {
         let (snapshot, keys) = self.shared.begin().await?;
         let page = match snapshot.range(query.clone()).await {
@@ -100,10 +104,10 @@ impl SealedStore {
         Ok(rest)
     }
 
-    fn request(&self, rows: Vec<KeyValue>, keys: &Arc<Keys>) -> (CommitRequest, Rotated) {
+    fn request(&self, rows: Vec<KeyValue>, keys: &Arc<Keys>) -> (CommitRequest, RotationSummary) {
         let (sealer, mut memo) = (&*self.shared.sealer, SealMemo::default());
         let mut opener = Opener::new(sealer, Arc::clone(keys), false);
-        let mut done = Rotated::default();
+        let mut done = RotationSummary::default();
         let mut request = CommitRequest::default();
         for (place, sealed) in rows {
             let is_new = sealed.first() == Some(&keys.newest().0);
@@ -111,11 +115,11 @@ impl SealedStore {
                 continue;
             }
             let mut out = Vec::new();
-            let mutation = match opener.open((&place, &sealed), &mut out) {
+            let mutation = match opener.open(&place, &sealed, &mut out) {
                 OpenedRow::Row(RowSpan { key, value }) => {
                     let mut fresh = Vec::new();
-                    let row = (&out[key], &out[value]);
-                    let Ok(row) = sealer.seal((&mut memo, keys), row, &mut fresh) else {
+                    let (key, value) = (&out[key], &out[value]);
+                    let Ok(row) = sealer.seal((&mut memo, keys), key, value, &mut fresh) else {
                         done.damaged += 1;
                         continue;
                     };

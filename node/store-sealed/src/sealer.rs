@@ -1,11 +1,11 @@
-//! Seals rows and opens them: which key, which nonce, what stands where in a sealed value.
+//! Row encryption and decryption: key selection, nonces, and the layout of an encrypted value.
 //!
-//! A sealed value is: generation of the key (1 byte), incarnation of whose it is (1), the hash of
-//! whose it is when the key does not tell (8), nonce (12), ciphertext, tag (16). Sealed are the
-//! length of the key's texts (2), the texts, and the value; the row's place is authenticated with
-//! them, so nobody can put a row where another belongs.
+//! An encrypted value consists of the key generation (1 byte), the owner's incarnation (1), the
+//! owner's hash if the row's key does not contain it (8), the nonce (12), the ciphertext, and the
+//! tag (16). The plaintext is the length of the key's strings (2), those strings, and the value.
+//! The stored key is authenticated as associated data, so a row cannot be moved to another key.
 //!
-//! Nonces are in `nonces`: none is used twice, whatever the key.
+//! Nonces come from `nonces`, and are never reused, even across keys.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,60 +15,30 @@ use actors_store::tuple::TupleReader;
 use arc_swap::ArcSwap;
 use aws_lc_rs::aead::{Aad, LessSafeKey, NONCE_LEN, Nonce};
 use schema_types::ids::{EntityId, EntityKind, TenantId};
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use crate::blinding::{KeyBlinder, KeyOwner, LastText, ParsedKey, StoredKey, UnknownLayout};
 use crate::keys::{GenerationNumber, Keys, KeysToDestroy, LastKeyChange};
 use crate::nonces::Nonces;
-use crate::place::{KeyBlinder, KeyOwner, LastText, ParsedKey, StoredKey, UnknownLayout};
 use crate::secret::Secret;
-use crate::tree::{TreeDescent, TreePath};
+use crate::subject::{Subject, first_eight};
+use crate::tree::TreeDescent;
 use crate::{aead, limits};
 
 const TAG_BYTES: usize = 16;
 const HASH_BYTES: usize = 8;
 const LENGTH_BYTES: usize = 2;
 
-/// Whose key it is, as the tree knows it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Subject {
-    class: u8,
-    tenant: u64,
-    entity: u64,
-}
-
-impl Subject {
-    /// Where the key is. A record that is started again after its key was destroyed is another one.
-    pub(crate) fn path(self, incarnation: u8) -> TreePath {
-        let entity = match incarnation {
-            0 => self.entity,
-            _ => {
-                let again = Sha256::new().chain_update(self.entity.to_be_bytes());
-                first_eight(&again.chain_update([incarnation]).finalize())
-            }
-        };
-        let steps = (u128::from(self.tenant) << 64) | u128::from(entity);
-        std::array::from_fn(|depth| match depth {
-            0 => self.class,
-            _ => u8::try_from((steps >> (128 - 4 * depth)) & 0xF).unwrap_or(0),
-        })
-    }
-}
-
-fn first_eight(digest: &[u8]) -> u64 {
-    digest.iter().take(8).fold(0, |hash, byte| (hash << 8) | u64::from(*byte))
-}
-
-/// The key with which rows of a subject are written now.
+/// The key currently used to write a subject's rows.
 pub(crate) struct CurrentKey {
-    /// Of the keys from which it was made: after a change of any it is made again.
+    /// The edition of the keys that it was derived from. It is derived again after any key change.
     edition: u64,
     generation: GenerationNumber,
     incarnation: u8,
     cipher: LessSafeKey,
 }
 
-/// What is known from the row before: rows of one commit are mostly about one record.
+/// Values cached from the previous row, since the rows of one commit mostly belong to one record.
 #[derive(Default)]
 pub(crate) struct SealMemo {
     tenant: Option<(Vec<u8>, u64)>,
@@ -78,7 +48,7 @@ pub(crate) struct SealMemo {
 }
 
 impl SealMemo {
-    /// After a change of keys.
+    /// Clears the cached keys after a key change.
     pub(crate) fn forget_keys(&mut self) {
         self.current = Default::default();
     }
@@ -101,70 +71,72 @@ impl SealMemo {
     }
 }
 
-/// Keys of those who were written lately. Each has one place, which whoever comes later takes: a
-/// cache that orders its entries costs as much as to seal a row.
+/// A direct-mapped cache of the keys of recently written subjects. A later subject evicts the
+/// earlier one in its slot, because maintaining an eviction order would cost as much as encrypting
+/// a row.
 ///
-/// The places lie on shelves, each of which takes memory once something is on it.
+/// The slots are grouped into stripes, each of which is allocated on first use.
 struct KeyCache(Vec<Mutex<Vec<Slot>>>);
 
 type Slot = Option<(Subject, Arc<CurrentKey>)>;
 
-const SHELVES: usize = 1024;
+const CACHE_STRIPES: usize = 1024;
 
 impl KeyCache {
     fn new() -> Self {
-        Self((0..SHELVES).map(|_| Mutex::default()).collect())
+        Self((0..CACHE_STRIPES).map(|_| Mutex::default()).collect())
     }
 
-    fn place(&self, subject: Subject) -> (MutexGuard<'_, Vec<Slot>>, usize) {
-        // Hashes, whose last bits are as good as any.
+    fn lock_slot(&self, subject: Subject) -> (MutexGuard<'_, Vec<Slot>>, usize) {
+        // Both values are hashes, so their low bits are well distributed.
         let mixed = subject.entity ^ subject.tenant.rotate_left(u32::from(subject.class));
-        let at = usize::try_from(mixed % (1 << 32)).unwrap_or(0) % limits::KEYS_READY_MAX;
-        let shelf = self.0[at % SHELVES].lock().unwrap_or_else(PoisonError::into_inner);
-        (shelf, at / SHELVES)
+        let at = usize::try_from(mixed % (1 << 32)).unwrap_or(0) % limits::KEYS_CACHED_MAX;
+        let shelf = self.0[at % CACHE_STRIPES].lock().unwrap_or_else(PoisonError::into_inner);
+        (shelf, at / CACHE_STRIPES)
     }
 
     fn get(&self, subject: Subject) -> Option<Arc<CurrentKey>> {
-        let (shelf, at) = self.place(subject);
+        let (shelf, at) = self.lock_slot(subject);
         let (whose, key) = shelf.get(at)?.as_ref()?;
         (*whose == subject).then(|| Arc::clone(key))
     }
 
     fn put(&self, subject: Subject, key: Arc<CurrentKey>) {
-        let (mut shelf, at) = self.place(subject);
+        let (mut shelf, at) = self.lock_slot(subject);
         if shelf.is_empty() {
-            shelf.resize(limits::KEYS_READY_MAX.div_ceil(SHELVES), None);
+            shelf.resize(limits::KEYS_CACHED_MAX.div_ceil(CACHE_STRIPES), None);
         }
         shelf[at] = Some((subject, key));
     }
 }
 
-/// Seals and opens.
+/// Encrypts and decrypts rows.
 pub(crate) struct Sealer {
     places: KeyBlinder,
     keys: ArcSwap<Keys>,
-    /// With the edition of the keys that it is a way through.
+    /// The cached path through the key tree to the last derived key, with the edition of the keys
+    /// that it belongs to.
     descent: Mutex<(TreeDescent, u64)>,
     ready: KeyCache,
     pub(crate) nonces: Nonces,
-    /// Editions of keys that were given.
+    /// The counter for key edition numbers.
     editions: AtomicU64,
-    /// Whether keys that were destroyed are still in the keyring that is kept.
+    /// Whether the stored keyring still contains destroyed keys.
     is_unsaved: AtomicBool,
 }
 
-/// Where a row is in a buffer.
+/// The position of a row in a buffer.
 pub(crate) struct RowSpan {
     pub(crate) key: Range<usize>,
     pub(crate) value: Range<usize>,
 }
 
-/// What a sealed row is.
+/// The result of decrypting a row.
 pub(crate) enum OpenedRow {
     Row(RowSpan),
-    /// Its key was destroyed: it is not there.
+    /// The row's encryption key was destroyed, so the row is treated as absent.
     Destroyed,
-    /// A bit of it was changed, or it was moved.
+    /// The row was modified or moved.
     Damaged,
 }
 
@@ -172,8 +144,8 @@ impl Sealer {
     pub(crate) fn new(keys: Keys, blinding: &Secret, nonces: Nonces) -> Self {
         Self {
             places: KeyBlinder::new(blinding.expose()),
-            // Descents are of edition 0 as long as there are none.
-            keys: ArcSwap::from_pointee(keys.numbered(1)),
+            // Editions start at 1, because 0 marks the empty initial `descent`.
+            keys: ArcSwap::from_pointee(keys.with_edition(1)),
             descent: Mutex::default(),
             ready: KeyCache::new(),
             nonces,
@@ -182,7 +154,7 @@ impl Sealer {
         }
     }
 
-    pub(crate) const fn places(&self) -> &KeyBlinder {
+    pub(crate) const fn blinder(&self) -> &KeyBlinder {
         &self.places
     }
 
@@ -190,7 +162,7 @@ impl Sealer {
         self.keys.load_full()
     }
 
-    pub(crate) fn note_saved(&self, is_saved: bool) {
+    pub(crate) fn set_saved(&self, is_saved: bool) {
         self.is_unsaved.store(!is_saved, Ordering::Release);
     }
 
@@ -198,32 +170,33 @@ impl Sealer {
         self.is_unsaved.load(Ordering::Acquire)
     }
 
-    /// Keys that are told from all others.
-    pub(crate) fn numbered(&self, keys: Keys) -> Keys {
-        keys.numbered(self.editions.fetch_add(1, Ordering::Relaxed))
+    /// Assigns the keys a unique edition number.
+    pub(crate) fn assign_edition(&self, keys: Keys) -> Keys {
+        keys.with_edition(self.editions.fetch_add(1, Ordering::Relaxed))
     }
 
     fn edition(&self, keys: Keys) -> Arc<Keys> {
-        Arc::new(self.numbered(keys))
+        Arc::new(self.assign_edition(keys))
     }
 
-    /// Writes with other keys from now on; gives the former ones.
+    /// Replaces the keys used for writing, and returns the former ones.
     pub(crate) fn change_keys(&self, keys: Keys) -> Arc<Keys> {
         self.keys.swap(self.edition(keys))
     }
 
-    /// Keys as some node has changed them; used from now on unless newer ones are.
-    pub(crate) fn follow(&self, keys: Keys) -> Arc<Keys> {
+    /// Adopts keys that any node has changed, unless newer keys are already in use.
+    pub(crate) fn adopt_keys(&self, keys: Keys) -> Arc<Keys> {
         let keys = self.edition(keys);
         self.keys.rcu(|current| Arc::clone(if keys.news > current.news { &keys } else { current }));
         keys
     }
 
-    /// KEY-1: the keys are gone here from now on; with `news`, nobody had changed any before that.
+    /// Destroys the keys in this process (KEY-1). If `news` is given, the remaining keys are
+    /// current as of that change.
     pub(crate) fn destroy(&self, doomed: &[KeysToDestroy], news: Option<LastKeyChange>) {
         self.keys.rcu(|current| {
             let news = current.news.max(news);
-            self.edition(current.without(doomed).with_news(news))
+            self.edition(current.without(doomed).with_last_change(news))
         });
     }
 
@@ -242,7 +215,7 @@ impl Sealer {
         let current = match self.ready.get(subject) {
             Some(ready) if ready.edition == keys.edition => ready,
             Some(_) | None => {
-                let made = Arc::new(self.make(keys, subject)?);
+                let made = Arc::new(self.derive_key(keys, subject)?);
                 self.ready.put(subject, Arc::clone(&made));
                 made
             }
@@ -251,7 +224,7 @@ impl Sealer {
         Some(current)
     }
 
-    fn make(&self, keys: &Keys, subject: Subject) -> Option<CurrentKey> {
+    fn derive_key(&self, keys: &Keys, subject: Subject) -> Option<CurrentKey> {
         let generation = keys.newest();
         let tree = keys.tree(generation)?;
         let incarnation = keys.incarnation(generation, subject)?;
@@ -268,31 +241,33 @@ impl Sealer {
         })
     }
 
-    /// Whose key a data key row stands for, and the row's place.
+    /// For a data key row, returns its key in the underlying store and the subject whose encryption
+    /// key the row represents.
     pub(crate) fn subject(
         &self,
         memo: &mut SealMemo,
         key: &[u8],
     ) -> Result<(Vec<u8>, Subject), UnknownLayout> {
         let (mut place, mut texts) = (Vec::new(), Vec::new());
-        let seen = self.places.place(key, &mut place, &mut texts)?;
-        let whose = seen.whose().ok_or(UnknownLayout)?;
+        let seen = self.places.blind_key(key, &mut place, &mut texts)?;
+        let whose = seen.key_owner().ok_or(UnknownLayout)?;
         let subject = memo.subject(whose, seen.tenant(), 0);
         Ok((place, subject))
     }
 
-    /// Appends a row as it is stored.
+    /// Encrypts a row and appends its stored form to `out`.
     pub(crate) fn seal(
         &self,
         (memo, keys): (&mut SealMemo, &Keys),
-        (key, value): (&[u8], &[u8]),
+        key: &[u8],
+        value: &[u8],
         out: &mut Vec<u8>,
     ) -> Result<RowSpan, UnknownLayout> {
         let mut texts = std::mem::take(&mut memo.texts);
         texts.clear();
         let place = out.len();
-        let seen = self.places.place_after(&mut memo.text, key, out, &mut texts)?;
-        let whose = seen.whose().ok_or(UnknownLayout)?;
+        let seen = self.places.blind_key_cached(&mut memo.text, key, out, &mut texts)?;
+        let whose = seen.key_owner().ok_or(UnknownLayout)?;
         let named = match whose {
             KeyOwner::Named(kind) => hash_of(&seen, kind).ok_or(UnknownLayout)?,
             KeyOwner::Store | KeyOwner::Tenant | KeyOwner::Entity(_) => 0,
@@ -323,8 +298,8 @@ impl Sealer {
         Ok(RowSpan { key: place, value: begin..out.len() })
     }
 
-    /// The key of a subject, if it is at hand.
-    fn ready(
+    /// Returns a subject's key if it is cached.
+    fn cached_key(
         &self,
         subject: Subject,
         (edition, sealed_with): (u64, (u8, u8)),
@@ -335,7 +310,7 @@ impl Sealer {
     }
 }
 
-/// The hash of the entity that the last text of a key names.
+/// Returns the hash of the entity that the last string of a key names.
 fn hash_of(seen: &ParsedKey<'_>, kind: u8) -> Option<u64> {
     let tenant = [&[0x02][..], seen.tenant(), &[0]].concat();
     let tenant = TupleReader::new(&tenant).text().ok()?;
@@ -344,14 +319,14 @@ fn hash_of(seen: &ParsedKey<'_>, kind: u8) -> Option<u64> {
     Some(EntityId::new(TenantId::new(tenant), kind, &key).hash())
 }
 
-/// Opens rows one after the other; made for one read.
+/// Decrypts the rows of one read in sequence.
 pub(crate) struct Opener<'a> {
     sealer: &'a Sealer,
     keys: Arc<Keys>,
     descents: [(TreeDescent, GenerationNumber); 2],
     last: Option<((Subject, u8, u8), Arc<CurrentKey>)>,
     memo: SealMemo,
-    /// Whether keys that are at hand for writing are looked for: not worth it over many records.
+    /// Whether to consult the write key cache. That is not worthwhile when reading many records.
     is_single: bool,
 }
 
@@ -361,19 +336,19 @@ impl<'a> Opener<'a> {
         Self { sealer, keys, descents, last: None, memo, is_single }
     }
 
-    /// Whether the key of a stored row is in plain text.
+    /// Returns whether the key of a stored row is in plaintext.
     pub(crate) fn is_plain(place: &[u8]) -> bool {
         StoredKey::read(place).is_some_and(|stored| stored.is_plain())
     }
 
-    /// Opens a stored row into a buffer.
-    pub(crate) fn open(&mut self, (key, sealed): (&[u8], &[u8]), out: &mut Vec<u8>) -> OpenedRow {
-        self.try_open((key, sealed), out).unwrap_or(OpenedRow::Damaged)
+    /// Decrypts a stored row into a buffer.
+    pub(crate) fn open(&mut self, key: &[u8], sealed: &[u8], out: &mut Vec<u8>) -> OpenedRow {
+        self.try_open(key, sealed, out).unwrap_or(OpenedRow::Damaged)
     }
 
-    fn try_open(&mut self, (key, sealed): (&[u8], &[u8]), out: &mut Vec<u8>) -> Option<OpenedRow> {
+    fn try_open(&mut self, key: &[u8], sealed: &[u8], out: &mut Vec<u8>) -> Option<OpenedRow> {
         let stored = StoredKey::read(key)?;
-        let whose = stored.seen.whose()?;
+        let whose = stored.seen.key_owner()?;
         let (&[generation, incarnation], rest) = sealed.split_first_chunk()?;
         let (named, rest) = match whose {
             KeyOwner::Named(_) => {
@@ -423,11 +398,12 @@ impl<'a> Opener<'a> {
         }
         let edition = self.keys.edition;
         let ready = (edition, (generation.0, incarnation));
-        let ready = self.is_single.then(|| self.sealer.ready(subject, ready)).flatten();
+        let ready = self.is_single.then(|| self.sealer.cached_key(subject, ready)).flatten();
         let current = match ready {
             Some(ready) => ready,
             None => {
-                // Rows of records and rows of tenants have little of their way in common.
+                // Record keys and tenant keys share little of their tree path, so each has its own
+                // descent.
                 let last = &mut self.descents[usize::from(subject.class == 2)];
                 if last.1 != generation {
                     *last = (TreeDescent::default(), generation);

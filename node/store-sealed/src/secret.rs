@@ -1,21 +1,21 @@
-//! Thirty-two bytes that nobody is shown and that are overwritten when they are done with.
+//! A 32-byte secret that is never printed and is zeroed on drop.
 
-use node_env::Rng;
+use schema_env::Rng;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroize;
 
-/// A key, or what keys are made from.
+/// A key, or a seed from which keys are derived.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret([u8; 32]);
 
 impl Secret {
-    /// Takes bytes; the caller overwrites its own.
+    /// Wraps the bytes. The caller must zero its own copy.
     #[must_use]
     pub const fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// Draws one.
+    /// Generates a random secret.
     #[must_use]
     pub fn draw(rng: &dyn Rng) -> Self {
         let mut bytes = [0; 32];

@@ -1,10 +1,10 @@
-//! What a sealed store has beside its rows: the keys in use, the keyring that has them for later,
-//! and what became of them since.
+//! The key state of an encrypted store: the keys in use, the keyring that persists them, and key
+//! changes since it was loaded.
 //!
-//! Where nodes share a store, any of them may destroy or change keys. Whoever does writes a row
-//! (`news`) in the same commit. Each snapshot reads it, and each commit of sealed rows conflicts
-//! with a change of it. So nobody reads with keys that were destroyed before the snapshot, and
-//! nobody's row is sealed with keys that are not there any more when it takes effect.
+//! In a shared store, any node may destroy or rotate keys. It then writes the key change row in the
+//! same commit. Every snapshot reads that row, and every commit of encrypted rows conflicts with a
+//! change to it. As a result, no node reads with keys destroyed before its snapshot, and no row is
+//! encrypted with keys that are gone by the time its commit takes effect.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,39 +15,40 @@ use actors_store::{
     CommitError, CommitFuture, CommitRequest, Committed, KeyRange, KeyValue, Mutation, RangeQuery,
     ReadError, Snapshot, Store, Version, Versionstamp,
 };
-use node_env::Rng;
+use schema_env::Rng;
 use tokio::sync::Mutex;
 
-use crate::draft::SealedCommit;
+use crate::encrypt_commit::SealedCommit;
 use crate::error::{RootError, SealError};
-use crate::keyring::{Keyring, Wrapping};
+use crate::key_change_cache::KeyChangeCache;
+use crate::keyring::{Keyring, WrappingKey};
 use crate::keyring_storage::{
-    KeyringChange, KeyringEdition, KeyringStorage, StoredKeyring, news, news_key,
+    KeyringChange, KeyringEdition, KeyringStorage, StoredKeyring, key_change_mutation,
+    key_change_row_key,
 };
 use crate::keys::{Keys, KeysToDestroy, LastKeyChange};
 use crate::limits::TRIES_MAX;
+use crate::marker::{StoreCondition, condition_at};
 use crate::nonces::Nonces;
-use crate::recent_news::RecentNews;
 use crate::root::RootKey;
 use crate::sealer::Sealer;
-use crate::store::{StoreCondition, condition_at};
 
-/// After how long a commit is tried again that met a store in trouble, milliseconds.
+/// The retry delay for a commit that failed because the store was unavailable, in milliseconds.
 const RETRY_AFTER_MS: u64 = 50;
 
-/// What became of copies of the keyring from before an erasure.
+/// The status of keyring copies made before an erasure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Copies {
-    /// Nobody was erased.
+    /// No record was erased.
     None,
-    /// The root key opens them no more.
+    /// The root key can no longer unwrap them.
     Forgotten,
-    /// The root key still opens them: it is in files of several nodes, and no version of it can be
-    /// replaced in all of them at once.
+    /// The root key can still unwrap the copies. The root key is stored in files on several nodes,
+    /// so its version cannot be replaced everywhere at once.
     Open,
 }
 
-/// A keyring with its place in the order of changes.
+/// A keyring with its stored edition.
 struct CurrentKeyring {
     keyring: Keyring,
     edition: KeyringEdition,
@@ -57,24 +58,25 @@ pub(crate) struct SealedShared {
     pub(crate) inner: Arc<dyn Store>,
     pub(crate) sealer: Arc<Sealer>,
     keeper: Box<dyn KeyringStorage>,
-    /// Keys that are changed are changed here; nobody asks the root key's service meanwhile, except
-    /// for a keyring that another node has wrapped again.
+    /// The lock for all key changes. The root key service is not called while it is held, except to
+    /// unwrap a keyring that another node has rewrapped.
     keyring: Mutex<CurrentKeyring>,
     rng: Arc<dyn Rng>,
     root: Arc<dyn RootKey>,
-    /// The newest version of a shared store at which keys were known to be the right ones.
+    /// The latest version of a shared store at which the keys were known to be current.
     seen_at: AtomicU64,
-    news: RecentNews,
+    news: KeyChangeCache,
 }
 
-/// Opens a keyring. `None` when another node has wrapped it again since, and the root key does not
-/// open this one any more.
-async fn unwrap(
+/// Unwraps a keyring. Returns `None` if another node has since rewrapped it and the root key can no
+/// longer unwrap this version.
+async fn unwrap_stored_keyring(
     kept: &StoredKeyring,
-    (inner, keeper): (&dyn Store, &dyn KeyringStorage),
-    (root, known): (&dyn RootKey, Option<&Wrapping>),
+    inner: &dyn Store,
+    keeper: &dyn KeyringStorage,
+    (root, known): (&dyn RootKey, Option<&WrappingKey>),
 ) -> Result<Option<Keyring>, SealError> {
-    match Keyring::unwrap(&kept.bytes, (root, known)).await {
+    match Keyring::unwrap(&kept.bytes, root, known).await {
         Err(SealError::Root(RootError::Foreign { name })) if keeper.is_shared() => {
             match keeper.edition(&*inner.begin().await?).await? == kept.edition {
                 true => Err(RootError::Foreign { name }.into()),
@@ -85,11 +87,13 @@ async fn unwrap(
     }
 }
 
-/// Notes a start of this process in the keyring. `None` when another node was faster.
-async fn take_start(
+/// Allocates this process's nonce prefix and records it in the keyring. Returns `None` if another
+/// node won the race.
+async fn register_process_start(
     inner: &dyn Store,
     keeper: &dyn KeyringStorage,
-    (rng, root): (&dyn Rng, &dyn RootKey),
+    rng: &dyn Rng,
+    root: &dyn RootKey,
 ) -> Result<Option<(CurrentKeyring, Nonces)>, SealError> {
     let snapshot = inner.begin().await?;
     let (condition, marker) = condition_at(&*snapshot).await?;
@@ -100,7 +104,7 @@ async fn take_start(
         (StoreCondition::Sealed, None) => return Err(SealError::KeyringMissing),
         (StoreCondition::New, None) => Keyring::new(rng, root).await?,
         (StoreCondition::Sealed | StoreCondition::New, Some(kept)) => {
-            match unwrap(&kept, (inner, keeper), (root, None)).await? {
+            match unwrap_stored_keyring(&kept, inner, keeper, (root, None)).await? {
                 Some(keyring) => keyring,
                 None => return Ok(None),
             }
@@ -109,7 +113,7 @@ async fn take_start(
     if marker.as_ref().is_some_and(|marker| *marker != keyring.store[..]) {
         return Err(SealError::KeyringForeign);
     }
-    let nonces = Nonces::new(keyring.take_start(rng));
+    let nonces = Nonces::new(keyring.allocate_nonce_prefix(rng));
     let begins = marker.is_none().then_some(keyring.store);
     let bytes = keyring.wrap(nonces.next())?;
     let replaced = keeper.replace(KeyringChange { bytes, former, begins, is_news: false }).await?;
@@ -120,11 +124,12 @@ impl SealedShared {
     pub(crate) async fn open(
         inner: Arc<dyn Store>,
         keeper: Box<dyn KeyringStorage>,
-        (rng, root): (Arc<dyn Rng>, Arc<dyn RootKey>),
+        rng: Arc<dyn Rng>,
+        root: Arc<dyn RootKey>,
     ) -> Result<Self, SealError> {
         let mut tries = 0;
         let (held, nonces) = loop {
-            match take_start(&*inner, &*keeper, (&*rng, &*root)).await? {
+            match register_process_start(&*inner, &*keeper, &*rng, &*root).await? {
                 Some(taken) => break taken,
                 None if tries < TRIES_MAX => tries += 1,
                 None => return Err(CommitError::Conflict.into()),
@@ -133,11 +138,11 @@ impl SealedShared {
         let keys = held.keyring.keys.clone();
         let sealer = Arc::new(Sealer::new(keys, &held.keyring.blinding, nonces));
         let (keyring, seen_at) = (Mutex::new(held), AtomicU64::new(0));
-        let news = RecentNews::default();
+        let news = KeyChangeCache::default();
         let shared = Self { inner, sealer, keeper, keyring, rng, root, seen_at, news };
-        // What other nodes have done, and what a crash left half done.
+        // Apply the key changes of other nodes, and finish destructions that a crash interrupted.
         shared.begin().await?;
-        let doomed = shared.doomed().await?;
+        let doomed = shared.pending_destructions().await?;
         if !doomed.is_empty() {
             shared.destroy(&doomed, None).await?;
         }
@@ -148,7 +153,7 @@ impl SealedShared {
         self.keeper.is_shared()
     }
 
-    /// A snapshot with the keys with which what is seen there was sealed.
+    /// Returns a snapshot and the keys needed to decrypt it.
     pub(crate) async fn begin(&self) -> Result<(Arc<dyn Snapshot>, Arc<Keys>), ReadError> {
         let mut tries = 0;
         loop {
@@ -156,7 +161,8 @@ impl SealedShared {
             let inner = self.inner.begin().await?;
             if self.is_shared() {
                 match self.keys_at(&*inner).await {
-                    // The keyring of then cannot be opened any more.
+                    // The keyring as of this snapshot can no longer be unwrapped, so retry with a
+                    // newer snapshot.
                     Err(ReadError::TooOld) if tries < TRIES_MAX => tries += 1,
                     keys => return Ok((inner, keys?)),
                 }
@@ -175,15 +181,16 @@ impl SealedShared {
         let known = self.sealer.keys();
         let keys = match known.are_as_of(news) {
             true => known,
-            false => self.follow(snapshot, news).await.map_err(unreadable)?,
+            false => self.reload_keys(snapshot, news).await.map_err(to_read_error)?,
         };
-        // After the keys: who reads this first and then the keys has keys that are as new.
+        // Update `seen_at` after the keys. A reader that loads `seen_at` and then the keys gets
+        // keys that are at least as recent as that version.
         self.seen_at.fetch_max(snapshot.version(), Ordering::AcqRel);
         Ok(keys)
     }
 
-    /// Some node has destroyed or changed keys.
-    async fn follow(
+    /// Reloads the keys after some node has destroyed or rotated keys.
+    async fn reload_keys(
         &self,
         snapshot: &dyn Snapshot,
         news: Versionstamp,
@@ -194,8 +201,8 @@ impl SealedShared {
             return Ok(known);
         }
         self.read(&mut held, snapshot).await?;
-        let keys = held.keyring.keys.without(&doomed_at(snapshot).await?);
-        Ok(self.sealer.follow(keys.with_news(Some((snapshot.version(), news)))))
+        let keys = held.keyring.keys.without(&pending_destructions_at(snapshot).await?);
+        Ok(self.sealer.adopt_keys(keys.with_last_change(Some((snapshot.version(), news)))))
     }
 
     async fn read(
@@ -208,13 +215,13 @@ impl SealedShared {
         }
         let kept = self.keeper.read(snapshot).await?.ok_or(SealError::KeyringMissing)?;
         let known = (&*self.root, Some(&held.keyring.wrapping));
-        let keyring = unwrap(&kept, (&*self.inner, &*self.keeper), known).await?;
+        let keyring = unwrap_stored_keyring(&kept, &*self.inner, &*self.keeper, known).await?;
         let keyring = keyring.ok_or(ReadError::TooOld)?;
         *held = CurrentKeyring { keyring, edition: kept.edition };
         Ok(())
     }
 
-    /// Holds the keyring that is kept now.
+    /// Updates `held` to the currently stored keyring.
     async fn catch_up(&self, held: &mut CurrentKeyring) -> Result<(), SealError> {
         for _ in 0..TRIES_MAX {
             match self.read(held, &*self.inner.begin().await?).await {
@@ -225,11 +232,13 @@ impl SealedShared {
         Err(ReadError::TooOld.into())
     }
 
-    /// Keeps another keyring. `false` when another node was faster: what it kept is held then.
+    /// Stores a new keyring. Returns `false` if another node won the race, in which case `held` is
+    /// updated to that node's keyring.
     async fn put(
         &self,
         held: &mut CurrentKeyring,
-        (keyring, is_news): (Keyring, bool),
+        keyring: Keyring,
+        is_news: bool,
     ) -> Result<bool, SealError> {
         let bytes = keyring.wrap(self.sealer.nonces.next())?;
         let change = KeyringChange { bytes, former: held.edition.clone(), begins: None, is_news };
@@ -241,7 +250,7 @@ impl SealedShared {
         Ok(false)
     }
 
-    /// Destroys keys: here at once, in the keyring as soon as it can be kept.
+    /// Destroys keys immediately in this process, and in the keyring as soon as it can be stored.
     async fn destroy(
         &self,
         doomed: &[KeysToDestroy],
@@ -253,16 +262,17 @@ impl SealedShared {
         for _ in 0..TRIES_MAX {
             let mut keyring = held.keyring.clone();
             keyring.destroy(doomed);
-            saved = self.put(&mut held, (keyring, false)).await;
+            saved = self.put(&mut held, keyring, false).await;
             if !matches!(saved, Ok(false)) {
                 break;
             }
         }
-        self.sealer.note_saved(matches!(saved, Ok(true)));
+        self.sealer.set_saved(matches!(saved, Ok(true)));
         if saved? { Ok(()) } else { Err(CommitError::Conflict.into()) }
     }
 
-    /// Changes the keys for all who have the keyring: kept first, then used. Gives the former ones.
+    /// Changes the keys for all users of the keyring, storing them before use. Returns the former
+    /// keys.
     pub(crate) async fn change_keys(
         &self,
         change: impl Fn(&Keys) -> Result<Keys, SealError>,
@@ -271,10 +281,10 @@ impl SealedShared {
         let former = self.sealer.keys();
         for _ in 0..TRIES_MAX {
             let mut keyring = held.keyring.clone();
-            // The keyring may still have keys that were destroyed here.
-            keyring.destroy(&self.doomed().await?);
+            // The keyring may still contain keys that were destroyed in this process.
+            keyring.destroy(&self.pending_destructions().await?);
             keyring.keys = change(&keyring.keys)?;
-            if !self.put(&mut held, (keyring, true)).await? {
+            if !self.put(&mut held, keyring, true).await? {
                 continue;
             }
             if self.is_shared() {
@@ -290,16 +300,16 @@ impl SealedShared {
 
     /// See [`SealedStore::forget_copies`](crate::SealedStore::forget_copies).
     pub(crate) async fn forget_copies(&self) -> Result<Copies, SealError> {
-        // In time, so that nobody waits for the root key once there is news.
+        // Catch up now, so that no request has to wait for the root key after a key change.
         self.catch_up(&mut *self.keyring.lock().await).await?;
-        let rows = doomed_rows(&*self.inner.begin().await?).await?;
+        let rows = destruction_rows(&*self.inner.begin().await?).await?;
         if rows.is_empty() {
             return Ok(Copies::None);
         }
         let copies = self.renew_root().await?;
-        // Whoever was erased again meanwhile is for the next time.
+        // Records that were erased again in the meantime are left for the next call.
         let snapshot = self.inner.begin().await?;
-        let left = doomed_rows(&*snapshot).await?;
+        let left = destruction_rows(&*snapshot).await?;
         let done = rows.into_iter().filter(|row| left.contains(row)).map(|(key, _)| key);
         let mut request =
             CommitRequest { read_version: snapshot.version(), ..CommitRequest::default() };
@@ -313,55 +323,57 @@ impl SealedShared {
         Ok(copies)
     }
 
-    /// A new version of the root key alone opens the keyring from now on, if all who share the
-    /// keyring have that version.
+    /// Rotates the root key so that only a new version can unwrap the keyring, provided that all
+    /// nodes sharing the keyring have access to that version.
     pub(crate) async fn renew_root(&self) -> Result<Copies, SealError> {
         if self.is_shared() && !self.root.is_common() {
-            self.wrap_anew().await?;
+            self.rewrap_keyring().await?;
             return Ok(Copies::Open);
         }
         self.root.renew().await?;
-        let wrapped = self.wrap_anew().await?;
+        let wrapped = self.rewrap_keyring().await?;
         self.root.retire(&wrapped).await?;
         Ok(Copies::Forgotten)
     }
 
-    /// Wraps the keyring by a new key with the newest version of the root key. Nobody may have done
-    /// so since that version was asked for: an older one would be in the place of a newer one, and
-    /// may be retired already.
-    async fn wrap_anew(&self) -> Result<Vec<u8>, SealError> {
+    /// Rewraps the keyring with a new wrapping key under the latest root key version. It starts
+    /// again if the keyring was rewrapped concurrently. Without that check, a keyring wrapped with
+    /// an older, possibly retired root key version could replace a newer one.
+    async fn rewrap_keyring(&self) -> Result<Vec<u8>, SealError> {
         for _ in 0..TRIES_MAX {
             let before = self.keyring.lock().await.keyring.wrapping.wrapped.clone();
-            let wrapping = Wrapping::draw(&*self.rng, &*self.root).await?;
+            let wrapping = WrappingKey::draw(&*self.rng, &*self.root).await?;
             let mut held = self.keyring.lock().await;
             if held.keyring.wrapping.wrapped != before {
                 continue;
             }
-            let doomed = self.doomed().await?;
-            // Nobody may have waited for the end of a commit that doomed a key.
+            let doomed = self.pending_destructions().await?;
+            // A commit that scheduled a key for destruction may not have been awaited, so destroy
+            // the pending keys here.
             self.sealer.destroy(&doomed, None);
             let mut keyring = held.keyring.clone();
             keyring.wrapping = wrapping.clone();
             keyring.destroy(&doomed);
-            if self.put(&mut held, (keyring, false)).await? {
-                self.sealer.note_saved(true);
+            if self.put(&mut held, keyring, false).await? {
+                self.sealer.set_saved(true);
                 return Ok(wrapping.wrapped);
             }
         }
         Err(CommitError::Conflict.into())
     }
 
-    async fn doomed(&self) -> Result<Vec<KeysToDestroy>, SealError> {
-        Ok(doomed_at(&*self.inner.begin().await?).await?)
+    async fn pending_destructions(&self) -> Result<Vec<KeysToDestroy>, SealError> {
+        Ok(pending_destructions_at(&*self.inner.begin().await?).await?)
     }
 
-    /// Sends a request below, sealed.
+    /// Encrypts a request and sends it to the underlying store.
     pub(crate) fn commit(this: &Arc<Self>, request: CommitRequest) -> CommitFuture {
         let is_free = request.lane.is_none() && !has_read(&request);
         if !this.is_shared() || !is_free {
             return this.submit(request);
         }
-        // It has read nothing and cannot be too late for anything, but its keys can be.
+        // A request without reads can only fail with a conflict or as too old because its keys
+        // changed, so retry it.
         let (this, first) = (Arc::clone(this), this.submit(request.clone()));
         Box::pin(async move {
             let mut committed = first.await;
@@ -369,7 +381,7 @@ impl SealedShared {
                 if !matches!(committed, Err(CommitError::Conflict | CommitError::TooOld)) {
                     break;
                 }
-                this.begin().await.map_err(unwritten)?;
+                this.begin().await.map_err(to_commit_error)?;
                 committed = this.submit(request.clone()).await;
             }
             committed
@@ -382,7 +394,7 @@ impl SealedShared {
         let lane = request.lane;
         let mut draft = SealedCommit::new(&self.sealer, &keys);
         let Ok(mut request) = draft.request(request) else {
-            // The store below has to know that a commit of the lane failed.
+            // Send an invalid request so that the underlying store records the lane's failure.
             let backwards = KeyRange::new(&b"b"[..], &b"a"[..]);
             let refused =
                 CommitRequest { write_conflicts: vec![backwards], lane, ..<_>::default() };
@@ -391,13 +403,14 @@ impl SealedShared {
         let doomed = std::mem::take(&mut draft.doomed);
         if self.is_shared() && draft.needs_keys {
             depend_on_keys(&mut request, seen_at);
-            request.mutations.extend((!doomed.is_empty()).then(news));
+            request.mutations.extend((!doomed.is_empty()).then(key_change_mutation));
         }
         let committed = self.inner.commit(request);
         let shared = Arc::clone(self);
         Box::pin(async move {
             let committed = committed.await;
-            // Until here somebody may have sealed with them: see `rotation`.
+            // Hold the keys until the commit completes: a key rotation waits until the former keys
+            // are no longer referenced (see `rotation`).
             drop(keys);
             if !doomed.is_empty() {
                 shared.finish(&committed, doomed).await;
@@ -406,9 +419,10 @@ impl SealedShared {
         })
     }
 
-    /// KEY-1: destroys the keys that a commit doomed before anybody is told of it. The commit
-    /// stands whatever happens here, and others are in it: what cannot be written now is written
-    /// later, and after a crash the doomed rows say what to destroy.
+    /// Destroys the keys that a commit scheduled for destruction, before the commit's result is
+    /// returned (KEY-1). Failures here do not affect the commit, which also contains other writes.
+    /// After a failure the keyring is written later, and after a crash the destruction rows show
+    /// which keys to destroy.
     async fn finish(&self, committed: &Result<Committed, CommitError>, doomed: Vec<KeysToDestroy>) {
         let destroyed = match committed {
             Ok(committed) => {
@@ -418,7 +432,7 @@ impl SealedShared {
                 self.seen_at.fetch_max(committed.version, Ordering::AcqRel);
                 destroyed
             }
-            Err(CommitError::UnknownResult { .. }) => match self.doomed().await {
+            Err(CommitError::UnknownResult { .. }) => match self.pending_destructions().await {
                 Ok(doomed) => self.destroy(&doomed, None).await,
                 Err(error) => Err(error),
             },
@@ -434,23 +448,24 @@ fn has_read(request: &CommitRequest) -> bool {
     request.read_conflicts.iter().any(|range| !range.is_empty())
 }
 
-/// Lets a request take effect only while nobody changes keys. A version that it has read at came
-/// with keys that are as new.
+/// Makes a request conflict with any concurrent key change. A request with reads keeps its read
+/// version, because the keys in use are at least as recent as that version. Any other request uses
+/// `seen_at`.
 pub(crate) fn depend_on_keys(request: &mut CommitRequest, seen_at: Version) {
     if !has_read(request) {
         request.read_version = seen_at;
     }
-    request.read_conflicts.push(KeyRange::single(&news_key()));
+    request.read_conflicts.push(KeyRange::single(&key_change_row_key()));
 }
 
-fn unreadable(error: SealError) -> ReadError {
+fn to_read_error(error: SealError) -> ReadError {
     if let SealError::Read(error) = error {
         return error;
     }
     ReadError::Failed { reason: error.to_string() }
 }
 
-fn unwritten(error: ReadError) -> CommitError {
+fn to_commit_error(error: ReadError) -> CommitError {
     match error {
         ReadError::Stopped { reason } => CommitError::Stopped { reason },
         ReadError::TooOld | ReadError::Corrupt { .. } | ReadError::Failed { .. } => {
@@ -459,7 +474,7 @@ fn unwritten(error: ReadError) -> CommitError {
     }
 }
 
-async fn doomed_rows(snapshot: &dyn Snapshot) -> Result<Vec<KeyValue>, ReadError> {
+async fn destruction_rows(snapshot: &dyn Snapshot) -> Result<Vec<KeyValue>, ReadError> {
     let mut query = Some(RangeQuery::forward(family_range(Family::DataKey), RANGE_ITEMS_MAX));
     let mut rows = Vec::new();
     while let Some(current) = query {
@@ -470,8 +485,8 @@ async fn doomed_rows(snapshot: &dyn Snapshot) -> Result<Vec<KeyValue>, ReadError
     Ok(rows)
 }
 
-async fn doomed_at(snapshot: &dyn Snapshot) -> Result<Vec<KeysToDestroy>, ReadError> {
-    let rows = doomed_rows(snapshot).await?;
-    let damaged = |_| ReadError::Corrupt { place: "doomed key".to_owned() };
+async fn pending_destructions_at(snapshot: &dyn Snapshot) -> Result<Vec<KeysToDestroy>, ReadError> {
+    let rows = destruction_rows(snapshot).await?;
+    let damaged = |_| ReadError::Corrupt { place: "key destruction row".to_owned() };
     rows.iter().map(|(_, value)| postcard::from_bytes(value).map_err(damaged)).collect()
 }

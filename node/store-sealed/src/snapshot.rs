@@ -1,4 +1,5 @@
-//! Reads a sealed store: the same rows as if it were none, except those whose key was destroyed.
+//! Snapshots of an encrypted store. They return the same rows as an unencrypted store, except those
+//! whose encryption key was destroyed.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,42 +7,42 @@ use std::sync::Arc;
 use actors_store::keys::KEYS_UNSAVED;
 use actors_store::{KeyValue, RangePage, RangeQuery, ReadError, ReadFuture, Snapshot, Version};
 use bytes::Bytes;
-use node_env::Disk;
+use schema_env::Disk;
 
+use crate::blinding::{UnknownLayout, is_clear, is_data_key};
 use crate::error::SealError;
 use crate::keyring::Keyring;
 use crate::keyring_storage::{KeyringFile, KeyringStorage};
 use crate::keys::Keys;
-use crate::nonces::{NonceStart, Nonces};
-use crate::place::{UnknownLayout, is_clear, is_data_key};
+use crate::marker::marker_key;
+use crate::nonces::{NoncePrefix, Nonces};
 use crate::root::RootKey;
 use crate::sealer::{OpenedRow, Opener, RowSpan, Sealer};
-use crate::store::marker_key;
 
-/// What is done with a row that somebody changed.
+/// How to handle a row that fails authentication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DamagedRows {
+pub(crate) enum CorruptRowPolicy {
     /// The read fails.
     Refused,
-    /// It is left out, or given as it is when its key is in plain text: whoever verifies the audit
-    /// log says then which record is bad.
+    /// The row is skipped, or returned as stored if its key is in plaintext, so that audit log
+    /// verification can identify the bad record.
     Shown,
 }
 
 pub(crate) struct SealedSnapshot {
     pub(crate) inner: Arc<dyn Snapshot>,
     pub(crate) sealer: Arc<Sealer>,
-    /// Those with which the rows that are seen here were sealed.
+    /// The keys that encrypted the rows of this snapshot.
     pub(crate) keys: Arc<Keys>,
-    pub(crate) damage: DamagedRows,
+    pub(crate) damage: CorruptRowPolicy,
 }
 
-fn misplaced(_: UnknownLayout) -> ReadError {
-    ReadError::Failed { reason: "not a key of the layout".to_owned() }
+fn unknown_layout_error(_: UnknownLayout) -> ReadError {
+    ReadError::Failed { reason: "the key does not match the key layout".to_owned() }
 }
 
 fn corrupt() -> ReadError {
-    ReadError::Corrupt { place: "sealed row".to_owned() }
+    ReadError::Corrupt { place: "encrypted row".to_owned() }
 }
 
 impl SealedSnapshot {
@@ -50,25 +51,29 @@ impl SealedSnapshot {
             return self.inner.get(key).await;
         }
         if is_data_key(key) {
-            // Everybody has a key; that a row is there says that it can be destroyed.
+            // Every record has an encryption key, so a data key row is always returned. This tells
+            // the caller that there is a key to destroy.
             let says = if self.sealer.is_unsaved() { KEYS_UNSAVED } else { b"" };
             return Ok(Some(Bytes::from_static(says)));
         }
         let (mut place, mut texts) = (Vec::with_capacity(2 * key.len() + 16), Vec::new());
-        self.sealer.places().place(key, &mut place, &mut texts).map_err(misplaced)?;
+        self.sealer
+            .blinder()
+            .blind_key(key, &mut place, &mut texts)
+            .map_err(unknown_layout_error)?;
         let Some(sealed) = self.inner.get(&place).await? else { return Ok(None) };
         let mut out = Vec::with_capacity(sealed.len());
         match Opener::new(&self.sealer, Arc::clone(&self.keys), true)
-            .open((&place, &sealed), &mut out)
+            .open(&place, &sealed, &mut out)
         {
             OpenedRow::Row(RowSpan { value, .. }) => Ok(Some(Bytes::from(out).slice(value))),
             OpenedRow::Destroyed => Ok(None),
-            OpenedRow::Damaged if self.damage == DamagedRows::Shown => Ok(None),
+            OpenedRow::Damaged if self.damage == CorruptRowPolicy::Shown => Ok(None),
             OpenedRow::Damaged => Err(corrupt()),
         }
     }
 
-    /// The rows of a page that are there.
+    /// Decrypts the rows of a page, omitting those whose key was destroyed.
     fn open(&self, page: Vec<KeyValue>) -> Result<Vec<KeyValue>, ReadError> {
         let mut opener = Opener::new(&self.sealer, Arc::clone(&self.keys), false);
         let bytes = page.iter().map(|(key, value)| 2 * key.len() + value.len()).sum();
@@ -80,13 +85,15 @@ impl SealedSnapshot {
                 continue;
             }
             if is_data_key(&place) {
-                // A note of ours about a key that was destroyed.
+                // Skip the internal row that records a destroyed key.
                 continue;
             }
-            match opener.open((&place, &sealed), &mut out) {
+            match opener.open(&place, &sealed, &mut out) {
                 OpenedRow::Row(row) => rows.push(FoundRow::Opened(row)),
                 OpenedRow::Destroyed => {}
-                OpenedRow::Damaged if self.damage == DamagedRows::Refused => return Err(corrupt()),
+                OpenedRow::Damaged if self.damage == CorruptRowPolicy::Refused => {
+                    return Err(corrupt());
+                }
                 OpenedRow::Damaged if Opener::is_plain(&place) => {
                     rows.push(FoundRow::AsStored(place, sealed));
                 }
@@ -102,16 +109,18 @@ impl SealedSnapshot {
     }
 
     async fn page(&self, query: RangeQuery) -> Result<RangePage, ReadError> {
-        let places = self.sealer.places();
+        let places = self.sealer.blinder();
         let RangeQuery { begin, end, limit, reverse } = query;
         let [begin, end] = [begin, end].map(|bound| places.bound(&bound));
-        let (begin, end) = (begin.map_err(misplaced)?, end.map_err(misplaced)?);
+        let (begin, end) =
+            (begin.map_err(unknown_layout_error)?, end.map_err(unknown_layout_error)?);
         let mut rest = Some(RangeQuery { begin, end, limit, reverse });
         while let Some(query) = rest {
             let page = self.inner.range(query.clone()).await?;
             rest = query.after(&page);
             let items = self.open(page.items)?;
-            // An empty page would say that nothing is left.
+            // Read on if all rows were omitted, because an empty page would signal the end of the
+            // range.
             if !items.is_empty() || rest.is_none() {
                 return Ok(RangePage { more: page.more, items });
             }
@@ -142,24 +151,25 @@ impl Snapshot for SealedSnapshot {
     }
 }
 
-/// Reads the store of a node that does not run, damaged or not.
+/// Offline access to the store of a stopped node, which may be corrupt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Inspected;
+pub struct OfflineInspection;
 
-impl Inspected {
-    /// What reads the rows of a store through what reads its files, with the keyring of a folder.
-    /// Of a store that is not sealed, the same reader.
+impl OfflineInspection {
+    /// Wraps a raw reader of a store in a decrypting reader, using the keyring in a folder. Returns
+    /// the raw reader if the store is not encrypted.
     ///
     /// # Errors
-    /// [`SealError`] when keyring and root key do not open the store.
+    /// Returns [`SealError`] if the keyring and root key cannot decrypt the store.
     pub async fn reader(
         files: Arc<dyn Snapshot>,
-        (disk, folder): (Arc<dyn Disk>, PathBuf),
+        disk: Arc<dyn Disk>,
+        folder: PathBuf,
         root: &dyn RootKey,
     ) -> Result<Arc<dyn Snapshot>, SealError> {
         let keeper = KeyringFile { disk, folder, store: None };
         let keyring = match keeper.read(&*files).await? {
-            Some(kept) => Some(Keyring::unwrap(&kept.bytes, (root, None)).await?),
+            Some(kept) => Some(Keyring::unwrap(&kept.bytes, root, None).await?),
             None => None,
         };
         match (files.get(&marker_key()).await?, keyring) {
@@ -168,12 +178,12 @@ impl Inspected {
             (Some(marker), Some(keyring)) if marker != keyring.store[..] => {
                 Err(SealError::KeyringForeign)
             }
-            // The row that says whose keyring it is may be what is damaged.
+            // A missing marker row is accepted, because that row may itself be corrupt.
             (_, Some(keyring)) => {
-                // Nothing is sealed here.
-                let nonces = Nonces::new(NonceStart::default());
+                // This reader never encrypts, so the nonces are unused.
+                let nonces = Nonces::new(NoncePrefix::default());
                 let sealer = Sealer::new(keyring.keys, &keyring.blinding, nonces);
-                let (keys, damage) = (sealer.keys(), DamagedRows::Shown);
+                let (keys, damage) = (sealer.keys(), CorruptRowPolicy::Shown);
                 let sealer = Arc::new(sealer);
                 Ok(Arc::new(SealedSnapshot { inner: files, sealer, keys, damage }))
             }

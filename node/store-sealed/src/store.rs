@@ -1,54 +1,50 @@
-//! The store port over a sealed store.
+//! The `Store` implementation of the encrypted store.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use actors_store::{
-    CommitError, CommitFuture, CommitRequest, KeyRange, KeyValue, Mutation, RangeQuery, ReadError,
-    ReadFuture, Snapshot, Store, keys,
+    CommitError, CommitFuture, CommitRequest, KeyRange, KeyValue, Mutation, ReadError, ReadFuture,
+    Snapshot, Store, keys,
 };
 use bytes::Bytes;
-use node_env::{Disk, Rng};
+use schema_env::{Disk, Rng};
 
 use crate::error::SealError;
 use crate::keyring_storage::{KeyringFile, KeyringRows, KeyringStorage};
+use crate::marker::{StoreCondition, condition_at, marker_key};
 use crate::root::RootKey;
 use crate::sealer::{OpenedRow, Opener, RowSpan};
 use crate::shared::{Copies, SealedShared};
-use crate::snapshot::{DamagedRows, SealedSnapshot};
+use crate::snapshot::{CorruptRowPolicy, SealedSnapshot};
 
-/// The fact about a store that says which keyring opens it.
-pub(crate) fn marker_key() -> Bytes {
-    keys::meta("sealed")
-}
-
-/// What a sealed store needs of the world.
+/// The external dependencies of an encrypted store.
 #[derive(Clone)]
 pub struct SealingEnvironment {
-    /// Draws keys.
+    /// Generates keys.
     pub rng: Arc<dyn Rng>,
     /// Wraps the keyring.
     pub root: Arc<dyn RootKey>,
-    /// Where that is.
-    pub keyring: KeyringIn,
+    /// The location of the keyring.
+    pub keyring: KeyringLocation,
 }
 
-/// Where a keyring is.
+/// The location of a keyring.
 #[derive(Clone)]
-pub enum KeyringIn {
-    /// In a folder, for a store that this process has alone.
+pub enum KeyringLocation {
+    /// In a folder, for a store that only this process uses.
     Folder {
         /// The disk of the folder.
         disk: Arc<dyn Disk>,
         /// The folder.
         folder: PathBuf,
     },
-    /// In rows of the store, for all nodes that share it. They have the same root key.
+    /// In rows of the store, for all nodes that share it. They must have the same root key.
     Store,
 }
 
-impl KeyringIn {
-    fn keeper(self, store: &Arc<dyn Store>) -> Box<dyn KeyringStorage> {
+impl KeyringLocation {
+    fn into_storage(self, store: &Arc<dyn Store>) -> Box<dyn KeyringStorage> {
         let store = Arc::clone(store);
         match self {
             Self::Folder { disk, folder } => {
@@ -59,42 +55,19 @@ impl KeyringIn {
     }
 }
 
-/// What a store is before it is opened as a sealed one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StoreCondition {
-    /// Nothing is in it.
-    New,
-    /// It holds plain text.
-    Plain,
-    /// It is sealed.
-    Sealed,
-}
-
-/// Looks what a store is.
+/// Returns the encryption state of a store.
 ///
 /// # Errors
-/// [`ReadError`].
+/// Returns [`ReadError`] if the store cannot be read.
 pub async fn condition(store: &dyn Store) -> Result<StoreCondition, ReadError> {
     Ok(condition_at(&*store.begin().await?).await?.0)
 }
 
-/// The same of a snapshot, with the name of the keyring that opens the store.
-pub(crate) async fn condition_at(
-    snapshot: &dyn Snapshot,
-) -> Result<(StoreCondition, Option<Bytes>), ReadError> {
-    if let Some(marker) = snapshot.get(&marker_key()).await? {
-        return Ok((StoreCondition::Sealed, Some(marker)));
-    }
-    let all = RangeQuery::forward(KeyRange::prefix(&[]), 1);
-    let is_empty = snapshot.range(all).await?.items.is_empty();
-    Ok((if is_empty { StoreCondition::New } else { StoreCondition::Plain }, None))
-}
-
-/// Makes a new store one that holds plain text, so that no other node seals it at the same time.
+/// Marks a new store as plaintext, so that no other node can enable encryption concurrently.
 ///
 /// # Errors
-/// [`SealError`], above all when somebody did.
-pub async fn stay_plain(store: &dyn Store) -> Result<(), SealError> {
+/// Returns [`SealError`] on failure, in particular if another node has enabled encryption.
+pub async fn mark_as_plaintext(store: &dyn Store) -> Result<(), SealError> {
     let snapshot = store.begin().await?;
     if condition_at(&*snapshot).await?.0 == StoreCondition::Sealed {
         return Err(SealError::Sealed);
@@ -111,25 +84,25 @@ pub async fn stay_plain(store: &dyn Store) -> Result<(), SealError> {
     }
 }
 
-/// A store over another one that holds nothing but ciphertext.
+/// A store wrapper that encrypts the data written to the underlying store.
 #[derive(Clone)]
 pub struct SealedStore {
     pub(crate) shared: Arc<SealedShared>,
 }
 
 impl SealedStore {
-    /// Opens a sealed store, or seals a new one.
+    /// Opens an encrypted store, or initialises an empty store as encrypted.
     ///
     /// # Errors
-    /// [`SealError`]; a store that holds plain text is refused, and one whose keyring is missing or
-    /// another one's.
+    /// Returns [`SealError`] on failure, including when the store contains plaintext or its keyring
+    /// is missing or belongs to another store.
     pub async fn open(
         inner: Arc<dyn Store>,
         outside: SealingEnvironment,
     ) -> Result<Self, SealError> {
         let SealingEnvironment { rng, root, keyring } = outside;
-        let keeper = keyring.keeper(&inner);
-        Ok(Self { shared: Arc::new(SealedShared::open(inner, keeper, (rng, root)).await?) })
+        let keeper = keyring.into_storage(&inner);
+        Ok(Self { shared: Arc::new(SealedShared::open(inner, keeper, rng, root).await?) })
     }
 
     /// Whether other nodes have the same keyring.
@@ -138,12 +111,13 @@ impl SealedStore {
         self.shared.is_shared()
     }
 
-    /// A row as it was written, from what the store below was given. `None` when nobody can tell.
+    /// Decrypts a row of the underlying store. Returns `None` if its key was destroyed or the row
+    /// is corrupt.
     #[must_use]
-    pub fn read_row(&self, (key, sealed): (&[u8], &[u8])) -> Option<KeyValue> {
+    pub fn read_row(&self, key: &[u8], sealed: &[u8]) -> Option<KeyValue> {
         let sealer = &self.shared.sealer;
         let mut out = Vec::new();
-        match Opener::new(sealer, sealer.keys(), false).open((key, sealed), &mut out) {
+        match Opener::new(sealer, sealer.keys(), false).open(key, sealed, &mut out) {
             OpenedRow::Row(RowSpan { key, value }) => {
                 let out = Bytes::from(out);
                 Some((out.slice(key), out.slice(value)))
@@ -152,11 +126,12 @@ impl SealedStore {
         }
     }
 
-    /// Makes copies of the keyring from before the last erasures unreadable, as far as the root key
-    /// can. Until then somebody with such a copy and the root key still reads what was erased.
+    /// Makes keyring copies from before the latest erasures unreadable, as far as the root key
+    /// allows. Until then, anyone with such a copy and the root key can still read the erased data.
     ///
     /// # Errors
-    /// [`SealError`], above all when the root key's service does not answer: ask again later.
+    /// Returns [`SealError`] on failure, in particular if the root key service does not respond.
+    /// Retry later.
     pub async fn forget_copies(&self) -> Result<Copies, SealError> {
         self.shared.forget_copies().await
     }
@@ -166,7 +141,7 @@ impl Store for SealedStore {
     fn begin(&self) -> ReadFuture<'_, Arc<dyn Snapshot>> {
         Box::pin(async {
             let (inner, keys) = self.shared.begin().await?;
-            let (sealer, damage) = (Arc::clone(&self.shared.sealer), DamagedRows::Refused);
+            let (sealer, damage) = (Arc::clone(&self.shared.sealer), CorruptRowPolicy::Refused);
             Ok(Arc::new(SealedSnapshot { inner, sealer, keys, damage }) as _)
         })
     }

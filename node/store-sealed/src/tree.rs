@@ -1,9 +1,9 @@
-//! Keys for all paths from one seed, of which any can be destroyed: the tree of Goldreich,
-//! Goldwasser and Micali ("How to construct random functions", 1986), punctured (Boneh and Waters,
-//! 2013).
+//! A key tree that derives a key for every path from one seed, and in which any key can be
+//! destroyed. It is the tree of Goldreich, Goldwasser and Micali ("How to construct random
+//! functions", 1986) with puncturing (Boneh and Waters, 2013).
 //!
-//! A node's sixteen children are digests of it, so a leaf follows from any node above it and from
-//! nothing else. To destroy a leaf, the node above it is replaced by the siblings along the way.
+//! A node's sixteen children are digests of it, so a leaf can be derived only from its ancestors.
+//! To destroy a leaf, its stored ancestor is replaced by the siblings along the path to the leaf.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -13,18 +13,19 @@ use zeroize::Zeroize;
 
 use crate::secret::Secret;
 
-/// Steps from the root to a leaf: one for the class, sixteen for the tenant, sixteen for whom.
+/// The number of steps from the root to a leaf: one for the class, sixteen for the tenant, and
+/// sixteen for the entity.
 pub(crate) const DEPTH: usize = 33;
 const CHILDREN: u8 = 16;
 const DOMAIN: &[u8] = b"medulla key";
 
-/// The way to a leaf, a step of 0 to 15 each.
+/// The path to a leaf. Each step is between 0 and 15.
 pub(crate) type TreePath = [u8; DEPTH];
 
-/// A seed with its place.
+/// A seed with its path.
 pub(crate) type TreeNode = (Vec<u8>, Secret);
 
-/// What is left of a tree: seeds by their place, none of which is above another.
+/// The remaining nodes of a tree: seeds by path, none of which is an ancestor of another.
 #[derive(Clone, Default)]
 pub(crate) struct KeyTree {
     nodes: BTreeMap<Vec<u8>, Secret>,
@@ -42,8 +43,8 @@ fn child(seed: &Secret, step: u8) -> Secret {
 }
 
 impl KeyTree {
-    /// A whole tree.
-    pub(crate) fn whole(seed: Secret) -> Self {
+    /// Creates a complete tree from its root seed.
+    pub(crate) fn from_root_seed(seed: Secret) -> Self {
         Self { nodes: BTreeMap::from([(Vec::new(), seed)]) }
     }
 
@@ -55,16 +56,18 @@ impl KeyTree {
         self.nodes.iter().map(|(place, seed)| (place.clone(), seed.clone())).collect()
     }
 
-    /// The node above a path. No node is above another, so it is the last one not behind the path.
-    fn above(&self, path: &TreePath) -> Option<(&Vec<u8>, &Secret)> {
+    /// Returns the stored ancestor of a path. Stored nodes are never nested, so it is the last node
+    /// that does not sort after the path.
+    fn stored_ancestor(&self, path: &TreePath) -> Option<(&Vec<u8>, &Secret)> {
         let upto = (Bound::Unbounded, Bound::Included(&path[..]));
         self.nodes.range::<[u8], _>(upto).next_back().filter(|(place, _)| path.starts_with(place))
     }
 
-    /// The key of a path; `None` when it was destroyed. `last` is of this tree alone.
+    /// Derives the key of a path, or returns `None` if it was destroyed. `last` must only be used
+    /// with this tree.
     pub(crate) fn leaf(&self, path: &TreePath, last: &mut TreeDescent) -> Option<Secret> {
         if !last.go_back_to(path) {
-            let (place, seed) = self.above(path)?;
+            let (place, seed) = self.stored_ancestor(path)?;
             *last = TreeDescent { path: *path, top: place.len(), seeds: vec![seed.clone()] };
         }
         last.path = *path;
@@ -75,14 +78,14 @@ impl KeyTree {
         last.seeds.last().cloned()
     }
 
-    /// Whether a path still has its key.
+    /// Returns whether the key of a path still exists.
     pub(crate) fn has(&self, path: &TreePath) -> bool {
-        self.above(path).is_some()
+        self.stored_ancestor(path).is_some()
     }
 
-    /// Destroys the key of a path; no other is touched.
+    /// Destroys the key of a path without affecting any other.
     pub(crate) fn destroy(&mut self, path: &TreePath) {
-        let Some((place, seed)) = self.above(path) else { return };
+        let Some((place, seed)) = self.stored_ancestor(path) else { return };
         let (place, mut seed) = (place.clone(), seed.clone());
         self.nodes.remove(&place);
         for depth in place.len()..DEPTH {
@@ -96,7 +99,8 @@ impl KeyTree {
     }
 }
 
-/// The way to the last leaf that was asked for: the next one often shares most of it.
+/// The cached seeds along the path to the last derived leaf. The next leaf often shares most of
+/// that path.
 #[derive(Clone)]
 pub(crate) struct TreeDescent {
     path: TreePath,
@@ -111,7 +115,7 @@ impl Default for TreeDescent {
 }
 
 impl TreeDescent {
-    /// Forgets what is not on the way to `path`; false when nothing is left.
+    /// Drops the seeds that are not on `path`. Returns `false` if none can be reused.
     fn go_back_to(&mut self, path: &TreePath) -> bool {
         let shared = self.path.iter().zip(path).take_while(|(one, other)| one == other).count();
         if self.seeds.is_empty() || shared < self.top {
@@ -129,7 +133,7 @@ mod tests {
     use super::*;
 
     fn path(steps: u64) -> TreePath {
-        // Alike in many steps, so that destroyed leaves have neighbours.
+        // Paths share many steps, so that destroyed leaves have neighbours.
         std::array::from_fn(|depth| u8::try_from((steps >> (depth % 16)) & 1).unwrap_or(0))
     }
 
@@ -138,13 +142,13 @@ mod tests {
     }
 
     proptest! {
-        /// KEY-1: a destroyed key is gone, every other one is what it was.
+        /// KEY-1: a destroyed key is gone, and all others are unchanged.
         #[test]
         fn one_key_is_destroyed_and_no_other(
             destroyed in proptest::collection::vec(any::<u16>(), 1..12),
             others in proptest::collection::vec(any::<u16>(), 1..40),
         ) {
-            let whole = KeyTree::whole(Secret::new([7; 32]));
+            let whole = KeyTree::from_root_seed(Secret::new([7; 32]));
             let mut tree = whole.clone();
             destroyed.iter().for_each(|steps| tree.destroy(&path((*steps).into())));
             let tree = KeyTree::from_nodes(tree.nodes());
@@ -164,7 +168,7 @@ mod tests {
 
     #[test]
     fn neighbours_have_different_keys() {
-        let tree = KeyTree::whole(Secret::new([7; 32]));
+        let tree = KeyTree::from_root_seed(Secret::new([7; 32]));
         let (mut one, mut other) = ([0; DEPTH], [0; DEPTH]);
         other[DEPTH - 1] = 1;
         assert_ne!(key(&tree, &one), key(&tree, &other));

@@ -1,4 +1,4 @@
-//! The tables that a question can name. The log of one is read when it is named first.
+//! The tables available to a query. A table's Delta log is read on first use.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,17 +12,17 @@ use node_lake::files::Files;
 use node_lake::privacy::RowFilter;
 
 use crate::error::WarehouseError;
-use crate::limits::TABLES_HELD_MAX;
+use crate::limits::TABLES_CACHED_MAX;
 use crate::protected::ProtectedTable;
 use crate::table::LakeTable;
-use crate::versions::{Snapshot, TablePlace};
+use crate::versions::{Snapshot, TableLocation};
 
-/// The schema in which tables lie when a question names none.
+/// The default schema for unqualified table names.
 pub(crate) const SCHEMA: &str = "public";
-/// The catalogue above it.
+/// The catalogue that contains the schema.
 pub(crate) const CATALOG: &str = "medulla";
 
-/// Tables that were read, by folder and version.
+/// A cache of loaded tables, by folder and version.
 #[derive(Debug)]
 pub(crate) struct Tables {
     lake: Files,
@@ -42,7 +42,7 @@ impl Tables {
     pub(crate) fn table(
         &self,
         name: &str,
-        place: &TablePlace,
+        place: &TableLocation,
     ) -> Result<Arc<LakeTable>, WarehouseError> {
         let key = (place.folder.clone(), place.delta_version);
         let held = || self.held.lock().unwrap_or_else(PoisonError::into_inner);
@@ -50,12 +50,12 @@ impl Tables {
             return Ok(Arc::clone(known));
         }
         let state = read_state(&self.lake.within(&place.folder), Some(place.delta_version))?;
-        let reason = "it has no log".to_owned();
+        let reason = "the table has no Delta log".to_owned();
         let missing = || LakeError::Damaged { table: name.to_owned(), reason };
         let state = state.ok_or_else(missing)?;
         let table = Arc::new(LakeTable::new(name, place.clone(), &state)?);
         let mut held = held();
-        if held.len() >= TABLES_HELD_MAX {
+        if held.len() >= TABLES_CACHED_MAX {
             held.pop_first();
         }
         held.insert(key, Arc::clone(&table));
@@ -63,7 +63,7 @@ impl Tables {
     }
 }
 
-/// The tables of one question.
+/// The tables of one query.
 #[derive(Debug)]
 pub(crate) struct LakeSchema {
     pub(crate) tables: Arc<Tables>,
@@ -89,7 +89,7 @@ impl SchemaProvider for LakeSchema {
     }
 }
 
-/// One schema, and nothing that could be added to it.
+/// A read-only catalogue with a single schema.
 #[derive(Debug)]
 pub(crate) struct LakeCatalog(pub(crate) Arc<LakeSchema>);
 

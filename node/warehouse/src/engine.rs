@@ -1,5 +1,5 @@
-//! Answers questions over a lake: finds the version, plans, judges, and works within its memory and
-//! time.
+//! Runs queries over a lake: resolves the version, plans the query, applies the privacy checks, and
+//! enforces the memory and time limits.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -20,33 +20,32 @@ use datafusion::object_store::local::LocalFileSystem;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::SessionConfig;
 use futures::StreamExt;
-use node_env::real::RealDisk;
 use node_lake::files::Files;
+use node_lake::privacy::PRIVACY;
 use node_lake::sql::protocol::{Answer, Question};
-use node_lake::tables::{POPULATION, PRIVACY};
+use node_lake::tables::POPULATION;
+use schema_env::real::RealDisk;
 use serde_json::Value;
 
-use crate::answer;
 use crate::catalog::{CATALOG, LakeCatalog, LakeSchema, SCHEMA, Tables};
-use crate::disclosed::{Patients, Tracer, patient_key};
+use crate::disclosure::{Patients, Tracer, patient_key};
 use crate::error::WarehouseError;
 use crate::grouped::{Groups, Histories};
 use crate::limits::{ROWS_MAX, SECONDS_MAX};
 use crate::table::STORE;
-use crate::text;
-use crate::versions;
+use crate::{results, text, versions};
 
 const BYTES_PER_MB: usize = 1024 * 1024;
 /// Replaces a message that may contain patient data.
-const UNSUITABLE: &str = "a value does not allow what is asked of it";
-/// More specific replacements, by words of the message.
+const UNSUITABLE: &str = "the query failed on a value that is invalid for the operation";
+/// More specific replacement messages, selected by a substring of the original.
 const FAILURES: [(&str, &str); 3] = [
     ("Divide by zero", "division by zero"),
     ("Cast error", "a value cannot be cast to that type; TRY_CAST returns NULL instead"),
     ("more than one row", "a scalar subquery returned more than one row"),
 ];
 
-/// Answers questions over one lake. Cheap to share.
+/// The query engine for one lake. Cheap to share.
 #[derive(Debug)]
 pub struct Engine {
     tables: Arc<Tables>,
@@ -56,11 +55,11 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// An engine over the lake in a folder. All questions together use so much memory; nothing is
-    /// ever written to a disk.
+    /// Creates an engine over the lake in a folder. All queries together use at most `memory_mb`
+    /// megabytes, and never spill to disk.
     ///
     /// # Errors
-    /// [`WarehouseError::NoLake`] when there is no such folder.
+    /// Returns [`WarehouseError::NoLake`] if the folder does not exist.
     pub fn open(lake: &Path, memory_mb: usize, threads: usize) -> Result<Self, WarehouseError> {
         let missing = || WarehouseError::NoLake(lake.display().to_string());
         let store = LocalFileSystem::new_with_prefix(lake).map_err(|_| missing())?;
@@ -75,18 +74,18 @@ impl Engine {
         Ok(Self { tables, runtime, threads: threads.max(1), histories: Histories::default() })
     }
 
-    /// Answers a question. What is dropped on the way stops working.
+    /// Runs a query. Dropping the future cancels it.
     ///
     /// # Errors
-    /// [`WarehouseError`].
-    pub async fn ask(&self, question: &Question) -> Result<Answer, WarehouseError> {
+    /// Returns [`WarehouseError`] if the query is invalid, not allowed, exceeds a limit or fails.
+    pub async fn run_query(&self, question: &Question) -> Result<Answer, WarehouseError> {
         let seconds = question.seconds_max.clamp(1, SECONDS_MAX);
-        let answered = Box::pin(self.answer(question));
+        let answered = Box::pin(self.execute_query(question));
         let answered = tokio::time::timeout(Duration::from_secs(seconds), answered).await;
         let answer = answered.map_err(|_| WarehouseError::TooLong(seconds))?;
         let is_grouped = question.people_a_group_min.is_some();
         answer.map_err(|error| {
-            // What the engine says of a failure can be a value of somebody.
+            // The engine's error message may contain a patient's data.
             if is_grouped && matches!(error, WarehouseError::Failed(_)) {
                 return WarehouseError::Failed(UNSUITABLE.to_owned());
             }
@@ -94,14 +93,15 @@ impl Engine {
         })
     }
 
-    async fn answer(&self, question: &Question) -> Result<Answer, WarehouseError> {
+    async fn execute_query(&self, question: &Question) -> Result<Answer, WarehouseError> {
         let mut snapshot = versions::snapshot(self.tables.lake(), question.version)?;
         snapshot.tables.retain(|_, place| {
             place.area() != PRIVACY && !question.hidden_areas.iter().any(|one| one == place.area())
         });
         let version = snapshot.version;
         let names: Vec<String> = snapshot.tables.keys().cloned().collect();
-        // Known birth dates and addresses would lead to one person by the difference of two groups.
+        // Aggregate-only queries may not read the population tables: with known birth dates and
+        // addresses, the difference between two groups could identify one person.
         let is_nameless = question.people_a_group_min.is_some();
         let withheld = snapshot.tables.iter().filter(|(_, place)| place.area() == POPULATION);
         let withheld: Vec<String> =
@@ -110,7 +110,7 @@ impl Engine {
         let filter = question.filter.clone().map(Arc::from);
         let schema = LakeSchema { tables: Arc::clone(&self.tables), snapshot, filter };
         let state = self.session(schema);
-        let plan = text::plan(&state, &question.query, (&names, &withheld)).await?;
+        let plan = text::plan(&state, &question.query, &names, &withheld).await?;
         let scanned = scanned_tables(&plan)?;
         incomplete_tables.retain(|table| scanned.contains(table));
         let is_confidential = question.filter.is_some() && reads_patients(&plan)?;
@@ -118,16 +118,18 @@ impl Engine {
         let (plan, left_out) = match question.people_a_group_min {
             Some(people_min) => {
                 let groups = Groups::new(people_min, self.histories.of(&question.principal));
-                let plan = groups.judge(analyzed(&state, plan)?)?;
-                (state.create_physical_plan(&plan).await?, Some(groups.left_out()))
+                let plan = groups.enforce_group_limits(analyse_plan(&state, plan)?)?;
+                (state.create_physical_plan(&plan).await?, Some(groups.suppressed_counter()))
             }
-            None if is_confidential => (traced(&state, plan, &patients).await?, None),
+            None if is_confidential => {
+                (plan_with_disclosures(&state, plan, &patients).await?, None)
+            }
             None => (state.create_physical_plan(&plan).await?, None),
         };
-        let mut columns = answer::columns(&plan.schema());
+        let mut columns = results::columns(&plan.schema());
         columns.truncate(width);
         let rows_max = question.rows_max.min(ROWS_MAX);
-        let collected = collect(plan, &state, (width, rows_max), &patients).await;
+        let collected = collect(plan, &state, width, rows_max, &patients).await;
         let (rows, is_cut) = collected.map_err(|error| {
             let error = WarehouseError::from(error);
             // The message can quote a value, which would be disclosed without an audit record.
@@ -171,13 +173,13 @@ impl Engine {
     }
 }
 
-/// A plan that also finds the patients whose data it returns.
-async fn traced(
+/// Builds a physical plan that also collects the patients whose data it returns.
+async fn plan_with_disclosures(
     state: &SessionState,
     plan: LogicalPlan,
     patients: &Patients,
 ) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
-    let plan = analyzed(state, plan)?;
+    let plan = analyse_plan(state, plan)?;
     let exact = Tracer::new(patients.clone()).carry_keys(&plan).ok();
     if let Some(exact) = exact
         && let Ok(exact) = state.create_physical_plan(&exact).await
@@ -188,12 +190,13 @@ async fn traced(
     state.create_physical_plan(&plan).await
 }
 
-/// The first `width` columns of at most `rows_max` rows, and whether there are more rows. Further
-/// columns contain the keys of the patients of each row.
+/// Collects the first `width` columns of at most `rows_max` rows, and whether more rows exist. The
+/// remaining columns contain the patient keys of each row.
 async fn collect(
     plan: Arc<dyn ExecutionPlan>,
     state: &SessionState,
-    (width, rows_max): (usize, usize),
+    width: usize,
+    rows_max: usize,
     patients: &Patients,
 ) -> Result<(Vec<Vec<Value>>, bool), DataFusionError> {
     let (mut batches, mut rows) = (execute_stream(plan, state.task_ctx())?, Vec::new());
@@ -202,7 +205,7 @@ async fn collect(
         let (batch, room) = (batch?, rows_max - rows.len());
         let shown = batch.slice(0, batch.num_rows().min(room));
         patients.add(shown.columns().get(width..).unwrap_or_default())?;
-        rows.extend(answer::rows(&shown.project(&columns)?)?);
+        rows.extend(results::rows(&shown.project(&columns)?)?);
         if batch.num_rows() > room {
             return Ok((rows, true));
         }
@@ -232,7 +235,7 @@ fn scanned_tables(plan: &LogicalPlan) -> Result<BTreeSet<String>, DataFusionErro
     Ok(tables)
 }
 
-/// The plan with every name and type decided.
-fn analyzed(state: &SessionState, plan: LogicalPlan) -> Result<LogicalPlan, DataFusionError> {
+/// Returns the plan with all names and types resolved.
+fn analyse_plan(state: &SessionState, plan: LogicalPlan) -> Result<LogicalPlan, DataFusionError> {
     state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {})
 }

@@ -1,47 +1,47 @@
-//! Why a question has no answer.
+//! The errors of SQL queries.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "the engine has more errors each year")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "new engine versions add error variants")]
 
 use datafusion::error::DataFusionError;
 use node_lake::error::LakeError;
 use schema_types::error_code::ErrorCode;
 
-/// Why a question has no answer.
+/// The reason why a query failed.
 #[derive(Debug, thiserror::Error)]
 pub enum WarehouseError {
-    /// The question cannot be understood, or names what is not there.
+    /// The query cannot be parsed, or refers to something that does not exist.
     #[error("{0}")]
     Text(String),
-    /// It is understood, and not allowed.
+    /// The query is valid but not allowed.
     #[error("{0}")]
     NotAllowed(String),
-    /// It needs more memory than there is for questions.
-    #[error("the question needs more memory than there is for it: ask for fewer days or groups")]
+    /// The query exceeds the memory limit.
+    #[error("the query exceeds the memory limit: request fewer days or groups")]
     TooHeavy,
-    /// It took too long.
-    #[error("the question did not end within {0} s: ask for fewer days or columns")]
+    /// The query timed out.
+    #[error("the query did not finish within {0} s: request fewer days or columns")]
     TooLong(u64),
-    /// Nobody waits for it any more.
-    #[error("the question was cancelled")]
+    /// The query was cancelled because no caller is waiting for it.
+    #[error("the query was cancelled")]
     Cancelled,
     /// The lake does not have such a version.
     #[error("the lake has no version {asked}: it has versions from {first} to {last}")]
     NoVersion {
-        /// The version asked for.
+        /// The requested version.
         asked: i64,
-        /// The oldest one.
+        /// The oldest available version.
         first: i64,
-        /// The newest one.
+        /// The latest available version.
         last: i64,
     },
-    /// Nothing was written there yet.
+    /// No lake has been written to the folder yet.
     #[error("there is no lake in {0}")]
     NoLake(String),
     /// The lake cannot be read.
     #[error(transparent)]
     Lake(#[from] LakeError),
-    /// The data do not allow what is asked, such as a number from a text.
-    #[error("the question failed: {0}")]
+    /// The query failed on the data, for example when casting text to a number.
+    #[error("the query failed: {0}")]
     Failed(String),
 }
 

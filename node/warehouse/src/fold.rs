@@ -1,5 +1,5 @@
-//! Aggregate functions that summarise the people behind a group as text. They are added to plans
-//! and cannot be named in a query.
+//! Internal aggregate functions that summarise the people in a group as text. They are added to
+//! plans and cannot be called from a query.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -21,21 +21,21 @@ pub(crate) trait Fold: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// The name of the function in plans.
     const NAME: &'static str;
 
-    /// Adds a row: its first argument, and its second one or 0.
+    /// Adds a row, given its first argument and its second argument (0 if absent).
     fn add(&mut self, text: &str, number: f64);
 
-    /// Adds the result of [`Fold::text`] for other rows.
+    /// Merges the result of [`Fold::text`] for other rows.
     fn merge(&mut self, text: &str);
 
     /// The summary as text.
     fn text(&self) -> String;
 
-    /// The bytes that it has allocated.
+    /// Returns the number of bytes allocated.
     fn bytes(&self) -> usize;
 }
 
-/// A call of the function whose summary of no rows is `empty`. Rows whose first argument is NULL
-/// are ignored.
+/// Builds a call of the aggregate function, with `empty` as its initial summary. Rows whose first
+/// argument is NULL are ignored.
 pub(crate) fn call<F: Fold>(empty: F, arguments: Vec<Expr>) -> Expr {
     let signature = Signature::variadic_any(Volatility::Immutable);
     AggregateUDF::from(Function { empty, signature }).call(arguments)
@@ -61,7 +61,7 @@ impl<F: Fold> AggregateUDFImpl for Function<F> {
     }
 
     fn accumulator(&self, _: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
-        Ok(Box::new(One(self.empty.clone())))
+        Ok(Box::new(SingleAccumulator(self.empty.clone())))
     }
 
     fn groups_accumulator_supported(&self, _: AccumulatorArgs<'_>) -> bool {
@@ -72,7 +72,7 @@ impl<F: Fold> AggregateUDFImpl for Function<F> {
         &self,
         _: AccumulatorArgs<'_>,
     ) -> Result<Box<dyn GroupsAccumulator>> {
-        Ok(Box::new(Many { empty: self.empty.clone(), groups: Vec::new(), bytes: 0 }))
+        Ok(Box::new(GroupedAccumulator { empty: self.empty.clone(), groups: Vec::new(), bytes: 0 }))
     }
 }
 
@@ -105,9 +105,9 @@ fn texts<F: Fold>(groups: &[F]) -> ArrayRef {
 }
 
 #[derive(Debug)]
-struct One<F>(F);
+struct SingleAccumulator<F>(F);
 
-impl<F: Fold> Accumulator for One<F> {
+impl<F: Fold> Accumulator for SingleAccumulator<F> {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         for_each(values, None, |_, text, number| self.0.add(text, number))
     }
@@ -129,14 +129,14 @@ impl<F: Fold> Accumulator for One<F> {
     }
 }
 
-struct Many<F> {
+struct GroupedAccumulator<F> {
     empty: F,
     groups: Vec<F>,
     /// The sum of [`Fold::bytes`].
     bytes: usize,
 }
 
-impl<F: Fold> Many<F> {
+impl<F: Fold> GroupedAccumulator<F> {
     fn change(&mut self, group: usize, change: impl FnOnce(&mut F)) {
         let fold = &mut self.groups[group];
         self.bytes -= fold.bytes();
@@ -145,7 +145,7 @@ impl<F: Fold> Many<F> {
     }
 }
 
-impl<F: Fold> GroupsAccumulator for Many<F> {
+impl<F: Fold> GroupsAccumulator for GroupedAccumulator<F> {
     fn update_batch(
         &mut self,
         values: &[ArrayRef],

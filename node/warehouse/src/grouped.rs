@@ -1,20 +1,17 @@
-//! Questions asked for a purpose that needs nobody's identity: only groups are shown, and only
-//! those of enough people.
+//! Aggregate-only queries, for purposes of use that do not need patient identities. Only groups are
+//! returned, and only those with enough people (small-cell suppression).
 //!
-//! The plan is gone through from its tables upwards. Rows of a table about people carry the person
-//! with them, through whatever a question does with them, until they are grouped; there the people
-//! behind the group and behind each of its values are counted. What is not known to keep a row with
-//! its person is refused, so that a new way of asking is no way around.
+//! The plan is checked from its tables upwards. Rows from a table about people carry a person
+//! column through every operation until they are grouped. At that point, the people contributing to
+//! the group and to each of its values are counted. Any operation that is not known to keep a row
+//! tied to its person is denied, so that new query forms cannot bypass the check.
 
-#![expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "plans of kinds that are not known are refused"
-)]
+#![expect(clippy::wildcard_enum_match_arm, reason = "unrecognised plan types are denied")]
 
 mod differences;
-mod enough;
 mod facts;
 mod groups;
+mod suppression;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -33,59 +30,58 @@ use node_lake::shape::PATIENT_KEY;
 use node_lake::tables::RECORD_KEY;
 
 use self::differences::History;
-use self::facts::{Facts, Part, bare};
+use self::facts::{Facts, Part, as_column};
 use crate::error::WarehouseError;
 use crate::protected::ProtectedTable;
 
 pub(crate) use self::differences::Histories;
 pub(crate) use self::groups::{COUNTS, MIXES};
 
-/// The table with each record of a person.
+/// The table that lists the records of each person.
 const PERSON: &str = "person";
 const ONLY_GROUPS: &str = "this purpose of use shows groups, not single people: use count, sum, \
- avg, \
-                           median or stddev, with GROUP BY where you want several";
-const USES_KEY: &str = "keys of people and stays can be counted, grouped by, and joined with each \
-                        other, not compared or changed, for this purpose of use";
+    avg, median or stddev, with GROUP BY for several groups";
+const USES_KEY: &str = "keys of people and encounters can be counted, grouped by, and joined with \
+    each other, not compared or changed, for this purpose of use";
 const UNTIED: &str = "for this purpose of use tables about people are joined by \
                       ON a.patient_key = b.patient_key, inner, left or right";
 
-fn refused(reason: &str) -> DataFusionError {
+fn not_allowed(reason: &str) -> DataFusionError {
     DataFusionError::External(Box::new(WarehouseError::NotAllowed(reason.to_owned())))
 }
 
-/// Judges one question.
+/// Checks and rewrites one aggregate-only query.
 #[derive(Debug)]
 pub(crate) struct Groups {
     people_min: u64,
     left_out: Arc<AtomicU64>,
     history: Arc<Mutex<History>>,
-    /// How many tables were named, for a name of its own for the people of each.
+    /// A counter that gives each table's person column a unique name.
     named: AtomicU64,
 }
 
 impl Groups {
-    /// Groups of at least so many people.
+    /// Creates a checker that requires groups of at least `people_min` people.
     pub(crate) fn new(people_min: u64, history: Arc<Mutex<History>>) -> Self {
         Self { people_min, history, left_out: Arc::default(), named: AtomicU64::default() }
     }
 
-    /// How many groups were left out, once the plan has run.
-    pub(crate) fn left_out(&self) -> Arc<AtomicU64> {
+    /// Returns the counter of suppressed groups, which is final once the plan has run.
+    pub(crate) fn suppressed_counter(&self) -> Arc<AtomicU64> {
         Arc::clone(&self.left_out)
     }
 
-    /// The plan without groups of too few people.
-    pub(crate) fn judge(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
+    /// Checks the plan and rewrites it to suppress groups with too few people.
+    pub(crate) fn enforce_group_limits(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let part = self.part(plan)?;
-        if part.person.is_some() { Err(refused(ONLY_GROUPS)) } else { Ok(part.plan) }
+        if part.person.is_some() { Err(not_allowed(ONLY_GROUPS)) } else { Ok(part.plan) }
     }
 
     fn part(&self, plan: LogicalPlan) -> Result<Part> {
         match plan {
             LogicalPlan::TableScan(scan) => self.table(scan),
             LogicalPlan::EmptyRelation(_) | LogicalPlan::Values(_) => Ok(Part::of_groups(plan)),
-            LogicalPlan::SubqueryAlias(named) => self.renamed(&named),
+            LogicalPlan::SubqueryAlias(named) => self.check_alias(&named),
             LogicalPlan::Projection(projection) => self.projection(projection),
             LogicalPlan::Filter(filter) => {
                 let input = self.input(&filter.input)?;
@@ -96,17 +92,17 @@ impl Groups {
                     ..input_facts(input.person, input.facts)
                 })
             }
-            LogicalPlan::Sort(sort) => self.sorted(sort),
+            LogicalPlan::Sort(sort) => self.check_sort(sort),
             LogicalPlan::Limit(mut limit) => {
                 let input = self.input(&limit.input)?;
                 if input.person.is_some() {
-                    return Err(refused(ONLY_GROUPS));
+                    return Err(not_allowed(ONLY_GROUPS));
                 }
                 limit.input = Arc::new(input.plan);
                 Ok(Part::of_groups(LogicalPlan::Limit(limit)))
             }
-            LogicalPlan::Join(join) => self.joined(join),
-            LogicalPlan::Union(union) => self.united(&union),
+            LogicalPlan::Join(join) => self.check_join(join),
+            LogicalPlan::Union(union) => self.check_union(&union),
             LogicalPlan::Window(window) => self.window(window),
             LogicalPlan::Distinct(Distinct::All(input)) => {
                 let columns = columns_of(&input);
@@ -115,17 +111,17 @@ impl Groups {
                     None => Ok(Part::of_groups(LogicalPlan::Distinct(Distinct::All(Arc::new(
                         input.plan,
                     ))))),
-                    Some(_) => self.grouped(input, columns, Vec::new()),
+                    Some(_) => self.check_aggregate(input, columns, Vec::new()),
                 }
             }
             LogicalPlan::Aggregate(aggregate) => {
                 let input = self.input(&aggregate.input)?;
-                self.grouped(input, aggregate.group_expr, aggregate.aggr_expr)
+                self.check_aggregate(input, aggregate.group_expr, aggregate.aggr_expr)
             }
             other => {
                 let what = other.display().to_string();
                 let what = what.split([':', ' ']).next().unwrap_or_default();
-                Err(refused(&format!("{what} cannot be asked for this purpose of use")))
+                Err(not_allowed(&format!("{what} is not allowed for this purpose of use")))
             }
         }
     }
@@ -144,24 +140,25 @@ impl Groups {
             return Ok(Part::of_groups(plan));
         }
         let facts = plan.schema().fields().iter().map(|field| {
-            let known = Facts::named(field.name());
-            // A record is of one person; in other tables the name can mean anything.
+            let known = Facts::for_column_name(field.name());
+            // The record key identifies one person only in the `person` table; in other tables the
+            // column name may mean something else.
             let is_record = has_records && field.name() == RECORD_KEY;
             Facts { is_of_one: known.is_of_one || is_record, ..known }
         });
         let mut facts: Vec<Facts> = facts.collect();
         let mut columns = columns_of(&plan);
-        let key = columns.iter().filter_map(bare).find(|column| column.name == PATIENT_KEY);
+        let key = columns.iter().filter_map(as_column).find(|column| column.name == PATIENT_KEY);
         let key =
-            key.cloned().ok_or_else(|| refused("this table does not say whom it is about"))?;
+            key.cloned().ok_or_else(|| not_allowed("this table has no patient_key column"))?;
         let name = format!("__person_{}", self.named.fetch_add(1, Ordering::Relaxed));
         columns.push(Expr::Column(key).alias(&name));
-        facts.push(Facts::named(PATIENT_KEY));
+        facts.push(Facts::for_column_name(PATIENT_KEY));
         let plan = LogicalPlan::Projection(Projection::try_new(columns, Arc::new(plan))?);
         Ok(Part { plan, person: Some(Column::new_unqualified(name)), facts })
     }
 
-    fn renamed(&self, named: &SubqueryAlias) -> Result<Part> {
+    fn check_alias(&self, named: &SubqueryAlias) -> Result<Part> {
         let input = self.input(&named.input)?;
         let person = input.person.map(|person| Column::new(Some(named.alias.clone()), person.name));
         let plan = SubqueryAlias::try_new(Arc::new(input.plan), named.alias.clone())?;
@@ -187,10 +184,10 @@ impl Groups {
         Ok(Part { plan: LogicalPlan::Projection(plan), person: Some(person), facts })
     }
 
-    fn sorted(&self, mut sort: Sort) -> Result<Part> {
+    fn check_sort(&self, mut sort: Sort) -> Result<Part> {
         let input = self.input(&sort.input)?;
         if input.person.is_some() && sort.fetch.is_some() {
-            return Err(refused(ONLY_GROUPS));
+            return Err(not_allowed(ONLY_GROUPS));
         }
         for one in &mut sort.expr {
             one.expr = self.expression(one.expr.clone(), &input)?;
@@ -199,7 +196,7 @@ impl Groups {
         Ok(Part { plan: LogicalPlan::Sort(sort), ..input_facts(input.person, input.facts) })
     }
 
-    fn united(&self, union: &Union) -> Result<Part> {
+    fn check_union(&self, union: &Union) -> Result<Part> {
         let mut parts = Vec::new();
         for input in &union.inputs {
             parts.push((columns_of(input), self.input(input)?));
@@ -211,7 +208,7 @@ impl Groups {
         let name = format!("__person_{}", self.named.fetch_add(1, Ordering::Relaxed));
         let (mut inputs, mut facts) = (Vec::new(), Vec::<Facts>::new());
         for (mut columns, part) in parts {
-            let person = part.person.clone().ok_or_else(|| refused(ONLY_GROUPS))?;
+            let person = part.person.clone().ok_or_else(|| not_allowed(ONLY_GROUPS))?;
             columns.push(Expr::Column(person).alias(&name));
             let known: Vec<Facts> = columns.iter().map(|column| part.of(column)).collect();
             facts = match facts.is_empty() {
@@ -231,12 +228,12 @@ impl Groups {
         let mut facts = input.facts.clone();
         for expression in window.window_expr {
             let inner = expression.clone().unalias();
-            let Expr::WindowFunction(call) = &inner else { return Err(refused(ONLY_GROUPS)) };
+            let Expr::WindowFunction(call) = &inner else { return Err(not_allowed(ONLY_GROUPS)) };
             let is_of_one = |one: &Expr| input.of(one).is_of_one;
             if input.person.is_some() && !call.params.partition_by.iter().any(is_of_one) {
-                let reason = "a window over people has PARTITION BY patient_key for this purpose \
-                              of use, so that nobody's value reaches another's row";
-                return Err(refused(reason));
+                let reason = "for this purpose of use a window over people must have PARTITION BY \
+                    patient_key, so that one person's value cannot reach another's row";
+                return Err(not_allowed(reason));
             }
             for argument in call.params.args.iter().chain(call.params.filter.as_deref()) {
                 self.check_keys(argument, &input)?;
@@ -250,22 +247,23 @@ impl Groups {
         Ok(Part { plan, person: input.person, facts })
     }
 
-    fn joined(&self, join: Join) -> Result<Part> {
+    fn check_join(&self, join: Join) -> Result<Part> {
         let (mut left, mut right) = (self.input(&join.left)?, self.input(&join.right)?);
         let is_tie = |a: &Expr, b: &Expr| left.of(a).is_of_one && right.of(b).is_of_one;
-        let equal = join.filter.iter().flat_map(split_conjunction).filter_map(equated);
+        let equal = join.filter.iter().flat_map(split_conjunction).filter_map(equality_operands);
         let is_tied = join.on.iter().any(|(a, b)| is_tie(a, b))
             || equal.into_iter().any(|(a, b)| is_tie(a, b) || is_tie(b, a));
         let (is_left, is_right) = (left.person.is_some(), right.person.is_some());
         let person = match join.join_type {
-            _ if is_left && is_right && !is_tied => return Err(refused(UNTIED)),
+            _ if is_left && is_right && !is_tied => return Err(not_allowed(UNTIED)),
             JoinType::Inner | JoinType::Left => left.person.clone().or(right.person.clone()),
             JoinType::Right => right.person.clone().or(left.person.clone()),
             JoinType::LeftSemi | JoinType::LeftAnti if is_left || !is_right => left.person.clone(),
             _ if !is_left && !is_right => None,
-            _ => return Err(refused(UNTIED)),
+            _ => return Err(not_allowed(UNTIED)),
         };
-        // A column names the person only where it is always there.
+        // On the optional side of an outer join a column may be NULL, so it no longer identifies
+        // the person.
         if matches!(join.join_type, JoinType::Left) && is_left {
             right.facts.iter_mut().for_each(|fact| fact.is_person = false);
         }
@@ -275,7 +273,7 @@ impl Groups {
         for (a, b) in &join.on {
             let are_keys = left.of(a).is_key && right.of(b).is_key;
             if !are_keys && (left.uses_key(a) || right.uses_key(b)) {
-                return Err(refused(USES_KEY));
+                return Err(not_allowed(USES_KEY));
             }
         }
         let plan = Join::try_new(
@@ -299,20 +297,22 @@ impl Groups {
         Ok(part)
     }
 
-    /// An expression with what is asked within it judged as well.
+    /// Checks an expression, including its subqueries.
     fn expression(&self, expression: Expr, input: &Part) -> Result<Expr> {
         let judged = expression.transform_up(|one| match one {
             Expr::ScalarSubquery(asked) => {
-                Ok(Transformed::yes(Expr::ScalarSubquery(self.asked_within(asked, None)?)))
+                Ok(Transformed::yes(Expr::ScalarSubquery(self.check_subquery(asked, None)?)))
             }
             Expr::Exists(mut exists) => {
-                exists.subquery = self.asked_within(exists.subquery, None)?;
+                exists.subquery = self.check_subquery(exists.subquery, None)?;
                 Ok(Transformed::yes(Expr::Exists(exists)))
             }
-            Expr::SetComparison(_) => Err(refused("ANY and ALL are not asked for this purpose")),
+            Expr::SetComparison(_) => {
+                Err(not_allowed("ANY and ALL are not allowed for this purpose of use"))
+            }
             Expr::InSubquery(mut within) => {
                 let outer = input.person.is_some().then(|| input.of(&within.expr));
-                within.subquery = self.asked_within(within.subquery, outer)?;
+                within.subquery = self.check_subquery(within.subquery, outer)?;
                 Ok(Transformed::yes(Expr::InSubquery(within)))
             }
             other => Ok(Transformed::no(other)),
@@ -322,16 +322,16 @@ impl Groups {
     }
 
     fn check_keys(&self, expression: &Expr, input: &Part) -> Result<()> {
-        let is_used = input.person.is_some() && bare(expression).is_none();
-        if is_used && input.uses_key(expression) { Err(refused(USES_KEY)) } else { Ok(()) }
+        let is_used = input.person.is_some() && as_column(expression).is_none();
+        if is_used && input.uses_key(expression) { Err(not_allowed(USES_KEY)) } else { Ok(()) }
     }
 
-    /// A question within another. Its rows can be about single people only where they choose among
-    /// people by their keys.
-    fn asked_within(&self, mut asked: Subquery, outer: Option<Facts>) -> Result<Subquery> {
+    /// Checks a subquery. It may return per-person rows only if it is used to select people by
+    /// their keys.
+    fn check_subquery(&self, mut asked: Subquery, outer: Option<Facts>) -> Result<Subquery> {
         if !asked.outer_ref_columns.is_empty() {
-            return Err(refused(
-                "a question within another stands alone for this purpose: use JOIN",
+            return Err(not_allowed(
+                "correlated subqueries are not allowed for this purpose of use: use JOIN",
             ));
         }
         let columns = columns_of(&asked.subquery);
@@ -340,7 +340,7 @@ impl Groups {
             let is_chosen = outer.is_some_and(|outer| outer.is_of_one)
                 && columns.iter().all(|column| part.of(column).is_of_one);
             if !is_chosen {
-                return Err(refused(ONLY_GROUPS));
+                return Err(not_allowed(ONLY_GROUPS));
             }
         }
         let plan = Projection::try_new(columns, Arc::new(part.plan))?;
@@ -349,20 +349,20 @@ impl Groups {
     }
 }
 
-/// Facts that go on as they were.
+/// Returns a `Part` with a placeholder plan, used to pass on the person column and facts unchanged.
 fn input_facts(person: Option<Column>, facts: Vec<Facts>) -> Part {
     Part { plan: LogicalPlan::default(), person, facts }
 }
 
-/// The two sides of an equation.
-fn equated(expression: &Expr) -> Option<(&Expr, &Expr)> {
+/// Returns the two sides of an equality.
+fn equality_operands(expression: &Expr) -> Option<(&Expr, &Expr)> {
     match expression {
         Expr::BinaryExpr(both) if both.op == Operator::Eq => Some((&both.left, &both.right)),
         _ => None,
     }
 }
 
-/// What is known of a column that comes from two places.
+/// Combines the facts of a column that comes from two inputs.
 const fn either(a: Facts, b: Facts) -> Facts {
     Facts {
         is_key: a.is_key || b.is_key,
@@ -372,7 +372,7 @@ const fn either(a: Facts, b: Facts) -> Facts {
     }
 }
 
-/// The columns of a plan by name.
+/// Returns the columns of a plan as expressions.
 pub(crate) fn columns_of(plan: &LogicalPlan) -> Vec<Expr> {
     plan.schema().columns().into_iter().map(Expr::Column).collect()
 }

@@ -1,34 +1,36 @@
-//! SQL over the lake, in a process of its own, so that a heavy question takes nothing from a ward.
+//! SQL over the data lake. It runs in a separate process so that heavy queries do not take
+//! resources from clinical work.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `versions` | which versions of all tables belong together |
+//! | `versions` | consistent versions across all tables |
 //! | `table`, `catalog` | the tables as the engine reads them |
-//! | `protected` | the same without the rows that the caller may not see |
-//! | `disclosed` | the patients whose data a result discloses |
-//! | `fold` | aggregate functions that `disclosed` and `grouped` add to plans |
-//! | `text` | from text to a plan, with errors that say where |
-//! | `measured` | measures and registries that a question names |
-//! | `grouped` | questions for which only groups of enough people are shown |
-//! | `engine`, `answer` | questions within their memory and time |
-//! | `shown` | answers for people: a table, CSV, JSON |
-//! | `serve` | questions of a node, line by line |
-//! | `postgres` | tools that speak to a PostgreSQL server |
-//! | `limits` | every limit, by name |
+//! | `protected` | the same tables without the rows that the caller may not see |
+//! | `disclosure` | the patients whose data a result discloses |
+//! | `fold` | aggregate functions that `disclosure` and `grouped` add to plans |
+//! | `text` | parsing and planning, with error positions |
+//! | `measured` | measures and registries used in a query |
+//! | `grouped` | aggregate-only queries with small groups suppressed |
+//! | `engine`, `results` | query execution within memory and time limits |
+//! | `output_format` | output formats: table, CSV, JSON |
+//! | `serve` | the line-based protocol for queries from a node |
+//! | `postgres` | the PostgreSQL wire protocol for client tools |
+//! | `limits` | all limits, as named constants |
 
-mod answer;
 mod catalog;
-mod disclosed;
+mod disclosure;
 pub mod engine;
 pub mod error;
 mod fold;
 mod grouped;
 pub mod limits;
 mod measured;
+pub mod output_format;
+mod position;
 pub mod postgres;
 mod protected;
+mod results;
 pub mod serve;
-pub mod shown;
 mod table;
 mod text;
 pub mod versions;

@@ -1,35 +1,38 @@
-//! Every limit of the warehouse, by name.
+//! All limits of the warehouse, as named constants.
 
-/// Bytes of a question.
+/// The maximum length of a query, in bytes.
 pub const TEXT_BYTES_MAX: usize = 64 * 1024;
-/// Rows of an answer, whatever a question says: it is held in memory by whoever gets it.
+/// The maximum number of result rows, regardless of the query's own limit. The recipient holds the
+/// result in memory.
 pub const ROWS_MAX: usize = 100_000;
-/// Seconds that a question may take, whatever it says.
+/// The maximum run time of a query in seconds, regardless of the query's own limit.
 pub const SECONDS_MAX: u64 = 600;
-/// Questions that are answered at a time; others wait.
-pub const QUESTIONS_AT_ONCE_MAX: usize = 4;
-/// Questions that wait.
-pub const QUESTIONS_WAITING_MAX: usize = 64;
-/// People of a group at least, where only groups may be shown and nothing else is said.
-pub const PEOPLE_A_GROUP_MIN: u64 = 5;
-/// Statistics of one caller with which a new one is compared, where only groups may be shown.
+/// The maximum number of concurrent queries. Further queries wait.
+pub const QUERIES_RUNNING_MAX: usize = 4;
+/// The maximum number of queued queries.
+pub const QUERIES_QUEUED_MAX: usize = 64;
+/// The default minimum number of people in a group, for aggregate-only queries.
+pub const PEOPLE_PER_GROUP_MIN: u64 = 5;
+/// The number of a caller's earlier statistics with which a new one is compared, for aggregate-only
+/// queries.
 pub const HISTORY_STATISTICS_MAX: usize = 4096;
-/// Callers for whom these are remembered.
+/// The maximum number of callers whose statistics history is kept.
 pub const HISTORIES_MAX: usize = 128;
-/// States of tables that are held in memory, so that a question need not read their logs again.
-pub const TABLES_HELD_MAX: usize = 64;
-/// Memory for the working of questions unless the command says otherwise, in megabytes.
+/// The maximum number of cached table states, which save queries from rereading the table logs.
+pub const TABLES_CACHED_MAX: usize = 64;
+/// The default working memory for queries, in megabytes.
 pub const MEMORY_MB: usize = 1024;
-/// Address space beside the working of questions: the program, stacks of threads, and what an
-/// allocator reserves without using it, in megabytes.
-pub const ADDRESS_SPACE_BESIDE_MB: usize = 4096;
-/// Bytes at the end of a Parquet file that are read at once, so that one look finds its columns.
+/// The address space allowed in addition to query memory, in megabytes. It covers the program,
+/// thread stacks, and memory that the allocator reserves without using.
+pub const ADDRESS_SPACE_EXTRA_MB: usize = 4096;
+/// The number of bytes read from the end of a Parquet file, so that one read returns its column
+/// metadata.
 pub const FILE_END_BYTES: usize = 64 * 1024;
-/// Names that are proposed for one that is unknown.
+/// The maximum number of suggestions for an unknown name.
 pub const NEAR_NAMES_MAX: usize = 3;
-/// Connections of tools that speak the PostgreSQL protocol.
+/// The maximum number of PostgreSQL client connections.
 pub const TOOLS_MAX: usize = 100;
-/// Bytes of an answer that a node gives for them.
+/// The maximum size of a node's response to a PostgreSQL client's query, in bytes.
 pub const NODE_ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// Seconds until a node has answered them.
+/// The timeout for a node's response to a PostgreSQL client's query, in seconds.
 pub const NODE_SECONDS_MAX: u64 = 120;

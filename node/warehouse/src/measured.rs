@@ -1,7 +1,7 @@
-//! Measures and registries in a question: `FROM measure_NAME('2026')` stands for the question that
-//! the definition makes for that period, and is judged like any other part of it.
+//! Expands measures and registries in a query. `FROM measure_NAME('2026')` is replaced by the query
+//! that the definition generates for that period, which is then checked like any other subquery.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enumerations grow")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "new parser versions add enum variants")]
 
 use std::ops::ControlFlow;
 
@@ -14,27 +14,27 @@ use datafusion::sql::sqlparser::parser::Parser;
 use node_lake::measures::{self, Period};
 
 use crate::error::WarehouseError;
-use crate::text::unknown;
+use crate::position::unknown_name_error;
 
-/// How the names of these functions begin.
+/// The name prefixes of these table functions.
 const KINDS: [&str; 2] = ["measure_", "registry_"];
 
-/// Writes out every measure and registry that a question names.
+/// Expands every measure and registry that a query references.
 ///
 /// # Errors
-/// [`WarehouseError::Text`] for one that is not there, or for no period.
-pub(crate) fn write_out(statement: &mut Statement, text: &str) -> Result<(), WarehouseError> {
-    match statement.visit(&mut Writer { text }) {
+/// Returns [`WarehouseError::Text`] if one does not exist, or if its period is missing or invalid.
+pub(crate) fn expand_measures(statement: &mut Statement, text: &str) -> Result<(), WarehouseError> {
+    match statement.visit(&mut MeasureExpander { text }) {
         ControlFlow::Break(error) => Err(error),
         ControlFlow::Continue(()) => Ok(()),
     }
 }
 
-struct Writer<'t> {
+struct MeasureExpander<'t> {
     text: &'t str,
 }
 
-impl VisitorMut for Writer<'_> {
+impl VisitorMut for MeasureExpander<'_> {
     type Break = WarehouseError;
 
     fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<WarehouseError> {
@@ -43,7 +43,9 @@ impl VisitorMut for Writer<'_> {
             TableFactor::Function { name, args, alias, .. } => (name, &*args, alias),
             _ => return ControlFlow::Continue(()),
         };
-        let Some(function) = named(function) else { return ControlFlow::Continue(()) };
+        let Some(function) = measure_function_name(function) else {
+            return ControlFlow::Continue(());
+        };
         let alias = alias.take();
         match self.question(&function, arguments) {
             Ok(question) => {
@@ -66,18 +68,18 @@ impl VisitorMut for Writer<'_> {
     }
 }
 
-/// The name, if it is that of a measure or a registry.
-fn named(function: &ObjectName) -> Option<String> {
+/// Returns the function's name if it has a measure or registry prefix.
+fn measure_function_name(function: &ObjectName) -> Option<String> {
     let name = function.0.last()?.as_ident()?.value.to_lowercase();
     KINDS.iter().any(|kind| name.starts_with(kind)).then_some(name)
 }
 
-impl Writer<'_> {
+impl MeasureExpander<'_> {
     fn question(&self, function: &str, given: &[FunctionArg]) -> Result<Query, WarehouseError> {
         let definition = measures::of_function(function).ok_or_else(|| {
             let known: Vec<String> =
                 measures::built_in().iter().map(measures::Definition::function).collect();
-            unknown(("measure or registry", function), &known, self.text)
+            unknown_name_error("measure or registry", function, &known, self.text)
         })?;
         let wrong = |reason: String| WarehouseError::Text(format!("{function}: {reason}"));
         let period = match given {

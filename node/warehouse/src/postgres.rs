@@ -1,15 +1,15 @@
-//! The warehouse for tools that speak to a PostgreSQL server: they log in with an API token as the
-//! password and the purpose of use as the name of the database. Each question goes to the node,
-//! which judges and records it; what tools ask about the server itself is answered here.
+//! The PostgreSQL wire protocol interface of the warehouse. Clients log in with an API token as the
+//! password and the purpose of use as the database name. Each query is forwarded to the node, which
+//! authorises and audits it. Queries about the server itself are handled here.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
 //! | `handlers` | the messages of the protocol |
-//! | `session`, `statements` | what a statement is, and who answers it |
-//! | `node` | questions to the node |
-//! | `catalogue`, `tables`, `adapt` | the catalogue of PostgreSQL, as far as tools look into it |
+//! | `session`, `statements` | classifying and routing statements |
+//! | `node` | forwarding queries to the node |
+//! | `catalogue`, `tables`, `adapt` | the PostgreSQL catalogue, as far as clients use it |
 //! | `emptiness` | proves that a catalogue query which cannot be planned has no rows |
-//! | `values` | values as text and binary, by type |
+//! | `values` | text and binary encodings of values, by type |
 
 mod adapt;
 mod catalogue;
@@ -32,10 +32,10 @@ use self::handlers::Connection;
 use self::node::Node;
 use crate::limits::TOOLS_MAX;
 
-/// Answers tools until the listener fails.
+/// Serves PostgreSQL clients until the listener fails.
 ///
 /// # Errors
-/// When no connection can be taken any more.
+/// Fails if a connection cannot be accepted.
 pub async fn serve(
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
@@ -48,7 +48,7 @@ pub async fn serve(
         let (connection, tls) = (Connection::new(Arc::clone(&node)), tls.clone());
         tokio::spawn(async move {
             if let Err(error) = process_socket(socket, tls, connection).await {
-                tracing::debug!(%error, "a tool went away");
+                tracing::debug!(%error, "a PostgreSQL client connection failed");
             }
             drop(turn);
         });

@@ -1,7 +1,8 @@
-//! The only form in which a query sees a table: without the rows that the caller may not read.
+//! Row-level security. Queries access tables only through this provider, which removes the rows
+//! that the caller may not read.
 //!
-//! The filter is a barrier. No expression of the query that could fail is evaluated below it,
-//! because an error would reveal something about a withheld row.
+//! The filter is a security barrier. No query expression that could fail is evaluated below it,
+//! because an error would reveal information about a withheld row.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "unknown expressions stay above the barrier")]
 
@@ -28,16 +29,17 @@ use datafusion::physical_plan::{
     Partitioning, PhysicalExpr, PlanProperties, StatisticsArgs,
 };
 use futures::StreamExt as _;
-use node_lake::privacy::{Protection, RowFilter};
+use node_lake::privacy::RowFilter;
+use node_lake::protection::Protection;
 
 use crate::error::WarehouseError;
 use crate::table::{LakeTable, unqualified};
 
-/// A table of the lake for one query.
+/// A lake table with the row filter of one query.
 #[derive(Debug)]
 pub(crate) struct ProtectedTable {
     pub(crate) table: Arc<LakeTable>,
-    /// `None` for those who can read the files themselves.
+    /// `None` for callers who can read the files directly.
     pub(crate) filter: Option<Arc<RowFilter>>,
 }
 
@@ -55,7 +57,7 @@ impl TableProvider for ProtectedTable {
         &self,
         filters: &[&Expr],
     ) -> Result<Vec<TableProviderFilterPushDown>> {
-        let kind = |filter: &&Expr| match self.table.is_about_days(filter) {
+        let kind = |filter: &&Expr| match self.table.is_partition_filter(filter) {
             true => TableProviderFilterPushDown::Exact,
             false => TableProviderFilterPushDown::Inexact,
         };
@@ -91,7 +93,8 @@ impl TableProvider for ProtectedTable {
             }
         }
         let mut input = self.table.scan(state, Some(&columns), filters, None).await?;
-        let early = filters.iter().filter(|one| cannot_fail(one) && !self.table.is_about_days(one));
+        let early =
+            filters.iter().filter(|one| cannot_fail(one) && !self.table.is_partition_filter(one));
         if let Some(early) = conjunction(early.cloned()) {
             let schema = DFSchema::try_from(input.schema())?;
             let predicate = state.create_physical_expr(unqualified(early)?, &schema)?;
@@ -126,7 +129,7 @@ fn cannot_fail(predicate: &Expr) -> bool {
 struct Rows {
     filter: Arc<RowFilter>,
     protection: Protection,
-    /// The columns that the query asked for; the others are read only for the filter.
+    /// The columns that the query requested. The other columns are read only for the filter.
     shown: Vec<usize>,
 }
 
@@ -212,7 +215,8 @@ impl ExecutionPlan for BarrierExec {
         vec![ChildStats::At(partition)]
     }
 
-    /// An estimate for the order of joins. `count(*)` would be answered from an exact number.
+    /// Returns only an estimate, for join ordering. The engine would use an exact row count as the
+    /// result of `count(*)`, which would then include withheld rows.
     fn statistics_from_inputs(
         &self,
         inputs: &[Arc<Statistics>],

@@ -1,5 +1,5 @@
-//! Questions of a node, line by line, as `node_lake::sql::protocol` has them. Several are answered
-//! at a time; the program lives on, whatever becomes of one.
+//! Serves a node's queries over the line-based protocol in `node_lake::sql::protocol`. Queries run
+//! concurrently, and a failed query never terminates the process.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,24 +10,26 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::engine::Engine;
 use crate::error::WarehouseError;
-use crate::limits::{QUESTIONS_AT_ONCE_MAX, QUESTIONS_WAITING_MAX};
+use crate::limits::{QUERIES_QUEUED_MAX, QUERIES_RUNNING_MAX};
 
-/// Where replies go.
-pub type Tell = Arc<dyn Fn(&Reply) + Send + Sync>;
+/// The callback that receives replies.
+pub type ReplySink = Arc<dyn Fn(&Reply) + Send + Sync>;
 
-/// Questions that are not answered yet, with what ends each.
-type Open = Arc<Mutex<BTreeMap<u64, oneshot::Sender<()>>>>;
+/// The pending queries, each with the sender that cancels it.
+type PendingQueries = Arc<Mutex<BTreeMap<u64, oneshot::Sender<()>>>>;
 
-/// Answers until no lines come any more.
-pub async fn serve(engine: Arc<Engine>, mut lines: mpsc::Receiver<String>, tell: Tell) {
-    let (room, open) = (Arc::new(Semaphore::new(QUESTIONS_AT_ONCE_MAX)), Open::default());
+/// Serves queries until the input channel closes.
+pub async fn serve(engine: Arc<Engine>, mut lines: mpsc::Receiver<String>, tell: ReplySink) {
+    let (room, open) = (Arc::new(Semaphore::new(QUERIES_RUNNING_MAX)), PendingQueries::default());
     let held = || open.lock().unwrap_or_else(PoisonError::into_inner);
     while let Some(line) = lines.recv().await {
         match serde_json::from_str(&line) {
             Ok(Request::Ask(question)) => {
-                let is_full = held().len() >= QUESTIONS_WAITING_MAX;
+                let is_full = held().len() >= QUERIES_QUEUED_MAX;
                 if is_full || held().contains_key(&question.id) {
-                    let message = "too many questions wait, or one has this id".to_owned();
+                    let message =
+                        "too many queries are pending, or this query id is already in use"
+                            .to_owned();
                     let refusal = Refusal { id: question.id, code: ErrorCode::Overloaded, message };
                     tell(&Reply::Refused(refusal));
                     continue;
@@ -38,8 +40,8 @@ pub async fn serve(engine: Arc<Engine>, mut lines: mpsc::Receiver<String>, tell:
                 let (open, tell) = (Arc::clone(&open), Arc::clone(&tell));
                 tokio::spawn(async move {
                     let reply = tokio::select! {
-                        reply = answered(&engine, &room, &question) => reply,
-                        _ = ended => refused(question.id, &WarehouseError::Cancelled),
+                        reply = execute_query(&engine, &room, &question) => reply,
+                        _ = ended => error_reply(question.id, &WarehouseError::Cancelled),
                     };
                     open.lock().unwrap_or_else(PoisonError::into_inner).remove(&question.id);
                     tell(&reply);
@@ -47,21 +49,21 @@ pub async fn serve(engine: Arc<Engine>, mut lines: mpsc::Receiver<String>, tell:
             }
             Ok(Request::Cancel(id)) => drop(held().remove(&id).map(|end| end.send(()))),
             Err(error) => {
-                let message = format!("this line is no question: {error}");
+                let message = format!("this line is not a valid request: {error}");
                 tell(&Reply::Refused(Refusal { id: 0, code: ErrorCode::BadRequest, message }));
             }
         }
     }
 }
 
-async fn answered(engine: &Engine, room: &Semaphore, question: &Question) -> Reply {
+async fn execute_query(engine: &Engine, room: &Semaphore, question: &Question) -> Reply {
     let _turn = room.acquire().await;
-    match engine.ask(question).await {
+    match engine.run_query(question).await {
         Ok(answer) => Reply::Answer(answer),
-        Err(error) => refused(question.id, &error),
+        Err(error) => error_reply(question.id, &error),
     }
 }
 
-fn refused(id: u64, error: &WarehouseError) -> Reply {
+fn error_reply(id: u64, error: &WarehouseError) -> Reply {
     Reply::Refused(Refusal { id, code: error.code(), message: error.to_string() })
 }

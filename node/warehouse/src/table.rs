@@ -1,7 +1,7 @@
-//! One table of the lake at one version, as the engine reads it: days and files that cannot have
-//! what is asked for are not opened, and only the columns that are needed are read.
+//! Scans one version of a lake table. Partitions and files that cannot match the query are pruned,
+//! and only the required columns are read.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "only columns are changed")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "only column references are rewritten")]
 
 use std::fmt;
 use std::sync::Arc;
@@ -25,28 +25,28 @@ use datafusion::physical_plan::empty::EmptyExec;
 use node_lake::delta::TableState;
 use node_lake::delta::action::Add;
 use node_lake::error::LakeError;
-use node_lake::privacy::Protection;
+use node_lake::protection::Protection;
 use node_lake::tables::{ABOUT, OPERATIONS};
 use serde::Deserialize;
 
 use crate::limits::FILE_END_BYTES;
-use crate::versions::TablePlace;
+use crate::versions::TableLocation;
 
-/// Under which the engine finds the files of the lake, and nothing else.
+/// The URL of the object store that gives the engine access to the lake's files and nothing else.
 pub(crate) const STORE: &str = "lake://lake";
 const MICROS_PER_DAY: i64 = 24 * 60 * 60 * 1_000_000;
-/// Days from the first of March of year 0 to 1970.
+/// The number of days from 1 March of year 0 to 1970-01-01.
 const DAYS_TO_1970: i32 = 719_468;
-/// Times by which the rows of a table are put under their days.
-const TIMES_OF_DAYS: &[(&str, &str)] =
+/// For each listed table, the timestamp column that determines the day partition of a row.
+const PARTITION_TIME_COLUMNS: &[(&str, &str)] =
     &[("observation", "effective_at"), ("fact_census_hour", "time"), ("access", "time")];
 
 /// A table at a version. Queries reach it only through `ProtectedTable`.
 pub(crate) struct LakeTable {
     pub(crate) name: String,
-    /// `None` if its log declares none.
+    /// `None` if the table's Delta log declares no protection.
     pub(crate) protection: Option<Protection>,
-    place: TablePlace,
+    place: TableLocation,
     columns: TableSchema,
     files: Vec<LakeFile>,
 }
@@ -64,7 +64,7 @@ impl fmt::Debug for LakeTable {
     }
 }
 
-/// The columns as a Delta log has them.
+/// The table schema as stored in a Delta log.
 #[derive(Deserialize)]
 struct DeltaSchema {
     fields: Vec<DeltaField>,
@@ -77,7 +77,7 @@ struct DeltaField {
     kind: serde_json::Value,
 }
 
-/// A type of a Delta log, if it is one that this lake writes.
+/// Converts a Delta type to an Arrow type. Returns `None` for types that this lake never writes.
 fn arrow_type(kind: &str) -> Option<DataType> {
     Some(match kind {
         "string" => DataType::Utf8View,
@@ -92,24 +92,24 @@ fn arrow_type(kind: &str) -> Option<DataType> {
     })
 }
 
-/// The day of a folder, counted from 1970.
+/// Parses the date of a partition folder into days since 1970-01-01.
 fn day_number(text: &str) -> Option<i32> {
     let mut parts = text.splitn(3, '-').map(str::parse::<i32>);
     let (year, month, day) = (parts.next()?.ok()?, parts.next()?.ok()?, parts.next()?.ok()?);
-    // March begins the year, so that the leap day ends it.
+    // Start the year in March, so that the leap day falls at its end.
     let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
     let years = 365 * year + year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
     Some(years + (153 * month + 2) / 5 + day - 1 - DAYS_TO_1970)
 }
 
 impl LakeTable {
-    /// A table as its log says.
+    /// Creates a table from the state of its Delta log.
     ///
     /// # Errors
-    /// [`LakeError::Damaged`] when its columns are of no known type.
+    /// Returns [`LakeError::Damaged`] if a column has an unknown type.
     pub(crate) fn new(
         name: &str,
-        place: TablePlace,
+        place: TableLocation,
         state: &TableState,
     ) -> Result<Self, LakeError> {
         let damaged = |reason: String| LakeError::Damaged { table: name.to_owned(), reason };
@@ -118,7 +118,8 @@ impl LakeTable {
         let (mut columns, mut folders) = (Vec::new(), Vec::new());
         for field in schema.fields {
             let kind = field.kind.as_str().and_then(arrow_type);
-            let kind = kind.ok_or_else(|| damaged(format!("{} has a new type", field.name)))?;
+            let kind =
+                kind.ok_or_else(|| damaged(format!("{} has an unknown type", field.name)))?;
             let is_folder = state.meta.partition_columns.contains(&field.name);
             let column = Field::new(field.name, kind, true);
             if is_folder { folders.push(Arc::new(column)) } else { columns.push(column) }
@@ -136,13 +137,13 @@ impl LakeTable {
         Ok(Self { name: name.to_owned(), protection: Protection::of(state), place, columns, files })
     }
 
-    /// Whether its rows are about single people.
+    /// Returns whether the table has rows about individuals.
     #[must_use]
     pub(crate) fn is_about_people(&self) -> bool {
         ![OPERATIONS, ABOUT].contains(&self.place.area())
     }
 
-    /// The column of its folders, which are of days or months.
+    /// Returns the partition column. Tables are partitioned by day or by month.
     fn folder_column(&self) -> Option<&str> {
         self.columns.table_partition_cols().first().map(|column| column.name().as_str())
     }
@@ -151,8 +152,8 @@ impl LakeTable {
         self.folder_column().is_some()
     }
 
-    /// Whether the day alone decides.
-    pub(crate) fn is_about_days(&self, filter: &Expr) -> bool {
+    /// Returns whether a filter depends only on the partition column.
+    pub(crate) fn is_partition_filter(&self, filter: &Expr) -> bool {
         let columns = filter.column_refs();
         self.has_days()
             && !columns.is_empty()
@@ -161,9 +162,9 @@ impl LakeTable {
             && !matches!(filter, Expr::InSubquery(_) | Expr::Exists(_) | Expr::ScalarSubquery(_))
     }
 
-    /// Files of the days that filters leave.
-    fn files_of(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<&LakeFile>> {
-        let about_days = filters.iter().filter(|filter| self.is_about_days(filter)).cloned();
+    /// Returns the files in the partitions that match the filters.
+    fn prune_files(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<&LakeFile>> {
+        let about_days = filters.iter().filter(|filter| self.is_partition_filter(filter)).cloned();
         let Some(filter) = conjunction(about_days) else { return Ok(self.files.iter().collect()) };
         let name = self.folder_column().unwrap_or_default();
         let schema = Arc::new(Schema::new(vec![Field::new(name, DataType::Date32, true)]));
@@ -173,7 +174,8 @@ impl LakeTable {
         let filter = state.create_physical_expr(plain, &DFSchema::try_from(schema)?)?;
         let kept = filter.evaluate(&days)?.into_array(self.files.len())?;
         let kept = kept.as_any().downcast_ref::<BooleanArray>().cloned();
-        let kept = kept.ok_or_else(|| DataFusionError::Plan("a filter is no question".into()))?;
+        let kept = kept
+            .ok_or_else(|| DataFusionError::Plan("a filter is not a boolean expression".into()))?;
         let files = self.files.iter().zip(&kept);
         Ok(files.filter(|(_, is_kept)| *is_kept == Some(true)).map(|(file, _)| file).collect())
     }
@@ -182,7 +184,7 @@ impl LakeTable {
         let mut statistics = Statistics::new_unknown(self.columns.table_schema());
         statistics.num_rows = Precision::Exact(file.rows);
         statistics.total_byte_size = Precision::Absent;
-        let time = TIMES_OF_DAYS.iter().find(|(table, _)| *table == self.name);
+        let time = PARTITION_TIME_COLUMNS.iter().find(|(table, _)| *table == self.name);
         let at = time.and_then(|(_, time)| self.columns.file_schema().index_of(time).ok());
         if let Some((at, day)) = at.zip(file.day) {
             let instant = |day: i64| {
@@ -198,7 +200,7 @@ impl LakeTable {
         statistics
     }
 
-    fn partitioned(&self, file: &LakeFile) -> PartitionedFile {
+    fn to_partitioned_file(&self, file: &LakeFile) -> PartitionedFile {
         let read = PartitionedFile::new(file.path.clone(), file.bytes);
         let days = self.has_days().then_some(ScalarValue::Date32(file.day));
         read.with_partition_values(days.into_iter().collect())
@@ -206,7 +208,7 @@ impl LakeTable {
     }
 }
 
-/// Columns without the name that a question gives their table.
+/// Removes the table qualifiers from the column references in a filter.
 pub(crate) fn unqualified(filter: Expr) -> Result<Expr> {
     use datafusion::common::tree_node::{Transformed, TreeNode};
     let plain = filter.transform(|expression| match expression {
@@ -223,7 +225,7 @@ impl LakeTable {
         Arc::clone(self.columns.table_schema())
     }
 
-    /// Reads all rows of the days that the filters leave.
+    /// Reads all rows of the partitions that match the filters.
     pub(crate) async fn scan(
         &self,
         state: &dyn Session,
@@ -231,7 +233,7 @@ impl LakeTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let files = self.files_of(state, filters)?;
+        let files = self.prune_files(state, filters)?;
         if files.is_empty() {
             let schema = match projection {
                 Some(columns) => Arc::new(self.schema().project(columns)?),
@@ -241,7 +243,7 @@ impl LakeTable {
         }
         let mut statistics = Statistics::new_unknown(self.columns.table_schema());
         statistics.num_rows = Precision::Exact(files.iter().map(|file| file.rows).sum());
-        let files: Vec<_> = files.into_iter().map(|file| self.partitioned(file)).collect();
+        let files: Vec<_> = files.into_iter().map(|file| self.to_partitioned_file(file)).collect();
         let groups = FileGroup::new(files).split_files(state.config().target_partitions());
         let source = Arc::new(ParquetSource::new(self.columns.clone()));
         let config = FileScanConfigBuilder::new(ObjectStoreUrl::parse(STORE)?, source)

@@ -1,4 +1,4 @@
-//! Which versions of all tables belong together, as `lake_snapshot` tells it.
+//! Consistent snapshots across all lake tables, as recorded in `lake_snapshot`.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +12,23 @@ use node_lake::delta::read_state;
 use node_lake::error::LakeError;
 use node_lake::files::Files;
 use node_lake::position::check_complete;
-use node_lake::rejected::{ALL_TABLES, LAKE_ERROR, incomplete_tables};
-use node_lake::tables::{ABOUT, LAKE_SNAPSHOT};
+use node_lake::rejected::{ALL_TABLES, incomplete_tables};
+use node_lake::tables::{ABOUT, LAKE_ERROR, LAKE_SNAPSHOT};
 
 use crate::error::WarehouseError;
 
-/// Where a table lies, and at which version of its own it is read.
+/// The location of a table and the Delta version at which it is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TablePlace {
-    /// Its folder within the lake.
+pub struct TableLocation {
+    /// The table's folder within the lake.
     pub folder: String,
-    /// The version of its log.
+    /// The version of the table's Delta log.
     pub delta_version: u64,
 }
 
-impl TablePlace {
-    /// The area: whoever may read that may read the table.
+impl TableLocation {
+    /// Returns the area (top-level folder). Read access to an area grants read access to its
+    /// tables.
     #[must_use]
     pub fn area(&self) -> &str {
         self.folder.split('/').next().unwrap_or_default()
@@ -40,7 +41,7 @@ pub struct Snapshot {
     /// The version of the store.
     pub version: i64,
     /// The tables by name.
-    pub tables: BTreeMap<String, TablePlace>,
+    pub tables: BTreeMap<String, TableLocation>,
 }
 
 impl Snapshot {
@@ -59,17 +60,18 @@ impl Snapshot {
     }
 }
 
-/// A line of the table.
+/// A row of `lake_snapshot`.
 struct Entry {
     version: i64,
     table: String,
-    place: TablePlace,
+    place: TableLocation,
 }
 
-/// The tables at a version of the store, or at the newest one that the lake has.
+/// Returns the tables at the given store version, or at the latest version in the lake.
 ///
 /// # Errors
-/// [`WarehouseError::NoLake`], [`WarehouseError::NoVersion`], [`WarehouseError::Lake`].
+/// Returns [`WarehouseError::NoLake`] if there is no lake, [`WarehouseError::NoVersion`] if it
+/// lacks the requested version, or [`WarehouseError::Lake`] if it cannot be read.
 pub fn snapshot(lake: &Files, asked: Option<i64>) -> Result<Snapshot, WarehouseError> {
     check_complete(lake)?;
     let files = lake.within(ABOUT).within(LAKE_SNAPSHOT);
@@ -92,7 +94,7 @@ pub fn snapshot(lake: &Files, asked: Option<i64>) -> Result<Snapshot, WarehouseE
         let found = entries.iter().map(|entry| entry.version).filter(is_wanted).max();
         let is_future = asked.zip(last).is_some_and(|(asked, last)| asked > last);
         if let Some(version) = found.filter(|_| !is_future) {
-            return Ok(together(version, entries));
+            return Ok(build_snapshot(version, entries));
         }
         if is_future {
             break;
@@ -106,9 +108,10 @@ pub fn snapshot(lake: &Files, asked: Option<i64>) -> Result<Snapshot, WarehouseE
     }
 }
 
-/// Of several batches at one version of the store the last one counts.
-fn together(version: i64, entries: Vec<Entry>) -> Snapshot {
-    let mut tables: BTreeMap<String, TablePlace> = BTreeMap::new();
+/// Builds the snapshot of a store version. If several batches have that version, the last one takes
+/// precedence.
+fn build_snapshot(version: i64, entries: Vec<Entry>) -> Snapshot {
+    let mut tables: BTreeMap<String, TableLocation> = BTreeMap::new();
     for entry in entries.into_iter().filter(|entry| entry.version == version) {
         let known = tables.get(&entry.table).map(|place| place.delta_version);
         if known.is_none_or(|known| known < entry.place.delta_version) {
@@ -145,7 +148,7 @@ fn rows(batch: &RecordBatch) -> Option<Vec<Entry>> {
     let entry = |at: usize| Entry {
         version: versions.value(at),
         table: tables.value(at).to_owned(),
-        place: TablePlace {
+        place: TableLocation {
             folder: folders.value(at).to_owned(),
             delta_version: u64::try_from(delta_versions.value(at)).unwrap_or_default(),
         },

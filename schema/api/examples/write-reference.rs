@@ -1,6 +1,6 @@
-//! Prints the OpenAPI document, or with the argument `markdown` the reference: `cargo xtask gen`
-//! runs this, since the tool itself links nothing of the product.
-#![expect(clippy::print_stdout, reason = "a command-line tool talks on its standard output")]
+//! Prints the OpenAPI document, or the API reference if the argument is `markdown`. `cargo xtask
+//! gen` runs this example because xtask itself links no product crate.
+#![expect(clippy::print_stdout, reason = "a command-line tool writes to standard output")]
 
 fn main() {
     let is_markdown = std::env::args().any(|argument| argument == "markdown");

@@ -1,12 +1,11 @@
-//! Who is known to a site, what somebody may do, and what waits for people. No secret is told
-//! twice.
+//! Accounts, the caller's permissions and work queue counts. Secrets are returned only once.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::value::Time;
 
-/// A page of accounts. Users of identity providers are managed there.
+/// A page of accounts. Users of an identity provider are managed in that provider.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AccountList {
     /// Whether the node requires authentication; development nodes do not.
@@ -27,32 +26,32 @@ pub struct Account {
     /// How the account authenticates.
     #[schemars(extend("enum" = ["password", "certificate", "signature", "provider"]))]
     pub proof: String,
-    /// Their roles, as used in policies.
+    /// The account's roles, as used in policies.
     pub roles: Vec<String>,
-    /// The facilities where they work; empty: not limited to any.
+    /// The facilities that the account is restricted to; empty if it is unrestricted.
     pub facilities: Vec<String>,
-    /// Their organisation; empty: the site's own organisation.
+    /// The account's organisation; empty for the site's own organisation.
     pub tenant: String,
     /// Whether the account is locked.
     pub locked: bool,
-    /// Whether the account is in the directory file. The file then defines its roles, and only
-    /// there can it be removed.
+    /// Whether the account is defined in the directory file. If so, the file defines its roles, and
+    /// it can be removed only by editing the file.
     pub in_file: bool,
 }
 
 /// A new account.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AccountRequest {
-    /// The initial password of a user. Without one, the account is a system that uses a certificate
-    /// with this name.
+    /// The initial password of a user. Without a password, the account is a system account that
+    /// authenticates with a certificate of the same name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
-    /// Their roles, as used in policies.
+    /// The account's roles, as used in policies.
     pub roles: Vec<String>,
-    /// The facilities where they work; empty: not limited to any.
+    /// The facilities that the account is restricted to; empty if it is unrestricted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub facilities: Vec<String>,
-    /// Their organisation; by default the site's own.
+    /// The account's organisation. Defaults to the site's own organisation.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tenant: String,
     /// The key of the user's own patient record. Required for the role `patient`.
@@ -66,9 +65,9 @@ pub struct AccountRequest {
 /// The result of a change to an account.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AccountChanged {
-    /// The account.
+    /// The account name.
     pub name: String,
-    /// The new second factor for an authenticator, returned only once.
+    /// The new second factor for an authenticator app. It is returned only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub otpauth: Option<String>,
 }
@@ -85,34 +84,34 @@ pub struct LockRequest {
 pub struct Me {
     /// The name, as shown in the audit log.
     pub name: String,
-    /// Their roles, as used in policies.
+    /// The caller's roles, as used in policies.
     pub roles: Vec<String>,
-    /// The facilities where they work; empty: not limited to any.
+    /// The facilities that the caller is restricted to; empty if unrestricted.
     pub facilities: Vec<String>,
-    /// Whether emergency access is active.
+    /// Whether break-glass access is active.
     pub emergency: bool,
-    /// Whether they have a password on this system.
+    /// Whether the caller has a password on this system.
     pub has_password: bool,
     /// When the session ends unless it is renewed; null without authentication.
     pub idle_until: Option<Time>,
-    /// When the session ends in any case.
+    /// When the session ends, even if it is renewed.
     pub ends_at: Option<Time>,
 }
 
-/// What the caller may view.
+/// The caller's view permissions, by purpose of use.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MyPurposes {
-    /// Each purpose of use that allows the caller to view something.
+    /// The purposes of use under which the caller may view any data.
     pub purposes: Vec<MyPurpose>,
 }
 
-/// What the caller may view for one purpose.
+/// The caller's view permissions for one purpose of use.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MyPurpose {
     /// HL7 v3 PurposeOfUse.
     pub purpose: String,
-    /// The areas of the console, as named in policies; and `history` if the caller may ask over
-    /// all patients, which SQL and the hospital's day need.
+    /// The console areas that the caller may view, as named in policies. Includes `history` if the
+    /// caller may query across all patients, which SQL and the daily hospital overview require.
     pub desks: Vec<String>,
 }
 
@@ -136,16 +135,16 @@ pub struct FactorRequest {
     pub code: String,
 }
 
-/// Waiting work, as far as the caller may see it.
+/// The sizes of the work queues that the caller may view.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Waiting {
-    /// Alerts that nobody has acknowledged.
+    /// The number of unacknowledged alerts.
     pub alerts: Option<u64>,
-    /// Refused input.
+    /// The number of rejected inputs in quarantine.
     pub quarantined: Option<u64>,
-    /// Emergency accesses that have not been reviewed.
+    /// The number of break-glass accesses that have not been reviewed.
     pub emergencies: Option<u64>,
-    /// Feeds that cannot make progress, so that data may be missing.
+    /// Stalled feeds, which may cause data to be missing.
     #[serde(default)]
     pub stalled_feeds: Vec<crate::feed::StalledFeed>,
 }

@@ -1,11 +1,11 @@
-//! Alerts, what a clinician does with one, and how they are followed.
+//! Clinical alerts, the actions on them and the alert event stream.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::common::{Location, Score};
 use crate::error::Problem;
 use crate::value::{Number, Time};
-use crate::view::{Location, Score};
 
 /// A condition of a patient that needs attention.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -14,113 +14,114 @@ pub struct Alert {
     pub id: String,
     /// The patient.
     pub patient: String,
-    /// The condition as one word.
+    /// A one-word name for the condition.
     pub condition: String,
-    /// The condition in detail.
+    /// The details of the condition.
     pub about: Subject,
-    /// How severe it is.
+    /// The severity.
     #[schemars(extend("enum" = ["warning", "critical"]))]
     pub severity: String,
-    /// Its status.
+    /// The status.
     #[schemars(extend("enum" = ["active", "escalated", "acknowledged", "muted", "resolved"]))]
     pub status: String,
-    /// When it was raised.
+    /// When the alert was raised.
     pub raised_at: Time,
-    /// The time of the value that raised it.
+    /// The time of the value that triggered the alert.
     pub observed_at: Time,
-    /// When it changed last.
+    /// When the alert last changed.
     pub changed_at: Time,
-    /// How often it was escalated.
+    /// The number of escalations.
     pub escalations: u32,
-    /// How often it was triggered again without paging anybody.
+    /// The number of times the alert was triggered again without a page being sent.
     pub suppressed: u32,
-    /// Who acknowledged it.
+    /// The user who acknowledged the alert.
     pub acknowledged_by: Option<String>,
-    /// Whether what raised it is dated in the future.
+    /// Whether the triggering value is dated in the future.
     pub future_dated: bool,
-    /// The value that raised it.
+    /// The value that triggered the alert.
     pub trigger: Number,
-    /// The observation with that value.
+    /// The observation that contains the triggering value.
     pub observation: Option<String>,
-    /// When it was acknowledged.
+    /// When the alert was acknowledged.
     #[serde(default)]
     pub acknowledged_at: Option<Time>,
-    /// Where the patient was when it was raised.
+    /// The patient's location when the alert was raised.
     #[serde(default)]
     pub raised_in: Option<Location>,
-    /// Who muted it and why; null if it is not muted.
+    /// The user who muted the alert, and the reason; null if it is not muted.
     #[serde(default)]
     pub muted: Option<Muted>,
-    /// Whether its ward has a call list. Without one, it is only shown on screens.
+    /// Whether the alert's ward has a call list. Without one, the alert is only displayed on
+    /// screens.
     #[serde(default)]
     pub has_call_list: bool,
-    /// Who was called, oldest first.
+    /// The calls made about the alert, oldest first.
     #[serde(default)]
     pub calls: Vec<Call>,
-    /// What happens next if nobody acts.
+    /// The next step if the alert is not acted on.
     #[serde(default)]
     pub next: Option<NextStep>,
 }
 
-/// A muted alert pages nobody for some time.
+/// The details of a muted alert, which sends no pages for a limited time.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Muted {
-    /// Who muted it.
+    /// The user who muted the alert.
     pub by: String,
-    /// Why.
+    /// The reason for muting.
     pub reason: String,
-    /// From when on.
+    /// When the muting started.
     pub since: Time,
-    /// When the muting ends; earlier if the alert gets worse.
+    /// When the muting ends. It ends earlier if the alert worsens.
     pub until: Time,
 }
 
 /// A call about an alert.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Call {
-    /// When.
+    /// The time of the call.
     pub at: Time,
-    /// Who was called, by the call list; null: everybody who follows alerts.
+    /// The recipient from the call list; null for all users who monitor alerts.
     pub whom: Option<String>,
-    /// On the screens that follow alerts, or by the paging system of the site.
+    /// The channel: the screens that display alerts, or the site's paging system.
     #[schemars(extend("enum" = ["screen", "pager"]))]
     pub way: String,
-    /// Who requested the call; null: it was an escalation.
+    /// The user who requested the call; null for an escalation.
     pub by: Option<String>,
-    /// Whether it was delivered.
+    /// The delivery status.
     #[schemars(extend("enum" = ["waiting", "delivered", "failed"]))]
     pub outcome: String,
 }
 
-/// What happens next with an alert if nobody acts.
+/// The next step for an alert that is not acted on.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NextStep {
-    /// When.
+    /// When the step is due.
     pub at: Time,
     /// `call`: the next person is called; `unmute`: the muting ends.
     #[schemars(extend("enum" = ["call", "unmute"]))]
     pub what: String,
-    /// Who is called, by the call list; null: everybody who follows alerts.
+    /// The recipient from the call list; null for all users who monitor alerts.
     pub whom: Option<String>,
 }
 
-/// How long an alert is muted: `until` or `minutes`, at most 4 hours.
+/// A request to mute an alert for at most 4 hours. Specify either `until` or `minutes`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MuteRequest {
     /// When the muting ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Time>,
-    /// How many minutes it lasts.
+    /// The duration in minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub minutes: Option<u64>,
-    /// Why, in at most 200 characters.
+    /// The reason, at most 200 characters.
     pub reason: String,
 }
 
-/// What an alert is about.
+/// The subject of an alert.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Subject {
-    /// The kind, which says which other member is present.
+    /// The kind of subject, which determines which other field is present.
     #[schemars(extend("enum" = [
         "score", "critical-value", "device-silent", "flagged-result", "overdue-result",
         "personal-limit"
@@ -140,7 +141,7 @@ pub struct Subject {
     pub code: Option<String>,
 }
 
-/// A page of open alerts: those of at most `limit` patients.
+/// A page of open alerts, covering at most `limit` patients.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AlertList {
     /// The alerts.
@@ -152,7 +153,7 @@ pub struct AlertList {
 /// An alert after a change.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AlertChanged {
-    /// The alert; null for a repeated request whose answer is no longer known.
+    /// The alert; null for a duplicate request whose original response is no longer stored.
     pub alert: Option<Alert>,
     /// The patient.
     pub patient: String,
@@ -172,10 +173,10 @@ pub struct Lagged {
     pub lagged: bool,
 }
 
-/// Why the stream ended.
+/// The error that ended the stream.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct WatchFailed {
-    /// The code and what is wrong.
+    /// The error code and message.
     pub error: WatchProblem,
 }
 
@@ -184,7 +185,7 @@ pub struct WatchFailed {
 pub struct WatchProblem {
     /// A stable code.
     pub code: String,
-    /// What is wrong.
+    /// A description of the error.
     pub message: String,
 }
 
@@ -194,11 +195,11 @@ impl From<Problem> for WatchProblem {
     }
 }
 
-/// The `data` of an event: an alert, or what the event's name says.
+/// The `data` of a stream event: an alert, or the payload that the event name indicates.
 #[derive(Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum WatchEvent {
-    /// An alert in its current state; a resolved one is sent for the last time.
+    /// An alert in its current state. A resolved alert is not sent again.
     Alert(Box<Alert>),
     /// A result of a risk model.
     Score(Box<ScoreChanged>),

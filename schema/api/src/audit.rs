@@ -1,5 +1,5 @@
-//! The audit log for those who may see it: reports, single records with proof, verification, and
-//! who was given a patient's data.
+//! The audit log API: reports, single records with inclusion proofs, verification and the
+//! accounting of disclosures.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,13 +9,13 @@ use crate::value::Time;
 /// A record of the audit log: who did what, to whom, and for which purpose.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditRecord {
-    /// The shard whose log contains it.
+    /// The shard whose log contains the record.
     pub shard: u16,
-    /// Its index in the log.
+    /// The index of the record in that log.
     pub index: u64,
-    /// When.
+    /// The time of the access.
     pub at: Time,
-    /// Who.
+    /// The user or system that performed the operation.
     pub principal: String,
     /// The purpose of use (HL7 v3 PurposeOfUse).
     pub purpose: String,
@@ -24,22 +24,22 @@ pub struct AuditRecord {
     pub action: String,
     /// The patient, device or facility: kind and key.
     pub entity: String,
-    /// Which operation.
+    /// The name of the operation.
     pub operation: String,
-    /// How it ended.
+    /// The outcome of the operation.
     #[schemars(extend("enum" = ["done", "repeated", "denied", "rejected"]))]
     pub outcome: String,
-    /// Why it was denied or rejected.
+    /// The error code, if the operation was denied or rejected.
     pub code: Option<String>,
     /// The source of the command.
     pub source: String,
     /// The command id at that source.
     pub command_id: String,
-    /// SHA-256 of the message that caused it.
+    /// The SHA-256 hash of the message that caused the operation.
     pub message: Option<String>,
-    /// The length of the entity's journal afterwards.
+    /// The length of the entity's journal after the operation.
     pub sequence: u64,
-    /// How many events it caused.
+    /// The number of events that the operation produced.
     pub events: u32,
     /// The client's network address.
     pub client: Option<String>,
@@ -67,104 +67,104 @@ pub struct AuditReport {
 pub struct PatientTrail {
     /// The patient.
     pub patient: String,
-    /// The newest records, oldest first.
+    /// The latest records, oldest first.
     pub records: Vec<AuditRecord>,
-    /// How many there are.
+    /// The number of records.
     pub total: usize,
     /// Token for earlier records, to be passed as `after`; null if there are none.
     pub next: Option<String>,
 }
 
-/// A record with the proof that it stands in the log.
+/// An audit record with its Merkle inclusion proof.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ProvenRecord {
     /// The record.
     pub record: AuditRecord,
-    /// The patients whose data was disclosed, if the record is of a list, a query or an export.
+    /// The patients whose data was disclosed, if the record describes a list, a query or an export.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patients: Vec<String>,
-    /// Its hash, hexadecimal as all that follows.
+    /// The leaf hash of the record. This and all following hashes and keys are hexadecimal.
     pub leaf_hash: String,
     /// The inclusion path: the sibling hashes up to the root.
     pub path: Vec<String>,
     /// The signed head that the proof leads to.
     pub head: TreeHead,
-    /// Who signed it.
+    /// The public key of the signer.
     pub public_key: String,
 }
 
-/// A signed head of a log.
+/// A signed Merkle tree head of an audit log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TreeHead {
-    /// The log.
+    /// The shard of the log.
     pub shard: u16,
-    /// Number of records that it covers.
+    /// The number of records that the head covers.
     pub size: u64,
-    /// The root hash of their Merkle tree.
+    /// The root hash of the Merkle tree over those records.
     pub root: String,
-    /// When it was signed.
+    /// When the head was signed.
     pub at: Time,
-    /// Which key signed it.
+    /// The id of the signing key.
     pub key_id: String,
     /// The signature.
     pub signature: String,
-    /// What was signed, with the signature.
+    /// The signed content together with its signature.
     pub signed: String,
 }
 
-/// The result for all logs.
+/// The verification result for all audit logs.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Verification {
-    /// Whether everything verifies.
+    /// Whether all logs passed verification.
     pub ok: bool,
-    /// How many records were read.
+    /// The number of records read.
     pub records: u64,
-    /// How many logs there are.
+    /// The number of logs, one per shard.
     pub shards: usize,
-    /// The first bad record.
+    /// The first record that failed verification.
     pub first_bad: Option<AuditPlace>,
-    /// One for each log.
+    /// One report per log.
     pub reports: Vec<LogReport>,
 }
 
-/// The place of a record.
+/// The position of an audit record.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditPlace {
-    /// The log.
+    /// The shard of the log.
     pub shard: u16,
     /// The index in that log.
     pub index: u64,
 }
 
-/// The result for one log.
+/// The verification result for one audit log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogReport {
-    /// The log.
+    /// The shard of the log.
     pub shard: u16,
-    /// Whether everything verifies.
+    /// Whether the log passed verification.
     pub ok: bool,
-    /// How many records were read.
+    /// The number of records read.
     pub records: u64,
-    /// The first bad one.
+    /// The index of the first record that failed verification.
     pub first_bad: Option<u64>,
     /// Records below this index are covered by a trusted head.
     pub proven_below: u64,
     /// Number of signed heads checked.
     pub heads_checked: u64,
-    /// What is wrong.
+    /// The problems found.
     pub findings: Vec<LogFinding>,
     /// Number of further findings that are not listed.
     pub findings_dropped: u64,
 }
 
-/// Something wrong in a log.
+/// A problem found in an audit log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogFinding {
-    /// What kind.
+    /// The kind of problem.
     pub kind: String,
-    /// The record, or the size of the head.
+    /// The index of the affected record, or the size of the affected head.
     pub index: u64,
-    /// In words.
+    /// A description of the problem.
     pub detail: String,
 }
 
@@ -177,7 +177,7 @@ pub struct Accounting {
     pub from: Time,
     /// End of the period.
     pub to: Time,
-    /// One for each recipient and purpose.
+    /// One entry per recipient and purpose.
     pub disclosures: Vec<Disclosure>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
@@ -185,24 +185,24 @@ pub struct Accounting {
     pub complete: bool,
 }
 
-/// What one recipient received for one purpose.
+/// The disclosures to one recipient for one purpose.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Disclosure {
-    /// The recipient as the audit log names it.
+    /// The recipient's principal name in the audit log.
     pub principal: String,
-    /// Its name.
+    /// The recipient's name.
     pub recipient: String,
-    /// Its address, if it is known.
+    /// The recipient's address, if known.
     pub address: String,
-    /// What was disclosed.
+    /// The data that was disclosed.
     pub what: Vec<String>,
-    /// Why.
+    /// The purpose of the disclosures.
     pub why: String,
-    /// The first time.
+    /// The time of the first disclosure.
     pub first: Time,
-    /// The last time.
+    /// The time of the last disclosure.
     pub last: Time,
-    /// Number of times.
+    /// The number of disclosures.
     pub times: u64,
 }
 
@@ -211,18 +211,19 @@ pub struct Disclosure {
 pub struct DisclosureRequest {
     /// The recipient.
     pub recipient: String,
-    /// Why.
+    /// The purpose of the disclosure, or the reason for the suspension.
     pub why: String,
-    /// What was disclosed; required without `suspended_until`.
+    /// The data that was disclosed. Required unless `suspended_until` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub what: Option<String>,
     /// The recipient's address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// When; by default now.
+    /// The time of the disclosure. Defaults to now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
-    /// Until when disclosures to this agency are left out, at its request.
+    /// The time until which disclosures to this agency are omitted from the accounting, at the
+    /// agency's request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspended_until: Option<Time>,
 }

@@ -1,70 +1,71 @@
-//! Scores that somebody asks for: of a stay, a discharge or a diagnosis.
+//! Clinical scores that are calculated on request for an encounter, a discharge or a diagnosis.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::value::Time;
 
-/// The scores of a patient, from what the record says.
+/// A patient's scores, calculated from the patient record.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BedsideScores {
     /// The patient.
     pub patient: String,
-    /// The time that they refer to.
+    /// The time that the scores refer to.
     pub as_of: Time,
-    /// Each score, also those that are not for this patient.
+    /// All scores, including those that do not apply to this patient.
     pub scores: Vec<BedsideScore>,
 }
 
-/// A score, as far as its inputs are known.
+/// A score, calculated from the available inputs.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BedsideScore {
-    /// For example `sofa`.
+    /// The id of the score, for example `sofa`.
     pub id: String,
-    /// As people write it.
+    /// The display name.
     pub title: String,
-    /// The version of its tables and rules.
+    /// The version of the scoring tables and rules.
     pub version: u16,
-    /// The publication of its tables.
+    /// The publication that defines the scoring tables.
     pub source: String,
-    /// The lowest total that the missing inputs allow; null when the score is not for this patient.
+    /// The lowest possible total given the missing inputs; null if the score does not apply to this
+    /// patient.
     pub minimum: Option<i32>,
-    /// The highest.
+    /// The highest possible total.
     pub maximum: Option<i32>,
-    /// The band of the minimum in a few words.
+    /// A short label for the band that contains the minimum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub band: Option<String>,
-    /// What was seen in people of that band, where a publication says it.
+    /// The outcomes observed in patients in that band, if published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub meaning: Option<String>,
-    /// The parts of the score.
+    /// The components of the score.
     pub parts: Vec<BedsidePart>,
-    /// Inputs that could still change the total, each with why it was not used.
+    /// Inputs that could still change the total, each with the reason why it was not used.
     pub missing: Vec<BedsideMissing>,
-    /// Why the score is not for this patient.
+    /// The reason why the score does not apply to this patient.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_applicable: Option<String>,
 }
 
-/// A part of such a score.
+/// A component of a score.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BedsidePart {
-    /// For example `platelets`.
+    /// The name of the component, for example `platelets`.
     pub name: String,
-    /// The lowest points; null for a value that goes into a formula.
+    /// The lowest possible points; null for a value that is used in a formula.
     pub minimum: Option<i32>,
-    /// The highest.
+    /// The highest possible points.
     pub maximum: Option<i32>,
-    /// The values that it was made from, with units.
+    /// The input values of the component, with units.
     pub shown: String,
 }
 
 /// An input that was not used.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BedsideMissing {
-    /// Its name.
+    /// The name of the input.
     pub input: String,
-    /// Why.
+    /// The reason why the input was not used.
     #[schemars(extend("enum" = ["absent", "stale", "implausible"]))]
     pub why: String,
 }

@@ -1,62 +1,62 @@
-//! What of the claims is unpaid, since when and why.
+//! Unpaid claims, with their age and the reason for non-payment.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::value::Number;
 
-/// Open amounts of claims.
+/// The outstanding amounts of claims.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnpaidList {
-    /// The open amounts, oldest first.
+    /// The outstanding amounts, oldest first.
     pub unpaid: Vec<UnpaidAmount>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
-    /// Sums of everything that matches, by whom the claims went to; the largest first.
+    /// The totals of all matches by payer, largest first.
     pub by_insurer: Vec<OpenSum>,
-    /// The same by reason, in the words of `why`.
+    /// The totals by reason, named by the values of `why`.
     pub by_why: Vec<OpenSum>,
-    /// The same by age, in the words of `age`, youngest first.
+    /// The totals by age, named by the values of `age`, most recent first.
     pub by_age: Vec<OpenSum>,
 }
 
-/// An open amount, or a claim without an answer.
+/// An outstanding amount, or a claim that has received no response.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnpaidAmount {
     /// The id of the FHIR Claim.
     pub claim: String,
-    /// The number that the provider gave it; may be empty.
+    /// The provider's claim number; may be empty.
     pub number: String,
     /// The patient.
     pub patient: String,
-    /// Whom the claim went to; may be empty.
+    /// The payer that the claim was sent to; may be empty.
     pub insurer: String,
-    /// Why it is open.
+    /// The reason why the amount is outstanding.
     #[schemars(extend("enum" = [
         "never-answered", "returned", "in-process", "denied", "partly-paid", "patient-owes"
     ]))]
     pub why: String,
-    /// The day since when: of the last word on it, or of the claim if there is none.
+    /// The date of the latest response, or of the claim if there is no response.
     pub since: String,
-    /// Days since then; null if the day is not known.
+    /// The number of days since that date; null if the date is unknown.
     pub days: Option<i64>,
-    /// How much is open.
+    /// The outstanding amount.
     pub amount: Number,
     /// The currency; may be empty.
     pub currency: String,
-    /// The reasons that the insurer gave, that of the largest amount first.
+    /// The reasons that the payer gave, ordered by amount, largest first.
     pub reasons: Vec<String>,
 }
 
-/// Open amounts together. Different currencies are never added up.
+/// A total of outstanding amounts. Amounts in different currencies are never added together.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OpenSum {
-    /// What they have in common.
+    /// The value that the amounts are grouped by.
     pub name: String,
     /// The currency; may be empty.
     pub currency: String,
-    /// How many there are.
+    /// The number of amounts.
     pub count: u64,
-    /// Their sum.
+    /// The sum of the amounts.
     pub amount: Number,
 }

@@ -1,5 +1,5 @@
-//! The node, its cluster and its shards for operators; policies and organisations. Nothing here is
-//! about patients.
+//! Operator API for nodes, the cluster, shards, policies and tenants. These types contain no
+//! patient data.
 
 mod load;
 mod story;
@@ -18,81 +18,81 @@ pub use story::{Because, ClusterEvent, ShardEvent, StepRequest};
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "NodeList")]
 pub struct NodeList<N = Node> {
-    /// The nodes; all of them when no `limit` is given.
+    /// The nodes. Without `limit`, all nodes are returned.
     pub nodes: Vec<N>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
 }
 
-/// A node of the cluster. Some members are only present for the node that answers.
+/// A node of the cluster. Some fields are present only for the responding node.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Node {
-    /// Its name.
+    /// The node name.
     pub node: String,
-    /// Its number in the cluster.
+    /// The node's numeric id in the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<u64>,
-    /// Its state.
+    /// The node state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<String>,
-    /// Why it gets no shards: `for-restart`, `for-good`, or null.
+    /// The drain mode: `for-restart`, `for-good`, or null. A drained node is assigned no shards.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub drain: Option<Option<String>>,
-    /// Since when it is in that state.
+    /// When the node entered its current state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// Its failure domain.
+    /// The node's failure domain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// The version of its software.
+    /// The software version.
     pub version: String,
-    /// Its HTTP address.
+    /// The HTTP address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub http: Option<String>,
-    /// Its RPC address.
+    /// The RPC address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rpc: Option<String>,
-    /// Its address for calls from other nodes.
+    /// The address for calls from other nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
-    /// Its Raft address.
+    /// The Raft address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub raft: Option<String>,
-    /// How often it was started.
+    /// The number of times the node has started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts: Option<u64>,
-    /// How many shards it has.
+    /// The number of shards that the node owns.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<usize>,
-    /// Time since the answering node saw it renew its lease; null: never.
+    /// The time since the responding node last saw this node renew its lease; null if it never has.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub lease_renewed_ms_ago: Option<Option<u64>>,
-    /// Its role in the control plane: `leader`, `follower` or `learner`; null if it does not
-    /// answer.
+    /// The node's role in the control plane: `leader`, `follower` or `learner`; null if the node
+    /// does not respond.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub role: Option<Option<String>>,
-    /// Entries of the Raft log that it has not applied yet.
+    /// The number of Raft log entries that the node has not yet applied.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub behind: Option<Option<u64>>,
-    /// Its load in the last minute; null if it does not answer.
+    /// The node's load over the last minute; null if the node does not respond.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub load: Option<Option<NodeLoad>>,
-    /// When the answering node started.
+    /// When the responding node started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,
-    /// Whether it accepts work.
+    /// Whether the node is ready to accept requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<bool>,
-    /// How many entities it has in memory.
+    /// The number of entities in memory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resident: Option<Resident>,
-    /// Its metrics by name.
+    /// The node's metrics by name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metrics: Option<BTreeMap<String, u64>>,
 }
 
-/// Entities in memory.
+/// The number of entities in memory, by kind.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Resident {
     /// Patients.
@@ -107,7 +107,7 @@ pub struct Resident {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ShardList")]
 pub struct ShardList<S = Shard> {
-    /// The shards; all of them when no `limit` is given.
+    /// The shards. Without `limit`, all shards are returned.
     pub shards: Vec<S>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
@@ -116,67 +116,67 @@ pub struct ShardList<S = Shard> {
 /// A range of entities with one owner and one audit log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Shard {
-    /// Its number.
+    /// The shard number.
     pub shard: u16,
-    /// Its first hash, hexadecimal. Only in a cluster.
+    /// The first hash of the shard's range, in hexadecimal. Present only in a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<String>,
-    /// Its last hash.
+    /// The last hash of the shard's range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<String>,
-    /// The epoch of its ownership.
+    /// The ownership epoch.
     pub epoch: u64,
-    /// Its owner according to the plan.
+    /// The owner according to the placement plan.
     pub owner: Option<String>,
-    /// Its status.
+    /// The shard state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = ["open", "moving", null]))]
     pub state: Option<String>,
-    /// Why it is not open.
+    /// The reason why the shard is not open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// What it is waiting for.
+    /// The condition that the shard is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
-    /// Since when.
+    /// When the shard entered its current state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// How often it was tried.
+    /// The number of failed attempts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<u64>,
-    /// The previous owner, while it moves.
+    /// The previous owner, while the shard is moving.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// The current step of its move: `fence`, `drain`, `claim`, `load` or `open`.
+    /// The current step of the move: `fence`, `drain`, `claim`, `load` or `open`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<String>,
     /// Start of the current step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step_since: Option<Time>,
-    /// Who requested it; absent if the planner did.
+    /// The user who requested the move; absent if the planner started it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub asked_by: Option<String>,
-    /// The reason that was given.
+    /// The reason given in the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// Whether the move can be cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub can_cancel: Option<bool>,
-    /// Its load in the last minute; null if its owner does not answer.
+    /// The shard's load over the last minute; null if its owner does not respond.
     #[serde(
         default,
         deserialize_with = "crate::value::said",
         skip_serializing_if = "Option::is_none"
     )]
     pub load: Option<Option<ShardLoad>>,
-    /// Its latest events, oldest first; only when a single shard is requested.
+    /// The shard's latest events, oldest first. Present only when a single shard is requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<Vec<ShardEvent>>,
-    /// Records in its audit log.
-    // The control plane does not know them: the node that answers adds them.
+    /// The number of records in the shard's audit log.
+    // The control plane does not have this count, so the responding node adds it.
     #[serde(default)]
     pub audit_records: u64,
-    /// Its owner according to the store; only in a cluster.
+    /// The owner according to the store. Present only in a cluster.
     #[serde(
         default,
         deserialize_with = "crate::value::said",
@@ -188,7 +188,7 @@ pub struct Shard {
 /// The owner of a shard according to the store.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StoredOwner {
-    /// The epoch of its ownership.
+    /// The ownership epoch.
     pub epoch: u64,
     /// The owner.
     pub owner: Option<String>,
@@ -203,14 +203,14 @@ pub struct Control {
     pub map_revision: u64,
     /// The active features.
     pub features: Vec<String>,
-    /// Where the cluster stands in an upgrade; absent at nodes of the first releases.
+    /// The upgrade status of the cluster. Nodes that run the earliest releases omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<Upgrade>,
-    /// Whether the answering node is the leader.
+    /// Whether the responding node is the leader.
     pub leads_here: bool,
-    /// Why nothing moves, as the leader sees it.
+    /// The reasons why no shards are moving, according to the leader.
     pub reasons: Vec<String>,
-    /// Maximum number of shards that move at once for balance.
+    /// The maximum number of concurrent shard moves for rebalancing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moves_at_once_max: Option<u64>,
     /// The latest events, oldest first.
@@ -218,25 +218,26 @@ pub struct Control {
     pub events: Vec<ClusterEvent>,
 }
 
-/// Where a cluster stands in an upgrade.
+/// The upgrade status of a cluster.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Upgrade {
-    /// Features of the answering node that are not active.
+    /// The features that the responding node supports but that are not active yet.
     pub waiting: Vec<String>,
-    /// Names of the nodes that lack one of them.
+    /// The names of the nodes that lack at least one of those features.
     pub lagging: Vec<String>,
-    /// Whether an operator keeps them waiting; null if the store does not answer.
+    /// Whether an operator has put the activation of those features on hold; null if the store does
+    /// not respond.
     pub held: Option<bool>,
 }
 
-/// The Raft group as seen by the answering node.
+/// The Raft group as seen by the responding node.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Raft {
-    /// Why nothing else is known.
+    /// The error that prevented the other fields from being reported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// The role of the answering node.
+    /// The role of the responding node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// The leader; null if unknown.
@@ -254,16 +255,16 @@ pub struct Raft {
     /// All members.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub members: Option<Vec<u64>>,
-    /// The newest entry of the log.
+    /// The index of the latest log entry.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub last_log_index: Option<Option<u64>>,
-    /// The newest entry applied by the answering node.
+    /// The index of the latest entry that the responding node has applied.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub applied_index: Option<Option<u64>>,
-    /// The newest entry in the answering node's snapshot.
+    /// The index of the latest entry in the responding node's snapshot.
     #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
     pub snapshot_index: Option<Option<u64>>,
-    /// Whether there is a majority, so that decisions are possible.
+    /// Whether the group has a quorum and can make decisions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decides: Option<bool>,
     /// Time since the leader last heard from a majority.
@@ -274,22 +275,23 @@ pub struct Raft {
 /// The options of a drain.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DrainRequest {
-    /// True: until an operator ends it; false: until the node's next start.
+    /// If true, the drain lasts until an operator ends it. If false, it lasts until the node next
+    /// starts.
     #[serde(default)]
     pub for_good: bool,
 }
 
-/// Where a shard goes.
+/// The destination of a shard move.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MoveRequest {
     /// Name or number of a node.
     pub to: String,
 }
 
-/// Where to split a shard.
+/// The split point of a shard.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SplitRequest {
-    /// The first hash of the upper half, hexadecimal; by default the middle.
+    /// The first hash of the upper half, in hexadecimal. Defaults to the midpoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
 }
@@ -306,13 +308,13 @@ pub struct MergeShardsRequest {
 pub struct Decided {
     /// Always true.
     pub done: bool,
-    /// The node, if it is about one.
+    /// The affected node, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<u64>,
-    /// The shard, if it is about one.
+    /// The affected shard, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<u16>,
-    /// Its epoch.
+    /// The epoch of the affected shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
 }
@@ -320,7 +322,7 @@ pub struct Decided {
 /// The policies of the cluster.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyList {
-    /// The policies; all of them when no `limit` is given.
+    /// The policies. Without `limit`, all policies are returned.
     pub policies: Vec<Policy>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
@@ -329,31 +331,31 @@ pub struct PolicyList {
 /// A policy.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Policy {
-    /// Its name.
+    /// The policy name.
     pub name: String,
-    /// Counts its changes.
+    /// The version, which increases with each change.
     pub version: u64,
-    /// SHA-256 of its text.
+    /// The SHA-256 hash of the policy text.
     pub sha256: String,
-    /// Whether it is no longer in force.
+    /// Whether the policy has been withdrawn.
     pub withdrawn: bool,
-    /// In Cedar.
+    /// The policy text, in Cedar.
     pub text: String,
 }
 
 /// The text of a policy.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyRequest {
-    /// In Cedar; an empty text withdraws it.
+    /// The policy text, in Cedar. An empty text withdraws the policy.
     pub text: String,
 }
 
-/// The result of checking policies.
+/// The result of validating policies.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyTrial {
     /// Whether the policies are valid.
     pub ok: bool,
-    /// How many policies the text has.
+    /// The number of policies in the text.
     pub policies: usize,
     /// Errors and likely mistakes.
     pub findings: Vec<PolicyFinding>,
@@ -362,9 +364,9 @@ pub struct PolicyTrial {
 /// An error or likely mistake in a policy.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyFinding {
-    /// The line, from 1; 0 where no place is known.
+    /// The 1-based line number; 0 if the position is unknown.
     pub line: usize,
-    /// The place in the line, from 1.
+    /// The 1-based column number.
     pub column: usize,
     /// The problem, with a suggestion.
     pub text: String,
@@ -372,29 +374,29 @@ pub struct PolicyFinding {
     pub wrong: bool,
 }
 
-/// The organisations of the cluster.
+/// The tenants (organisations) of the cluster.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TenantList")]
 pub struct TenantList<T = Tenant> {
-    /// The organisations; all of them when no `limit` is given.
+    /// The tenants. Without `limit`, all tenants are returned.
     pub tenants: Vec<T>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
 }
 
-/// An organisation.
+/// A tenant (organisation).
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Tenant {
-    /// Its name.
+    /// The tenant name.
     pub tenant: String,
-    /// Its status.
+    /// The tenant status.
     #[schemars(extend("enum" = ["active", "suspended", "closed"]))]
     pub standing: String,
-    /// Counts its changes.
+    /// The revision, which increases with each change.
     pub revision: u64,
 }
 
-/// The status of an organisation.
+/// A request to set the status of a tenant.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TenantRequest {
     /// The new status.

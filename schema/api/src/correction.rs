@@ -11,16 +11,16 @@ use crate::Time;
 pub struct MoveItemsRequest {
     /// The patient in whose record the items are filed.
     pub patient: String,
-    /// The patient to whom they belong.
+    /// The patient that the items belong to.
     pub target: String,
-    /// FHIR references such as `DiagnosticReport/4f1c`. A report includes its results, and a
-    /// document its content and the entries derived from it.
+    /// FHIR references such as `DiagnosticReport/4f1c`. Selecting a report also selects its
+    /// results. Selecting a document also selects its content and the entries derived from it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub items: Vec<String>,
-    /// SHA-256 digests of source messages: all items that these messages created.
+    /// SHA-256 digests of source messages. Selects all items that these messages created.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub messages: Vec<String>,
-    /// The reason. Both records store it.
+    /// The reason, which is stored in both records.
     pub reason: String,
     /// Return the result without changing anything.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -33,11 +33,11 @@ pub struct MoveItemsRequest {
 pub struct RetractItemsRequest {
     /// The patient in whose record the items are filed.
     pub patient: String,
-    /// FHIR references such as `ImagingStudy/4f1c`. A report includes its results, and a document
-    /// its content and the entries derived from it.
+    /// FHIR references such as `ImagingStudy/4f1c`. Selecting a report also selects its results.
+    /// Selecting a document also selects its content and the entries derived from it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub items: Vec<String>,
-    /// SHA-256 digests of source messages: all items that these messages created.
+    /// SHA-256 digests of source messages. Selects all items that these messages created.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub messages: Vec<String>,
     /// The reason.
@@ -47,13 +47,14 @@ pub struct RetractItemsRequest {
     pub dry_run: bool,
 }
 
-/// Source messages that describe another person than the record's own.
+/// A request to split off source messages that describe a different person from the record's
+/// patient.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SplitRecordRequest {
     /// The record to split.
     pub patient: String,
-    /// The `number` of a person in the record's overlay: all messages of that person.
+    /// The `number` of a person in the record's overlay. Selects all messages of that person.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<u32>,
     /// SHA-256 digests of source messages, in addition to those of `person`.
@@ -62,7 +63,7 @@ pub struct SplitRecordRequest {
     /// An existing record of that person. Without it a new record is created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
-    /// The reason. Both records store it.
+    /// The reason, which is stored in both records.
     pub reason: String,
     /// Return the result without changing anything.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -101,28 +102,28 @@ pub struct CorrectedRecord {
     pub patient: String,
     /// The person that the record describes afterwards.
     pub person: PersonSummary,
-    /// References of the resources that leave the record.
+    /// References to the resources that are removed from the record.
     pub removed: Vec<String>,
-    /// References of the resources that the record gains.
+    /// References to the resources that are added to the record.
     pub added: Vec<String>,
-    /// References of the resources that remain with different content.
+    /// References to the resources that remain but whose content changes.
     pub replaced: Vec<String>,
 }
 
 /// The identifying details of a person.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PersonSummary {
-    /// `Family, Given`.
+    /// The name, as `Family, Given`.
     pub name: Option<String>,
     /// ISO 8601 date.
     pub birth_date: Option<String>,
     /// FHIR administrative gender.
     pub sex: Option<String>,
-    /// Each as `system|value`.
+    /// The identifiers, each as `system|value`.
     pub identifiers: Vec<String>,
 }
 
-/// A page of corrections, latest first. A page can be short although more follow.
+/// A page of corrections, latest first. A page can be short even if more pages follow.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CorrectionList {
     /// The corrections.
@@ -134,20 +135,20 @@ pub struct CorrectionList {
 /// A correction that was made.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Correction {
-    /// Its id.
+    /// The id of the correction.
     pub id: String,
     /// The operation.
     #[schemars(extend("enum" = ["move", "retract", "split"]))]
     pub kind: String,
     /// The record in which the data was filed.
     pub patient: String,
-    /// The record that received it; null for a retraction.
+    /// The record that received the data; null for a retraction.
     pub target: Option<String>,
-    /// References of the affected resources that the caller may see.
+    /// References to the affected resources that the caller may see.
     pub items: Vec<String>,
     /// The user, time and reason.
     pub made: Attribution,
-    /// The same for its revert; null while it is in effect.
+    /// The user, time and reason of the revert; null while the correction is in effect.
     pub reverted: Option<Attribution>,
 }
 
@@ -162,7 +163,7 @@ pub struct Attribution {
     pub reason: Option<String>,
 }
 
-/// A page of overlays. A page can be short or even empty although more follow.
+/// A page of overlays. A page can be short or empty even if more pages follow.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OverlayList {
     /// The records.
@@ -183,13 +184,14 @@ pub struct Overlay {
 /// One of the people in an overlay.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OverlayPerson {
-    /// The position in the list, from 1.
+    /// The 1-based position in the list.
     pub number: u32,
     /// The person as these messages describe them.
     pub person: PersonSummary,
-    /// The difference from the first person; null for the first person.
+    /// How this person differs from the first person in the list; null for the first person.
     pub reason: Option<String>,
-    /// The source messages, oldest first. Without the parameter `patient`, the first 20.
+    /// The source messages, oldest first. Without the `patient` parameter, only the first 20 are
+    /// listed.
     pub messages: Vec<SourceMessage>,
     /// The number of source messages, including those that are not listed.
     pub messages_total: u64,
@@ -198,13 +200,13 @@ pub struct OverlayPerson {
 /// A message or file that contributed to a record.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SourceMessage {
-    /// Its SHA-256 digest.
+    /// The SHA-256 digest of the message.
     pub message: String,
     /// The sending system.
     pub source: String,
-    /// When it was recorded.
+    /// When the message was recorded.
     pub received_at: Time,
-    /// True if the message itself does not identify the person: it is attributed to the person
-    /// that the record described when it arrived.
+    /// True if the message does not itself identify the person. It is then attributed to the person
+    /// that the record described when the message arrived.
     pub inferred: bool,
 }

@@ -1,17 +1,17 @@
-//! The hospital's day: how full it was and will be, who came and went, which illnesses rise, and
-//! what alerts asked of each ward. Counts alone; nobody is named.
+//! The daily hospital overview: past and forecast occupancy, arrivals and departures, rising
+//! illnesses, and alert load per ward. It contains only counts and identifies no one.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::value::Time;
 
-/// The hospital's day, counted from its history.
+/// The daily hospital overview, computed from historical data.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct HospitalDay {
-    /// The last full hour of the history; null if there is none yet.
+    /// The last complete hour of historical data; null if there is none yet.
     pub as_of: Option<Time>,
-    /// Patients in beds.
+    /// The number of patients in beds.
     pub patients: u64,
     /// Patients in beds by hour, with a forecast.
     pub beds: DayCurve,
@@ -19,73 +19,74 @@ pub struct HospitalDay {
     pub arrivals: DayCurve,
     /// The wards, by facility and name.
     pub wards: Vec<WardDay>,
-    /// Illnesses of which the last week had more than the weeks before let expect, newest first.
+    /// Illnesses with more cases in the last week than expected from the preceding weeks, latest
+    /// first.
     pub rising: Vec<RisingIllness>,
-    /// Diagnoses that were counted for that.
+    /// The number of diagnoses that `rising` is based on.
     pub diagnoses: u64,
 }
 
-/// Counts at regular intervals, and what is expected next.
+/// A time series of counts, with a forecast.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DayCurve {
     /// Seconds between two values.
     pub step_seconds: u64,
-    /// When the last value of `past` was counted, or the day that it is of begins.
+    /// The time of the last value in `past`; for daily values, the start of that day.
     pub until: Time,
     /// The values so far, oldest first.
     pub past: Vec<u64>,
-    /// What is expected in each following step; empty if too little is known.
+    /// The forecast for each following step; empty if there is too little history.
     pub ahead: Vec<ExpectedCount>,
-    /// How much smaller the error of the forecast was on this past than that of "as a season ago",
-    /// in percent; null if it says the same, or there is none.
+    /// The reduction in forecast error on past data compared with a seasonal naive forecast, in
+    /// percent; null if the forecast is the seasonal naive one or there is no forecast.
     pub better_percent: Option<f64>,
 }
 
-/// An expected count.
+/// A forecast count.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ExpectedCount {
-    /// Four of five values should lie from here
+    /// The lower bound of the 80% prediction interval.
     pub low: f64,
-    /// What is most likely.
+    /// The most likely value.
     pub expected: f64,
-    /// to here.
+    /// The upper bound of the 80% prediction interval.
     pub high: f64,
 }
 
-/// A ward in the last day.
+/// A ward's statistics for the last day.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct WardDay {
     /// The facility.
     pub facility: String,
     /// The ward.
     pub ward: String,
-    /// Its patients now.
+    /// The current number of patients.
     pub patients: u64,
-    /// Its beds, if they are known.
+    /// The number of beds, if known.
     pub beds: Option<u64>,
-    /// Patients who came.
+    /// The number of patients who arrived.
     pub came: u64,
-    /// Patients who left.
+    /// The number of patients who left.
     pub left: u64,
-    /// Alerts that were raised.
+    /// The number of alerts raised.
     pub alerts: u64,
-    /// Those of them that nobody has answered.
+    /// The number of those alerts that are still unanswered.
     pub unanswered: u64,
-    /// Minutes until half of the answered ones were answered; null if none was.
+    /// The median response time of the answered alerts, in minutes; null if none was answered.
     pub answer_minutes: Option<u64>,
 }
 
-/// An illness on the rise.
+/// An illness with more cases than expected.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RisingIllness {
     /// The illness.
     pub illness: String,
-    /// The begin of the day.
+    /// The start of the day.
     pub day: Time,
-    /// New patients with it on that day.
+    /// The number of new patients with the illness on that day.
     pub observed: u64,
-    /// How many the weeks before let expect.
+    /// The number expected from the preceding weeks.
     pub expected: f64,
-    /// More than this is told.
+    /// The threshold above which a count is reported.
     pub threshold: f64,
 }

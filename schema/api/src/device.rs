@@ -1,4 +1,4 @@
-//! Devices: their state, whom they measure, how often they report, and their own feed of samples.
+//! Devices: their state, patient association, reporting interval and sample ingestion.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,33 +9,33 @@ use crate::value::{Time, said};
 /// A device.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Device {
-    /// Its key.
+    /// The device key.
     pub device: String,
-    /// The patient whom it measures.
+    /// The patient that the device is associated with.
     pub association: Option<Association>,
     /// Previous patients, oldest first.
     pub past_associations: Vec<PastAssociation>,
     /// Number of samples received.
     pub samples: u64,
-    /// Number of late or repeated batches.
+    /// Number of late or duplicate batches.
     pub out_of_order: u64,
     /// The highest sequence number.
     pub last_sequence: Option<u64>,
-    /// Open gaps: first and last missing sequence number.
+    /// The open gaps, each as the first and last missing sequence number.
     pub gaps: Vec<(u64, u64)>,
     /// Number of sequence numbers that were ever missing.
     pub missed: u64,
-    /// The offset of its clock, in microseconds.
+    /// The offset of the device's clock, in microseconds.
     pub clock_offset_micros: i64,
-    /// When a batch last came.
+    /// When the last batch was received.
     pub last_received_at: Option<Time>,
-    /// Expected interval between batches, in seconds; 0: its silence is ignored.
+    /// The expected interval between batches, in seconds; 0 disables inactivity detection.
     pub interval_seconds: i64,
-    /// Since when it is silent.
+    /// When the device became inactive.
     pub silent_since: Option<Time>,
-    /// Charge of its battery.
+    /// The battery charge, in percent.
     pub battery_percent: Option<u8>,
-    /// Number of FHIR resources about it.
+    /// The number of FHIR resources about the device.
     pub resources: usize,
 }
 
@@ -44,7 +44,7 @@ pub struct Device {
 pub struct Association {
     /// The patient.
     pub patient: String,
-    /// Since when.
+    /// The start of the association.
     pub since: Time,
 }
 
@@ -59,20 +59,20 @@ pub struct PastAssociation {
     pub to: Time,
 }
 
-/// Connects a device to a patient.
+/// Associates a device with a patient.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AssociateRequest {
     /// Key or identifier of the patient.
     pub patient: String,
-    /// Since when; by default now.
+    /// The start of the association. Defaults to now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
 }
 
-/// Disconnects a device from its patient.
+/// Dissociates a device from its patient.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DissociateRequest {
-    /// Since when; by default now.
+    /// The end of the association. Defaults to now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
 }
@@ -82,11 +82,11 @@ pub struct DissociateRequest {
 pub struct Associated {
     /// The device.
     pub device: String,
-    /// The previous patient. This and the following members are absent for a repeated request whose
-    /// answer is no longer known.
+    /// The previous patient. This and the following fields are absent for a duplicate request whose
+    /// original response is no longer stored.
     #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
     pub previous: Option<Option<String>>,
-    /// The patient whom it measures.
+    /// The patient that the device is now associated with.
     #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
     pub association: Option<Option<Association>>,
 }
@@ -94,7 +94,7 @@ pub struct Associated {
 /// The reporting interval of a device.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IntervalRequest {
-    /// Seconds between two batches; 0: its silence is ignored.
+    /// The interval between batches, in seconds; 0 disables inactivity detection.
     pub seconds: u64,
 }
 
@@ -107,25 +107,25 @@ pub struct Interval {
     pub interval_seconds: i64,
 }
 
-/// The newest part of a device's curves, as a monitor draws them.
+/// The latest section of a device's waveforms, as drawn on a bedside monitor.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Strip {
     /// The device.
     pub device: String,
-    /// How much time is shown.
+    /// The duration shown, in seconds.
     pub seconds: i64,
-    /// The curves, from the top.
+    /// The waveforms, from top to bottom.
     pub curves: Vec<StripCurve>,
     /// The drawing, as SVG.
     pub svg: String,
 }
 
-/// A curve of a strip.
+/// One waveform of a strip.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct StripCurve {
-    /// The code of what is measured.
+    /// The code of the measured quantity.
     pub code: String,
-    /// Its name.
+    /// The display name of the measured quantity.
     pub display: String,
     /// The unit.
     pub unit: String,
@@ -135,15 +135,15 @@ pub struct StripCurve {
     pub highest: f32,
     /// When the last sample was taken.
     pub ends_at: Time,
-    /// The curve between its gaps: points with milliseconds since the begin of the strip, and the
-    /// lowest and highest value there.
+    /// The continuous segments of the waveform. Each point has the milliseconds since the start of
+    /// the strip, and the lowest and highest value at that point.
     pub parts: Vec<Vec<(i64, f32, f32)>>,
 }
 
 /// A batch of samples.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SamplesRequest {
-    /// The time by the device's clock, RFC 3339.
+    /// The time according to the device's clock, in RFC 3339 format.
     pub device_time: Time,
     /// The sequence number of the batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -151,7 +151,7 @@ pub struct SamplesRequest {
     /// Whether the device stored the samples before sending them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_and_forwarded: Option<bool>,
-    /// Charge of its battery.
+    /// The battery charge, in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub battery_percent: Option<u8>,
     /// FHIR Observations without id and subject.
@@ -163,12 +163,12 @@ pub struct SamplesRequest {
 pub struct SamplesTaken {
     /// The device.
     pub device: String,
-    /// Its order relative to earlier batches. This and the following members are absent for a
-    /// repeated request whose answer is no longer known.
+    /// The order of the batch relative to earlier batches. This and the following fields are absent
+    /// for a duplicate request whose original response is no longer stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = ["next", "restarted", "filled-gap", "repeated", null]))]
     pub order: Option<String>,
-    /// How many sequence numbers were skipped just before it.
+    /// The number of sequence numbers skipped immediately before this batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed: Option<u64>,
     /// The offset of the device's clock, in microseconds.
@@ -177,10 +177,10 @@ pub struct SamplesTaken {
     /// The patient; null if there is none.
     #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
     pub patient: Option<Option<String>>,
-    /// Observations passed on to the patient.
+    /// The number of observations forwarded to the patient's record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forwarded: Option<u32>,
-    /// Observations kept with the device because it had no patient.
+    /// The number of observations stored with the device because it had no patient.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<u32>,
 }

@@ -1,9 +1,10 @@
-//! Records that may be one person, why, and what somebody decides about two.
+//! Patient matching: possible duplicate records, the evidence for each pair, and the decisions of
+//! reviewers.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A page of pairs. A page can be short or even empty although more follow.
+/// A page of possible duplicate pairs. A page can be short or empty even if more pages follow.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct DuplicateList {
     /// The pairs.
@@ -19,7 +20,7 @@ pub struct DuplicateList {
 /// Two records that may belong to one person, without their contents.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Duplicate {
-    /// Their keys.
+    /// The keys of the two records.
     #[schemars(length(min = 2, max = 2))]
     pub patients: Vec<String>,
     /// The verdict.
@@ -27,9 +28,9 @@ pub struct Duplicate {
     pub verdict: String,
     /// The probability, from 0 to 1.
     pub probability: f64,
-    /// The weights together, in bits.
+    /// The sum of the weights, in bits.
     pub score: f64,
-    /// The rule that decided, if one did.
+    /// The rule that determined the verdict, if any.
     pub rule: Option<String>,
     /// The agreement of each field.
     pub fields: Vec<FieldAgreement>,
@@ -44,52 +45,52 @@ pub struct FieldAgreement {
     pub field: String,
     /// The degree of agreement.
     pub agreement: String,
-    /// Its weight, in bits.
+    /// The weight of the agreement, in bits.
     pub weight: f64,
 }
 
 /// An alternative explanation.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Otherwise {
-    /// For example `strangers` or `twins`.
+    /// The alternative relationship, for example `strangers` or `twins`.
     pub who: String,
-    /// Its weight, in bits.
+    /// The weight of the explanation, in bits.
     pub weight: f64,
 }
 
 /// The score thresholds.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Thresholds {
-    /// At this score, the records count as one person.
+    /// The score from which the records are considered the same person.
     pub same: f64,
-    /// At this score, the pair is listed for review.
+    /// The score from which the pair is listed for review.
     pub review: f64,
 }
 
-/// The records to join.
+/// The records to merge.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JoinRequest {
-    /// The record in use.
+    /// The surviving record.
     pub patient: String,
-    /// The record that is merged into it.
+    /// The record that is merged into the surviving record.
     pub retired: String,
 }
 
-/// Two records of different people.
+/// A request to mark two records as belonging to different people.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TellApartRequest {
-    /// One of them.
+    /// The first record.
     pub patient: String,
-    /// The other.
+    /// The second record.
     pub other: String,
 }
 
 /// The confirmed decision.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ToldApart {
-    /// One of them.
+    /// The first record.
     pub patient: String,
-    /// The other.
+    /// The second record.
     pub other: String,
     /// Always true.
     pub refused: bool,

@@ -1,25 +1,25 @@
-//! How every path refuses.
+//! The error response format of all endpoints.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The answer to a refused request. The HTTP status gives the kind of error.
+/// An error response. The HTTP status indicates the kind of error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Refusal {
-    /// Why.
+    /// The error details.
     pub error: Problem,
 }
 
-/// Why a request was refused. It repeats nothing from the request.
+/// The reason why a request failed. It never echoes content from the request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Problem {
     /// A stable code, for example `MED-PAT-001`.
     pub code: String,
-    /// What is wrong, for a person.
+    /// A human-readable description of the error.
     pub message: String,
-    /// The page that explains what to do.
+    /// The runbook page for this error.
     pub runbook: String,
-    /// Milliseconds until a retry makes sense; absent if it does not.
+    /// The time to wait before retrying, in milliseconds; absent if a retry would not help.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
 }

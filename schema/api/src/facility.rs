@@ -1,4 +1,4 @@
-//! Hospitals: who is where, now and then, and what beds are ready for.
+//! Facilities: current and historical census, occupancy forecasts and bed status.
 
 use std::collections::BTreeMap;
 
@@ -7,21 +7,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::value::{Time, said};
 
-/// A page of facilities; all of them without `limit`.
+/// A page of facilities. Without `limit`, all facilities are returned.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FacilityList {
-    /// Their keys, in order.
+    /// The facility keys, sorted.
     pub facilities: Vec<String>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
 }
 
-/// How many patients are in each ward.
+/// The number of patients in each ward.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Census {
     /// The facility.
     pub facility: String,
-    /// The time; null: after everything known.
+    /// The time of the census; null if it reflects all recorded events.
     pub at: Option<Time>,
     /// Patients by ward, including empty wards.
     pub wards: BTreeMap<String, u32>,
@@ -54,9 +54,9 @@ pub struct Forecast {
     pub ward: Option<String>,
     /// Number of beds.
     pub beds: usize,
-    /// Patients at each hour of the last day; the last one is now.
+    /// The number of patients at each hour of the last day. The last entry is the current time.
     pub taken: Vec<Taken>,
-    /// The forecast for each of the next hours; empty with too little history.
+    /// The forecast for each of the next hours; empty if there is too little history.
     pub expected: Vec<Expected>,
     /// Number of weeks that the forecast is based on.
     pub weeks: usize,
@@ -69,7 +69,7 @@ pub struct Forecast {
 pub struct Taken {
     /// The instant.
     pub at: Time,
-    /// Patients.
+    /// The number of patients.
     pub patients: u32,
 }
 
@@ -78,11 +78,11 @@ pub struct Taken {
 pub struct Expected {
     /// The instant.
     pub at: Time,
-    /// The lowest value, from the week with the most departures.
+    /// The lowest forecast, based on the past week with the most departures.
     pub least: u32,
     /// The median value.
     pub likely: u32,
-    /// The highest value, from the week with the most arrivals.
+    /// The highest forecast, based on the past week with the most arrivals.
     pub most: u32,
 }
 
@@ -108,42 +108,41 @@ pub struct Bed {
     pub room: String,
     /// The bed.
     pub bed: String,
-    /// What it is.
+    /// The state of the bed.
     #[schemars(extend("enum" = [
         "occupied", "conflict", "ready", "reserved", "dirty", "cleaning", "blocked", "closed"
     ]))]
     pub state: String,
-    /// The patient. This and the following members are absent if the caller may not know the
-    /// patient.
+    /// The patient. This and the following fields are absent if the caller may not see the patient.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patient: Option<String>,
-    /// The record that the patient's was merged into.
+    /// The record that the patient's record was merged into.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub merged_into: Option<String>,
-    /// The stay.
+    /// The encounter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encounter: Option<String>,
-    /// Since when; null when that is not known.
+    /// When the patient was placed in the bed; null if unknown.
     #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
     pub since: Option<Option<Time>>,
-    /// For whom it is reserved.
+    /// The patients for whom the bed is reserved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reserved_for: Option<Vec<Occupant>>,
 }
 
-/// A patient in a bed or ward; empty if the caller may not know the patient.
+/// A patient in a bed or ward; empty if the caller may not see the patient.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Occupant {
     /// The patient.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patient: Option<String>,
-    /// The record that the patient's was merged into.
+    /// The record that the patient's record was merged into.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub merged_into: Option<String>,
-    /// The stay.
+    /// The encounter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encounter: Option<String>,
-    /// Since when; null when that is not known.
+    /// When the patient arrived at this location; null if unknown.
     #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
     pub since: Option<Option<Time>>,
 }
@@ -157,7 +156,7 @@ pub struct BedConflict {
     pub room: String,
     /// The bed.
     pub bed: String,
-    /// Who is in it.
+    /// The patients assigned to the bed.
     pub patients: Vec<Occupant>,
 }
 
@@ -166,12 +165,12 @@ pub struct BedConflict {
 pub struct BedRequest {
     /// The ward.
     pub ward: String,
-    /// The room, if the bed's name needs it.
+    /// The room, if it is needed to identify the bed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub room: Option<String>,
     /// The bed.
     pub bed: String,
-    /// Its state.
+    /// The new state of the bed.
     #[schemars(extend("enum" = ["ready", "reserved", "dirty", "cleaning", "blocked", "closed"]))]
     pub status: String,
 }
@@ -187,9 +186,9 @@ pub struct BedSet {
     pub room: String,
     /// The bed.
     pub bed: String,
-    /// Its state.
+    /// The state of the bed.
     #[schemars(extend("enum" = ["ready", "reserved", "dirty", "cleaning", "blocked", "closed"]))]
     pub status: String,
-    /// Since when.
+    /// When the state took effect.
     pub at: Time,
 }

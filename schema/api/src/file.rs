@@ -1,4 +1,4 @@
-//! Files of other formats than FHIR: documents, claims, images, measurements.
+//! Import of files in formats other than FHIR: documents, claims, images and measurements.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::source::Finding;
 
-/// What became of a file.
+/// The result of importing a file.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FileTaken {
     /// The format: `cda`, `x12`, `dicom`, `open-mhealth`, `apple-health`, `fitbit`,
@@ -14,27 +14,27 @@ pub struct FileTaken {
     pub format: String,
     /// The sending system.
     pub source: String,
-    /// The resources that it became, in the order of the file.
+    /// The resources converted from the file, in file order.
     pub resources: Vec<FileResource>,
-    /// What was left out, and why.
+    /// The parts that were skipped, with the reasons.
     pub left_out: Vec<Finding>,
-    /// Quarantined items that keep what was left out.
+    /// The quarantined items that contain the skipped parts.
     pub quarantined: Vec<String>,
-    /// Whether nothing changed, because all of it was known.
+    /// Whether nothing changed because all of the content was already stored.
     pub duplicate: bool,
 }
 
-/// A resource that was made of a file.
+/// A resource that was converted from a file.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FileResource {
     /// Type and id.
     pub resource: String,
-    /// The place in the file.
+    /// The position in the file.
     pub place: String,
-    /// `created`, `updated`, or `none` if it was known.
+    /// `created`, `updated`, or `none` if the resource was already stored.
     #[schemars(extend("enum" = ["created", "updated", "none"]))]
     pub change: String,
-    /// Its content; only in a trial.
+    /// The content of the resource. Present only in a dry run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Value>,
 }

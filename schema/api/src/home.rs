@@ -1,62 +1,64 @@
-//! Monitoring at home: what is expected of a patient, what is missing, and limits of their own.
+//! Remote patient monitoring: expected measurements, missing measurements and patient-specific
+//! limits.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::value::{Number, Time};
 
-/// What plans expect of a patient at home.
+/// The measurements and limits that monitoring plans specify for a patient at home.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HomeMonitoring {
     /// The patient.
     pub patient: String,
-    /// Whether nothing is expected now, because the patient is in a hospital or has died.
+    /// Whether monitoring is paused because the patient is in hospital or has died.
     pub paused: bool,
-    /// The expected results; what is missing comes first.
+    /// The expected results, with missing results first.
     pub expected: Vec<HomeResult>,
-    /// Limits whose crossing raises an alert.
+    /// Limits that raise an alert when they are crossed.
     pub limits: Vec<HomeLimit>,
 }
 
-/// A result that has to come again and again.
+/// A result that is expected at regular intervals.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HomeResult {
-    /// The name of its measure, or its LOINC code.
+    /// The name of the measure, or its LOINC code.
     pub result: String,
-    /// The resource that asks for it, for example `CarePlan/12`.
+    /// The resource that requests the result, for example `CarePlan/12`.
     pub plan: String,
-    /// How many have to come each time.
+    /// The number of results expected per period.
     pub count: usize,
-    /// How many have come in the time that is running.
+    /// The number of results received in the current period.
     pub came: usize,
-    /// Begin of the time that is running or comes next; null if the plan has ended.
+    /// The start of the current or next period; null if the plan has ended.
     pub from: Option<Time>,
-    /// When they have to be there.
+    /// When the results are due.
     pub until: Option<Time>,
-    /// When somebody is told if they are not.
+    /// When a notification is raised if the results are still missing.
     pub told_at: Option<Time>,
-    /// The time of the last one.
+    /// The time of the latest result.
     pub last_at: Option<Time>,
-    /// Since when one is missing that nobody made up for; null if none is.
+    /// The time since which a result has been missing, without a later result to make up for it;
+    /// null if none is missing.
     pub missing_since: Option<Time>,
 }
 
-/// A limit of one patient for a value.
+/// A patient-specific limit for a measure.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HomeLimit {
     /// The measure.
     pub measure: String,
-    /// The resource that states it, for example `Goal/7`.
+    /// The resource that specifies the limit, for example `Goal/7`.
     pub plan: String,
-    /// Which values are beyond it.
+    /// The comparison that determines which values cross the limit.
     #[schemars(extend("enum" = ["above", "at-least", "below", "at-most"]))]
     pub sign: String,
     /// The limit.
     pub value: Number,
-    /// Its unit; may be empty.
+    /// The unit of the limit; may be empty.
     pub unit: String,
-    /// How many values in a row have to be beyond it.
+    /// The number of consecutive values that must cross the limit.
     pub times: u8,
-    /// Whether an alert about it is open.
+    /// Whether an alert for this limit is open.
     pub crossed: bool,
 }

@@ -1,8 +1,9 @@
-//! What `/api/v1` takes and answers, as types that server and clients share, and one table of its
-//! operations. The OpenAPI document and the reference are made from both; no behaviour here.
+//! The request and response types of `/api/v1`, shared by the server and its clients, and the table
+//! of API operations. The OpenAPI document and the API reference are generated from both. This
+//! crate contains no behaviour.
 //!
-//! Words of closed lists are texts, not enums: a client of today reads the word of tomorrow. The
-//! document names those that there are.
+//! Enumerated values are strings rather than Rust enums, so that existing clients can read values
+//! that are added later. The OpenAPI document lists the current values.
 
 pub mod account;
 pub mod alert;
@@ -11,6 +12,7 @@ pub mod bedside;
 pub mod calling;
 pub mod claim;
 pub mod cluster;
+mod common;
 pub mod correction;
 pub mod day;
 pub mod device;

@@ -1,5 +1,5 @@
-//! The OpenAPI 3.1 document of the table of operations. It is committed as `openapi.json`, which
-//! nodes serve; `cargo xtask gen` writes it anew.
+//! Generates the OpenAPI 3.1 document from the table of operations. The document is committed as
+//! `openapi.json` and served by nodes. `cargo xtask gen` regenerates it.
 
 use schemars::generate::{Contract, SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
@@ -8,17 +8,18 @@ use crate::error::Refusal;
 use crate::operation::{Answer, Body, Holds, Operation, PARTS, Parameter, operations};
 
 const ABOUT: &str = "The API of a Medulla node for operators, clinicians and their applications. \
-    Every access to a patient's data states a purpose and is on record. A name in a query is \
-    written with `-`; `_` is understood too. Lists come in pages: give `next` as `after`, with \
-    the same question and by the same caller, until it is null. Members may be added to answers.";
+    Every access to patient data must state a purpose of use and is audited. Query parameter \
+    names are written with `-`; `_` is also accepted. Lists are paginated: pass `next` as \
+    `after`, with the same query and as the same caller, until `next` is null. Fields may be \
+    added to responses.";
 
-/// Whole, with a line feed at its end.
+/// Returns the document as JSON text with a trailing line feed.
 #[must_use]
 pub fn text() -> String {
     format!("{:#}\n", document())
 }
 
-/// The document.
+/// Builds the OpenAPI document.
 #[must_use]
 pub fn document() -> Value {
     let mut taken = generator(Contract::Deserialize);
@@ -43,7 +44,8 @@ pub fn document() -> Value {
             "parameters": headers(),
             "responses": {
                 "Refusal": {
-                    "description": "Refused; the status says what kind of refusal it is.",
+                    "description": "The request failed. The status code indicates the kind of \
+                        error.",
                     "content": { "application/json": { "schema": refusal } },
                 },
             },
@@ -70,12 +72,13 @@ fn headers() -> Value {
     json!({
         "Purpose": header(
             "x-medulla-purpose",
-            "For what (HL7 v3 PurposeOfUse), for example TREAT; needed wherever data of patients \
-             are shown or changed.",
+            "The purpose of use (HL7 v3 PurposeOfUse), for example TREAT. Required for every \
+             request that reads or changes patient data.",
         ),
         "Idempotency": header(
             "idempotency-key",
-            "A name of your choice for the request: sent again under it, it has one effect.",
+            "A client-chosen key for the request. A request that is resent with the same key \
+             takes effect only once.",
         ),
     })
 }
@@ -118,8 +121,8 @@ fn operation(
     shown
 }
 
-/// The names in braces of a path, with what they are.
-pub(crate) fn named_parts(
+/// Returns the name, example and description of each parameter in a path.
+pub(crate) fn path_parameters(
     path: &str,
 ) -> impl Iterator<Item = &'static (&'static str, &'static str, &'static str)> {
     let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
@@ -127,7 +130,7 @@ pub(crate) fn named_parts(
 }
 
 fn parts(path: &str) -> impl Iterator<Item = Value> {
-    named_parts(path).map(|(name, _, about)| {
+    path_parameters(path).map(|(name, _, about)| {
         json!({ "name": name, "in": "path", "required": true, "description": about,
                 "schema": { "type": "string" } })
     })
@@ -155,15 +158,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_committed_documents_are_what_the_table_gives() {
+    fn committed_documents_match_the_operation_table() {
         let how = "run `cargo xtask gen` and commit";
         assert!(text() == crate::OPENAPI, "schema/api/openapi.json is not current: {how}");
-        let reference = include_str!("../reference.md");
-        assert!(crate::reference::text() == reference, "schema/api/reference.md: {how}");
+        let reference = include_str!("../../../deploy/docs/reference/http-api.md");
+        assert!(crate::reference::text() == reference, "deploy/docs/reference/http-api.md: {how}");
     }
 
     #[test]
-    fn every_reference_leads_somewhere_and_every_operation_has_its_own_name() {
+    fn references_resolve_and_operation_ids_are_unique() {
         let document = document();
         let text = document.to_string();
         for part in text.split("\"$ref\":\"").skip(1) {
@@ -174,12 +177,12 @@ mod tests {
         assert_eq!(names.len(), operations().count());
         for one in operations() {
             let braces = one.path.matches('{').count();
-            assert_eq!(named_parts(one.path).count(), braces, "{}", one.path);
+            assert_eq!(path_parameters(one.path).count(), braces, "{}", one.path);
         }
     }
 
     #[test]
-    fn a_type_that_is_taken_and_answered_has_one_schema() {
+    fn a_type_used_in_requests_and_responses_has_one_schema() {
         let (mut taken, mut answered) =
             (generator(Contract::Deserialize), generator(Contract::Serialize));
         for one in operations() {
@@ -192,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn examples_of_bodies_are_what_their_types_say() {
+    fn request_body_examples_match_their_types() {
         for one in operations() {
             let Body::Json(form, example) = one.body else { continue };
             let again = form.again.unwrap()(example).unwrap();

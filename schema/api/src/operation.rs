@@ -1,5 +1,5 @@
-//! The operations of the API as one table: what each takes and answers. The OpenAPI document, the
-//! reference and the tests of the server are made from it.
+//! The table of API operations, with the request and response of each. The OpenAPI document, the
+//! API reference and the server's tests are generated from it.
 
 mod care;
 mod desk;
@@ -11,17 +11,17 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// How a path is asked.
+/// An HTTP method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Method {
-    /// Shows something.
+    /// Reads data.
     Get,
-    /// Changes something, or asks with a body.
+    /// Changes data, or runs a query that has a request body.
     Post,
 }
 
 impl Method {
-    /// As it stands in a request.
+    /// Returns the method name as it appears in a request.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -31,29 +31,29 @@ impl Method {
     }
 }
 
-/// What the value of a parameter is.
+/// The type of a parameter value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Holds {
     /// Any text.
     Text,
-    /// A whole number.
+    /// An integer.
     Number,
-    /// An instant in RFC 3339, or a date.
+    /// An RFC 3339 timestamp or a date.
     Instant,
-    /// One of these words.
+    /// One of the listed values.
     Word(&'static [&'static str]),
 }
 
-/// A parameter in the query of a path. Its words are joined by `-`; `_` is understood too.
+/// A query parameter. Words in its name are separated by `-`; `_` is also accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Parameter {
-    /// Its name.
+    /// The name.
     pub name: &'static str,
-    /// What it says.
+    /// The description.
     pub about: &'static str,
-    /// What it holds.
+    /// The value type.
     pub holds: Holds,
-    /// For one that is needed: how it looks in an address.
+    /// A URL-encoded example value if the parameter is required, otherwise `None`.
     pub needed: Option<&'static str>,
 }
 
@@ -67,59 +67,60 @@ impl Parameter {
     }
 }
 
-/// A type of this crate as the table knows it.
+/// A type-erased description of a request or response type.
 #[derive(Clone, Copy)]
 pub struct Form {
-    /// Its schema, or the reference to it.
+    /// Generates the type's schema, or a reference to it.
     pub schema: fn(&mut SchemaGenerator) -> Schema,
-    /// Reads a text as this type and writes it again; nothing for what clients do not read whole.
+    /// Deserialises JSON text as this type and serialises it again. `None` for types that clients
+    /// do not deserialise directly.
     pub again: Option<fn(&str) -> serde_json::Result<String>>,
 }
 
 const fn form<T: JsonSchema + Serialize + DeserializeOwned>() -> Form {
-    Form { schema: SchemaGenerator::subschema_for::<T>, again: Some(again::<T>) }
+    Form { schema: SchemaGenerator::subschema_for::<T>, again: Some(round_trip::<T>) }
 }
 
-fn again<T: Serialize + DeserializeOwned>(text: &str) -> serde_json::Result<String> {
+fn round_trip<T: Serialize + DeserializeOwned>(text: &str) -> serde_json::Result<String> {
     serde_json::to_string(&serde_json::from_str::<T>(text)?)
 }
 
-/// What a request has for a body.
+/// The request body of an operation.
 #[derive(Clone, Copy)]
 pub enum Body {
-    /// None.
+    /// No body.
     Nothing,
-    /// JSON of a type, with an example.
+    /// A JSON body of the given type, with an example.
     Json(Form, &'static str),
-    /// Bytes, and what they are.
+    /// A binary body, with a description.
     Bytes(&'static str),
 }
 
-/// What a path answers when it does not refuse.
+/// The successful response of an operation.
 #[derive(Clone, Copy)]
 pub enum Answer {
-    /// JSON of a type.
+    /// A JSON body of the given type.
     Json(Form),
-    /// Server-sent events with JSON of a type as their data.
+    /// Server-sent events whose data is JSON of the given type.
     Events(Form),
 }
 
-/// One row of the table.
+/// An API operation.
 #[derive(Clone, Copy)]
 pub struct Operation {
-    /// How it is asked.
+    /// The HTTP method.
     pub method: Method,
-    /// Where; names of parts in braces.
+    /// The path, with parameter names in braces.
     pub path: &'static str,
-    /// Its name in generated clients.
+    /// The operation id, which is its name in generated clients.
     pub id: &'static str,
-    /// What it does, in a line.
+    /// A one-line summary.
     pub summary: &'static str,
-    /// What can stand in the query.
+    /// The query parameters.
     pub parameters: &'static [Parameter],
-    /// What it takes.
+    /// The request body.
     pub body: Body,
-    /// What it answers.
+    /// The response.
     pub answer: Answer,
 }
 
@@ -148,15 +149,15 @@ const fn json<T: JsonSchema + Serialize + DeserializeOwned>(example: &'static st
 }
 
 const AFTER: Parameter =
-    parameter("after", Holds::Text, "The token `next` of the previous page of the same request.");
-const LIMIT: Parameter = parameter("limit", Holds::Number, "Items per page at most.");
+    parameter("after", Holds::Text, "The `next` token from the previous page of the same request.");
+const LIMIT: Parameter = parameter("limit", Holds::Number, "The maximum number of items per page.");
 const FROM: Parameter = parameter("from", Holds::Instant, "Start of the period.");
 const TO: Parameter = parameter("to", Holds::Instant, "End of the period.");
-const AS_OF: Parameter = parameter("as-of", Holds::Instant, "The state at that time.");
+const AS_OF: Parameter = parameter("as-of", Holds::Instant, "Return the state at this time.");
 const KNOWN_AT: Parameter =
-    parameter("known-at", Holds::Instant, "Only with what was known at that time.");
+    parameter("known-at", Holds::Instant, "Use only data that had been recorded by this time.");
 
-/// What stands in braces in paths: the name, an example and what it is.
+/// The path parameters: name, example and description.
 pub const PARTS: [(&str, &str, &str); 20] = [
     ("id", "N000012", "The patient: a key, or any identifier such as `NORTH.4711`."),
     ("patient", "N000012", "The patient: a key, or any identifier such as `NORTH.4711`."),
@@ -172,7 +173,7 @@ pub const PARTS: [(&str, &str, &str); 20] = [
     ),
     ("item", "1795392000000000", "The item's `id`."),
     ("receiver", "lab", "Name of the receiver."),
-    ("message", "4711", "Number of the message that it refused."),
+    ("message", "4711", "Number of the message that the receiver rejected."),
     ("source", "LAB%7CNORTH", "The source: `APPLICATION|FACILITY`."),
     ("shard", "3", "Number of the shard."),
     ("index", "1203", "Index of the record in the log of the shard."),
@@ -181,18 +182,18 @@ pub const PARTS: [(&str, &str, &str); 20] = [
     ("account", "ada", "Name of the account."),
     ("node", "a", "Name or number of the node."),
     ("policy", "wards", "Name of the policy."),
-    ("tenant", "south", "Name of the organisation."),
+    ("tenant", "south", "Name of the tenant (organisation)."),
 ];
 
 /// All operations, in the order of the reference.
 pub fn operations() -> impl Iterator<Item = &'static Operation> {
-    [care::PATIENTS, records::CORRECTIONS, care::ALERTS, care::PLACES, care::QUESTIONS]
+    [care::PATIENTS, records::CORRECTIONS, care::ALERTS, care::PLACES, care::QUERY_OPERATIONS]
         .into_iter()
         .chain([desk::SENDERS, desk::AUDIT, people::PEOPLE, site::SITE])
         .flatten()
 }
 
-/// The operation of a method and path as they stand in the table.
+/// Looks up an operation by its method and path template.
 #[must_use]
 pub fn operation(method: Method, path: &str) -> Option<&'static Operation> {
     operations().find(|one| one.method == method && one.path == path)

@@ -1,5 +1,5 @@
-//! Lists of patients, and what is stated about one: merges, erasure, the SpO2 scale. What is shown
-//! of one is in `view`.
+//! Patient lists and operations on a patient: merge, erasure and SpO2 scale. The patient summary is
+//! in `view`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A page of patients.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PatientList {
-    /// Their keys.
+    /// The patient keys.
     pub patients: Vec<String>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
@@ -16,55 +16,56 @@ pub struct PatientList {
 /// A message as it was sent.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OriginalMessage {
-    /// The patient whom it is about.
+    /// The patient that the message is about.
     pub patient: String,
-    /// Its SHA-256.
+    /// The SHA-256 hash of the message.
     pub message: String,
-    /// Its length.
+    /// The length of the message in bytes.
     pub length_bytes: u64,
-    /// Its bytes, in Base64.
+    /// The message, Base64-encoded.
     pub raw_base64: String,
 }
 
-/// The record to merge into the one in the path, or to separate from it.
+/// The record to merge into the patient in the path, or to unmerge from that patient.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MergeRequest {
     /// Key or identifier of the retired record.
     pub retired: String,
 }
 
-/// The result of a merge or its reversal.
+/// The result of a merge or unmerge.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Merged {
-    /// The record in use.
+    /// The surviving record.
     pub patient: String,
-    /// The retired one.
+    /// The retired record.
     pub retired: String,
-    /// True after a merge, false after its reversal.
+    /// True after a merge, false after an unmerge.
     pub merged: bool,
 }
 
 /// The result of an erasure.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Erased {
-    /// Whether the key is already gone from the keyring on disk. Otherwise it is gone from memory,
-    /// and will be removed from disk soon.
+    /// Whether the encryption key has been removed from the keyring on disk. If false, it has been
+    /// removed from memory and will be removed from disk shortly.
     pub key_destroyed: bool,
     /// The shard whose audit log has the record of the erasure.
     pub audit_shard: Option<u16>,
     /// The index in that log.
     pub audit_index: Option<u64>,
-    /// The places that may still hold data of the patient; empty if the erasure reached all.
+    /// The locations that may still contain data of the patient; empty if the erasure is complete.
     #[serde(default)]
     pub unreached: Vec<UnreachedPlace>,
 }
 
-/// A place that an erasure could not reach.
+/// A storage location that an erasure could not reach.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnreachedPlace {
-    /// The kind of place, for example `quarantine`, `bulk-export` or `lake`.
+    /// The kind of location, for example `quarantine`, `bulk-export` or `lake`.
     pub place: String,
-    /// What remains there, and what an operator can do about it. Contains no patient data.
+    /// A description of the remaining data and of what an operator can do about it. Contains no
+    /// patient data.
     pub reason: String,
     /// The ids of the affected items or tables, if they are known.
     #[serde(default)]

@@ -1,4 +1,4 @@
-//! What could not be taken, and taking it again.
+//! Quarantine (the dead-letter queue): rejected input, and its repair and replay.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::value::Time;
 
-/// A page of quarantine, in order of arrival.
+/// A page of quarantined items, in order of arrival.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct QuarantineList {
     /// The quarantined items.
@@ -18,36 +18,36 @@ pub struct QuarantineList {
 /// Quarantined input.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct QuarantineItem {
-    /// Its id.
+    /// The item id.
     pub id: String,
-    /// When it arrived.
+    /// When the input arrived.
     pub received_at: Time,
-    /// The sending system, as far as it is known.
+    /// The sending system, if known.
     pub source: String,
-    /// The interface that it arrived on.
+    /// The interface that the input arrived on.
     #[schemars(extend("enum" = ["mllp", "fhir", "api", "file"]))]
     pub channel: String,
-    /// The stable code of what is wrong.
+    /// The stable error code.
     pub code: String,
-    /// What is wrong.
+    /// A description of the error.
     pub reason: String,
-    /// Where: a segment, a field or a path; may be empty.
+    /// The location of the error: a segment, a field or a path; may be empty.
     pub location: String,
     /// Number of stored bytes.
     pub bytes: u64,
-    /// Their media type.
+    /// The media type of the stored bytes.
     pub content_type: String,
-    /// How often it was sent or replayed.
+    /// The number of times the input was sent or replayed.
     pub attempts: u32,
-    /// When it was resolved.
+    /// When the item was resolved.
     pub resolved_at: Option<Time>,
-    /// How.
+    /// How the item was resolved.
     pub resolution: String,
-    /// The original bytes, only for a single item.
+    /// The original bytes. Present only when a single item is requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub raw_base64: Option<String>,
-    /// A suggested repair, only for a single waiting item, and only if the input can mean one
-    /// thing.
+    /// A suggested repair. Present only when a single pending item is requested and the intended
+    /// input is unambiguous.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<Repair>,
 }
@@ -63,73 +63,73 @@ pub struct Repair {
     pub edits: Vec<Edit>,
 }
 
-/// A changed place of a message.
+/// An edit to one position in a message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Edit {
-    /// `OBX[2]-5` in HL7 v2, `Observation.valueQuantity.value` in FHIR.
+    /// The position, such as `OBX[2]-5` in HL7 v2 or `Observation.valueQuantity.value` in FHIR.
     pub place: String,
     /// The old value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub was: Option<String>,
-    /// The new value; null: none.
+    /// The new value; null for no value.
     #[serde(default)]
     pub value: Value,
 }
 
-/// A new value at a place.
+/// A new value for one position in a message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Change {
-    /// `OBX[2]-5` in HL7 v2, `Observation.valueQuantity.value` in FHIR.
+    /// The position, such as `OBX[2]-5` in HL7 v2 or `Observation.valueQuantity.value` in FHIR.
     pub place: String,
-    /// The new value; null: none.
+    /// The new value; null for no value.
     pub value: Value,
 }
 
-/// How to repair an item: by the suggested repair, by edits, or by a new text. Empty: the item is
-/// processed unchanged.
+/// The repair to apply to an item: the suggested repair, a list of edits or a replacement text. If
+/// none is given, the item is processed unchanged.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct RepairRequest {
     /// The name of the suggested repair.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repair: Option<String>,
-    /// Other values.
+    /// The values to change.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub edits: Vec<Change>,
-    /// The whole text.
+    /// A replacement for the entire text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
 }
 
-/// The result for all items from one source with the same fault.
+/// The result of repairing all items from one source that have the same fault.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Mended {
-    /// Items that were accepted.
+    /// The number of items accepted.
     pub taken: u64,
-    /// Items that had been accepted before.
+    /// The number of items that had already been accepted.
     pub duplicates: u64,
-    /// Items that are still waiting; repeat the request to continue.
+    /// The number of items still pending. Repeat the request to continue.
     pub left: u64,
     /// The item that failed, with the reason.
     pub stopped: Option<Replayed>,
 }
 
-/// Why an item is discarded.
+/// A request to discard an item.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DiscardRequest {
-    /// The reason, which is kept.
+    /// The reason, which is stored.
     pub reason: String,
     /// Whether to discard all items with the same fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub alike: bool,
 }
 
-/// The discarded items. They are kept and can still be shown.
+/// The result of discarding items. Discarded items remain stored and can still be viewed.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Discarded {
-    /// How many items.
+    /// The number of items discarded.
     pub discarded: u64,
-    /// Items with the same fault that are still waiting.
+    /// The number of items with the same fault that are still pending.
     pub left: u64,
 }
 
@@ -138,15 +138,15 @@ pub struct Discarded {
 pub struct Replayed {
     /// The item.
     pub id: String,
-    /// Whether it was accepted.
+    /// Whether the item was accepted.
     pub accepted: bool,
-    /// Whether it had been accepted before.
+    /// Whether the item had already been accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicate: Option<bool>,
-    /// The stable code of what is still wrong.
+    /// The stable code of the remaining error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// What is still wrong.
+    /// A description of the remaining error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }

@@ -7,16 +7,16 @@ use serde_json::{Map, Value};
 /// A live query.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct QueryRequest {
-    /// For example `news2 >= 7 order by news2 desc limit 20`.
+    /// The query text, for example `news2 >= 7 order by news2 desc limit 20`.
     pub query: String,
 }
 
-/// The answer to a live query.
+/// The result of a live query.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct QueryAnswer {
     /// The columns of the rows.
     pub columns: Vec<Column>,
-    /// The rows, with a member per column; unknown values are null.
+    /// The rows, each with one field per column. Unknown values are null.
     pub rows: Vec<Map<String, Value>>,
     /// Number of matching entities or groups.
     pub matched: u64,
@@ -24,53 +24,53 @@ pub struct QueryAnswer {
     pub scanned: u64,
     /// The version of the store that was read.
     pub version: u64,
-    /// Whether rows were left out because of the limit.
+    /// Whether rows were omitted because of the limit.
     pub truncated: bool,
     /// False while older data are still being indexed.
     pub complete: bool,
-    /// How long it took.
+    /// The execution time in seconds.
     pub seconds: f64,
 }
 
-/// A column of an answer.
+/// A column of a query result.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Column {
-    /// Its name.
+    /// The column name.
     pub name: String,
-    /// What it holds.
+    /// The value type.
     #[schemars(extend("enum" = ["text", "number", "time", "truth", "word"]))]
     pub holds: String,
-    /// The unit of its numbers; may be empty.
+    /// The unit of numeric values; may be empty.
     pub unit: String,
-    /// Its possible values, if they are words.
+    /// The possible values, if the type is `word` (an enumeration).
     pub words: Vec<String>,
 }
 
 /// The available columns.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Columns {
-    /// Columns of patients, the default.
+    /// The columns of patients, which are queried by default.
     pub patients: Vec<NamedColumn>,
-    /// `from devices`.
+    /// The columns of `from devices`.
     pub devices: Vec<NamedColumn>,
-    /// `from facilities`.
+    /// The columns of `from facilities`.
     pub facilities: Vec<NamedColumn>,
 }
 
 /// A column of live queries.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NamedColumn {
-    /// Its name.
+    /// The column name.
     pub name: String,
-    /// Other names for it.
+    /// Alternative names for the column.
     pub aliases: Vec<String>,
-    /// What it holds.
+    /// The value type.
     #[schemars(extend("enum" = ["text", "number", "time", "truth", "word"]))]
     pub holds: String,
-    /// The unit of its numbers; may be empty.
+    /// The unit of numeric values; may be empty.
     pub unit: String,
-    /// Its possible values, if they are words.
+    /// The possible values, if the type is `word` (an enumeration).
     pub words: Vec<String>,
-    /// What it says.
+    /// A description of the column.
     pub about: String,
 }

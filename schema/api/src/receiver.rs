@@ -1,74 +1,76 @@
-//! Systems to which HL7 v2 is sent: how they stand, and the messages that they refused.
+//! Outbound HL7 v2 receivers: their status and the messages that they rejected.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::value::Time;
 
-/// The receivers of HL7 v2.
+/// The HL7 v2 receivers.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReceiverList {
-    /// By name.
+    /// The receivers, sorted by name.
     pub receivers: Vec<Receiver>,
 }
 
-/// A receiver of HL7 v2.
+/// A system that receives outbound HL7 v2 messages.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Receiver {
-    /// Its name in the configuration.
+    /// The receiver's name in the configuration.
     pub name: String,
-    /// `host:port`; null if this node's configuration does not have it.
+    /// The address as `host:port`; null if the receiver is not in this node's configuration.
     pub address: Option<String>,
-    /// `sound`: it acknowledges. `unreachable`: the next message got no acknowledgement.
-    /// `refusing`: it refused the next message. `unconfigured`: this node's configuration does not
-    /// have it, and its messages wait.
+    /// The delivery state. `sound`: the receiver acknowledges messages. `unreachable`: the next
+    /// message was not acknowledged. `refusing`: the receiver rejected the next message.
+    /// `unconfigured`: the receiver is not in this node's configuration, and its messages remain
+    /// queued.
     #[schemars(extend("enum" = ["sound", "unreachable", "refusing", "unconfigured"]))]
     pub state: String,
-    /// Messages that wait to be sent.
+    /// The number of queued messages.
     pub waiting: u64,
-    /// Messages that were lost because too many waited.
+    /// The number of messages dropped because the queue was full.
     pub lost: u64,
-    /// Messages that were not sent because policies or a patient's consent do not allow it.
+    /// The number of messages that were not sent because policies or a patient's consent do not
+    /// allow it.
     pub withheld: u64,
-    /// When it acknowledged a message last.
+    /// When the receiver last acknowledged a message.
     pub accepted_at: Option<Time>,
-    /// The last refusal.
+    /// The latest rejection.
     pub refusal: Option<MessageRefusal>,
-    /// Why the next message got no acknowledgement; may be empty.
+    /// The reason why the next message was not acknowledged; may be empty.
     pub error: String,
-    /// When the next message is tried again.
+    /// When the next message will be retried.
     pub again_at: Option<Time>,
-    /// Refused messages that wait for a decision.
+    /// Rejected messages that await a decision.
     pub refused: Vec<RefusedMessage>,
 }
 
-/// An answer with which a receiver refused a message.
+/// A negative acknowledgement from a receiver.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MessageRefusal {
-    /// The number of the message, with which its control id (MSH-10) begins.
+    /// The message number, which is the prefix of its control id (MSH-10).
     pub number: u64,
-    /// When.
+    /// The time of the rejection.
     pub at: Option<Time>,
-    /// How often the message was refused.
+    /// The number of times the message was rejected.
     pub times: u32,
     /// MSA-1: `AE` or `AR`.
     pub answer: String,
-    /// The error code and the place that the answer names, for example `101 at PID-5`; may be
+    /// The error code and location given in the acknowledgement, for example `101 at PID-5`; may be
     /// empty.
     pub reason: String,
 }
 
-/// A refused message that waits for a decision.
+/// A rejected message that awaits a decision.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RefusedMessage {
-    /// What it is about: a relayed `adt` message, `results`, or `scores` and alerts.
+    /// The kind of message: a relayed `adt` message, `results`, or `scores` and alerts.
     #[schemars(extend("enum" = ["adt", "results", "scores"]))]
     pub kind: String,
-    /// When it happened.
+    /// When the reported event occurred.
     pub happened_at: Option<Time>,
-    /// The last refusal.
+    /// The latest rejection.
     pub refusal: MessageRefusal,
-    /// Whether it will be sent again now.
+    /// Whether the message has been released to be sent again.
     pub released: bool,
 }
 
@@ -77,6 +79,6 @@ pub struct RefusedMessage {
 pub struct ReceiverStep {
     /// The receiver.
     pub receiver: String,
-    /// The number of the message; null if it is about the receiver.
+    /// The message number; null if the decision concerns the receiver itself.
     pub number: Option<u64>,
 }

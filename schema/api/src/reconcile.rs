@@ -1,4 +1,4 @@
-//! Reconciliation of search index, lake and image archive with the journal.
+//! Reconciliation of the search index, lake and image archive with the journal.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -48,7 +48,7 @@ pub struct ComponentCheck {
     pub differences: Vec<Difference>,
     /// Whether `differences` omits groups; `found` and `repaired` include them.
     pub truncated: bool,
-    /// Why the check could not be completed, starting with the error code.
+    /// The reason why the check could not be completed, starting with the error code.
     pub error: Option<String>,
 }
 
@@ -57,10 +57,11 @@ pub struct ComponentCheck {
 pub struct Difference {
     /// A resource type, a table, a file or an image.
     pub object: String,
-    /// For example `missing`, `stale`, `surplus`, `file-missing` or `file-corrupt`.
+    /// The kind of difference, for example `missing`, `stale`, `surplus`, `file-missing` or
+    /// `file-corrupt`.
     pub kind: String,
     /// The number of differences.
     pub count: u64,
-    /// The number of them that were repaired.
+    /// The number of those differences that were repaired.
     pub repaired: u64,
 }

@@ -1,4 +1,5 @@
-//! What touches patient data, and for what: the inventory of a site and its register of processing.
+//! The asset inventory of a site and its record of processing activities, which describe what
+//! handles patient data and for which purposes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,7 +23,7 @@ pub struct Inventory<N = Node> {
     pub store: StorePlace,
     /// Ids of the keys that sign audit heads.
     pub audit_keys: Vec<String>,
-    /// Users and systems that used the data; all of them without `limit`.
+    /// The users and systems that used the data. Without `limit`, all are returned.
     pub systems: Vec<SystemUse>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
@@ -35,27 +36,27 @@ pub struct Inventory<N = Node> {
 pub struct Listener {
     /// The protocol.
     pub protocol: String,
-    /// Where.
+    /// The listen address.
     pub address: String,
-    /// Whether it requires TLS and authentication.
+    /// Whether the listener requires TLS and authentication.
     pub tls: bool,
 }
 
-/// Where data are kept.
+/// The storage location.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StorePlace {
     /// The folder or address.
     pub place: String,
-    /// Whether the node encrypts them.
+    /// Whether the node encrypts the stored data.
     pub sealed: bool,
 }
 
 /// The activity of one user or system.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SystemUse {
-    /// Who.
+    /// The user or system.
     pub principal: String,
-    /// For what.
+    /// The purposes of use.
     pub purposes: Vec<String>,
     /// The operations used.
     pub data: Vec<String>,
@@ -63,11 +64,11 @@ pub struct SystemUse {
     pub patients: usize,
     /// Number of devices.
     pub devices: usize,
-    /// Number of times.
+    /// Number of accesses.
     pub records: u64,
-    /// The first time.
+    /// The time of the first access.
     pub first: Time,
-    /// The last time.
+    /// The time of the last access.
     pub last: Time,
 }
 
@@ -82,13 +83,13 @@ pub struct Processing {
     pub controller: String,
     /// The contact for questions.
     pub contact: String,
-    /// How long records are kept.
+    /// The retention period of records.
     pub retention: String,
-    /// The processing activities by purpose; all of them without `limit`.
+    /// The processing activities by purpose. Without `limit`, all are returned.
     pub processing: Vec<PurposeUse>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
-    /// How they are protected.
+    /// The data protection measures.
     pub protection: Protection,
     /// False if there were too many records to read them all.
     pub complete: bool,
@@ -99,7 +100,7 @@ pub struct Processing {
 pub struct PurposeUse {
     /// The purpose (HL7 v3 PurposeOfUse).
     pub purpose: String,
-    /// By whom.
+    /// The users and systems that processed the data.
     pub recipients: Vec<String>,
     /// The operations used.
     pub data: Vec<String>,
@@ -107,19 +108,19 @@ pub struct PurposeUse {
     pub patients: usize,
     /// Number of devices.
     pub devices: usize,
-    /// Number of times.
+    /// Number of accesses.
     pub records: u64,
-    /// The first time.
+    /// The time of the first access.
     pub first: Time,
-    /// The last time.
+    /// The time of the last access.
     pub last: Time,
 }
 
-/// How data are protected.
+/// The data protection measures.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Protection {
-    /// Whether they are encrypted at rest.
+    /// Whether data is encrypted at rest.
     pub sealed: bool,
-    /// Whether they are encrypted in transit.
+    /// Whether data is encrypted in transit.
     pub tls: bool,
 }

@@ -1,4 +1,4 @@
-//! What somebody has to look at in the audit log, and whose data somebody touched.
+//! Audit log review: accesses that need review, and the patients whose data a user accessed.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ pub struct Review {
     pub from: Time,
     /// End of the period.
     pub to: Time,
-    /// What was found.
+    /// The findings.
     pub findings: Vec<ReviewFinding>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
@@ -25,17 +25,17 @@ pub struct Review {
 /// A finding that needs a review.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReviewFinding {
-    /// What it is.
+    /// The kind of finding.
     #[schemars(extend("enum" = [
         "emergency", "many-patients", "after-hours", "colleague", "special-care"
     ]))]
     pub kind: String,
-    /// The id of an emergency, for recording its review.
+    /// The id of a break-glass access, used to record its review.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// The user.
     pub principal: String,
-    /// When emergency access began.
+    /// When the break-glass access started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Time>,
     /// The reason that was given.
@@ -43,14 +43,14 @@ pub struct ReviewFinding {
     pub reason: Option<String>,
     /// Number of patients.
     pub patients: usize,
-    /// Some of them.
+    /// A subset of those patients.
     pub named: Vec<String>,
 }
 
-/// A page of emergency accesses that have not been reviewed, oldest first.
+/// A page of break-glass accesses that have not been reviewed, oldest first.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EmergencyList {
-    /// The emergencies.
+    /// The break-glass accesses.
     pub emergencies: Vec<Emergency>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
@@ -58,50 +58,50 @@ pub struct EmergencyList {
     pub complete: bool,
 }
 
-/// An emergency access.
+/// A break-glass (emergency) access.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Emergency {
-    /// Its id, for recording its review.
+    /// The id, used to record the review.
     pub id: String,
     /// The user.
     pub principal: String,
     /// The reason that was given.
     pub reason: String,
-    /// When.
+    /// When the access started.
     pub at: Time,
-    /// When it ended at the latest.
+    /// The time by which the access ended at the latest.
     pub until: Time,
-    /// The API path of the audit records of what was opened.
+    /// The API path that lists the audit records of the accessed data.
     pub records: String,
 }
 
 /// The result of a review.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReviewRequest {
-    /// For example `justified`.
+    /// The reviewer's conclusion, for example `justified`.
     pub finding: String,
 }
 
-/// A reviewed emergency access.
+/// A reviewed break-glass access.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Reviewed {
-    /// Its id.
+    /// The id of the access.
     pub id: String,
-    /// What was found.
+    /// The reviewer's conclusion.
     pub finding: String,
 }
 
 /// A page of patients whose data a user accessed.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Touched {
-    /// Who.
+    /// The user.
     pub principal: String,
     /// The patients.
     pub patients: Vec<TouchedPatient>,
     /// Token for the next page, to be passed as `after`; null on the last page.
     pub next: Option<String>,
-    /// False if patients may be missing: there were too many records to read them all, or an
-    /// earlier release did not record whom a list or a query disclosed.
+    /// False if patients may be missing, either because there were too many records to read or
+    /// because an earlier release did not record which patients a list or query disclosed.
     pub complete: bool,
 }
 
@@ -110,10 +110,10 @@ pub struct Touched {
 pub struct TouchedPatient {
     /// The patient.
     pub patient: String,
-    /// Number of times.
+    /// Number of accesses.
     pub times: u64,
-    /// The first time.
+    /// The time of the first access.
     pub first: Time,
-    /// The last time.
+    /// The time of the last access.
     pub last: Time,
 }

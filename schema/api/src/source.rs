@@ -1,4 +1,4 @@
-//! Sending systems and assigning authorities, and what a message would do before anything counts.
+//! Source systems, assigning authorities and dry runs of messages.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +12,11 @@ use crate::value::Time;
 /// A page of sources, with all authorities.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SourceList {
-    /// The sources; all of them without `limit`.
+    /// The sources. Without `limit`, all are returned.
     pub sources: Vec<Source>,
     /// The assigning authorities with their names.
     pub authorities: Vec<Authority>,
-    /// Traffic of all sources together.
+    /// The combined traffic of all sources.
     #[serde(default)]
     pub traffic: Traffic,
     /// Token for the next page, to be passed as `after`; null on the last page.
@@ -28,65 +28,67 @@ pub struct SourceList {
 pub struct Source {
     /// `APPLICATION|FACILITY`, as in MSH-3 and MSH-4.
     pub name: String,
-    /// The first part of it.
+    /// The application part of the name.
     pub application: String,
-    /// The second; may be empty.
+    /// The facility part of the name; may be empty.
     pub facility: String,
-    /// When its first message came.
+    /// When the first message was received.
     pub first_heard_at: Option<Time>,
-    /// Minutes by which that message was ahead (or behind, if negative), if this looks like another
-    /// time zone.
+    /// The number of minutes by which the first message's timestamp was ahead of the time of
+    /// receipt (negative if behind). Set only if the difference suggests another time zone.
     pub clock_ahead_minutes: Option<i64>,
-    /// Number of changes to the profile; 0: it was never set.
+    /// The number of changes to the profile; 0 if it was never set.
     pub revision: u64,
-    /// When the profile changed last.
+    /// When the profile last changed.
     pub changed_at: Option<Time>,
-    /// Who changed it.
+    /// The user who last changed the profile.
     pub changed_by: String,
-    /// How its messages are read.
+    /// The profile that controls how the source's messages are interpreted.
     pub profile: Profile,
-    /// Minutes without a message after which it counts as silent, if configured; 0: never.
+    /// The number of minutes without a message after which the source is considered inactive, if
+    /// configured; 0 for never.
     #[serde(default)]
     pub silent_after_minutes: Option<u32>,
-    /// How its tables (CSV) become FHIR resources, in TOML; empty: it sends none.
+    /// The TOML mapping that converts the source's tables (CSV) to FHIR resources; empty if it
+    /// sends no tables.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub table: String,
-    /// Its traffic.
+    /// The source's traffic statistics.
     #[serde(default)]
     pub arrivals: Arrivals,
 }
 
-/// The traffic of a source on all nodes. Messages are accepted ones, and those in quarantine
-/// completely or in part.
+/// The traffic statistics of a source across all nodes. They include accepted messages and fully or
+/// partly quarantined messages.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Arrivals {
-    /// `new`: no message yet. `refused`: the newest messages are in quarantine. `silent`: no
-    /// message for three usual pauses, and at least five minutes, within the hours in which it
-    /// sends.
+    /// The health of the source. `new`: no message has been received yet. `refused`: the latest
+    /// messages are in quarantine. `silent`: during the hours in which the source normally sends,
+    /// no message has arrived for three times the typical interval and at least five minutes.
     #[schemars(extend("enum" = ["new", "sound", "refused", "silent"]))]
     pub state: String,
-    /// Since when it is refused or silent.
+    /// When the source entered the state `refused` or `silent`.
     pub since: Option<Time>,
-    /// When it will count as silent if nothing more arrives; null if unknown.
+    /// When the source will become `silent` if no further message arrives; null if unknown.
     pub silent_from: Option<Time>,
-    /// What it sends, the most frequent first: types of HL7 v2 messages such as `ORU`, of FHIR
-    /// resources such as `Observation`.
+    /// The types that the source sends, most frequent first: HL7 v2 message types such as `ORU`, or
+    /// FHIR resource types such as `Observation`.
     pub kinds: Vec<String>,
-    /// When the newest message came.
+    /// When the latest message was received.
     pub last_at: Option<Time>,
-    /// The usual pause between two messages, seconds.
+    /// The typical interval between messages, in seconds.
     pub usual_pause_seconds: Option<u64>,
-    /// The usual delay from sending to processing, in milliseconds; negative if the source's clock
-    /// is ahead, null if its messages have no time.
+    /// The typical delay from sending to processing, in milliseconds; negative if the source's
+    /// clock is ahead, null if its messages have no timestamp.
     pub delay_ms: Option<i64>,
     /// Messages in each minute of the last hour, oldest first. The last minute is incomplete.
     pub last_hour: Vec<u64>,
-    /// Messages in the last minute, exact to ten seconds.
+    /// Messages in the last minute, with a resolution of ten seconds.
     pub last_minute: u64,
     /// Messages accepted since midnight in the site's time zone.
     pub taken_today: u64,
-    /// Messages refused since then, completely or in part.
+    /// Messages fully or partly rejected since midnight.
     pub refused_today: u64,
 }
 
@@ -97,33 +99,36 @@ pub struct Traffic {
     /// Messages accepted in each minute of the last three hours, oldest first. The last minute is
     /// incomplete.
     pub taken: Vec<u64>,
-    /// Messages refused in the same minutes, completely or in part.
+    /// Messages fully or partly rejected in the same minutes.
     pub refused: Vec<u64>,
-    /// Messages in the last minute, exact to ten seconds.
+    /// Messages in the last minute, with a resolution of ten seconds.
     pub last_minute: u64,
     /// Messages accepted since midnight in the site's time zone.
     pub taken_today: u64,
-    /// Messages refused since then, completely or in part.
+    /// Messages fully or partly rejected since midnight.
     pub refused_today: u64,
 }
 
-/// How a source's messages are read. Empty members follow the site's settings.
+/// Settings that control how a source's messages are interpreted. Empty fields default to the
+/// site's settings.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Profile {
-    /// The zone of times without an offset: an IANA name such as `Europe/Berlin`, or an offset.
+    /// The time zone of timestamps without an offset: an IANA name such as `Europe/Berlin`, or an
+    /// offset.
     pub time_zone: String,
     /// The character set of messages that declare none, by its HL7 or common name.
     pub character_set: String,
-    /// The source's names for assigning authorities, with the names used here.
+    /// Maps the source's names for assigning authorities to the names used at this site.
     pub authorities: BTreeMap<String, String>,
-    /// The type of numbers that state none, by authority (HL7 table 0203).
+    /// The default identifier type (HL7 table 0203) for identifiers without one, by assigning
+    /// authority.
     pub numbers: BTreeMap<String, String>,
-    /// Units of results that state none, by code.
+    /// The default unit for results without one, by code.
     pub units: BTreeMap<String, String>,
-    /// Whether the source only sends results: it cannot register or move patients.
+    /// Whether the source only sends results. If so, it cannot register or transfer patients.
     pub reports_only: bool,
-    /// Whether all its messages are tests, whatever MSH-11 says.
+    /// Whether all of the source's messages are treated as tests, regardless of MSH-11.
     pub is_test: bool,
 }
 
@@ -136,57 +141,59 @@ pub struct Authority {
     pub facility: String,
     /// The preferred name of the authority.
     pub same_as: String,
-    /// Its URI, if it has one.
+    /// The URI of the authority, if it has one.
     pub system: Option<String>,
 }
 
-/// A change of a profile.
+/// A request to change a source's profile.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ProfileRequest {
-    /// Members of a profile (RFC 7396): absent ones stay unchanged, null resets one.
+    /// A JSON merge patch (RFC 7396) for the profile. Absent fields are unchanged, and null resets
+    /// a field.
     #[serde(default)]
     pub profile: Map<String, Value>,
-    /// Minutes without a message after which it counts as silent; 0: never; null: the default rule;
-    /// absent: unchanged.
+    /// The number of minutes without a message after which the source is considered inactive. Use 0
+    /// for never or null for the default rule, or omit the field to leave it unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_after_minutes: Option<Value>,
-    /// A mapping for tables, in TOML; empty removes it; absent: unchanged.
+    /// The table mapping, in TOML. An empty string removes the mapping. Omit the field to leave it
+    /// unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<String>,
 }
 
-/// Two names of one authority.
+/// Two names of the same assigning authority.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuthorityRequest {
-    /// One of them.
+    /// The first name.
     pub name: String,
-    /// The other.
+    /// The second name.
     pub same_as: String,
 }
 
-/// The preferred name of two.
+/// The result of linking two names of an assigning authority.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuthoritySet {
-    /// The other name.
+    /// The alias.
     pub name: String,
     /// The preferred name.
     pub same_as: String,
 }
 
-/// What a message would do.
+/// The result of a dry run of a message.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Rehearsal {
     /// The sender.
     pub source: String,
-    /// The header of the message; null if it cannot be read.
+    /// The message header; null if it cannot be parsed.
     pub message: Option<MessageHeader>,
-    /// Whether it would be accepted.
+    /// Whether the message would be accepted.
     pub would_be_taken: bool,
-    /// Why it would be refused.
+    /// The reason why the message would be rejected.
     pub refused: Option<Finding>,
-    /// Warnings about it.
+    /// Warnings about the message.
     pub warnings: Vec<Finding>,
-    /// Pairs of records that it suggests are one person.
+    /// Pairs of records that the message suggests belong to the same person.
     pub perhaps_one_person: Vec<(String, String)>,
     /// The effect on each patient.
     pub patients: Vec<Rehearsed>,
@@ -195,46 +202,46 @@ pub struct Rehearsal {
 /// The header of a message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MessageHeader {
-    /// For example `ADT^A01`.
+    /// The message type, for example `ADT^A01`.
     #[serde(rename = "type")]
     pub message_type: String,
-    /// Its number within the sender.
+    /// The control id that the sender assigned.
     pub control_id: String,
-    /// When it was sent.
+    /// When the message was sent.
     pub sent_at: Option<Time>,
 }
 
-/// Something about a message.
+/// An error or warning about a message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
     /// A stable code.
     pub code: String,
     /// The segment and field.
     pub location: String,
-    /// What is wrong there.
+    /// A description of the problem.
     pub reason: String,
 }
 
-/// What a message would do to one patient.
+/// The effect that a message would have on one patient.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Rehearsed {
     /// The patient.
     pub patient: String,
-    /// Whether the patient is known already.
+    /// Whether the patient already exists.
     pub known: bool,
-    /// What would be recorded.
+    /// The events that would be recorded.
     pub would_record: Vec<TimelineItem>,
-    /// Whether scores and alerts are left out because the caller may not read the record.
+    /// Whether scores and alerts are omitted because the caller may not read the record.
     pub withheld: bool,
-    /// Why the patient's record would refuse it.
+    /// The reason why the patient's record would reject the message.
     pub refused: Option<Reason>,
 }
 
-/// Why a record would refuse something.
+/// The reason why a record would reject a message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Reason {
     /// A stable code.
     pub code: String,
-    /// What is wrong.
+    /// A description of the error.
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Questions in SQL over everything that ever came in, and the tables that they can name.
+//! SQL queries over all ingested data, and the available tables.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,24 +6,24 @@ use serde_json::Value;
 
 use crate::value::Time;
 
-/// A question in SQL.
+/// An SQL query.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SqlRequest {
-    /// One `SELECT`, in the dialect of PostgreSQL.
+    /// A single `SELECT` statement, in the PostgreSQL dialect.
     pub query: String,
-    /// The version to read, as an earlier answer named it; by default the newest.
+    /// The version to read, as returned in an earlier response. Defaults to the latest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<i64>,
-    /// The newest version that there was at this time, instead of `version`.
+    /// Reads the latest version that existed at this time. An alternative to `version`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub as_of: Option<Time>,
-    /// Rows to return at most; fewer than the node's own limit.
+    /// The maximum number of rows to return, below the node's own limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<usize>,
 }
 
-/// The answer to a question in SQL.
+/// The result of an SQL query.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SqlAnswer {
     /// The columns, in order.
@@ -34,39 +34,40 @@ pub struct SqlAnswer {
     pub version: i64,
     /// Whether there are more rows than were returned.
     pub truncated: bool,
-    /// Groups that were left out because they are of too few people.
+    /// The number of groups that were suppressed because they contain too few people.
     pub groups_left_out: u64,
-    /// Whether everything acknowledged before the question is in the answer.
+    /// Whether the result includes all writes that were acknowledged before the query.
     pub is_fresh: bool,
     /// Tables of the query that lack rows; the table `lake_error` gives the reasons.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub incomplete_tables: Vec<String>,
 }
 
-/// A column of an answer or table.
+/// A column of a result or table.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SqlColumn {
-    /// Its name.
+    /// The column name.
     pub name: String,
-    /// What it holds.
+    /// The value type.
     #[schemars(extend("enum" = ["text", "whole", "number", "time", "date", "truth"]))]
     pub holds: String,
 }
 
-/// The tables that questions can name.
+/// The tables available to SQL queries.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SqlTables {
-    /// By name; those that the caller may not see for this purpose are missing.
+    /// The tables, sorted by name. Tables that the caller may not see for this purpose of use are
+    /// omitted.
     pub tables: Vec<SqlTable>,
 }
 
 /// A table.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SqlTable {
-    /// Its name.
+    /// The table name.
     pub name: String,
-    /// What each row is.
+    /// A description of what each row represents.
     pub about: String,
-    /// Its columns.
+    /// The columns.
     pub columns: Vec<SqlColumn>,
 }

@@ -1,4 +1,4 @@
-//! Everything that was recorded of a patient, by the time when it was true.
+//! The patient timeline: everything recorded about a patient, ordered by time of occurrence.
 
 use schemars::JsonSchema;
 use serde::ser::SerializeMap;
@@ -8,56 +8,57 @@ use serde_json::Value;
 use crate::value::{Number, Time, kept, said};
 use crate::view::Usual;
 
-/// A page of what was recorded about a patient.
+/// A page of a patient's timeline.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Timeline {
     /// The patient.
     pub patient: String,
-    /// What happened, oldest first.
+    /// The events, oldest first.
     pub items: Vec<TimelineItem>,
-    /// Whether more follows.
+    /// Whether more events follow.
     pub truncated: bool,
     /// Token for the next page, to be passed as `after`; null on the last page.
     #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
     pub next: Option<Option<String>>,
 }
 
-/// An event. Its members depend on its kind.
+/// A timeline event. The fields that are present depend on its kind.
 #[derive(Clone, PartialEq, Deserialize, JsonSchema)]
 pub struct TimelineItem {
-    /// When it happened.
+    /// When the event occurred.
     pub at: Time,
-    /// When it was recorded.
+    /// When the event was recorded.
     pub recorded_at: Time,
-    /// For example `observation`, `movement`, `score`, `alert`, `resource`, `person`, `link`.
+    /// The kind of event, for example `observation`, `movement`, `score`, `alert`, `resource`,
+    /// `person` or `link`.
     pub kind: String,
     /// A description.
     pub text: String,
-    /// The stay.
+    /// The encounter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encounter: Option<String>,
-    /// The code of what was measured or done.
+    /// The code of the measurement or action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// A number, or a text; null for an observation without a value.
+    /// The value: a number or a string; null for an observation without a value.
     #[serde(default, deserialize_with = "kept", skip_serializing_if = "Option::is_none")]
     pub value: Option<Value>,
-    /// Its unit.
+    /// The unit of the value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<String>,
     /// The measure, for example `heart-rate`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measure: Option<String>,
-    /// The value in the measure's own unit.
+    /// The value in the canonical unit of the measure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measured: Option<Number>,
     /// The id of the observation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observation: Option<String>,
-    /// Warnings about it.
+    /// Warnings about the event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issues: Option<Vec<String>>,
-    /// The sign of a bound, `<` for example; empty for a value.
+    /// The comparator if the value is a bound, for example `<`; empty for an exact value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparator: Option<String>,
     /// The laboratory's abnormal flag (HL7 table 0078).
@@ -66,10 +67,10 @@ pub struct TimelineItem {
     /// The reference range as the laboratory wrote it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reference_range: Option<String>,
-    /// The reference range in the measure's own unit; absent if uncertain.
+    /// The reference range in the canonical unit of the measure; absent if uncertain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usual: Option<Usual>,
-    /// What it means, as in [`crate::view::Measured::meaning`].
+    /// The interpretation, as in [`crate::view::Measured::meaning`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub meaning: Option<String>,
     /// A comment.
@@ -78,29 +79,30 @@ pub struct TimelineItem {
     /// The type of a resource.
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub resource_type: Option<String>,
-    /// Its id.
+    /// The id of the resource.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// Its version.
+    /// The version of the resource.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
-    /// Its status, or that of an alert.
+    /// The status of the resource or alert.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,
     /// The sending system.
     pub source: String,
     /// SHA-256 of the source message.
     pub message: String,
-    /// Its position in that message.
+    /// The position of the event in that message.
     pub position: String,
-    /// Who caused it.
+    /// The user or system that caused the event.
     pub by: String,
-    /// The merged record that it belongs to; absent: the requested one.
+    /// The merged record that the event belongs to; absent if it belongs to the requested record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub record: Option<String>,
 }
 
-/// A resource tells its status before its code, an alert after it.
+/// Implemented manually because `status` precedes `code` for a resource but follows it for an
+/// alert.
 impl Serialize for TimelineItem {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Self {
@@ -166,11 +168,11 @@ impl Serialize for TimelineItem {
     }
 }
 
-/// An object that is being written.
+/// A JSON object that is being serialised.
 struct Members<M>(M);
 
 impl<M: SerializeMap> Members<M> {
-    /// Writes a member if it is there.
+    /// Serialises a field if it has a value.
     fn add(&mut self, name: &str, value: Option<&impl Serialize>) -> Result<(), M::Error> {
         value.map_or(Ok(()), |value| self.0.serialize_entry(name, value))
     }
@@ -181,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_members_of_each_kind_keep_their_order() {
+    fn fields_of_each_event_kind_keep_their_order() {
         let kinds = [
             "measure measured code value unit observation issues comparator flags reference_range \
              usual meaning note",

@@ -1,4 +1,4 @@
-//! Accesses of a day that are unusual for whoever made them.
+//! Access anomalies: accesses on one day that deviate from the user's baseline.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,11 +8,11 @@ use crate::value::Time;
 /// A page of unusual accesses, the most unusual first.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnusualList {
-    /// When the day began, in the site's zone.
+    /// The start of the day, in the site's time zone.
     pub from: Time,
     /// End of the examined period.
     pub to: Time,
-    /// Number of users and systems that opened charts or were denied something.
+    /// The number of users and systems that opened charts or were denied access.
     pub people: usize,
     /// The findings.
     pub findings: Vec<Unusual>,
@@ -22,25 +22,25 @@ pub struct UnusualList {
     pub complete: bool,
 }
 
-/// Something that a user did more often than usual.
+/// An activity that a user performed more often than usual.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Unusual {
     /// The kind: many charts, charts outside the ward, denials, a new purpose, or new hours.
     #[schemars(extend("enum" = ["charts", "elsewhere", "denied", "purpose", "hours"]))]
     pub kind: String,
-    /// Who.
+    /// The user or system.
     pub principal: String,
-    /// In words, for example `opened 41 charts outside SURG1`.
+    /// A description, for example `opened 41 charts outside SURG1`.
     pub words: String,
-    /// How often that day.
+    /// The number of occurrences on that day.
     pub times: u32,
     /// The median of previous days; null for new users.
     pub usual: Option<u32>,
-    /// Active days within the last 90.
+    /// The number of active days in the last 90 days.
     pub days: usize,
-    /// The first time that day.
+    /// The first occurrence on that day.
     pub since: Time,
-    /// The last time.
+    /// The last occurrence on that day.
     pub until: Time,
     /// The API path of the audit records.
     pub records: String,

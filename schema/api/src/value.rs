@@ -1,5 +1,5 @@
-//! The values that all answers are made of: instants, numbers with their digits, and members that
-//! tell "nothing" from "not said".
+//! Value types shared by all responses: timestamps, numbers that preserve their digits, and fields
+//! that distinguish null from absent.
 
 use std::fmt;
 
@@ -7,17 +7,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// A number with the digits that were recorded: `37.50` stays `37.50`.
+/// A number that preserves its recorded digits: `37.50` remains `37.50`.
 pub use serde_json::Number;
 
-/// An instant in RFC 3339, in UTC.
+/// An RFC 3339 timestamp in UTC.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(inline, extend("format" = "date-time"))]
 pub struct Time(pub String);
 
 impl Time {
-    /// As it is written.
+    /// Returns the timestamp as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -36,7 +36,8 @@ impl fmt::Display for Time {
 #[schemars(extend("type" = "object"))]
 pub struct Bundle(pub Value);
 
-/// An object whose members only nodes of a cluster know; another release may have others.
+/// An object for internal use between the nodes of a cluster. Its fields may differ between
+/// releases.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(extend("type" = "object"))]
@@ -48,7 +49,8 @@ pub struct BetweenNodes(pub Value);
 #[schemars(extend("type" = "object"))]
 pub struct Document(pub Value);
 
-/// Reads a member that may be absent, null or there: `None`, `Some(None)`, `Some(Some(..))`.
+/// Deserialises a field that can be absent (`None`), null (`Some(None)`) or present
+/// (`Some(Some(..))`).
 pub(crate) fn said<'de, D, T>(deserializer: D) -> Result<Option<Option<T>>, D::Error>
 where
     D: Deserializer<'de>,
@@ -57,7 +59,7 @@ where
     Option::deserialize(deserializer).map(Some)
 }
 
-/// Reads a value that may be null, which is not the same as absent.
+/// Deserialises a JSON value, keeping null distinct from an absent field.
 pub(crate) fn kept<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
     Value::deserialize(deserializer).map(Some)
 }

@@ -1,4 +1,5 @@
-//! One patient: who, where, newest values, scores, alerts and the record in short.
+//! The patient summary: demographics, location, latest values, scores, alerts and an overview of
+//! the record.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +9,8 @@ use serde::{Deserialize, Serialize};
 use crate::alert::Alert;
 use crate::value::{Number, Time};
 
+pub use crate::common::{Location, MissingPart, Score};
+
 /// A patient's record, now or at an earlier time.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PatientView {
@@ -16,17 +19,17 @@ pub struct PatientView {
     /// Whether the patient is registered or provisional.
     #[schemars(extend("enum" = ["unknown", "provisional", "registered"]))]
     pub registration: String,
-    /// The time of the view; null: now.
+    /// The time of the view; null for the current time.
     pub as_of: Option<Time>,
-    /// Only what was recorded until then; null: everything.
+    /// The view includes only data recorded until this time; null if it includes all data.
     pub known_at: Option<Time>,
     /// Demographics.
     pub demographics: Demographics,
-    /// The patient's numbers with their assigning authorities.
+    /// The patient's identifiers with their assigning authorities.
     pub identifiers: Vec<Identifier>,
-    /// Stays.
+    /// Encounters.
     pub encounters: Vec<Encounter>,
-    /// The newest value of each measure. Future-dated values are listed in addition.
+    /// The latest value of each measure. Future-dated values are listed in addition.
     pub latest: Vec<Measured>,
     /// Current results of the risk models.
     pub scores: Vec<Score>,
@@ -34,7 +37,7 @@ pub struct PatientView {
     pub alerts: PatientAlerts,
     /// Conditions, medications and other FHIR resources, by type.
     pub records: BTreeMap<String, Records>,
-    /// Devices that measure the patient.
+    /// The devices associated with the patient.
     pub devices: Vec<DeviceSince>,
     /// Records that were merged into this one.
     pub links: Vec<Link>,
@@ -49,105 +52,92 @@ pub struct PatientView {
 pub struct Demographics {
     /// The name.
     pub name: Option<PersonName>,
-    /// A date, or a part of one.
+    /// The date of birth, which may be partial.
     pub birth_date: Option<String>,
     /// Administrative sex (FHIR AdministrativeGender).
     pub sex: Option<String>,
-    /// The address as one text.
+    /// The address as a single string.
     pub address: Option<String>,
     /// A telephone number.
     pub phone: Option<String>,
     /// Whether the patient died.
     pub deceased: bool,
-    /// When, if that is known.
+    /// The time of death, if known.
     pub deceased_at: Option<Time>,
 }
 
-/// A name in its parts.
+/// A structured name.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PersonName {
     /// Family name.
     pub family: String,
     /// Given names.
     pub given: Vec<String>,
-    /// Titles before it.
+    /// Prefixes, such as titles.
     pub prefix: String,
     /// Suffixes.
     pub suffix: String,
 }
 
-/// A number of a patient.
+/// A patient identifier.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Identifier {
     /// The assigning authority.
     pub system: String,
-    /// The number.
+    /// The identifier value.
     pub value: String,
-    /// What it is (HL7 table 0203), for example `MR`.
+    /// The identifier type (HL7 table 0203), for example `MR`.
     #[serde(rename = "type")]
     pub type_code: String,
 }
 
-/// A stay.
+/// An encounter.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Encounter {
-    /// Its number.
+    /// The encounter number.
     pub id: String,
-    /// Its status.
+    /// The encounter status.
     #[schemars(extend("enum" = ["planned", "open", "discharged", "cancelled"]))]
     pub status: String,
-    /// For example `inpatient`.
+    /// The encounter class, for example `inpatient`.
     pub class: String,
-    /// Where the patient is, or was last.
+    /// The patient's current or last location.
     pub location: Option<Location>,
-    /// When it began.
+    /// When the encounter started.
     pub started_at: Option<Time>,
-    /// When it ended.
+    /// When the encounter ended.
     pub ended_at: Option<Time>,
     /// Whether the patient is on leave.
     pub on_leave: bool,
-    /// How many movements there were.
+    /// The number of ADT events.
     pub movements: usize,
-    /// The merged record that it belongs to; null: this one.
+    /// The merged record that the encounter belongs to; null if it belongs to this record.
     pub record: Option<String>,
 }
 
-/// A place in a hospital; parts may be empty.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Location {
-    /// The facility.
-    pub facility: String,
-    /// The ward.
-    pub ward: String,
-    /// The room.
-    pub room: String,
-    /// The bed.
-    pub bed: String,
-}
-
-/// A value of a measure, where it came from and how old it is.
+/// A measured value with its source and age.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Measured {
-    /// For example `heart-rate`.
+    /// The measure, for example `heart-rate`.
     pub measure: String,
     /// The value.
     pub value: Number,
-    /// The measure's own unit (UCUM).
+    /// The canonical unit of the measure (UCUM).
     pub unit: String,
     /// The time of the value.
     pub observed_at: Time,
-    /// When it was recorded.
+    /// When the value was recorded.
     pub recorded_at: Time,
-    /// How old it is.
+    /// The age of the value in seconds.
     pub age_seconds: i64,
     /// The id of the observation.
     pub observation: String,
-    /// Whether it is dated in the future, which excludes it from scores.
+    /// Whether the value is dated in the future, which excludes it from scores.
     pub future_dated: bool,
-    /// Whether it is final.
+    /// The result status.
     #[schemars(extend("enum" = ["preliminary", "final", "corrected", "withdrawn"]))]
     pub status: String,
-    /// The sign of a limit, such as `<` in `<2.0`.
+    /// The comparator if the value is a bound, such as `<` in `<2.0`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparator: Option<String>,
     /// The laboratory's abnormal flag (HL7 table 0078).
@@ -156,7 +146,7 @@ pub struct Measured {
     /// The reference range in the unit of the value, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usual: Option<Usual>,
-    /// Its meaning, from the laboratory's flag or the reference range.
+    /// The interpretation, derived from the laboratory's flag or the reference range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = [
         "usual", "low", "high", "abnormal", "critically-low", "critically-high",
@@ -170,7 +160,7 @@ pub struct Measured {
     pub source: String,
     /// SHA-256 of the source message.
     pub message: String,
-    /// Its position in that message.
+    /// The position of the value in that message.
     pub position: String,
 }
 
@@ -179,7 +169,7 @@ pub struct Measured {
 pub struct Earlier {
     /// The value.
     pub value: Number,
-    /// The sign of a limit, such as `<` in `<2.0`.
+    /// The comparator if the value is a bound, such as `<` in `<2.0`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparator: Option<String>,
     /// The time of the value.
@@ -189,44 +179,10 @@ pub struct Earlier {
 /// A reference range in the unit of the measure. Either limit can be absent.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Usual {
-    /// The lowest usual value.
+    /// The lower limit.
     pub low: Option<Number>,
-    /// The highest.
+    /// The upper limit.
     pub high: Option<Number>,
-}
-
-/// The result of a risk model.
-#[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Score {
-    /// For example `news2`.
-    pub model: String,
-    /// The version of its tables and rules.
-    pub model_version: u16,
-    /// The time that it refers to.
-    pub as_of: Time,
-    /// The lowest possible score, whatever the missing inputs are.
-    pub minimum: Number,
-    /// The highest possible score.
-    pub maximum: Number,
-    /// Whether nothing is missing.
-    pub complete: bool,
-    /// The risk band of the minimum.
-    pub band: String,
-    /// What is missing.
-    pub missing: Vec<MissingPart>,
-    /// The patient, if the score is sent alone.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub patient: Option<String>,
-}
-
-/// A part of a score without points.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct MissingPart {
-    /// The part.
-    pub parameter: String,
-    /// Why.
-    #[schemars(extend("enum" = ["absent", "stale"]))]
-    pub missing: String,
 }
 
 /// The alerts of a patient.
@@ -241,60 +197,60 @@ pub struct PatientAlerts {
 /// The resources of one type.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Records {
-    /// How many there are.
+    /// The total number of resources.
     pub total: usize,
-    /// The newest.
+    /// The latest resources.
     pub items: Vec<Record>,
 }
 
 /// A summary of a resource.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Record {
-    /// Its type.
+    /// The resource type.
     #[serde(rename = "type")]
     pub resource_type: String,
-    /// Its id.
+    /// The resource id.
     pub id: String,
-    /// What it is about.
+    /// The main code of the resource.
     pub code: Option<String>,
-    /// The same in words.
+    /// The display text of the code.
     pub display: Option<String>,
-    /// Its status.
+    /// The status of the resource.
     pub status: String,
-    /// Its clinical date.
+    /// The clinical date of the resource.
     pub date: Option<Time>,
-    /// Its version.
+    /// The version of the resource.
     pub version: u64,
 }
 
-/// A device that measures the patient.
+/// A device associated with the patient.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DeviceSince {
     /// The key of the device.
     pub device: String,
-    /// Since when.
+    /// The start of the association.
     pub since: Time,
 }
 
 /// A record that was merged into this one.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Link {
-    /// Its key.
+    /// The key of the retired record.
     pub retired: String,
-    /// Since when.
+    /// The time of the merge.
     pub since: Time,
-    /// Number of values from it.
+    /// The number of values that the retired record contributes.
     pub contributed_values: usize,
     /// The source of the merge.
     pub source: String,
 }
 
-/// The record in use.
+/// The surviving record of a merge.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MergedInto {
-    /// Its key.
+    /// The key of the surviving record.
     pub patient: String,
-    /// Since when.
+    /// The time of the merge.
     pub since: Time,
 }
 
@@ -305,7 +261,7 @@ pub struct Counts {
     pub observations: u64,
     /// Alerts.
     pub alerts: u64,
-    /// Stays.
+    /// Encounters.
     pub encounters: usize,
     /// Resources.
     pub resources: usize,

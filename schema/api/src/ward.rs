@@ -1,4 +1,4 @@
-//! Who is in a ward, whom to look after first, and how NEWS2 went in the last day.
+//! The ward overview: patients by urgency, with their NEWS2 trend over the last day.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,13 +35,13 @@ pub struct WardPatient {
     pub room: String,
     /// The bed; may be empty.
     pub bed: String,
-    /// Since when the stay is open.
+    /// When the encounter started.
     pub admitted_at: Option<Time>,
-    /// The time of the newest value.
+    /// The time of the latest value.
     pub observed_at: Option<Time>,
     /// When the next observations are due according to NEWS2; null if NEWS2 does not apply.
     pub due_at: Option<Time>,
-    /// Whether they are due.
+    /// Whether the next observations are due.
     pub late: bool,
     /// NEWS2; null if none of its inputs was measured, or it does not apply.
     pub news2: Option<WardScore>,
@@ -49,55 +49,55 @@ pub struct WardPatient {
     pub child: bool,
     /// Open alerts.
     pub open_alerts: u64,
-    /// Open alerts that nobody has acknowledged.
+    /// Open alerts that have not been acknowledged.
     pub unanswered_alerts: u64,
-    /// When the oldest of them was raised.
+    /// When the oldest unacknowledged alert was raised.
     pub unanswered_since: Option<Time>,
 }
 
 /// NEWS2 of a patient in a ward.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct WardScore {
-    /// The lowest possible score, whatever the missing inputs are.
+    /// The lowest possible score, whatever the values of the missing inputs.
     pub minimum: Number,
     /// The highest possible score.
     pub maximum: Number,
     /// The risk band of the minimum.
     pub band: String,
-    /// The time that it refers to.
+    /// The time that the score refers to.
     pub as_of: Time,
-    /// The previous different result within a day; null if there was none.
+    /// The most recent different score within the last day; null if there was none.
     pub before: Option<u64>,
-    /// The hour since which it has been unchanged; null if nothing earlier is known.
+    /// The hour since which the score has been unchanged; null if there is no earlier data.
     pub same_since: Option<Time>,
-    /// The last result of each hour, oldest first; hours without one are left out.
+    /// The last score of each hour, oldest first. Hours without a score are omitted.
     pub hours: Vec<HourScore>,
-    /// The parts with points, highest first.
+    /// The components that contribute points, highest first.
     pub scoring: Vec<Scoring>,
-    /// Parts without a recent value.
+    /// The components without a recent value.
     pub missing: Vec<String>,
 }
 
-/// A result of NEWS2 in short.
+/// The NEWS2 result of one hour.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HourScore {
-    /// The hour, by its beginning.
+    /// The start of the hour.
     pub at: Time,
     /// The lowest possible score.
     pub minimum: u64,
 }
 
-/// A part of NEWS2 that gives points.
+/// A NEWS2 component that contributes points.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Scoring {
-    /// The part.
+    /// The name of the component.
     pub parameter: String,
-    /// How many.
+    /// The number of points.
     pub points: i32,
     /// The measure.
     pub measure: String,
-    /// Its value.
+    /// The measured value.
     pub value: Number,
-    /// Its unit (UCUM).
+    /// The unit of the value (UCUM).
     pub unit: String,
 }

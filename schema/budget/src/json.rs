@@ -1,6 +1,7 @@
-//! JSON within the memory budget: one pass over the bytes estimates the size of the parsed value,
-//! and the parser allocates arrays and objects without spare capacity. That halves the memory of a
-//! typical FHIR resource, whose arrays have one item and whose objects have one or two members.
+//! Parses JSON within the memory budget. One pass over the bytes estimates the size of the parsed
+//! value, and the parser allocates arrays and objects without spare capacity. This halves the
+//! memory of a typical FHIR resource, whose arrays have one item and whose objects have one or two
+//! members.
 
 use std::fmt;
 
@@ -9,32 +10,32 @@ use serde_json::{Map, Value};
 
 use crate::{Budget, OverBudget, PARSED_ALLOWANCE_BYTES};
 
-/// Bytes of one value, without what it points to.
+/// The size of one value, excluding its heap allocations.
 const VALUE_BYTES: usize = 72;
 /// Additional bytes of an object member: its name, its hash and its slot in the table.
 const MEMBER_BYTES: usize = 40;
 /// Bytes of the hash table of a small object.
 const OBJECT_BYTES: usize = 56;
-/// Average rounding of a string's allocation.
+/// The average bytes lost to rounding in a string's allocation.
 const STRING_BYTES: usize = 6;
-/// Additional bytes of a string in an array, such as a given name: these are also indexed and kept
-/// in the state of their owner. A given name takes 400 to 480 bytes of peak memory.
+/// Additional bytes for a string in an array, such as a given name. Such strings are also indexed
+/// and stored in the owning entity's state. A given name uses 400 to 480 bytes of peak memory.
 const LISTED_STRING_BYTES: usize = 480;
-/// Bytes per digit: numbers keep their digits as text.
+/// Bytes per digit. Numbers store their digits as text.
 const DIGIT_BYTES: usize = 4;
-/// Texts up to this length fit the allowance whatever they contain.
+/// Inputs up to this length always fit the allowance, whatever they contain.
 pub const UNCHECKED_BYTES_MAX: usize = PARSED_ALLOWANCE_BYTES / (VALUE_BYTES + OBJECT_BYTES);
 
 /// The member name under which serde_json passes the digits of a number to a visitor.
 const NUMBER_TOKEN: &str = "$serde_json::private::Number";
 
-/// Why a text was not parsed.
+/// The reason why an input was not parsed.
 #[derive(Debug, thiserror::Error)]
 pub enum ParseError {
-    /// It would need too much memory.
+    /// The parsed value would exceed the memory budget.
     #[error(transparent)]
     OverBudget(#[from] OverBudget),
-    /// It is not JSON.
+    /// The input is not valid JSON.
     #[error(transparent)]
     Syntax(#[from] serde_json::Error),
 }
@@ -42,7 +43,7 @@ pub enum ParseError {
 /// Parses an input within its budget.
 ///
 /// # Errors
-/// [`ParseError`].
+/// Returns [`ParseError`] if the input exceeds its budget or is not valid JSON.
 pub fn parse(bytes: &[u8]) -> Result<Value, ParseError> {
     check(bytes)?;
     Ok(parse_unchecked(bytes)?)
@@ -52,7 +53,7 @@ pub fn parse(bytes: &[u8]) -> Result<Value, ParseError> {
 /// to the parser.
 ///
 /// # Errors
-/// [`OverBudget`].
+/// Returns [`OverBudget`] if the estimated size exceeds the budget.
 pub fn check(bytes: &[u8]) -> Result<(), OverBudget> {
     if bytes.len() <= UNCHECKED_BYTES_MAX {
         return Ok(());
@@ -60,10 +61,11 @@ pub fn check(bytes: &[u8]) -> Result<(), OverBudget> {
     Budget::for_input(bytes.len()).charge(estimate(bytes))
 }
 
-/// The approximate bytes of the parsed value.
+/// Estimates the size of the parsed value in bytes.
 fn estimate(bytes: &[u8]) -> usize {
     let (mut total, mut in_string, mut is_escaped) = (0_usize, false, false);
-    // One bit for each open container, the innermost lowest: whether it is an array.
+    // A stack with one bit per open container, set for an array. The lowest bit is the innermost
+    // container.
     let mut arrays = 0_u128;
     for byte in bytes {
         let cost = if in_string {
@@ -96,7 +98,7 @@ fn estimate(bytes: &[u8]) -> usize {
 /// [`serde_json::from_slice`].
 ///
 /// # Errors
-/// As [`serde_json::from_slice`].
+/// Fails in the same cases as [`serde_json::from_slice`].
 pub fn parse_unchecked(bytes: &[u8]) -> serde_json::Result<Value> {
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
     let value = Compact(&mut Vec::new()).deserialize(&mut deserializer)?;

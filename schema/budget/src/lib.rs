@@ -1,11 +1,12 @@
-//! The memory budget of one input (LIM-1). A parsed input is larger than its text, and the factor
-//! depends on the shape: `"a",` is 4 bytes of JSON and 80 bytes in memory. Each reader charges an
-//! estimate of what it builds to a [`Budget`] and rejects the input when the budget is spent.
+//! The memory budget of one input (LIM-1). A parsed input is larger than its text, by a factor that
+//! depends on its shape: `"a",` is 4 bytes of JSON and 80 bytes in memory. Each parser charges the
+//! estimated size of its output to a [`Budget`] and rejects the input when the budget is exhausted.
 
 pub mod json;
 
-/// Bytes of parsed structure per byte of input. The rest of the promised factor of 20 is left for
-/// the copies that are made to store the input.
+/// The maximum bytes of parsed structure per byte of input. An input is guaranteed to use at most
+/// 20 times its size in memory; the rest of that factor is reserved for the copies made to store
+/// the input.
 pub const PARSED_RATIO_MAX: usize = 14;
 /// Bytes of parsed structure that any input may use, however short it is.
 pub const PARSED_ALLOWANCE_BYTES: usize = 16 << 20;
@@ -28,7 +29,7 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// The budget of an input of `length` bytes.
+    /// Creates the budget for an input of `length` bytes.
     #[must_use]
     pub fn for_input(length: usize) -> Self {
         Self { remaining: length.saturating_mul(PARSED_RATIO_MAX).max(PARSED_ALLOWANCE_BYTES) }
@@ -43,7 +44,7 @@ impl Budget {
     /// Charges `bytes`.
     ///
     /// # Errors
-    /// [`OverBudget`] when fewer remain.
+    /// Returns [`OverBudget`] if fewer bytes remain.
     pub fn charge(&mut self, bytes: usize) -> Result<(), OverBudget> {
         self.remaining = self.remaining.checked_sub(bytes).ok_or(OverBudget)?;
         Ok(())

@@ -1,39 +1,40 @@
-//! Bytes to text: by the byte order mark, or by what the XML declaration says.
+//! Decodes bytes to text according to the byte order mark or the XML declaration.
 
 use std::borrow::Cow;
 
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
-/// The text of a file, and what was wrong with its character set.
+/// The decoded text of a file, and any problem with its character set.
 pub(crate) struct Decoded<'a> {
     pub(crate) text: Cow<'a, str>,
     pub(crate) fault: Option<&'static str>,
 }
 
-/// Bytes in which the declaration has to end.
+/// The number of leading bytes that must contain the XML declaration.
 const DECLARATION_BYTES: usize = 200;
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<Decoded<'_>, Refusal> {
     let sound = |text| Ok(Decoded { text, fault: None });
     match bytes {
-        [0xEF, 0xBB, 0xBF, rest @ ..] => return of_utf8(rest),
+        [0xEF, 0xBB, 0xBF, rest @ ..] => return decode_utf8(rest),
         [0xFE, 0xFF, rest @ ..] => return sound(Cow::Owned(utf16(rest, u16::from_be_bytes)?)),
         [0xFF, 0xFE, rest @ ..] => return sound(Cow::Owned(utf16(rest, u16::from_le_bytes)?)),
         [0, b'<', ..] => return sound(Cow::Owned(utf16(bytes, u16::from_be_bytes)?)),
         [b'<', 0, ..] => return sound(Cow::Owned(utf16(bytes, u16::from_le_bytes)?)),
         _ => {}
     }
-    match declared(bytes).as_deref() {
-        // Who saves a text of two bytes a letter in one byte a letter forgets the declaration.
-        None | Some("utf-8" | "utf8" | "us-ascii" | "ascii" | "utf-16") => of_utf8(bytes),
+    match declared_charset(bytes).as_deref() {
+        // A UTF-16 document that was re-saved in a byte-oriented encoding often keeps its old
+        // declaration.
+        None | Some("utf-8" | "utf8" | "us-ascii" | "ascii" | "utf-16") => decode_utf8(bytes),
         Some("iso-8859-1" | "latin1" | "latin-1" | "windows-1252" | "cp1252") => {
-            sound(Cow::Owned(bytes.iter().map(|byte| western(*byte)).collect()))
+            sound(Cow::Owned(bytes.iter().map(|byte| decode_windows_1252(*byte)).collect()))
         }
         Some("iso-8859-15" | "latin-9") => {
             sound(Cow::Owned(bytes.iter().map(|byte| latin_nine(*byte)).collect()))
         }
-        Some(_) => Err(refusal("the document is in a character set that is not read here")),
+        Some(_) => Err(refusal("the document uses an unsupported character set")),
     }
 }
 
@@ -41,13 +42,14 @@ fn refusal(reason: &str) -> Refusal {
     Refusal::new(ErrorCode::FileUnreadable, "", reason)
 }
 
-/// What is no UTF-8 although it should be was saved by a program of Windows.
-fn of_utf8(bytes: &[u8]) -> Result<Decoded<'_>, Refusal> {
+/// Decodes UTF-8. Invalid UTF-8 is assumed to come from a Windows program and is decoded as
+/// Windows-1252.
+fn decode_utf8(bytes: &[u8]) -> Result<Decoded<'_>, Refusal> {
     if let Ok(text) = std::str::from_utf8(bytes) {
         return Ok(Decoded { text: Cow::Borrowed(text), fault: None });
     }
-    let text = bytes.iter().map(|byte| western(*byte)).collect();
-    let fault = "the bytes are no UTF-8, as they should be: they were read as Windows-1252";
+    let text = bytes.iter().map(|byte| decode_windows_1252(*byte)).collect();
+    let fault = "the document is not valid UTF-8 and was decoded as Windows-1252";
     Ok(Decoded { text: Cow::Owned(text), fault: Some(fault) })
 }
 
@@ -55,15 +57,19 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Refusal> {
     let mut units = Vec::with_capacity(bytes.len() / 2);
     for pair in bytes.chunks(2) {
         let [first, second] = pair else {
-            return Err(Refusal::new(ErrorCode::FileCut, "", "the document ends within a letter"));
+            return Err(Refusal::new(
+                ErrorCode::FileCut,
+                "",
+                "the document ends in the middle of a character",
+            ));
         };
         units.push(unit([*first, *second]));
     }
-    String::from_utf16(&units).map_err(|_| refusal("the document is no UTF-16, as it should be"))
+    String::from_utf16(&units).map_err(|_| refusal("the document is not valid UTF-16"))
 }
 
-/// The character set that the XML declaration names.
-fn declared(bytes: &[u8]) -> Option<String> {
+/// Returns the character set named in the XML declaration.
+fn declared_charset(bytes: &[u8]) -> Option<String> {
     let head = bytes.get(..bytes.len().min(DECLARATION_BYTES))?;
     let head: String = head.iter().map(|byte| char::from(*byte)).collect();
     let declaration = head.trim_start().strip_prefix("<?xml")?.split("?>").next()?;
@@ -72,8 +78,8 @@ fn declared(bytes: &[u8]) -> Option<String> {
     Some(name.trim().to_ascii_lowercase())
 }
 
-/// A letter of Windows-1252, which also reads ISO 8859-1.
-fn western(byte: u8) -> char {
+/// Decodes a Windows-1252 byte. This also covers ISO 8859-1.
+fn decode_windows_1252(byte: u8) -> char {
     const HIGH: [char; 32] = [
         '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž',
         '\u{8f}', '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}',
@@ -102,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_and_declarations_tell_the_character_set() {
+    fn bom_and_declaration_determine_the_character_set() {
         let two = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
             "<a>ü</a>".encode_utf16().flat_map(unit).collect()
         };

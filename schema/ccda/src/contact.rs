@@ -1,11 +1,11 @@
-//! Names of persons, addresses and ways to reach somebody.
+//! Converts person names, addresses and telecom details.
 
 use serde_json::{Value, json};
 
-use crate::source::{Source, known};
+use crate::source::{Source, prune_empty};
 use crate::xml::Element;
 
-/// The words of a part that is not null.
+/// Returns the text of a name or address part, unless it is empty.
 fn part(element: &Element) -> Option<String> {
     Some(element.words()).filter(|words| !words.is_empty())
 }
@@ -20,7 +20,8 @@ fn is_marked(element: &Element, qualifier: &str) -> bool {
 }
 
 impl Source<'_> {
-    /// `HumanName`s. What somebody is called beside the given name is a nickname of its own.
+    /// Converts names to `HumanName`s. A given name with the qualifier `CL` (call me) becomes a
+    /// separate nickname.
     pub(crate) fn names(&self, element: &Element) -> Vec<Value> {
         let mut all = Vec::new();
         for name in element.children("name") {
@@ -53,7 +54,7 @@ impl Source<'_> {
             () if is_used("A") || is_used("P") => "nickname",
             () => "",
         };
-        Some(known(json!({
+        Some(prune_empty(json!({
             "use": used,
             "family": family,
             "given": given,
@@ -63,13 +64,13 @@ impl Source<'_> {
         })))
     }
 
-    /// `Address`es.
+    /// Converts addresses to `Address`es.
     pub(crate) fn addresses(&self, element: &Element) -> Vec<Value> {
         let all = element.children("addr").map(|address| self.address(address));
         all.filter(|address| !address.is_null()).collect()
     }
 
-    /// An `Address`; null where nothing of it is known.
+    /// Converts one address to an `Address`. Returns null if it is empty.
     pub(crate) fn address(&self, address: &Element) -> Value {
         let mut lines = parts(address, "streetAddressLine");
         let street = ["houseNumber", "direction", "streetName", "streetNameType"];
@@ -82,7 +83,7 @@ impl Source<'_> {
                 .flat_map(|name| parts(address, name)),
         );
         let one = |name| address.child(name).and_then(part);
-        let mut said = known(json!({
+        let mut said = prune_empty(json!({
             "line": lines,
             "city": one("city"),
             "district": one("county"),
@@ -106,10 +107,10 @@ impl Source<'_> {
             }
         }
         said["period"] = self.period(address.child("useablePeriod"));
-        known(said)
+        prune_empty(said)
     }
 
-    /// `ContactPoint`s.
+    /// Converts telecom elements to `ContactPoint`s.
     pub(crate) fn telecoms(&self, element: &Element) -> Vec<Value> {
         element.children("telecom").filter_map(telecom).collect()
     }
@@ -143,5 +144,5 @@ fn telecom(element: &Element) -> Option<Value> {
             _ => used,
         };
     }
-    Some(known(json!({ "system": system, "value": value, "use": used })))
+    Some(prune_empty(json!({ "system": system, "value": value, "use": used })))
 }

@@ -1,54 +1,57 @@
-//! The resources that a document amounts to, while it is read.
+//! Collects the resources that are generated while a document is converted.
 
 use std::collections::BTreeMap;
 
-use schema_drafts::{Draft, DraftName, LeftOut, PART_RESOURCES_MAX, Part, link};
+use schema_conversion::{Draft, DraftName, PART_RESOURCES_MAX, Part, SkippedItem, link};
 use schema_types::ids::MessageDigest;
 use serde_json::{Map, Value, json};
 
-use crate::places::places;
-use crate::source::{Source, id_name, known};
+use crate::element_path::element_paths;
+use crate::source::{Source, code, id_name, prune_empty, system};
 use crate::xml::{Element, Node};
 
-/// Room that is left for persons and places when no further entries are read.
+/// The number of resources within `PART_RESOURCES_MAX` that are reserved for persons and locations.
+/// Conversion of entries stops when only this many remain.
 const SPARE: usize = 200;
-/// Elements that say nothing of what a statement is about: they point into the narrative.
+/// Elements that only point into the narrative and are not part of a statement's content.
 const POINTERS: [&str; 3] = ["text", "reference", "originalText"];
-/// Members of which one thing can have several values in one document.
+/// Fields that may differ between mentions of the same resource in one document.
 const CAN_DIFFER: [&str; 3] = ["meta", "period", "status"];
 
-/// A document that is read.
+/// The state of a document conversion.
 pub(crate) struct Document<'a> {
     pub(crate) source: Source<'a>,
-    /// Refers to the patient.
+    /// The reference to the patient.
     pub(crate) person: Value,
-    /// The patient's identifiers, as [`id_name`] has them.
+    /// The patient's identifiers, in the format of [`id_name`].
     pub(crate) person_ids: Vec<String>,
-    /// How confidential what is read is, when more than usual.
+    /// The confidentiality code of the content being converted, if it is stricter than normal.
     pub(crate) confidentiality: Option<&'a str>,
-    /// The strictest such code of any section read so far; `V` sorts after `R`.
+    /// The strictest confidentiality code of any section read so far. Codes are compared as text:
+    /// `V` (very restricted) sorts after `R` (restricted).
     pub(crate) strictest_section: Option<&'a str>,
-    /// Tells what one person's documents say from what others' say with the same identifiers.
+    /// A per-patient suffix for each `DraftName`. It keeps entries of different patients apart even
+    /// if the entries have the same identifier.
     scope: String,
-    drafts: Vec<Made>,
+    drafts: Vec<ConvertedResource>,
     known: BTreeMap<(String, DraftName), usize>,
-    /// For references to resources whose codes made somebody report them.
+    /// The trigger code extensions of reportable resources, by reference.
     triggers: BTreeMap<String, Value>,
     is_full: bool,
 }
 
-struct Made {
+struct ConvertedResource {
     name: DraftName,
     serial: u32,
     resource: Value,
 }
 
-/// A reference with the words for those who do not follow it.
+/// Builds a `Reference` with a display text.
 pub(crate) fn reference(link: &str, display: &str) -> Value {
-    known(json!({ "reference": link, "display": display }))
+    prune_empty(json!({ "reference": link, "display": display }))
 }
 
-/// Where a reference leads.
+/// Returns the target of a reference.
 pub(crate) fn target(reference: &Value) -> &str {
     reference["reference"].as_str().unwrap_or_default()
 }
@@ -70,21 +73,24 @@ impl<'a> Document<'a> {
         }
     }
 
-    /// Whether there is no room for further entries; says so once.
+    /// Returns whether the resource limit has been reached. The first time, also reports a fault.
     pub(crate) fn is_full(&mut self, at: &Element) -> bool {
         if self.drafts.len() + SPARE < PART_RESOURCES_MAX {
             return false;
         }
         if !self.is_full {
             self.is_full = true;
-            self.source.excess(at, "the document has more entries than are read of one");
+            self.source.limit_exceeded(
+                at,
+                "the document has more entries than the limit for one document",
+            );
         }
         true
     }
 
-    /// The name of what an element states about the patient: by its first identifier, or else by
-    /// what it states. Identifiers count for one person only, because templates of documents hold
-    /// identifiers that nobody replaces.
+    /// Returns the `DraftName` of a statement about the patient, derived from its first identifier
+    /// or otherwise from its content. Names are scoped to the patient, because senders often leave
+    /// the placeholder identifiers of document templates unchanged.
     pub(crate) fn name(&self, element: &Element) -> DraftName {
         let id = element.children("id").find_map(id_name);
         let id = id.unwrap_or_else(|| {
@@ -95,25 +101,27 @@ impl<'a> Document<'a> {
         self.own_name(&id)
     }
 
-    /// The name of something of the patient's.
+    /// Returns a `DraftName` that is scoped to the patient.
     pub(crate) fn own_name(&self, id: &str) -> DraftName {
         DraftName::World(format!("{id}@{}", self.scope))
     }
 
-    /// Adds what an element states about the patient; gives the reference to it. The code belongs
-    /// to the name: an allergy that came under a copied identifier takes no other one's place.
+    /// Adds a resource about the patient and returns a reference to it. The resource's main code is
+    /// included in its `DraftName`, so that an allergy with a copied identifier does not replace a
+    /// different allergy.
     pub(crate) fn add(&mut self, element: &Element, resource: Value) -> Value {
-        let name = match (self.name(element), coded(&resource)) {
+        let name = match (self.name(element), main_code(&resource)) {
             (DraftName::World(id), Some(code)) => DraftName::World(format!("{id}/{code}")),
             (name, _) => name,
         };
         self.add_as(name, element, resource)
     }
 
-    /// The same under a name. What comes again is added to what is there, unless that is something
-    /// else: copied identifiers are common.
+    /// Adds a resource under the given name. If the name is already in use, the resources are
+    /// merged. If they conflict, a suffix is added to the name instead, because copied identifiers
+    /// are common.
     pub(crate) fn add_as(&mut self, name: DraftName, element: &Element, resource: Value) -> Value {
-        let mut resource = known(resource);
+        let mut resource = prune_empty(resource);
         if let Some(code) = self.confidentiality {
             let system = "http://terminology.hl7.org/CodeSystem/v3-Confidentiality";
             resource["meta"] = json!({ "security": [{ "system": system, "code": code }] });
@@ -127,35 +135,37 @@ impl<'a> Document<'a> {
         for copy in 2_usize.. {
             let Some(index) = self.known.get(&(kind.clone(), name.clone())) else { break };
             let Some(made) = self.drafts.get_mut(*index) else { break };
-            if join(&mut made.resource, &resource, kind == "Encounter") {
+            if merge_resource(&mut made.resource, &resource, kind == "Encounter") {
                 return reference(&link(&kind, &name), "");
             }
             name = DraftName::World(format!("{plain}~{copy}"));
         }
         let reference = self.insert(kind, name, (element, resource));
-        if let Some(flag) = crate::report::trigger(element) {
+        if let Some(flag) = trigger(element) {
             self.triggers.insert(target(&reference).to_owned(), flag);
         }
         reference
     }
 
-    /// Adds a resource under a name that is free.
+    /// Adds a resource under an unused name.
     pub(crate) fn insert(&mut self, kind: String, name: DraftName, of: (&Element, Value)) -> Value {
         let link = link(&kind, &name);
         self.known.insert((kind, name.clone()), self.drafts.len());
-        self.drafts.push(Made { name, serial: of.0.serial, resource: of.1 });
+        self.drafts.push(ConvertedResource { name, serial: of.0.serial, resource: of.1 });
         reference(&link, "")
     }
 
-    /// What is there under a name.
-    pub(crate) fn made(&self, kind: &str, name: &DraftName) -> Option<&Value> {
+    /// Returns the resource that was added under a name.
+    pub(crate) fn find_resource(&self, kind: &str, name: &DraftName) -> Option<&Value> {
         let index = self.known.get(&(kind.to_owned(), name.clone()))?;
         self.drafts.get(*index).map(|made| &made.resource)
     }
 
-    /// Sets a member of what a reference leads to, if it has none yet.
+    /// Sets a field of the referenced resource, unless it is already set.
     pub(crate) fn complete(&mut self, reference: &Value, member: &str, value: &Value) {
-        let Some((kind, name)) = schema_drafts::linked(target(reference)) else { return };
+        let Some((kind, name)) = schema_conversion::parse_draft_link(target(reference)) else {
+            return;
+        };
         let index = self.known.get(&(kind.to_owned(), name)).copied();
         let made = index.and_then(|index| self.drafts.get_mut(index));
         if let Some(made) = made
@@ -165,9 +175,11 @@ impl<'a> Document<'a> {
         }
     }
 
-    /// Adds a member to what a reference leads to, as one of several.
+    /// Appends a value to an array field of the referenced resource.
     pub(crate) fn extend(&mut self, reference: &Value, member: &str, value: Value) {
-        let Some((kind, name)) = schema_drafts::linked(target(reference)) else { return };
+        let Some((kind, name)) = schema_conversion::parse_draft_link(target(reference)) else {
+            return;
+        };
         let index = self.known.get(&(kind.to_owned(), name)).copied();
         let made = index.and_then(|index| self.drafts.get_mut(index));
         let Some(made) = made.filter(|_| !value.is_null()) else { return };
@@ -178,8 +190,8 @@ impl<'a> Document<'a> {
         }
     }
 
-    /// The references of a section, with what made somebody report the resource.
-    pub(crate) fn flagged(&self, references: Vec<Value>) -> Vec<Value> {
+    /// Adds the trigger code extension to each of a section's references that has one.
+    pub(crate) fn with_trigger_flags(&self, references: Vec<Value>) -> Vec<Value> {
         let flagged = references.into_iter().map(|mut reference| {
             if let Some(flag) = self.triggers.get(target(&reference)) {
                 reference["extension"] = json!([flag]);
@@ -189,23 +201,23 @@ impl<'a> Document<'a> {
         flagged.collect()
     }
 
-    /// References to everything that made somebody report.
+    /// Returns references to all resources that triggered the report.
     pub(crate) fn triggers(&self) -> Vec<Value> {
         self.triggers.keys().map(|link| reference(link, "")).collect()
     }
 
-    /// All of it as one part.
+    /// Returns all resources and faults as one `Part`.
     pub(crate) fn finish(self, root: &Element) -> Part {
         let faults = self.source.into_faults();
         let wanted = self.drafts.iter().map(|made| made.serial);
         let wanted = wanted.chain(faults.keys().map(|(serial, _)| *serial)).collect();
-        let places = places(root, &wanted);
+        let places = element_paths(root, &wanted);
         let place = |serial| places.get(&serial).cloned().unwrap_or_default();
         let drafts = self.drafts.into_iter();
         let drafts = drafts.map(|made| Draft::new(made.name, place(made.serial), made.resource));
         let left = faults.iter();
         let left =
-            left.map(|((serial, reason), code)| LeftOut::new(*code, place(*serial), *reason));
+            left.map(|((serial, reason), code)| SkippedItem::new(*code, place(*serial), *reason));
         Part {
             place: root.name.to_string(),
             drafts: drafts.collect(),
@@ -215,15 +227,15 @@ impl<'a> Document<'a> {
     }
 }
 
-/// The code of what a resource is about.
-fn coded(resource: &Value) -> Option<&str> {
+/// Returns the main code of a resource.
+fn main_code(resource: &Value) -> Option<&str> {
     let names = ["code", "vaccineCode", "medicationCodeableConcept"];
     names.iter().find_map(|name| resource[name]["coding"][0]["code"].as_str())
 }
 
-/// Adds what a resource says to what is known of the same thing. `false`: they contradict each
-/// other, so they are two things.
-fn join(there: &mut Value, said: &Value, can_differ: bool) -> bool {
+/// Merges a resource into an earlier mention of it. Returns `false` if they conflict, which means
+/// that they are different resources.
+fn merge_resource(there: &mut Value, said: &Value, can_differ: bool) -> bool {
     let (Some(there), Some(said)) = (there.as_object_mut(), said.as_object()) else { return false };
     let agrees = |(name, value): (&String, &Value)| {
         let known = there.get(name);
@@ -251,7 +263,7 @@ fn join(there: &mut Value, said: &Value, can_differ: bool) -> bool {
     true
 }
 
-/// Adds members that are missing.
+/// Copies the fields that are missing from the target.
 fn fill(there: &mut Map<String, Value>, said: &Map<String, Value>) {
     for (name, value) in said {
         if !there.contains_key(name) {
@@ -260,12 +272,12 @@ fn fill(there: &mut Map<String, Value>, said: &Map<String, Value>) {
     }
 }
 
-/// Enough of a digest to tell things apart, without telling what it is of.
+/// Returns a truncated digest that distinguishes inputs without revealing them.
 pub(crate) fn short_digest(bytes: &[u8]) -> String {
     MessageDigest::of(bytes).to_hex().chars().take(32).collect()
 }
 
-/// What an element states, without where its words stand.
+/// Serialises the content of an element for hashing, without its references into the narrative.
 fn content(element: &Element, said: &mut Vec<u8>) {
     said.extend_from_slice(element.name.as_bytes());
     for (name, value) in element.attributes() {
@@ -282,3 +294,30 @@ fn content(element: &Element, said: &mut Vec<u8>) {
     }
     said.push(3);
 }
+
+/// Returns the trigger code extension if a code of this statement triggered the case report.
+pub(crate) fn trigger(element: &Element) -> Option<Value> {
+    if !element.templates().any(|template| template.starts_with(CASE_REPORT)) {
+        return None;
+    }
+    let product = "consumable/manufacturedProduct/manufacturedMaterial/code";
+    let places = [element.child("value"), element.child("code"), element.at(product)];
+    let mut codes = places
+        .into_iter()
+        .flatten()
+        .flat_map(|one| std::iter::once(one).chain(one.children("translation")));
+    let flagged = codes.find(|code| code.attribute("valueSet").is_some())?;
+    let (set, version) = (flagged.attribute("valueSet")?, flagged.attribute("valueSetVersion"));
+    let version = version
+        .map(|version| json!({ "url": "triggerCodeValueSetVersion", "valueString": version }));
+    let set = json!({ "url": "triggerCodeValueSet", "valueString": system(set) });
+    let code = Some(code(flagged)).filter(|code| !code.is_null());
+    let code = code.map(|code| json!({ "url": "triggerCode", "valueCoding": code }));
+    Some(prune_empty(json!({ "url": TRIGGER, "extension": [set, version, code] })))
+}
+
+/// The prefix of the case report templates.
+pub(crate) const CASE_REPORT: &str = "15.2.3.";
+
+pub(crate) const TRIGGER: &str =
+    "http://hl7.org/fhir/us/ecr/StructureDefinition/eicr-trigger-code-flag-extension";

@@ -1,20 +1,22 @@
-//! The document as such: who wrote it, of what kind it is, which one it replaces, and its bytes.
+//! Converts the document header (authors, document type and replaced document) and stores the
+//! original bytes.
 
-use schema_drafts::{DraftName, Format, attachment, coding};
+use schema_conversion::{DraftName, Format, attachment, coding};
 use serde_json::{Value, json};
 
 use crate::document::Document;
 use crate::measure::put_time;
-use crate::source::{code, id_name, identifier, known, term};
+use crate::source::{code, id_name, identifier, prune_empty, term};
+use crate::statement::{care, visit};
 use crate::xml::Element;
-use crate::{care, visit};
 
-/// Roles of people who are near to the patient, and no staff.
-const NEAR: [&str; 8] = ["AGNT", "CAREGIVER", "CON", "ECON", "GUARD", "NOK", "PRS", "DEPEN"];
-/// Codes of confidentiality that FHIR has.
+/// The role classes of the patient's relatives and other personal contacts, as opposed to staff.
+const RELATED_PERSON_CLASSES: [&str; 8] =
+    ["AGNT", "CAREGIVER", "CON", "ECON", "GUARD", "NOK", "PRS", "DEPEN"];
+/// The confidentiality codes that FHIR supports.
 const CONFIDENTIALITY: [&str; 6] = ["U", "L", "M", "N", "R", "V"];
 
-/// Who has to do with a document.
+/// The participants and the encounter of a document.
 pub(crate) struct Header {
     authors: Vec<Value>,
     attesters: Vec<Value>,
@@ -22,19 +24,19 @@ pub(crate) struct Header {
     encounter: Value,
 }
 
-/// Adds those who took part, and the encounter that the document is about.
+/// Adds the participants and the encounter that the document is about.
 pub(crate) fn read<'a>(document: &mut Document<'a>, root: &'a Element) -> Header {
     let mut authors = Vec::new();
     for author in root.children("author") {
-        authors.push(document.party(author).anybody());
+        authors.push(document.party(author).any_actor());
     }
     authors.retain(|author| !author.is_null());
     let mut attesters = Vec::new();
     for (name, mode) in [("legalAuthenticator", "legal"), ("authenticator", "professional")] {
         for one in root.children(name) {
-            let party = document.party(one).somebody();
+            let party = document.party(one).person_or_organization();
             let time = document.source.time(one.child("time"));
-            attesters.push(known(json!({ "mode": mode, "time": time, "party": party })));
+            attesters.push(prune_empty(json!({ "mode": mode, "time": time, "party": party })));
         }
     }
     let custodian = root.at("custodian/assignedCustodian/representedCustodianOrganization");
@@ -47,7 +49,8 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, root: &'a Element) -> Header
     }
     for participant in root.children("participant") {
         let Some(role) = participant.child("associatedEntity") else { continue };
-        if role.attribute("classCode").is_some_and(|class| NEAR.contains(&class)) {
+        if role.attribute("classCode").is_some_and(|class| RELATED_PERSON_CLASSES.contains(&class))
+        {
             document.relative(role);
         } else {
             document.party(participant);
@@ -56,12 +59,12 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, root: &'a Element) -> Header
     let encounter = root.at("componentOf/encompassingEncounter");
     let encounter = encounter.map(|one| visit::encompassing(document, one)).unwrap_or_default();
     for event in root.children("documentationOf").filter_map(|one| one.child("serviceEvent")) {
-        care::documented(document, event);
+        care::add_header_team(document, event);
     }
     Header { authors, attesters, custodian, encounter }
 }
 
-/// The name of a document: that of all its versions.
+/// Returns the `DraftName` of a document, which all of its versions share.
 fn name(document: &Document<'_>, root: &Element) -> DraftName {
     let replaced = root.children("relatedDocument");
     let replaced = replaced.filter(|one| one.attribute("typeCode") == Some("RPLC"));
@@ -69,7 +72,8 @@ fn name(document: &Document<'_>, root: &Element) -> DraftName {
     let set = |of: &Element| of.child("setId").and_then(id_name);
     let own = set(root).or_else(|| set(replaced?)).or_else(|| id_name(replaced?.child("id")?));
     let own = own.or_else(|| root.child("id").and_then(id_name)).unwrap_or_default();
-    // Some senders give one number to everything that they write about a patient.
+    // Include the document type, because some senders use one identifier for all documents about a
+    // patient.
     document.own_name(&format!("{own}/{}", root.code()))
 }
 
@@ -86,17 +90,18 @@ fn relations(root: &Element) -> Vec<(&'static str, Value)> {
     relations.collect()
 }
 
-/// Adds the document with its sections.
+/// Adds the `Composition` with its sections.
 pub(crate) fn add_composition<'a>(
     document: &mut Document<'a>,
     root: &'a Element,
-    (header, sections): (&Header, Vec<Value>),
+    header: &Header,
+    sections: Vec<Value>,
 ) {
     let name = name(document, root);
     let source = &document.source;
     let events = root.children("documentationOf").filter_map(|one| one.child("serviceEvent"));
     let events = events.map(|event| {
-        known(json!({
+        prune_empty(json!({
             "code": [source.concept(event.child("code"))],
             "period": source.period(event.child("effectiveTime")),
         }))
@@ -119,7 +124,7 @@ pub(crate) fn add_composition<'a>(
         "identifier": root.child("setId").and_then(identifier)
             .or_else(|| root.child("id").and_then(identifier)),
         "status": "final",
-        "type": source.stated(root.child("code")),
+        "type": source.concept_or_absent(root.child("code")),
         "subject": document.person,
         "encounter": header.encounter,
         "author": authors,
@@ -141,10 +146,11 @@ fn title(document: &Document<'_>, root: &Element) -> String {
     title.or_else(|| code.map(str::to_owned)).unwrap_or_else(|| "Clinical document".to_owned())
 }
 
-/// Adds the document as it came.
+/// Adds a `DocumentReference` that contains the original document.
 pub(crate) fn add_reference<'a>(
     document: &mut Document<'a>,
-    (root, bytes): (&'a Element, &[u8]),
+    root: &'a Element,
+    bytes: &[u8],
     header: &Header,
 ) {
     let name = name(document, root);
@@ -181,7 +187,7 @@ pub(crate) fn add_reference<'a>(
         "masterIdentifier": root.child("id").and_then(identifier),
         "identifier": identifiers,
         "status": "current",
-        "type": source.stated(root.child("code")),
+        "type": source.concept_or_absent(root.child("code")),
         "category": [{ "coding": [coding(system, "clinical-note", "Clinical Note")] }],
         "subject": document.person,
         "date": source.instant(root.child("effectiveTime")),

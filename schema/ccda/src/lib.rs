@@ -1,50 +1,34 @@
-//! Clinical documents (C-CDA R2.1 and R1.1, and plain CDA) and public-health reports (eICR, RR) as
-//! FHIR resources, by the maps of "C-CDA on FHIR".
+//! Converts clinical documents (C-CDA R2.1 and R1.1, and plain CDA) and public health reports
+//! (eICR, RR) to FHIR resources, following the mappings of [C-CDA on
+//! FHIR](https://hl7.org/fhir/us/ccda/).
 //!
-//! | module | what it reads |
+//! | module | responsibility |
 //! |---|---|
-//! | `charset`, `xml` | bytes to a tree, with limits |
-//! | `source` with `when`, `measure`, `contact` | data types of CDA |
-//! | `document` | the resources made so far, and their names |
-//! | `patient`, `people`, `header` | of whom a document speaks, who wrote it, the document itself |
-//! | `section`, `narrative`, `statement` | sections, their words, and what each entry is |
+//! | `charset`, `xml` | decoding and XML parsing, with limits |
+//! | `source` with `when`, `measure`, `contact` | CDA data types |
+//! | `document` | the resources generated so far, each with its `DraftName` |
+//! | `patient`, `people`, `header` | the patient, the authors and the document itself |
+//! | `section`, `narrative`, `statement` | sections, narrative and entry classification |
 //! | all others | one kind of entry each |
 
-mod allergy;
-mod care;
 mod charset;
-mod condition;
 mod contact;
-mod coverage;
-mod device;
-mod directive;
 mod document;
-mod dosage;
+mod element_path;
 mod fuzz;
 mod header;
-mod imaging;
-mod immunization;
 pub mod limits;
 mod measure;
-mod medication;
 mod narrative;
-mod note;
-mod observation;
-mod panel;
 mod patient;
 mod people;
-mod places;
-mod plan;
-mod procedure;
-mod report;
 mod section;
 mod source;
 mod statement;
-mod visit;
 mod when;
 mod xml;
 
-use schema_drafts::{LeftOut, Part, Reading, Refusal};
+use schema_conversion::{ConversionContext, Part, Refusal, SkippedItem};
 use schema_types::error_code::ErrorCode;
 
 use crate::document::Document;
@@ -56,7 +40,7 @@ use crate::xml::Element;
 pub use fuzz::fuzz_entry;
 
 const DOCUMENT: &str = "ClinicalDocument";
-/// Pieces of a header, which say nothing without their document.
+/// Header elements, which are meaningless outside a document.
 const HEADERS: [&str; 7] = [
     "author",
     "componentOf",
@@ -67,18 +51,19 @@ const HEADERS: [&str; 7] = [
     "recordTarget",
 ];
 
-/// The resources of a document: one part. Costs memory of some ten times its size.
+/// Converts a document to resources, returned as a single `Part`. Uses about ten times the
+/// document's size in memory.
 ///
 /// # Errors
-/// When the bytes are no XML that can be read, no clinical document, or do not say of whom they
-/// speak.
-pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
+/// Fails if the input is not well-formed XML, is not a clinical document, or does not identify a
+/// patient.
+pub fn read(bytes: &[u8], reading: &ConversionContext<'_>) -> Result<Vec<Part>, Refusal> {
     if bytes.len() > DOCUMENT_BYTES_MAX {
         return Err(Refusal::new(ErrorCode::FileTooLarge, "", "the document is too large"));
     }
     let decoded = charset::decode(bytes)?;
     let root = xml::parse(&decoded.text)?;
-    let role = whom(&root)?;
+    let role = find_patient_role(&root)?;
     let source = Source::new(&root, reading);
     let ids = patient::ids(role).into_iter().filter_map(id_name).collect();
     let mut document = Document::new(source, ids);
@@ -88,18 +73,19 @@ pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
     let header = header::read(&mut document, &root);
     if let Some(body) = root.at("component/structuredBody") {
         let sections = section::read_all(&mut document, body);
-        // The Composition and the DocumentReference contain the text of every section.
+        // The Composition and the DocumentReference contain the text of every section, so they get
+        // the strictest confidentiality of any section.
         document.confidentiality = document.confidentiality.max(document.strictest_section);
-        header::add_composition(&mut document, &root, (&header, sections));
+        header::add_composition(&mut document, &root, &header, sections);
     }
-    header::add_reference(&mut document, (&root, bytes), &header);
+    header::add_reference(&mut document, &root, bytes, &header);
     let mut part = document.finish(&root);
     part.stated_at = stated_at;
     if is_test(&root) {
         part.drafts.iter_mut().for_each(label_as_test);
     }
     part.left
-        .extend(decoded.fault.map(|fault| LeftOut::new(ErrorCode::FileValue, DOCUMENT, fault)));
+        .extend(decoded.fault.map(|fault| SkippedItem::new(ErrorCode::FileValue, DOCUMENT, fault)));
     Ok(vec![part])
 }
 
@@ -113,26 +99,30 @@ fn is_test(root: &Element) -> bool {
     has("confidentialityCode", &["HTEST"]) || has("processingCode", &["T", "D"])
 }
 
-fn label_as_test(draft: &mut schema_drafts::Draft) {
+fn label_as_test(draft: &mut schema_conversion::Draft) {
     let system = "http://terminology.hl7.org/CodeSystem/v3-ActReason";
     let mut resource = std::mem::take(&mut draft.resource).into_exposed();
     resource["meta"]["tag"] = serde_json::json!([{ "system": system, "code": "HTEST" }]);
     draft.resource = resource.into();
 }
 
-/// The role of the patient in a document.
-fn whom(root: &Element) -> Result<&Element, Refusal> {
+/// Returns the `patientRole` element of a document.
+fn find_patient_role(root: &Element) -> Result<&Element, Refusal> {
     let refuse = |code, reason: &str| Err(Refusal::new(code, root.name.as_ref(), reason));
     if *root.name != *DOCUMENT {
         let is_statement = statement::is_part(&root.name);
         return match () {
-            () if is_statement => {
-                refuse(ErrorCode::FilePerson, "this is a piece of a document that names no patient")
+            () if is_statement => refuse(
+                ErrorCode::FilePerson,
+                "the input is a document fragment that identifies no patient",
+            ),
+            () if HEADERS.contains(&&*root.name) => refuse(
+                ErrorCode::FileMissing,
+                "the input is a header fragment, not a complete document",
+            ),
+            () => {
+                Err(Refusal::new(ErrorCode::FileKind, "", "the input is not a clinical document"))
             }
-            () if HEADERS.contains(&&*root.name) => {
-                refuse(ErrorCode::FileMissing, "this is a piece of a header without its document")
-            }
-            () => Err(Refusal::new(ErrorCode::FileKind, "", "this is no clinical document")),
         };
     }
     let mut patients = root.children("recordTarget").filter_map(|one| one.child("patientRole"));

@@ -1,17 +1,18 @@
-//! Values of observations: quantities, ranges, and whatever else CDA has.
+//! Converts observation values: quantities, ranges and the other CDA data types.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use schema_types::units::unit_code;
 use serde_json::{Number, Value, json};
 
-use crate::source::{Source, absent, absent_reason, known};
+use crate::source::{Source, absent, absent_reason, prune_empty};
 use crate::xml::Element;
 
-/// The extension by which an observation has a value that FHIR R4 cannot hold.
-const ATTACHED: &str = "http://hl7.org/fhir/5.0/StructureDefinition/extension-Observation.value";
+/// The extension for an attachment value, which an R4 `Observation` cannot otherwise represent.
+const ATTACHMENT_VALUE_URL: &str =
+    "http://hl7.org/fhir/5.0/StructureDefinition/extension-Observation.value";
 
-/// A number with its digits as written.
+/// Parses a number, preserving its digits.
 pub(crate) fn number(text: &str) -> Option<Number> {
     let text = text.trim();
     let (sign, digits) = match text.strip_prefix('-') {
@@ -28,7 +29,7 @@ pub(crate) fn number(text: &str) -> Option<Number> {
     serde_json::from_str(&format!("{sign}{whole}{rest}")).ok()
 }
 
-/// A `Quantity`. The unit has a code where it is one of UCUM.
+/// Builds a `Quantity`. The unit is coded only if it is a UCUM unit.
 pub(crate) fn quantity(value: &str, unit: &str) -> Value {
     let Some(number) = number(value) else { return Value::Null };
     let mut quantity = json!({ "value": number });
@@ -37,7 +38,7 @@ pub(crate) fn quantity(value: &str, unit: &str) -> Value {
     }
     quantity["unit"] = json!(unit);
     let code = match unit_code(unit).as_deref() {
-        // An annotation such as {tablet} is a unit of UCUM, tablet alone is none.
+        // An annotation such as `{tablet}` is a UCUM unit, but plain `tablet` is not.
         Some("1") if unit != "1" => unit.starts_with('{').then(|| unit.to_owned()),
         code => code.map(str::to_owned),
     };
@@ -49,7 +50,7 @@ pub(crate) fn quantity(value: &str, unit: &str) -> Value {
 }
 
 impl Source<'_> {
-    /// A `PQ` as `Quantity`; null where it has no value.
+    /// Converts a `PQ` to a `Quantity`. Returns null if it has no value.
     pub(crate) fn quantity(&self, element: Option<&Element>) -> Value {
         let Some(element) = element else { return Value::Null };
         let said = |one: &Element| {
@@ -58,20 +59,20 @@ impl Source<'_> {
         };
         match said(element).or_else(|| element.children("translation").find_map(said)) {
             Some(Value::Null) => {
-                self.fault(element, "this is no number");
+                self.fault(element, "the value is not a number");
                 Value::Null
             }
             quantity => quantity.unwrap_or_default(),
         }
     }
 
-    /// An `IVL_PQ` as `Range`.
+    /// Converts an `IVL_PQ` to a `Range`.
     pub(crate) fn range(&self, element: &Element) -> Value {
         let (low, high) = (element.child("low"), element.child("high"));
-        known(json!({ "low": self.quantity(low), "high": self.quantity(high) }))
+        prune_empty(json!({ "low": self.quantity(low), "high": self.quantity(high) }))
     }
 
-    /// A value with the type that its element gets in FHIR, for example `Quantity`.
+    /// Converts a value and returns it with its FHIR type name, for example `Quantity`.
     pub(crate) fn value(&self, element: &Element) -> Option<(&'static str, Value)> {
         let kind = element.attribute("type").unwrap_or_default();
         let kind = kind.rsplit(':').next().unwrap_or_default();
@@ -86,13 +87,13 @@ impl Source<'_> {
             "RTO" | "RTO_PQ_PQ" | "RTO_QTY_QTY" => ("Ratio", self.ratio(element)),
             "CD" | "CE" | "CV" | "CS" | "CO" => ("CodeableConcept", self.concept(Some(element))),
             "ST" | "ED" | "SC" | "ON" | "PN" | "II" | "ADXP" => self.text(element),
-            _ => self.guessed(element),
+            _ => self.infer_value(element),
         };
         (!said.1.is_null()).then_some(said)
     }
 
-    /// A value without a type that is known: by what it states.
-    fn guessed(&self, element: &Element) -> (&'static str, Value) {
+    /// Converts a value of unknown type by inferring the type from its content.
+    fn infer_value(&self, element: &Element) -> (&'static str, Value) {
         if element.attribute("code").is_some() || element.child("translation").is_some() {
             return ("CodeableConcept", self.concept(Some(element)));
         }
@@ -113,7 +114,8 @@ impl Source<'_> {
         }
     }
 
-    /// A range; with one end only it is a number with a comparator.
+    /// Converts an interval to a `Range` or, if it has only one bound, to a `Quantity` with a
+    /// comparator.
     fn interval(&self, element: &Element) -> (&'static str, Value) {
         let end = |name, open: &str, closed: &str| {
             let end = element.child(name)?;
@@ -133,7 +135,7 @@ impl Source<'_> {
         }
     }
 
-    /// An `RTO` as `Ratio`.
+    /// Converts an `RTO` to a `Ratio`.
     pub(crate) fn ratio(&self, element: &Element) -> Value {
         let part = |name| self.quantity(element.child(name));
         match (part("numerator"), part("denominator")) {
@@ -151,7 +153,7 @@ impl Source<'_> {
         ("String", json!(self.words(Some(element))))
     }
 
-    /// An `ED` as `Attachment`: its bytes, or the file to which it points.
+    /// Converts an `ED` to an `Attachment` with either inline data or a URL.
     pub(crate) fn attachment(&self, element: &Element) -> Value {
         let media_type = element.attribute("mediaType").unwrap_or("text/plain");
         let file = element.child("reference").and_then(|file| file.attribute("value"));
@@ -159,7 +161,7 @@ impl Source<'_> {
         if element.attribute("representation") == Some("B64") {
             let packed: String = element.words().split_whitespace().collect();
             if packed.is_empty() || STANDARD.decode(&packed).is_err() {
-                self.fault(element, "the embedded file is no Base64");
+                self.fault(element, "the embedded file is not valid Base64");
                 return Value::Null;
             }
             attachment["data"] = json!(packed);
@@ -173,12 +175,13 @@ impl Source<'_> {
         attachment
     }
 
-    /// Sets the value of an observation or of one of its components, or why there is none.
+    /// Sets the value of an observation or component, or its `dataAbsentReason`.
     pub(crate) fn put_value(&self, resource: &mut Value, element: Option<&Element>) {
         let Some(element) = element else { return };
         match self.value(element) {
             Some(("Attachment", file)) => {
-                resource["extension"] = json!([{ "url": ATTACHED, "valueAttachment": file }]);
+                resource["extension"] =
+                    json!([{ "url": ATTACHMENT_VALUE_URL, "valueAttachment": file }]);
             }
             Some((kind, value)) => resource[format!("value{kind}")] = value,
             None => {
@@ -191,7 +194,7 @@ impl Source<'_> {
     }
 }
 
-/// A `BL`.
+/// Converts a `BL` to a boolean.
 pub(crate) fn flag(element: &Element) -> Value {
     match element.attribute("value") {
         Some("true" | "1") => json!(true),
@@ -200,7 +203,7 @@ pub(crate) fn flag(element: &Element) -> Value {
     }
 }
 
-/// Sets a required `dateTime`, or why it is not known.
+/// Sets a required `dateTime`, or a data-absent-reason extension if it is unknown.
 pub(crate) fn put_time(
     resource: &mut Value,
     name: &str,
@@ -236,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn only_units_of_ucum_have_a_code() {
+    fn only_ucum_units_have_a_code() {
         let code = |unit| quantity("1", unit)["code"].as_str().map(str::to_owned);
         assert_eq!(code("mm[Hg]").as_deref(), Some("mm[Hg]"));
         assert_eq!(code("{tablet}").as_deref(), Some("{tablet}"));

@@ -1,16 +1,16 @@
-//! The narrative of a section as XHTML that is safe to show: words, lists and tables, without
-//! scripts, pictures or links.
+//! Converts the narrative of a section to sanitised XHTML: text, lists and tables, without scripts,
+//! images or links.
 
 use quick_xml::escape::escape;
 
 use crate::xml::{Element, Node};
 
-/// The namespace of narratives.
+/// The XHTML namespace.
 const XHTML: &str = "http://www.w3.org/1999/xhtml";
-/// Elements that cannot stand within a paragraph.
+/// Block elements, which cannot appear inside a paragraph.
 const BLOCKS: [&str; 3] = ["table", "list", "paragraph"];
 
-/// A `div` with what a narrative says; `None`: it says nothing.
+/// Converts a narrative to a `div`. Returns `None` if it has no text.
 pub(crate) fn div(text: &Element) -> Option<String> {
     if text.words().is_empty() {
         return None;
@@ -21,8 +21,8 @@ pub(crate) fn div(text: &Element) -> Option<String> {
     Some(html)
 }
 
-/// Whether a narrative has a form beyond its words.
-pub(crate) fn has_form(text: &Element) -> bool {
+/// Returns whether a narrative has markup beyond plain text.
+pub(crate) fn has_markup(text: &Element) -> bool {
     text.elements().any(|child| &*child.name != "reference" && &*child.name != "br")
 }
 
@@ -68,7 +68,8 @@ fn write(element: &Element, html: &mut String) {
     html.push_str(&format!("</{tag}>"));
 }
 
-/// A table without the spaces between its parts, and with its caption as such.
+/// Writes the content of a table, including its caption, and drops the whitespace between its
+/// elements.
 fn table(element: &Element, html: &mut String) {
     for child in element.elements() {
         if &*child.name == "caption" {
@@ -114,7 +115,7 @@ mod tests {
     use crate::xml::parse;
 
     #[test]
-    fn what_could_do_harm_is_left_out_and_tables_stay() {
+    fn unsafe_markup_is_removed_and_tables_are_preserved() {
         let text = "<text><table onclick='x()'><caption>A</caption><tr><td colspan='2' ID='a'>1\
                     \x20&lt; 2</td></tr></table><list listType='ordered'><item>b<br/></item></list>\
                     <script>alert(1)</script><linkHtml href='http://x'>c</linkHtml>\

@@ -1,6 +1,6 @@
-//! The person of whom a document speaks.
+//! Converts the patient of a document.
 
-use schema_drafts::{DraftName, Moment, Refusal, link};
+use schema_conversion::{DraftName, Moment, Refusal, link};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -12,10 +12,10 @@ use crate::xml::Element;
 
 const US_CORE: &str = "http://hl7.org/fhir/us/core/StructureDefinition";
 const FHIR: &str = "http://hl7.org/fhir/StructureDefinition";
-/// The groups of races and of ethnicities that every American form has.
+/// The OMB race and ethnicity categories used in the United States.
 const GROUPS: [&str; 8] =
     ["1002-5", "2028-9", "2054-5", "2076-8", "2106-3", "2131-1", "2135-2", "2186-5"];
-/// Languages by three letters, and by the two that browsers know.
+/// Three-letter language codes and their two-letter BCP 47 equivalents.
 const LANGUAGES: [(&str, &str); 24] = [
     ("ara", "ar"),
     ("chi", "zh"),
@@ -43,14 +43,15 @@ const LANGUAGES: [(&str, &str); 24] = [
     ("zho", "zh"),
 ];
 
-/// The identifiers of the person, those of a numbering before those that are an OID alone.
+/// Returns the patient's identifiers. Identifiers that consist only of an OID are used only if
+/// there are no others.
 pub(crate) fn ids(role: &Element) -> Vec<&Element> {
     let usable = role.children("id").filter(|id| id_name(id).is_some());
     let (mut numbers, names): (Vec<_>, Vec<_>) = usable.partition(|id| {
         let root = id.attribute("root").unwrap_or_default();
         id.attribute("extension").is_some() || root.contains('-')
     });
-    // An OID alone is that of the hospital more often than not.
+    // An OID without an extension usually identifies the hospital.
     if numbers.is_empty() {
         numbers = names;
     }
@@ -78,18 +79,18 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, role: &'a Element) -> Result
         let names = source.names(patient);
         shown = display(&names);
         resource["name"] = json!(names);
-        about(document, patient, &mut resource);
+        put_demographics(document, patient, &mut resource);
     }
     let owner = role.child("providerOrganization");
     let owner = owner.map(|owner| document.organization(owner)).unwrap_or_default();
     resource["managingOrganization"] = owner;
-    let resource = schema_drafts::json_without_gaps(resource);
+    let resource = schema_conversion::strip_empty_json(resource);
     document.person = reference(&link("Patient", &name), &shown);
     document.insert("Patient".to_owned(), name, (role, resource));
     Ok(())
 }
 
-fn about(document: &Document<'_>, patient: &Element, resource: &mut Value) {
+fn put_demographics(document: &Document<'_>, patient: &Element, resource: &mut Value) {
     let source = &document.source;
     resource["gender"] = json!(patient.child("administrativeGenderCode").and_then(gender));
     resource["birthDate"] =
@@ -112,26 +113,22 @@ fn about(document: &Document<'_>, patient: &Element, resource: &mut Value) {
     let languages = patient.children("languageCommunication").filter_map(language);
     resource["communication"] = languages.collect();
     resource["extension"] = json!([
-        groups(patient, ("raceCode", "us-core-race")),
-        groups(patient, ("ethnicGroupCode", "us-core-ethnicity")),
+        groups(patient, "raceCode", "us-core-race"),
+        groups(patient, "ethnicGroupCode", "us-core-ethnicity"),
         extension(
             &format!("{FHIR}/patient-religion"),
-            ("valueCodeableConcept", source.concept(patient.child("religiousAffiliationCode"))),
+            "valueCodeableConcept",
+            source.concept(patient.child("religiousAffiliationCode")),
         ),
         extension(
             &format!("{FHIR}/patient-birthPlace"),
-            (
-                "valueAddress",
-                patient
-                    .at("birthplace/place/addr")
-                    .map(|at| source.address(at))
-                    .unwrap_or_default(),
-            ),
+            "valueAddress",
+            patient.at("birthplace/place/addr").map(|at| source.address(at)).unwrap_or_default(),
         ),
     ]);
 }
 
-fn extension(url: &str, (kind, value): (&str, Value)) -> Value {
+fn extension(url: &str, kind: &str, value: Value) -> Value {
     if value.is_null() { Value::Null } else { json!({ "url": url, (kind): value }) }
 }
 
@@ -166,7 +163,7 @@ fn language(element: &Element) -> Option<Value> {
     Some(json!({ "language": { "coding": [coding] }, "preferred": is_preferred }))
 }
 
-/// A language as the web names it.
+/// Converts a language code to a BCP 47 tag.
 pub(crate) fn language_code(code: &str) -> String {
     let (language, place) = code.split_once('-').unwrap_or((code, ""));
     let lower = language.to_ascii_lowercase();
@@ -175,8 +172,8 @@ pub(crate) fn language_code(code: &str) -> String {
     if place.is_empty() { short.to_owned() } else { format!("{short}-{place}") }
 }
 
-/// Races or ethnicities in the form of US Core.
-fn groups(patient: &Element, (name, profile): (&'static str, &str)) -> Value {
+/// Builds the US Core race or ethnicity extension.
+fn groups(patient: &Element, name: &'static str, profile: &str) -> Value {
     let (mut parts, mut words) = (Vec::new(), Vec::new());
     for element in patient.children(name) {
         let mut coding = code(element);
@@ -184,7 +181,7 @@ fn groups(patient: &Element, (name, profile): (&'static str, &str)) -> Value {
             let Some(flavor @ ("UNK" | "ASKU")) = element.attribute("nullFlavor") else { continue };
             let display = if flavor == "UNK" { "unknown" } else { "asked but unknown" };
             let system = "http://terminology.hl7.org/CodeSystem/v3-NullFlavor";
-            coding = schema_drafts::coding(system, flavor, display);
+            coding = schema_conversion::coding(system, flavor, display);
         }
         let code = coding["code"].as_str().unwrap_or_default();
         let is_group = GROUPS.contains(&code) || matches!(code, "UNK" | "ASKU");
@@ -202,7 +199,8 @@ fn groups(patient: &Element, (name, profile): (&'static str, &str)) -> Value {
     json!({ "url": format!("{US_CORE}/{profile}"), "extension": parts })
 }
 
-/// Adds what social history tells about the patient and not about a moment.
+/// Adds the birth sex from the social history as an extension of the patient, rather than as an
+/// observation.
 pub(crate) fn add_birth_sex(document: &mut Document<'_>, observation: &Element) {
     let value = observation.child("value");
     let sex = match value.and_then(|value| value.attribute("code")) {

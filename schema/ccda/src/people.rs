@@ -1,13 +1,13 @@
-//! Staff, organisations, places and devices that take part in what a document tells.
+//! Converts the practitioners, organisations, locations and devices that participate in a document.
 
-use schema_drafts::DraftName;
+use schema_conversion::DraftName;
 use serde_json::{Value, json};
 
 use crate::document::{Document, reference, short_digest};
-use crate::source::{id_name, id_parts, known};
+use crate::source::{id_name, id_parts, prune_empty};
 use crate::xml::Element;
 
-/// Elements that hold the person in a role.
+/// The elements that contain the person in a role.
 const PERSONS: [&str; 6] = [
     "assignedPerson",
     "associatedPerson",
@@ -16,7 +16,7 @@ const PERSONS: [&str; 6] = [
     "guardianPerson",
     "playingEntity",
 ];
-/// Elements that hold the organisation for which somebody acts.
+/// The elements that contain the organisation that a role represents.
 const ORGANIZATIONS: [&str; 5] = [
     "representedOrganization",
     "representedCustodianOrganization",
@@ -24,10 +24,10 @@ const ORGANIZATIONS: [&str; 5] = [
     "scopingOrganization",
     "guardianOrganization",
 ];
-/// The code systems of trades: what somebody is, not what they do here.
-const TRADES: [&str; 2] = ["2.16.840.1.113883.6.101", "2.16.840.1.113883.5.53"];
+/// The code systems of specialties, as opposed to roles in this document.
+const SPECIALTY_SYSTEMS: [&str; 2] = ["2.16.840.1.113883.6.101", "2.16.840.1.113883.5.53"];
 
-/// References to those who act in a role; null where the document names nobody.
+/// References to the actors in a role. Each is null if the document does not specify it.
 #[derive(Clone)]
 pub(crate) struct Party {
     /// A practitioner, or the patient.
@@ -37,20 +37,21 @@ pub(crate) struct Party {
 }
 
 impl Party {
-    /// Whoever is named first: a person, an organisation or a device.
-    pub(crate) fn anybody(self) -> Value {
+    /// Returns the first available of the person, the organisation and the device.
+    pub(crate) fn any_actor(self) -> Value {
         let all = [self.person, self.organization, self.device];
         all.into_iter().find(|one| !one.is_null()).unwrap_or_default()
     }
 
-    /// A person, or else the organisation.
-    pub(crate) fn somebody(self) -> Value {
+    /// Returns the person, falling back to the organisation.
+    pub(crate) fn person_or_organization(self) -> Value {
         if self.person.is_null() { self.organization } else { self.person }
     }
 }
 
 impl<'a> Document<'a> {
-    /// Who acts: the role within an `author`, `performer`, `participant` and the like.
+    /// Adds the actors of the role inside an `author`, `performer`, `participant` or similar
+    /// element.
     pub(crate) fn party(&mut self, participation: &'a Element) -> Party {
         const ROLES: [&str; 6] = [
             "assignedAuthor",
@@ -70,7 +71,7 @@ impl<'a> Document<'a> {
             role.child("assignedAuthoringDevice").map(|device| self.software(role, device));
         let person = self.person_of(role);
         if !person.is_null() && self.person != person {
-            self.work(role, (&person, &organization));
+            self.add_practitioner_role(role, &person, &organization);
         }
         Party { person, organization, device: device.unwrap_or_default() }
     }
@@ -81,19 +82,20 @@ impl<'a> Document<'a> {
         }
         let person = role.elements().find(|child| PERSONS.contains(&&*child.name));
         let names = person.map(|person| self.source.names(person)).unwrap_or_default();
-        // An identifier without an extension is that of an organisation more often than not.
+        // An identifier without an extension usually identifies an organisation.
         let ids = role.children("id").filter(|id| id.attribute("extension").is_some());
         let ids: Vec<&Element> = ids.filter(|id| id_parts(id).is_some()).collect();
         let world = ids.first().and_then(|id| id_name(id)).map(DraftName::World);
         if names.is_empty() {
-            // Named elsewhere in full, or nowhere.
-            let made = world.filter(|name| self.made("Practitioner", name).is_some());
+            // Without a name, refer to the practitioner only if one with this identifier was
+            // already added.
+            let made = world.filter(|name| self.find_resource("Practitioner", name).is_some());
             return made.map(|name| staff(&name, "")).unwrap_or_default();
         }
         let display = display(&names);
         let identifiers: Vec<Value> =
             ids.into_iter().filter_map(crate::source::identifier).collect();
-        let mut resource = known(json!({
+        let mut resource = prune_empty(json!({
             "resourceType": "Practitioner",
             "identifier": identifiers,
             "name": names,
@@ -101,39 +103,41 @@ impl<'a> Document<'a> {
             "address": self.source.addresses(role),
         }));
         let is_other = |name: &DraftName| {
-            let made = self.made("Practitioner", name);
-            made.is_some_and(|made| is_called(&made["name"]) != is_called(&resource["name"]))
+            let made = self.find_resource("Practitioner", name);
+            made.is_some_and(|made| {
+                name_match_key(&made["name"]) != name_match_key(&resource["name"])
+            })
         };
         let name = world.filter(|name| !is_other(name));
         if name.is_none()
             && let Some(members) = resource.as_object_mut()
         {
-            // A number that names somebody else names nobody.
+            // Drop an identifier that already belongs to a different practitioner.
             members.remove("identifier");
         }
         let name = name.unwrap_or_else(|| by_content(&resource));
-        self.list(name, role, resource, &display)
+        self.add_shared(name, role, resource, &display)
     }
 
-    /// What somebody does for whom.
-    fn work(&mut self, role: &'a Element, (person, organization): (&Value, &Value)) {
+    /// Adds a `PractitionerRole` that links a person to a role and an organisation.
+    fn add_practitioner_role(&mut self, role: &'a Element, person: &Value, organization: &Value) {
         let codes = self.source.concept(role.child("code"));
         if codes.is_null() && organization.is_null() {
             return;
         }
         let system = role.child("code").and_then(|code| code.attribute("codeSystem"));
-        let is_trade = system.is_some_and(|system| TRADES.contains(&system));
+        let is_trade = system.is_some_and(|system| SPECIALTY_SYSTEMS.contains(&system));
         let codes: Vec<Value> = (!codes.is_null()).then_some(codes).into_iter().collect();
-        let resource = known(json!({
+        let resource = prune_empty(json!({
             "resourceType": "PractitionerRole",
             "practitioner": person,
             "organization": organization,
             (if is_trade { "specialty" } else { "code" }): codes,
         }));
-        self.list(by_content(&resource), role, resource, "");
+        self.add_shared(by_content(&resource), role, resource, "");
     }
 
-    /// An organisation; null where it has neither name nor number.
+    /// Adds an organisation. Returns null if it has neither a name nor an identifier.
     pub(crate) fn organization(&mut self, element: &'a Element) -> Value {
         let name = self.source.words(element.child("name").or_else(|| element.child("desc")));
         let identifiers = self.source.identifiers(element);
@@ -145,7 +149,7 @@ impl<'a> Document<'a> {
         let whole = element.at("asOrganizationPartOf/wholeOrganization");
         let whole = whole.map(|whole| self.organization(whole)).unwrap_or_default();
         let kind = self.source.concept(element.child("standardIndustryClassCode"));
-        let resource = known(json!({
+        let resource = prune_empty(json!({
             "resourceType": "Organization",
             "identifier": identifiers,
             "type": [kind],
@@ -155,27 +159,28 @@ impl<'a> Document<'a> {
             "partOf": whole,
         }));
         let name = world.unwrap_or_else(|| by_content(&resource));
-        self.list(name, element, resource, &display)
+        self.add_shared(name, element, resource, &display)
     }
 
-    /// A program that wrote something.
+    /// Adds the authoring software as a `Device`.
     fn software(&mut self, role: &'a Element, device: &'a Element) -> Value {
         let model = self.source.words(device.child("manufacturerModelName"));
         let software = self.source.words(device.child("softwareName"));
         let display = software.clone().or_else(|| model.clone()).unwrap_or_default();
         let name = software.map(|name| json!({ "name": name, "type": "manufacturer-name" }));
-        let resource = known(json!({
+        let resource = prune_empty(json!({
             "resourceType": "Device",
             "identifier": self.source.identifiers(role),
             "deviceName": [name],
             "modelNumber": model,
             "type": self.source.concept(device.child("code")),
         }));
-        self.list(by_content(&resource), role, resource, &display)
+        self.add_shared(by_content(&resource), role, resource, &display)
     }
 
-    /// A place: a `participantRole`, or a `healthCareFacility` with its `location`.
-    pub(crate) fn place(&mut self, role: &'a Element) -> Value {
+    /// Adds a `Location` from a `participantRole`, or from a `healthCareFacility` with its
+    /// `location`.
+    pub(crate) fn add_location(&mut self, role: &'a Element) -> Value {
         let place = role.child("location").or_else(|| role.child("playingEntity"));
         let name = self.source.words(place.and_then(|place| place.child("name")));
         let mut addresses = self.source.addresses(role);
@@ -183,7 +188,7 @@ impl<'a> Document<'a> {
         let owner = role.child("serviceProviderOrganization");
         let owner = owner.map(|owner| self.organization(owner)).unwrap_or_default();
         let display = name.clone().or_else(|| owner["display"].as_str().map(str::to_owned));
-        let resource = known(json!({
+        let resource = prune_empty(json!({
             "resourceType": "Location",
             "identifier": self.source.identifiers(role),
             "name": display,
@@ -197,11 +202,11 @@ impl<'a> Document<'a> {
         }
         let world = role.children("id").find_map(id_name).map(DraftName::World);
         let name = world.unwrap_or_else(|| by_content(&resource));
-        self.list(name, role, resource, display.as_deref().unwrap_or_default())
+        self.add_shared(name, role, resource, display.as_deref().unwrap_or_default())
     }
 
-    /// Adds something of which many documents speak; the first description of a document stays.
-    pub(crate) fn list(
+    /// Adds a resource that many documents share. Within a document, the first description is kept.
+    pub(crate) fn add_shared(
         &mut self,
         name: DraftName,
         of: &Element,
@@ -209,13 +214,13 @@ impl<'a> Document<'a> {
         display: &str,
     ) -> Value {
         let kind = resource["resourceType"].as_str().unwrap_or_default().to_owned();
-        if self.made(&kind, &name).is_none() {
+        if self.find_resource(&kind, &name).is_none() {
             self.insert(kind.clone(), name.clone(), (of, resource));
         }
-        reference(&schema_drafts::link(&kind, &name), display)
+        reference(&schema_conversion::link(&kind, &name), display)
     }
 
-    /// Somebody near to the patient who is no staff.
+    /// Adds a `RelatedPerson` for a relative or other personal contact of the patient.
     pub(crate) fn relative(&mut self, role: &'a Element) -> Value {
         let person = role.elements().find(|child| PERSONS.contains(&&*child.name));
         let names = person.map(|person| self.source.names(person)).unwrap_or_default();
@@ -240,8 +245,9 @@ impl<'a> Document<'a> {
         reference
     }
 
-    /// The latest author who is a person, and the earliest time: who recorded something, and when.
-    pub(crate) fn recorded(
+    /// Returns the recorder and the recorded time: the latest author who is a person, and the
+    /// earliest author time.
+    pub(crate) fn recorder_and_time(
         &mut self,
         elements: [Option<&'a Element>; 2],
     ) -> (Value, Option<String>) {
@@ -265,27 +271,29 @@ impl<'a> Document<'a> {
 }
 
 fn code_of_role(class: &str) -> Value {
-    schema_drafts::coding("http://terminology.hl7.org/CodeSystem/v3-RoleClass", class, "")
+    schema_conversion::coding("http://terminology.hl7.org/CodeSystem/v3-RoleClass", class, "")
 }
 
 fn staff(name: &DraftName, display: &str) -> Value {
-    reference(&schema_drafts::link("Practitioner", name), display)
+    reference(&schema_conversion::link("Practitioner", name), display)
 }
 
-/// A name by all that is said: the same words mean the same thing within one sender's documents.
+/// Derives a `DraftName` from the content, so that identical content from one sender maps to the
+/// same resource.
 pub(crate) fn by_content(resource: &Value) -> DraftName {
     DraftName::Sender(short_digest(resource.to_string().as_bytes()))
 }
 
-/// Family name and first letter of the given name: titles and second names come and go.
-fn is_called(names: &Value) -> Option<(String, Option<char>)> {
+/// Returns the family name and first initial. Titles and middle names are ignored because they
+/// vary.
+fn name_match_key(names: &Value) -> Option<(String, Option<char>)> {
     let first = names.get(0)?;
     let name = first["family"].as_str().or_else(|| first["text"].as_str())?;
     let given = first["given"][0].as_str().and_then(|given| given.to_lowercase().chars().next());
     Some((name.to_lowercase(), given))
 }
 
-/// A name as people write it.
+/// Formats a name for display.
 pub(crate) fn display(names: &[Value]) -> String {
     let Some(name) = names.first() else { return String::new() };
     if let Some(text) = name["text"].as_str() {

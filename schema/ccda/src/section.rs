@@ -1,4 +1,4 @@
-//! The sections of a document: their entries as resources, their narrative as XHTML.
+//! Converts the sections of a document: entries to resources, and narrative to XHTML.
 
 use std::collections::BTreeSet;
 
@@ -6,20 +6,20 @@ use serde_json::{Value, json};
 
 use crate::document::{Document, target};
 use crate::narrative;
-use crate::source::{known, term};
+use crate::source::{prune_empty, term};
 use crate::statement::{self, Statement};
 use crate::xml::Element;
 
-/// Codes of what is more confidential than any record.
+/// The confidentiality codes that are stricter than normal.
 const RESTRICTED: [&str; 2] = ["R", "V"];
 
-/// The code of an element when it asks for more care than usual.
+/// Returns the confidentiality code of an element if it is stricter than normal.
 pub(crate) fn restriction(element: &Element) -> Option<&str> {
     let code = element.child("confidentialityCode")?.attribute("code")?;
     RESTRICTED.contains(&code).then_some(code)
 }
 
-/// The sections within a body or a section.
+/// Converts the sections inside a body or a section.
 pub(crate) fn read_all<'a>(document: &mut Document<'a>, body: &'a Element) -> Vec<Value> {
     let sections = body.children("component").filter_map(|component| component.child("section"));
     let mut read = Vec::new();
@@ -35,13 +35,13 @@ fn read_one<'a>(document: &mut Document<'a>, section: &'a Element) -> Value {
     document.confidentiality = restriction(section).or(outside);
     document.strictest_section = document.strictest_section.max(restriction(section));
     let mut entries = Vec::new();
-    for element in section.children("entry").flat_map(statement::within) {
+    for element in section.children("entry").flat_map(statement::child_statements) {
         let statement = Statement { element, parent: None, section: section.code(), depth: 0 };
         entries.extend(statement::read(document, statement));
     }
     let mut seen = BTreeSet::new();
     entries.retain(|entry| seen.insert(target(entry).to_owned()));
-    let entries = document.flagged(entries);
+    let entries = document.with_trigger_flags(entries);
     let inner = read_all(document, section);
     document.confidentiality = outside;
     let text = section.child("text").and_then(narrative::div);
@@ -56,7 +56,7 @@ fn read_one<'a>(document: &mut Document<'a>, section: &'a Element) -> Value {
         "NASK" => term("list-empty-reason", "notasked", "Not Asked"),
         _ => term("list-empty-reason", "unavailable", "Unavailable"),
     });
-    known(json!({
+    prune_empty(json!({
         "title": title,
         "code": source.concept(section.child("code")),
         "text": text.map(|div| json!({ "status": "additional", "div": div })),

@@ -1,50 +1,51 @@
-//! What every part of a document is read with: codes, identifiers and texts of CDA in FHIR.
+//! Converts the basic CDA data types (codes, identifiers and text) to FHIR. All parts of the
+//! conversion use these helpers.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
-use schema_drafts::{Reading, coding, json_without_gaps, oid_system};
+use schema_conversion::{ConversionContext, coding, oid_system, strip_empty_json};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use crate::limits::{FAULTS_MAX, REPEATED_MAX};
 use crate::xml::Element;
 
-/// The extension that says why something is not there.
+/// The URL of the data-absent-reason extension.
 const ABSENT: &str = "http://hl7.org/fhir/StructureDefinition/data-absent-reason";
-/// The system of identifiers that are addresses of their own.
-const ADDRESSES: &str = "urn:ietf:rfc:3986";
-/// The OID of [`ADDRESSES`].
-const ADDRESSES_OID: &str = "2.16.840.1.113883.4.873";
+/// The system of identifiers whose value is a URI.
+const URI_SYSTEM: &str = "urn:ietf:rfc:3986";
+/// The OID of [`URI_SYSTEM`].
+const URI_SYSTEM_OID: &str = "2.16.840.1.113883.4.873";
 
-/// What could not be read: by the number of the element, and why.
+/// Conversion faults, keyed by element serial and reason.
 pub(crate) type Faults = BTreeMap<(u32, &'static str), ErrorCode>;
 
-/// A document that is read.
+/// The source document of a conversion.
 pub(crate) struct Source<'a> {
-    pub(crate) reading: &'a Reading<'a>,
-    /// Parts of the narrative by their `ID`, to which entries point.
+    pub(crate) reading: &'a ConversionContext<'a>,
+    /// The narrative elements that entries can reference, by `ID`.
     anchors: BTreeMap<&'a str, &'a Element>,
-    /// What could not be read.
+    /// The faults found so far.
     faults: RefCell<Faults>,
-    /// What was repeated of the narrative so far.
+    /// The amount of narrative that has been copied by reference so far.
     repeated: Cell<usize>,
 }
 
 impl<'a> Source<'a> {
-    pub(crate) fn new(root: &'a Element, reading: &'a Reading<'a>) -> Self {
+    pub(crate) fn new(root: &'a Element, reading: &'a ConversionContext<'a>) -> Self {
         let mut anchors = BTreeMap::new();
         gather_anchors(root, &mut anchors);
         Self { reading, anchors, faults: RefCell::default(), repeated: Cell::new(0) }
     }
 
-    /// Notes that something at an element could not be read.
+    /// Records that a value in an element could not be converted.
     pub(crate) fn fault(&self, element: &Element, reason: &'static str) {
         self.note((element.serial, reason), ErrorCode::FileValue);
     }
 
-    /// Notes that there is more at an element than is read.
-    pub(crate) fn excess(&self, element: &Element, reason: &'static str) {
+    /// Records that an element exceeds a limit.
+    pub(crate) fn limit_exceeded(&self, element: &Element, reason: &'static str) {
         self.note((element.serial, reason), ErrorCode::FileTooLarge);
     }
 
@@ -52,7 +53,7 @@ impl<'a> Source<'a> {
         let mut faults = self.faults.borrow_mut();
         match faults.len() {
             FAULTS_MAX => {
-                let reason = "from here on, what could not be read is not listed";
+                let reason = "too many faults; further faults are not listed";
                 faults.insert((fault.0, reason), ErrorCode::FileTooLarge);
             }
             listed if listed < FAULTS_MAX => {
@@ -66,14 +67,14 @@ impl<'a> Source<'a> {
         self.faults.into_inner()
     }
 
-    /// The part of the narrative to which an element points.
+    /// Returns the narrative element that an element references.
     pub(crate) fn anchor(&self, element: &Element) -> Option<&'a Element> {
         let reference = element.child("reference")?;
         let value = reference.attribute("value")?;
         let found = self.anchors.get(value.trim_start_matches('#')).copied()?;
         let left = REPEATED_MAX.saturating_sub(self.repeated.get());
         let Some(size) = size(found, left) else {
-            self.excess(reference, "the entries repeat too much of the narrative");
+            self.limit_exceeded(reference, "the entries repeat too much of the narrative");
             self.repeated.set(REPEATED_MAX);
             return None;
         };
@@ -81,7 +82,7 @@ impl<'a> Source<'a> {
         Some(found)
     }
 
-    /// The words of an element, or those to which it points.
+    /// Returns the text of an element, falling back to the narrative that it references.
     pub(crate) fn words(&self, element: Option<&Element>) -> Option<String> {
         let element = element?;
         let own = element.words();
@@ -89,7 +90,7 @@ impl<'a> Source<'a> {
         Some(words).filter(|words| !words.is_empty())
     }
 
-    /// A code with its translations as `CodeableConcept`; null where nothing is said.
+    /// Converts a code and its translations to a `CodeableConcept`. Returns null if it is empty.
     pub(crate) fn concept(&self, element: Option<&Element>) -> Value {
         let Some(element) = element else { return Value::Null };
         let mut codings = Vec::new();
@@ -103,16 +104,16 @@ impl<'a> Source<'a> {
         if codings.is_empty() && text.is_none() {
             text = element.attribute("displayName").map(str::to_owned);
         }
-        known(json!({ "coding": codings, "text": text }))
+        prune_empty(json!({ "coding": codings, "text": text }))
     }
 
-    /// A code; where there is none, why.
-    pub(crate) fn stated(&self, element: Option<&Element>) -> Value {
+    /// Converts a required code, using a data-absent-reason extension if it is missing.
+    pub(crate) fn concept_or_absent(&self, element: Option<&Element>) -> Value {
         let concept = self.concept(element);
         if concept.is_null() { absent(element) } else { concept }
     }
 
-    /// The identifiers of an element.
+    /// Returns the identifiers of an element.
     pub(crate) fn identifiers(&self, element: &Element) -> Vec<Value> {
         let mut all: Vec<Value> = Vec::new();
         for id in element.children("id") {
@@ -129,7 +130,7 @@ fn gather_anchors<'a>(element: &'a Element, anchors: &mut BTreeMap<&'a str, &'a 
     element.elements().for_each(|child| gather_anchors(child, anchors));
 }
 
-/// Pieces and letters of an element; `None`: more than `left`.
+/// Counts the nodes and text bytes of an element. Returns `None` if the count exceeds `left`.
 fn size(element: &Element, left: usize) -> Option<usize> {
     let mut all = 1_usize;
     for node in &element.content {
@@ -141,14 +142,14 @@ fn size(element: &Element, left: usize) -> Option<usize> {
     (all <= left).then_some(all)
 }
 
-/// The same without gaps; null where nothing is left.
-pub(crate) fn known(value: Value) -> Value {
-    let value = json_without_gaps(value);
+/// Removes null and empty fields from a value. Returns null if nothing remains.
+pub(crate) fn prune_empty(value: Value) -> Value {
+    let value = strip_empty_json(value);
     let is_empty = value.as_object().is_some_and(serde_json::Map::is_empty);
     if is_empty { Value::Null } else { value }
 }
 
-/// A code alone as `Coding`; null where there is none.
+/// Converts a code, without its translations, to a `Coding`. Returns null if there is no code.
 pub(crate) fn code(element: &Element) -> Value {
     let Some(code) = element.attribute("code") else { return Value::Null };
     let code = code.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -157,7 +158,8 @@ pub(crate) fn code(element: &Element) -> Value {
     coding(&system, &code, display)
 }
 
-/// The system that a root or code system names; empty when it is no name.
+/// Returns the system URI for a root or code system. Returns an empty string if it is not an OID,
+/// UUID or URI.
 pub(crate) fn system(name: &str) -> String {
     let is_oid =
         name.contains('.') && name.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
@@ -165,7 +167,7 @@ pub(crate) fn system(name: &str) -> String {
         name.strip_prefix("2.16.840.1.113883.12.").and_then(|table| table.parse::<u16>().ok());
     match (name, table) {
         ("1.0.3166.1", _) => "urn:iso:std:iso:3166".to_owned(),
-        // The tables of HL7 v2, but for the codes of vaccines.
+        // The HL7 v2 tables, except table 0292 (vaccine codes).
         (_, Some(table)) if table != 292 => {
             format!("http://terminology.hl7.org/CodeSystem/v2-{table:04}")
         }
@@ -184,47 +186,48 @@ fn is_uuid(text: &str) -> bool {
     text.len() == 36 && text.bytes().enumerate().all(is_form)
 }
 
-/// Root and extension of an `II` that names something.
+/// Returns the root and extension of an `II`, unless it identifies nothing.
 pub(crate) fn id_parts(id: &Element) -> Option<(&str, &str)> {
     let root = id.attribute("root").unwrap_or_default();
     let extension = id.attribute("extension").unwrap_or_default();
     if extension.is_empty() {
-        // The name of a numbering, such as that of social security, is nobody's number.
+        // The root of a well-known identifier system, such as social security numbers, is not an
+        // identifier by itself.
         let is_number = id.attribute("nullFlavor").is_none() && system(root).starts_with("urn:");
         return is_number.then_some((root, ""));
     }
     Some((root, extension))
 }
 
-/// By what an `II` is known in the world.
+/// Returns the globally unique name of an `II`.
 pub(crate) fn id_name(id: &Element) -> Option<String> {
     let (root, extension) = id_parts(id)?;
     let root = root.to_ascii_lowercase();
     Some(if extension.is_empty() { root } else { format!("{root}^{extension}") })
 }
 
-/// An `II` as `Identifier`.
+/// Converts an `II` to an `Identifier`.
 pub(crate) fn identifier(id: &Element) -> Option<Value> {
     let (root, extension) = id_parts(id)?;
     let (system, value) = match (root, extension) {
-        (root, "") => (ADDRESSES.to_owned(), system(root)),
-        (ADDRESSES_OID, address) => match address.rsplit_once(['/', ':']) {
+        (root, "") => (URI_SYSTEM.to_owned(), system(root)),
+        (URI_SYSTEM_OID, address) => match address.rsplit_once(['/', ':']) {
             Some((system, value)) if !value.is_empty() => (system.to_owned(), value.to_owned()),
-            Some(_) | None => (ADDRESSES.to_owned(), address.to_owned()),
+            Some(_) | None => (URI_SYSTEM.to_owned(), address.to_owned()),
         },
         (root, extension) => (system(root), extension.to_owned()),
     };
     let assigner = id.attribute("assigningAuthorityName").map(|name| json!({ "display": name }));
-    Some(known(json!({ "system": system, "value": value, "assigner": assigner })))
+    Some(prune_empty(json!({ "system": system, "value": value, "assigner": assigner })))
 }
 
-/// An element that says only why its value is not there.
+/// Builds an element that contains only a data-absent-reason extension.
 pub(crate) fn absent(element: Option<&Element>) -> Value {
     let flavor = element.and_then(|element| element.attribute("nullFlavor"));
     json!({ "extension": [{ "url": ABSENT, "valueCode": absent_reason(flavor) }] })
 }
 
-/// The reason of FHIR for a `nullFlavor`.
+/// Maps a `nullFlavor` to a FHIR data absent reason.
 pub(crate) fn absent_reason(flavor: Option<&str>) -> &'static str {
     match flavor.unwrap_or_default() {
         "OTH" | "TRC" => "unsupported",
@@ -239,22 +242,23 @@ pub(crate) fn absent_reason(flavor: Option<&str>) -> &'static str {
     }
 }
 
-/// That there is nothing of a kind, in the words of international patient summaries.
+/// Builds a "none known" concept from the International Patient Summary code system.
 pub(crate) fn no_known(code: &str, display: &str) -> Value {
     let system = "http://hl7.org/fhir/uv/ips/CodeSystem/absent-unknown-uv-ips";
     json!({ "coding": [coding(system, code, display)] })
 }
 
-/// Whether an entry is denied that names nothing, or only the kind: then there is none at all.
-pub(crate) fn denies_all(element: &Element, said: &Value) -> bool {
-    /// Medication, procedure, vaccine.
+/// Returns whether a negated entry has no code or only a generic one, which means that the patient
+/// has nothing of that kind.
+pub(crate) fn negates_all(element: &Element, said: &Value) -> bool {
+    /// The generic SNOMED CT codes for medication, procedure and vaccine.
     const KINDS: [&str; 3] = ["410942007", "71388002", "787859002"];
     let code = said["coding"][0]["code"].as_str();
     let is_any = said.is_null() || code.is_some_and(|code| KINDS.contains(&code));
     is_any && element.attribute("negationInd") == Some("true")
 }
 
-/// A `CodeableConcept` with one coding of a system that FHIR itself has.
+/// Builds a `CodeableConcept` with one coding from an HL7 terminology code system.
 pub(crate) fn term(system: &str, code: &str, display: &str) -> Value {
     let system = format!("http://terminology.hl7.org/CodeSystem/{system}");
     json!({ "coding": [coding(&system, code, display)] })

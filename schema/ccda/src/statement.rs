@@ -1,17 +1,31 @@
-//! Which resource a clinical statement amounts to: by its templates, or else by its class and the
-//! section in which it stands.
+//! Classifies clinical statements by their templates, or otherwise by their class and section, and
+//! dispatches them for conversion.
+
+pub(crate) mod allergy;
+pub(crate) mod care;
+pub(crate) mod condition;
+pub(crate) mod coverage;
+pub(crate) mod device;
+pub(crate) mod directive;
+pub(crate) mod dosage;
+pub(crate) mod imaging;
+pub(crate) mod immunization;
+pub(crate) mod medication;
+pub(crate) mod note;
+pub(crate) mod observation;
+pub(crate) mod panel;
+pub(crate) mod plan;
+pub(crate) mod procedure;
+pub(crate) mod report;
+pub(crate) mod visit;
 
 use serde_json::Value;
 
 use crate::document::Document;
 use crate::limits::STATEMENT_DEPTH_MAX;
 use crate::xml::Element;
-use crate::{
-    allergy, care, condition, coverage, device, directive, imaging, immunization, medication, note,
-    observation, panel, plan, procedure, report, visit,
-};
 
-/// Classes of clinical statements.
+/// The element names of clinical statements.
 const CLASSES: [&str; 9] = [
     "act",
     "encounter",
@@ -24,61 +38,61 @@ const CLASSES: [&str; 9] = [
     "supply",
 ];
 
-/// A clinical statement with what surrounds it.
+/// A clinical statement with its context.
 #[derive(Clone, Copy)]
 pub(crate) struct Statement<'a> {
     pub(crate) element: &'a Element,
-    /// The statement of which it is a part.
+    /// The enclosing statement.
     pub(crate) parent: Option<&'a Element>,
-    /// The LOINC code of its section.
+    /// The LOINC code of the enclosing section.
     pub(crate) section: &'a str,
     pub(crate) depth: usize,
 }
 
-/// What a statement is.
+/// The kind of a clinical statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    /// An allergy or intolerance, or that there is none.
+pub(crate) enum Kind {
+    /// An allergy or intolerance, or the absence of any.
     Allergy,
-    /// A birth sex: it belongs to the patient.
+    /// The birth sex, which is stored in the `Patient` resource.
     BirthSex,
-    /// A team that cares for the patient.
+    /// A care team.
     CareTeam,
     /// A problem, diagnosis or concern.
     Condition,
-    /// Somebody pays.
+    /// Insurance coverage.
     Coverage,
-    /// Read with the statement of which it is a part.
+    /// A detail that is converted together with its enclosing statement.
     Detail,
-    /// What is to be done when the patient cannot decide.
+    /// An advance directive.
     Directive,
-    /// A medication that was handed out.
+    /// A medication dispense.
     Dispense,
     /// A goal.
     Goal,
-    /// A vaccination, or why there was none.
+    /// An immunisation, or the reason why it was not given.
     Immunization,
-    /// A medication that is taken, was given, or is ordered.
+    /// A medication statement, administration or request.
     Medication,
-    /// Somebody told somebody.
+    /// A communication.
     Message,
     /// A note.
     Note,
-    /// Something observed.
+    /// An observation.
     Observation,
     /// Vital signs that were taken together.
     Panel,
-    /// A picture.
+    /// An image.
     Picture,
-    /// Something planned, asked for or ordered.
+    /// A planned, requested or ordered activity.
     Plan,
     /// A procedure.
     Procedure,
-    /// What public health answers.
+    /// A reportability determination from a public health agency.
     Reportability,
-    /// A relative with their diseases.
+    /// A relative's medical history.
     Relative,
-    /// Results that belong together.
+    /// A group of results.
     Results,
     /// A device in use.
     Supply,
@@ -86,11 +100,12 @@ enum Kind {
     Study,
     /// An encounter.
     Visit,
-    /// It holds other statements, and says nothing itself.
+    /// A container for other statements, with no content of its own.
     Wrapper,
 }
 
-/// Templates that tell what a statement is, without `2.16.840.1.113883.10.20.`.
+/// The templates that determine the kind of a statement, without the prefix
+/// `2.16.840.1.113883.10.20.`.
 const TEMPLATES: [(&str, Kind); 80] = [
     ("22.4.7", Kind::Allergy),
     ("24.3.90", Kind::Allergy),
@@ -174,35 +189,37 @@ const TEMPLATES: [(&str, Kind); 80] = [
     ("15.2.3.37", Kind::Detail),
 ];
 
-/// Codes of details whose templates many senders leave out.
+/// The codes of details for which many senders omit the template.
 const DETAILS: [&str; 8] =
     ["33999-4", "48767-8", "76662-6", "77975-1", "82606-5", "92235-1", "92236-9", "SEV"];
 
-/// Whether an element is a piece of the body of a document.
+/// Returns whether an element name belongs to the body of a document.
 pub(crate) fn is_part(name: &str) -> bool {
     const BODIES: [&str; 5] =
         ["component", "entry", "entryRelationship", "section", "structuredBody"];
     BODIES.contains(&name) || CLASSES.contains(&name)
 }
 
-/// The clinical statements directly within an element.
-pub(crate) fn within(element: &Element) -> impl Iterator<Item = &Element> {
+/// Returns the clinical statements that are direct children of an element.
+pub(crate) fn child_statements(element: &Element) -> impl Iterator<Item = &Element> {
     element.elements().filter(|child| CLASSES.contains(&&*child.name))
 }
 
-/// The statements of which a statement consists, or to which it refers.
+/// Returns the component and related statements of a statement.
 pub(crate) fn parts(element: &Element) -> impl Iterator<Item = &Element> {
     let links = element.elements();
-    links.filter(|link| matches!(&*link.name, "entryRelationship" | "component")).flat_map(within)
+    links
+        .filter(|link| matches!(&*link.name, "entryRelationship" | "component"))
+        .flat_map(child_statements)
 }
 
 impl<'a> Statement<'a> {
-    /// A statement within this one.
+    /// Returns a statement nested in this one.
     pub(crate) fn part(self, element: &'a Element) -> Self {
         Self { element, parent: Some(self.element), depth: self.depth + 1, ..self }
     }
 
-    /// Whether it tells what was or is, and not what should be.
+    /// Returns whether the statement records an actual event rather than an intent.
     pub(crate) fn is_event(self) -> bool {
         matches!(self.element.attribute("moodCode"), None | Some("EVN"))
     }
@@ -213,18 +230,18 @@ impl<'a> Statement<'a> {
             TEMPLATES.iter().find(|(known, _)| *known == template).map(|(_, kind)| *kind)
         });
         if let Some(kind) = known.min_by_key(|kind| *kind == Kind::Wrapper) {
-            // What a section tells on its own is no detail of anything.
+            // A top-level entry of a section cannot be a detail of another statement.
             let is_alone = kind == Kind::Detail && self.parent.is_none();
-            return if is_alone { self.plain_kind() } else { kind };
+            return if is_alone { self.kind_from_class() } else { kind };
         }
         if self.parent.is_some() && DETAILS.contains(&element.code()) {
             return Kind::Detail;
         }
-        self.plain_kind()
+        self.kind_from_class()
     }
 
-    /// What it is by its class and section.
-    fn plain_kind(self) -> Kind {
+    /// Determines the kind from the statement's class and section.
+    fn kind_from_class(self) -> Kind {
         let is_event = self.is_event();
         match &*self.element.name {
             "observation" if self.element.attribute("moodCode") == Some("GOL") => Kind::Goal,
@@ -233,7 +250,7 @@ impl<'a> Statement<'a> {
                 "48765-2" => Kind::Allergy,
                 "11450-4" | "11348-0" | "46241-6" | "11535-2" | "75310-3" => Kind::Condition,
                 "42348-3" => Kind::Directive,
-                _ if self.element.is_a("22.4.19") => Kind::Condition,
+                _ if self.element.has_template("22.4.19") => Kind::Condition,
                 _ => Kind::Observation,
             },
             "organizer" => match self.section {
@@ -265,15 +282,30 @@ impl<'a> Statement<'a> {
     }
 }
 
-/// Adds what a statement amounts to; gives references to it.
+/// Adds the resources for the statements nested in a statement.
+pub(crate) fn inner<'a>(document: &mut Document<'a>, statement: Statement<'a>) -> Vec<Value> {
+    let mut made = Vec::new();
+    for part in parts(statement.element) {
+        made.extend(read(document, statement.part(part)));
+    }
+    made
+}
+
+/// Returns whether a reference points to a resource of the given type.
+pub(crate) fn refers_to_type(reference: &Value, kind: &str) -> bool {
+    let target = schema_conversion::parse_draft_link(crate::document::target(reference));
+    target.is_some_and(|(known, _)| known == kind)
+}
+
+/// Adds the resources for a statement and returns references to them.
 pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) -> Vec<Value> {
     let element = statement.element;
-    // Where it says that there is no information, there is nothing to tell.
+    // A statement with a null flavour has no content to convert.
     if element.attribute("nullFlavor").is_some() || document.is_full(element) {
         return Vec::new();
     }
     if statement.depth > STATEMENT_DEPTH_MAX {
-        document.source.excess(element, "too many statements within each other");
+        document.source.limit_exceeded(element, "statements are nested too deeply");
         return Vec::new();
     }
     let read = match statement.kind() {
@@ -291,14 +323,14 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         Kind::Goal => plan::goal,
         Kind::Immunization if statement.is_event() => immunization::read,
         Kind::Immunization | Kind::Medication => medication::read,
-        Kind::Message => care::message,
+        Kind::Message => care::add_communication,
         Kind::Note => note::read,
         Kind::Observation => observation::read,
         Kind::Panel => panel::read,
-        Kind::Picture => note::picture,
+        Kind::Picture => note::add_image,
         Kind::Plan => plan::read,
         Kind::Procedure => procedure::read,
-        Kind::Reportability => report::answer,
+        Kind::Reportability => report::add_reportability,
         Kind::Relative => condition::relative,
         Kind::Results => panel::results,
         Kind::Study => imaging::study,
@@ -307,29 +339,14 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         Kind::Wrapper => {
             let is_alone = statement.parent.is_none() && parts(element).next().is_none();
             if is_alone && element.attribute("negationInd") == Some("true") {
-                // There are no concerns.
+                // A negated, empty wrapper means that there are no concerns.
                 return condition::read(document, statement);
             }
             if is_alone {
-                document.source.fault(element, "the entry has no place in FHIR");
+                document.source.fault(element, "the entry has no FHIR equivalent");
             }
             return inner(document, statement);
         }
     };
     read(document, statement)
-}
-
-/// Adds what the parts of a statement amount to.
-pub(crate) fn inner<'a>(document: &mut Document<'a>, statement: Statement<'a>) -> Vec<Value> {
-    let mut made = Vec::new();
-    for part in parts(statement.element) {
-        made.extend(read(document, statement.part(part)));
-    }
-    made
-}
-
-/// Whether a reference leads to a resource of a type.
-pub(crate) fn leads_to(reference: &Value, kind: &str) -> bool {
-    let target = schema_drafts::linked(crate::document::target(reference));
-    target.is_some_and(|(known, _)| known == kind)
 }

@@ -1,21 +1,21 @@
-//! Times and periods.
+//! Converts times and periods.
 
 use chrono::{DateTime, Datelike as _, Days, FixedOffset, Months, NaiveDate, NaiveTime};
-use schema_drafts::{Moment, period};
+use schema_conversion::{Moment, period};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
 use crate::source::Source;
 use crate::xml::Element;
 
-/// A time or a period, for an element of FHIR that can be both.
+/// A time or a period, for a FHIR choice element that allows both.
 pub(crate) enum When {
     At(String),
     During(Value),
 }
 
 impl When {
-    /// Sets `effectiveDateTime` or `effectivePeriod`, or whatever the element is called.
+    /// Sets `{element}DateTime` or `{element}Period`, for example `effectiveDateTime`.
     pub(crate) fn put(self, resource: &mut Value, element: &str) {
         match self {
             Self::At(time) => resource[format!("{element}DateTime")] = json!(time),
@@ -25,17 +25,18 @@ impl When {
 }
 
 impl Source<'_> {
-    /// The time that an element states itself.
+    /// Returns the time in the element's own `value` attribute.
     fn own_moment(&self, element: &Element) -> Option<Moment> {
         let value = element.attribute("value")?;
-        let moment = self.reading.digits(value).filter(|moment| first_day(*moment).is_some());
+        let moment =
+            self.reading.parse_compact_time(value).filter(|moment| first_day(*moment).is_some());
         if moment.is_none() {
-            self.fault(element, "this is no time");
+            self.fault(element, "the value is not a valid time");
         }
         moment
     }
 
-    /// A time; of a period its begin, or else its end.
+    /// Returns a point in time. For a period, returns its start, falling back to its centre or end.
     pub(crate) fn moment(&self, element: Option<&Element>) -> Option<Moment> {
         let element = element?;
         self.own_moment(element).or_else(|| {
@@ -44,19 +45,19 @@ impl Source<'_> {
         })
     }
 
-    /// The same as `dateTime`.
+    /// Returns the same time as `moment`, formatted as a FHIR `dateTime`.
     pub(crate) fn time(&self, element: Option<&Element>) -> Option<String> {
         self.moment(element).map(Moment::to_fhir)
     }
 
-    /// When something began; when it ended tells nothing about that.
-    pub(crate) fn began(&self, time: Option<&Element>) -> Option<String> {
+    /// Returns the start time. Never falls back to the end of a period.
+    pub(crate) fn start_time(&self, time: Option<&Element>) -> Option<String> {
         let time = time?;
         let begin = time.child("low").and_then(|low| self.own_moment(low));
         begin.or_else(|| self.own_moment(time)).map(Moment::to_fhir)
     }
 
-    /// The same as `instant`, which has to be exact.
+    /// Returns the time as a FHIR `instant`, or `None` if it is not precise enough.
     pub(crate) fn instant(&self, element: Option<&Element>) -> Option<String> {
         match self.moment(element)? {
             Moment::Instant(at) => Some(Moment::Instant(at).to_fhir()),
@@ -64,20 +65,20 @@ impl Source<'_> {
         }
     }
 
-    /// Begin and end, where they are known.
+    /// Returns the start and end of a period, where known.
     pub(crate) fn ends(&self, element: &Element) -> (Option<Moment>, Option<Moment>) {
         let end = |name| element.child(name).and_then(|end| self.own_moment(end));
         let (low, high) = (end("low"), end("high"));
         if let (Some(low), Some(high)) = (low, high)
             && last_day(high) < first_day(low)
         {
-            self.fault(element, "the period ends before it begins");
+            self.fault(element, "the period ends before it starts");
             return (Some(low), None);
         }
         (low, high)
     }
 
-    /// A `Period`; a single time is its begin.
+    /// Converts to a `Period`. A single time becomes the start.
     pub(crate) fn period(&self, element: Option<&Element>) -> Value {
         let Some(element) = element else { return Value::Null };
         let (low, high) = self.ends(element);
@@ -86,7 +87,7 @@ impl Source<'_> {
         period(low, high).unwrap_or_default()
     }
 
-    /// When something was.
+    /// Converts to a time or a period, whichever the element specifies.
     pub(crate) fn when(&self, element: Option<&Element>) -> Option<When> {
         let element = element?;
         if let Some(at) = self.own_moment(element) {
@@ -99,7 +100,7 @@ impl Source<'_> {
         }
     }
 
-    /// When a document was written, to tell which version is the later one.
+    /// Returns a time as a timestamp. It is used to order the versions of a document.
     pub(crate) fn stated_at(&self, element: Option<&Element>) -> Option<Timestamp> {
         let at = match self.moment(element)? {
             Moment::Instant(at) => at.timestamp_micros(),
@@ -111,8 +112,8 @@ impl Source<'_> {
     }
 }
 
-/// Both ends as FHIR compares them: where one is a day and the other an hour of the same day, both
-/// are days.
+/// Formats the bounds of a period so that FHIR can compare them. If one is a date and the other a
+/// time on the same day, both become dates.
 fn comparable(low: Option<Moment>, high: Option<Moment>) -> (Option<String>, Option<String>) {
     let is_exact = |moment| matches!(moment, Some(Moment::Instant(_)));
     let texts = (low.map(Moment::to_fhir), high.map(Moment::to_fhir));
@@ -123,7 +124,8 @@ fn comparable(low: Option<Moment>, high: Option<Moment>) -> (Option<String>, Opt
     if days.0 == days.1 { days } else { texts }
 }
 
-/// The first day that a time can mean; `None` outside of the years that FHIR has.
+/// Returns the first day that a possibly partial time covers, or `None` if the year is out of range
+/// for FHIR.
 fn first_day(moment: Moment) -> Option<NaiveDate> {
     let day = match moment {
         Moment::Year(year) => NaiveDate::from_ymd_opt(year, 1, 1),
@@ -134,7 +136,7 @@ fn first_day(moment: Moment) -> Option<NaiveDate> {
     day.filter(|day| day.year() > 0)
 }
 
-/// The last day that a time can mean.
+/// Returns the last day that a possibly partial time covers.
 fn last_day(moment: Moment) -> Option<NaiveDate> {
     let first = first_day(moment)?;
     let months = match moment {

@@ -1,48 +1,51 @@
-//! XML as a tree, with limits. Document types and entities are refused. Names stand without their
-//! prefixes: every sender has other ones, and the words of CDA and its extensions do not clash.
+//! Parses XML into a tree, with limits. Document type declarations and custom entities are
+//! rejected. Namespace prefixes are stripped, because they differ between senders and the names of
+//! CDA and its extensions do not clash.
 
 use quick_xml::events::{BytesRef, BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use schema_budget::Budget;
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::limits::{ATTRIBUTES_MAX, DEPTH_MAX, ELEMENTS_MAX};
 
-/// The rules by which line ends and spaces of attributes are read.
+/// The XML version whose rules normalise line endings and whitespace in attributes.
 const VERSION: XmlVersion = XmlVersion::Implicit1_0;
-/// Elements that do not part words.
-const WITHIN_WORDS: [&str; 4] = ["content", "sub", "sup", "linkHtml"];
+/// Inline elements, which do not separate words.
+const INLINE_ELEMENTS: [&str; 4] = ["content", "sub", "sup", "linkHtml"];
 
-/// Estimated bytes of an element of the narrative in the tree.
+/// The estimated size of a narrative element in the tree, in bytes.
 const NARRATIVE_ELEMENT_BYTES: usize = 256;
-/// Estimated bytes of another element, in the tree and as part of a resource.
+/// The estimated size of any other element, in the tree and as part of a resource, in bytes.
 const ELEMENT_BYTES: usize = 448;
-/// Children of one element from which each further one counts as [`LISTED_ELEMENT_BYTES`], unless
-/// it starts an entry: entries have a limit of their own.
+/// The number of children of one element above which each further child is charged
+/// [`LISTED_ELEMENT_BYTES`]. Entries are exempt because they have their own limit.
 const CHILDREN_USUAL: usize = 1_000;
-/// Estimated bytes of such a name, address or identifier in all copies of its resource.
+/// The estimated size in bytes of each child beyond `CHILDREN_USUAL`, such as a name, address or
+/// identifier, across all copies of its resource.
 const LISTED_ELEMENT_BYTES: usize = 8_192;
 /// Estimated bytes of an attribute.
 const ATTRIBUTE_BYTES: usize = 48;
 
-/// An element. There is no `Debug`: it holds patient data.
+/// An XML element. It does not implement `Debug` because it contains patient data.
 pub(crate) struct Element {
     pub(crate) name: Box<str>,
-    /// Its number in the document: the order in which elements begin.
+    /// The index of the element in document order.
     pub(crate) serial: u32,
     pub(crate) content: Vec<Node>,
     attributes: Vec<(Box<str>, Box<str>)>,
 }
 
-/// What stands within an element.
+/// A child node of an element.
 pub(crate) enum Node {
     Element(Element),
     Text(String),
 }
 
 impl Element {
-    /// Most elements have one child, for which `Vec::push` would allocate four.
+    /// Appends a child, growing the vector slowly. Most elements have one child, for which
+    /// `Vec::push` would allocate four slots.
     fn push(&mut self, node: Node) {
         if self.content.len() == self.content.capacity() {
             self.content.reserve_exact(self.content.len().div_ceil(2).max(1));
@@ -50,7 +53,7 @@ impl Element {
         self.content.push(node);
     }
 
-    /// An attribute that says something.
+    /// Returns the trimmed value of an attribute, unless it is missing or empty.
     pub(crate) fn attribute(&self, name: &str) -> Option<&str> {
         let found = self.attributes.iter().find(|(known, _)| **known == *name)?;
         Some(found.1.trim()).filter(|value| !value.is_empty())
@@ -60,7 +63,7 @@ impl Element {
         self.attributes.iter().map(|(name, value)| (&**name, &**value))
     }
 
-    /// Every element directly within.
+    /// Returns the child elements.
     pub(crate) fn elements(&self) -> impl Iterator<Item = &Self> {
         self.content.iter().filter_map(|node| match node {
             Node::Element(element) => Some(element),
@@ -68,39 +71,39 @@ impl Element {
         })
     }
 
-    /// The elements of a name directly within.
+    /// Returns the child elements with the given name.
     pub(crate) fn children<'a>(&'a self, name: &'static str) -> impl Iterator<Item = &'a Self> {
         self.elements().filter(move |element| *element.name == *name)
     }
 
-    /// The first element of a name directly within.
+    /// Returns the first child element with the given name.
     pub(crate) fn child(&self, name: &'static str) -> Option<&Self> {
         self.children(name).next()
     }
 
-    /// The first element that a path such as `a/b` leads to, by the first of each name.
+    /// Follows a path such as `a/b`, taking the first matching child at each step.
     pub(crate) fn at(&self, path: &'static str) -> Option<&Self> {
         path.split('/').try_fold(self, |element, name| element.child(name))
     }
 
-    /// Whether it meets a template of HL7's United States realm: what follows
-    /// `2.16.840.1.113883.10.20.`.
-    pub(crate) fn is_a(&self, template: &str) -> bool {
+    /// Returns whether the element declares an HL7 US realm template. `template` is the part of the
+    /// OID after `2.16.840.1.113883.10.20.`.
+    pub(crate) fn has_template(&self, template: &str) -> bool {
         self.templates().any(|known| known == template)
     }
 
-    /// The templates that it says it meets, as [`Element::is_a`] has them.
+    /// Returns the templates that the element declares, in the format of [`Element::has_template`].
     pub(crate) fn templates(&self) -> impl Iterator<Item = &str> {
         let roots = self.children("templateId").filter_map(|id| id.attribute("root"));
         roots.filter_map(|root| root.strip_prefix("2.16.840.1.113883.10.20."))
     }
 
-    /// The code of its `code`, or nothing.
+    /// Returns the code of the element's `code` child, or an empty string.
     pub(crate) fn code(&self) -> &str {
         self.child("code").and_then(|code| code.attribute("code")).unwrap_or_default()
     }
 
-    /// All text within, with one space in each gap.
+    /// Returns all text inside the element, with whitespace collapsed.
     pub(crate) fn words(&self) -> String {
         let mut text = String::new();
         self.gather(&mut text);
@@ -108,7 +111,7 @@ impl Element {
     }
 
     fn gather(&self, text: &mut String) {
-        let parts = !WITHIN_WORDS.contains(&&*self.name);
+        let parts = !INLINE_ELEMENTS.contains(&&*self.name);
         text.extend(parts.then_some(' '));
         for node in &self.content {
             match node {
@@ -120,7 +123,7 @@ impl Element {
     }
 }
 
-/// The root element of a document, with everything in it.
+/// Parses a document and returns its root element.
 pub(crate) fn parse(text: &str) -> Result<Element, Refusal> {
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
@@ -142,14 +145,15 @@ pub(crate) fn parse(text: &str) -> Result<Element, Refusal> {
                 tree.text(&text.decode().map_err(|_| malformed())?);
             }
             Event::GeneralRef(entity) => {
-                let letter = letter(&entity).ok_or_else(|| {
-                    refusal("entities are not read, except those that every XML has")
-                })?;
+                let letter = resolve_entity(&entity)
+                    .ok_or_else(|| refusal("only the predefined XML entities are supported"))?;
                 tree.text(letter.encode_utf8(&mut [0; 4]));
             }
-            Event::DocType(_) => return Err(refusal("document types are not read")),
+            Event::DocType(_) => {
+                return Err(refusal("document type declarations are not supported"));
+            }
             Event::Decl(_) | Event::Comment(_) | Event::PI(_) | Event::Empty(_) => {}
-            Event::Eof if tree.open.is_empty() => return Err(refusal("there is no XML in it")),
+            Event::Eof if tree.open.is_empty() => return Err(refusal("the input contains no XML")),
             Event::Eof => return Err(cut()),
         }
     }
@@ -174,19 +178,19 @@ fn refusal(reason: &str) -> Refusal {
 }
 
 fn malformed() -> Refusal {
-    refusal("it breaks the rules of XML")
+    refusal("the XML is not well-formed")
 }
 
 fn cut() -> Refusal {
-    Refusal::new(ErrorCode::FileCut, "", "the document ends before its elements do")
+    Refusal::new(ErrorCode::FileCut, "", "the document is truncated: some elements are not closed")
 }
 
 fn too_large(reason: &str) -> Refusal {
     Refusal::new(ErrorCode::FileTooLarge, "", reason)
 }
 
-/// What a reference to a letter, or to an entity that every XML has, stands for.
-fn letter(entity: &BytesRef<'_>) -> Option<char> {
+/// Resolves a character reference or a predefined XML entity.
+fn resolve_entity(entity: &BytesRef<'_>) -> Option<char> {
     match &*entity.decode().ok()? {
         "lt" => Some('<'),
         "gt" => Some('>'),
@@ -197,11 +201,12 @@ fn letter(entity: &BytesRef<'_>) -> Option<char> {
     }
 }
 
-/// The elements that are open.
+/// The parser state, including the stack of open elements.
 struct Tree {
     open: Vec<Element>,
     elements: usize,
-    /// Elements of the narrative that are open: there, spaces between elements count.
+    /// The number of open narrative elements. Inside the narrative, whitespace between elements is
+    /// significant.
     narratives: usize,
     budget: Budget,
 }
@@ -214,13 +219,13 @@ impl Tree {
 
     fn begin(&mut self, start: &BytesStart<'_>) -> Result<(), Refusal> {
         if self.open.len() >= DEPTH_MAX {
-            return Err(too_large("too many elements within each other"));
+            return Err(too_large("elements are nested too deeply"));
         }
         if self.elements >= ELEMENTS_MAX {
             return Err(too_large("too many elements"));
         }
         let mut attributes = Vec::new();
-        // Whether a name comes twice is not looked at: that would take the square of their number.
+        // Skip the check for duplicate attribute names, because it takes quadratic time.
         for attribute in start.attributes().with_checks(false) {
             let attribute = attribute.map_err(|_| malformed())?;
             if attributes.len() >= ATTRIBUTES_MAX {
@@ -231,10 +236,10 @@ impl Tree {
                 continue;
             }
             let name = String::from_utf8_lossy(attribute.key.local_name().as_ref()).into();
-            let value = attribute
-                .normalized_value(VERSION)
-                .map_err(|_| refusal("an attribute holds an entity, or breaks the rules of XML"))?;
-            attributes.push((name, visible(&value).into()));
+            let value = attribute.normalized_value(VERSION).map_err(|_| {
+                refusal("an attribute contains an unsupported entity or is not well-formed")
+            })?;
+            attributes.push((name, strip_control_characters(&value).into()));
         }
         let name: Box<str> = String::from_utf8_lossy(start.local_name().as_ref()).into();
         self.narratives += usize::from(self.narratives > 0 || *name == *"text");
@@ -253,7 +258,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Closes an element; the last one is the document.
+    /// Closes the current element. Returns it if it is the root.
     fn end(&mut self) -> Option<Element> {
         let element = self.open.pop()?;
         self.narratives = self.narratives.saturating_sub(1);
@@ -272,16 +277,16 @@ impl Tree {
             Some(Node::Element(_)) | None => None,
         };
         match follows {
-            Some(before) => before.push_str(&visible(text)),
+            Some(before) => before.push_str(&strip_control_characters(text)),
             None if is_space && self.narratives == 0 => {}
             None if is_space => element.push(Node::Text(" ".to_owned())),
-            None => element.push(Node::Text(visible(text))),
+            None => element.push(Node::Text(strip_control_characters(text))),
         }
     }
 }
 
-/// Without letters that nobody can see and that FHIR does not allow.
-fn visible(text: &str) -> String {
+/// Removes the control characters that FHIR does not allow.
+fn strip_control_characters(text: &str) -> String {
     text.chars().filter(|letter| !letter.is_control() || letter.is_whitespace()).collect()
 }
 
@@ -290,7 +295,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_stand_without_prefixes_and_text_whole() {
+    fn prefixes_are_stripped_and_text_is_joined() {
         let text = "<!-- a --><h:a xmlns:h='x' xsi:type=' CD '>\
                     <h:b>1 &lt; <![CDATA[2]]>&#x33;</h:b>\
                     <text><td>a</td> <content>b</content><sub>2</sub></text></h:a>\n<!-- b -->\0";
@@ -301,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn what_costs_too_much_is_refused() {
+    fn input_that_exceeds_the_limits_is_rejected() {
         let deep = "<a>".repeat(10_000);
         let bomb = "<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>";
         let many = format!("<a {}/>", "b='' ".repeat(1_000));

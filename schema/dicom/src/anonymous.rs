@@ -1,4 +1,4 @@
-//! Data sets for a purpose of use that does not need to know who the patient is.
+//! Removes the patient's identity from data sets, for purposes of use that do not require it.
 //!
 //! Names, birth dates, identifiers, addresses, free text, private elements and overlays are removed
 //! at any depth, and the Patient ID becomes the key of the record. The result is not de-identified
@@ -21,7 +21,7 @@ use crate::vr_of;
 
 const PATIENT_GROUP: u16 = 0x0010;
 const PIXEL_GROUP: u16 = 0x7FE0;
-/// The attributes of the patient group that remain.
+/// The attributes of the patient group that are retained.
 const CLINICAL: [Tag; 7] = [
     tags::PATIENT_SEX,
     tags::PATIENT_AGE,
@@ -31,7 +31,8 @@ const CLINICAL: [Tag; 7] = [
     tags::SMOKING_STATUS,
     tags::PREGNANCY_STATUS,
 ];
-/// Identifying attributes outside the groups and value representations that are removed whole.
+/// Identifying attributes that are not in one of the groups or value representations that are
+/// removed entirely.
 const IDENTIFYING: [Tag; 9] = [
     tags::ACCESSION_NUMBER,
     tags::STUDY_ID,
@@ -53,7 +54,7 @@ fn is_identifying(tag: Tag, vr: VR) -> bool {
     let is_personal = |vr| matches!(vr, VR::PN | VR::LT | VR::ST | VR::UT);
     match tag.0 {
         PATIENT_GROUP => !CLINICAL.contains(&tag),
-        // The visit; previous and encrypted attributes; curves and overlays.
+        // Visit attributes, original and encrypted attributes, curves and overlays.
         0x0038 | 0x0400 | 0x5000..=0x50FF | 0x6000..=0x60FF => true,
         _ => {
             is_private(tag)
@@ -65,7 +66,7 @@ fn is_identifying(tag: Tag, vr: VR) -> bool {
 }
 
 impl Attributes {
-    /// These attributes without the identifying ones. A Patient ID is replaced with `key`.
+    /// Returns a copy without the identifying attributes. A Patient ID is replaced with `key`.
     #[must_use]
     pub fn without_identity(&self, key: &str) -> Self {
         let mut kept = Self::default();
@@ -84,8 +85,9 @@ impl Attributes {
     }
 }
 
-/// A file without its identifying attributes, with the same head and transfer syntax. A Patient ID
-/// is replaced with `key`. Pixels are removed if the file declares a burned-in annotation.
+/// Returns a copy of a file without its identifying attributes, with the same header and transfer
+/// syntax. A Patient ID is replaced with `key`. Pixel data is removed if the file declares a
+/// burned-in annotation.
 ///
 /// Returns `None` if the file cannot be read completely or is nested too deeply.
 #[must_use]
@@ -122,22 +124,23 @@ impl Filter<'_> {
         }
         while let Some((element, raw)) = next_raw(&mut elements) {
             let (tag, vr) = (element.tag, element.vr);
-            // The content of these cannot be inspected.
+            // The content of elements with an unknown VR cannot be inspected, so they are dropped.
             let is_opaque = vr == VR::UN && matches!(vr_of(tag), VR::UN | VR::SQ);
             let is_dropped = match tag.0 {
                 PIXEL_GROUP => self.has_annotation,
                 _ => is_opaque || is_private(tag),
             };
-            // Group lengths would be wrong.
+            // Drop group lengths, because they would no longer be correct.
             if is_dropped || tag.1 == 0 {
                 continue;
             }
             if tag == tags::PATIENT_ID {
-                self.writer.element(written, (tag, VR::LO), &encode_value(VR::LO, self.key));
+                self.writer.element(written, tag, VR::LO, &encode_value(VR::LO, self.key));
             } else if is_identifying(tag, vr) {
-                // Many of these must be present, but may be empty.
+                // DICOM requires many attributes in these groups to be present but allows them to
+                // be empty, so they are emptied instead of removed.
                 if matches!(tag.0, 0x0008 | PATIENT_GROUP | 0x0020 | 0x0040) {
-                    self.writer.element(written, (tag, vr), &[]);
+                    self.writer.element(written, tag, vr, &[]);
                 }
             } else if vr == VR::SQ {
                 let mut items = Vec::new();
@@ -146,7 +149,7 @@ impl Filter<'_> {
                     self.copy(&mut content, item, depth + 1)?;
                     self.writer.item(&mut items, &content);
                 }
-                self.writer.element(written, (tag, vr), &items);
+                self.writer.element(written, tag, vr, &items);
             } else {
                 written.extend_from_slice(raw);
             }

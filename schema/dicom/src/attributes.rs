@@ -1,5 +1,5 @@
-//! Values of a data set as texts, whatever they are written in: what objects are found by, and what
-//! answers to queries are made of.
+//! Data set values as text, independent of their encoding. They are used to index objects and to
+//! build query responses.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::limits::{ATTRIBUTES_BYTES_MAX, KEPT_DEPTH_MAX, KEPT_ITEMS_MAX, VALUE_
 /// The value of an attribute.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttributeValue {
-    /// One value or several with backslashes between them, numbers in decimal form.
+    /// One or more values separated by backslashes. Numbers are in decimal.
     Text(String),
     /// The items of a sequence.
     Items(Vec<Attributes>),
@@ -29,7 +29,7 @@ impl std::fmt::Debug for AttributeValue {
     }
 }
 
-/// Attributes by tag. `Debug` shows which there are, not their values.
+/// Attributes by tag. `Debug` prints the tags but not the values.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attributes(BTreeMap<(u16, u16), AttributeValue>);
 
@@ -41,8 +41,8 @@ impl std::fmt::Debug for Attributes {
 }
 
 impl Attributes {
-    /// Reads the attributes of a data set that are wanted. What goes past a limit of
-    /// [`limits`](crate::limits) is left out.
+    /// Reads the selected attributes of a data set. Content that exceeds the
+    /// [`limits`](crate::limits) is skipped.
     #[must_use]
     pub fn read(elements: Elements<'_>, is_wanted: impl Fn(Tag) -> bool) -> Self {
         let mut reading = Reading {
@@ -54,9 +54,10 @@ impl Attributes {
         reading.attributes(elements, &is_wanted, 0)
     }
 
-    /// Reads a question or a list of objects as a whole. Its length is the caller's to limit.
+    /// Reads a complete query identifier or object list, without size limits. The caller must limit
+    /// its length.
     #[must_use]
-    pub fn read_whole(elements: Elements<'_>) -> Self {
+    pub fn read_unlimited(elements: Elements<'_>) -> Self {
         let mut reading = Reading {
             charsets: Charsets::default(),
             bytes_left: usize::MAX,
@@ -66,13 +67,13 @@ impl Attributes {
         reading.attributes(elements, &|tag| tag.1 != 0, 0)
     }
 
-    /// The value of an attribute.
+    /// Returns the value of an attribute.
     #[must_use]
     pub fn get(&self, tag: Tag) -> Option<&AttributeValue> {
         self.0.get(&(tag.0, tag.1))
     }
 
-    /// The text of an attribute; empty when there is none.
+    /// Returns the text of an attribute, or an empty string if it has none.
     #[must_use]
     pub fn text(&self, tag: Tag) -> &str {
         match self.get(tag) {
@@ -81,13 +82,13 @@ impl Attributes {
         }
     }
 
-    /// The first of several values; empty when there is none.
+    /// Returns the first value of a multi-valued attribute, or an empty string if it has none.
     #[must_use]
     pub fn first(&self, tag: Tag) -> &str {
         self.text(tag).split('\\').next().unwrap_or_default()
     }
 
-    /// The items of a sequence.
+    /// Returns the items of a sequence.
     #[must_use]
     pub fn items(&self, tag: Tag) -> &[Self] {
         match self.get(tag) {
@@ -106,41 +107,42 @@ impl Attributes {
         self.0.insert((tag.0, tag.1), value);
     }
 
-    /// Takes an attribute out.
+    /// Removes an attribute and returns its value.
     pub fn remove(&mut self, tag: Tag) -> Option<AttributeValue> {
         self.0.remove(&(tag.0, tag.1))
     }
 
-    /// All, in the order of a data set.
+    /// Iterates over the attributes in tag order.
     pub fn iter(&self) -> impl Iterator<Item = (Tag, &AttributeValue)> {
         self.0.iter().map(|((group, element), value)| (Tag(*group, *element), value))
     }
 
-    /// Only those that are wanted.
+    /// Returns a copy with only the selected attributes.
     #[must_use]
     pub fn only(&self, is_wanted: impl Fn(Tag) -> bool) -> Self {
         let wanted = self.iter().filter(|(tag, _)| is_wanted(*tag));
         Self(wanted.map(|(tag, value)| ((tag.0, tag.1), value.clone())).collect())
     }
 
-    /// Adds those of another one that are missing here.
+    /// Copies the attributes from `other` that are missing here.
     pub fn add(&mut self, other: &Self) {
         for (tag, value) in &other.0 {
             self.0.entry(*tag).or_insert_with(|| value.clone());
         }
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no attributes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 }
 
-/// What an element or an item counts against the budget, apart from its text.
+/// The bytes charged to the budget for each element or item, in addition to its text.
 const OVERHEAD_BYTES: usize = 8;
 
-/// Whether an attribute identifies the patient or the instance, or titles a rejection note.
+/// Returns whether an attribute identifies the patient or the instance, or is the title of a
+/// rejection note.
 fn is_identifying(tag: Tag) -> bool {
     (tags::PATIENT_NAME..=tags::PATIENT_SEX).contains(&tag)
         || [
@@ -173,7 +175,7 @@ impl Reading {
             if element.tag == tags::SPECIFIC_CHARACTER_SET {
                 self.charsets = Charsets::of(&text_of(&element, before));
             }
-            // Pixels and what follows them is nothing to find an object by.
+            // Pixel data and the elements after it are not used for searching.
             if element.tag >= tags::PIXEL_DATA {
                 break;
             }
@@ -191,7 +193,8 @@ impl Reading {
         read
     }
 
-    /// Reads a value that no earlier attribute may crowd out.
+    /// Reads a value with a separate budget, so that large earlier attributes cannot cause it to be
+    /// skipped.
     fn with_own_budget(&mut self, element: &Element<'_>) -> Option<AttributeValue> {
         let own = self.value_bytes_max.saturating_mul(2);
         let shared = std::mem::replace(&mut self.bytes_left, own);
@@ -223,7 +226,7 @@ impl Reading {
     }
 }
 
-/// A value as text.
+/// Converts a value to text.
 fn text_of(element: &Element<'_>, charsets: Charsets) -> String {
     let vr = if element.vr == VR::UN { crate::vr_of(element.tag) } else { element.vr };
     let (bytes, encoding) = (element.value, element.encoding());
@@ -244,7 +247,7 @@ fn text_of(element: &Element<'_>, charsets: Charsets) -> String {
     values.join("\\")
 }
 
-/// Binary numbers in decimal form; `None`: the value is a text.
+/// Formats binary numbers in decimal. Returns `None` if the value is text.
 fn number_text(vr: VR, bytes: &[u8], encoding: Encoding) -> Option<String> {
     fn all<const N: usize, T: ToString>(
         bytes: &[u8],
@@ -296,7 +299,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_texts() {
+    fn values_are_converted_to_text() {
         let bytes = b"\x08\0\x05\0CS\x0A\0ISO_IR 100\x08\0\x08\0CS\x10\0ORIGINAL\\PRIMARY\
             \x10\0\x10\0PN\x0A\0Buc^J\xE9r\xF4me\x28\0\x10\0US\x02\0\0\x02\
             \xE0\x7F\x10\0OB\0\0\0\0\0\0";

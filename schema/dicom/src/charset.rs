@@ -1,5 +1,5 @@
-//! Texts in the character sets of DICOM (PS3.3 C.12.1.1.2), with code extensions by escape
-//! sequences of ISO 2022.
+//! Decodes text in the DICOM character sets (PS3.3 C.12.1.1.2), including code extensions with ISO
+//! 2022 escape sequences.
 
 use dicom_core::VR;
 use encoding_rs::{
@@ -9,33 +9,33 @@ use encoding_rs::{
 };
 
 const ESCAPE: u8 = 0x1B;
-/// What half-width katakana begin with, as bytes and as characters.
+/// The first half-width katakana, as a byte and as a code point.
 const KATAKANA: (u8, u32) = (0xA1, 0xFF61);
 
-/// What the bytes below 0x80 mean.
+/// The character set for bytes below 0x80.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Low {
     Ascii,
-    /// JIS X 0208, two bytes a character.
+    /// JIS X 0208, two bytes per character.
     Kanji,
-    /// JIS X 0212, two bytes a character.
+    /// JIS X 0212, two bytes per character.
     MoreKanji,
 }
 
-/// What the bytes from 0x80 on mean.
+/// The character set for bytes from 0x80 upwards.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum High {
     Katakana,
-    /// One byte a character.
+    /// One byte per character.
     Single(&'static Encoding),
-    /// Two bytes a character.
+    /// Two bytes per character.
     Double(&'static Encoding),
 }
 
-/// The character sets that a data set states.
+/// The character sets that a data set declares.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Charsets {
-    /// One encoding for all of it, without escape sequences.
+    /// A single encoding for all bytes, without escape sequences.
     whole: Option<&'static Encoding>,
     high: High,
 }
@@ -47,8 +47,8 @@ impl Default for Charsets {
 }
 
 impl Charsets {
-    /// The character sets of a value of SpecificCharacterSet. Of what is not known, and where none
-    /// is stated, bytes that are UTF-8 are taken as such, others as Latin-1.
+    /// Parses a SpecificCharacterSet value. If the character set is unknown or not declared, text
+    /// is decoded as UTF-8 if valid and as Latin-1 otherwise.
     #[must_use]
     pub fn of(stated: &str) -> Self {
         let first = stated.split('\\').next().unwrap_or_default();
@@ -78,7 +78,7 @@ impl Charsets {
         Self { whole, high: high.unwrap_or(High::Single(UTF_8)) }
     }
 
-    /// The text of a value. What cannot be read stands as U+FFFD.
+    /// Decodes a value. Invalid bytes are replaced with U+FFFD.
     #[must_use]
     pub fn decode(&self, vr: VR, bytes: &[u8]) -> String {
         if bytes.is_ascii() && !bytes.contains(&ESCAPE) {
@@ -99,7 +99,7 @@ impl Charsets {
                 continue;
             }
             if first < 0x80 && low == Low::Ascii {
-                // Each part of a name and each value begins as the first character set has it.
+                // Each name component and each value starts in the first declared character set.
                 if matches!(first, b'\\' | b'\r' | b'\n' | b'\t' | 0x0C)
                     || (vr == VR::PN && matches!(first, b'^' | b'='))
                 {
@@ -124,7 +124,7 @@ impl Charsets {
     }
 }
 
-/// Reads what follows an escape byte; gives the rest.
+/// Applies the escape sequence that follows an escape byte and returns the remaining bytes.
 fn escape<'a>(after: &'a [u8], low: &mut Low, high: &mut High) -> &'a [u8] {
     const SEQUENCES: [(&[u8], Option<Low>, Option<High>); 18] = [
         (b"(B", Some(Low::Ascii), None),
@@ -156,7 +156,7 @@ fn escape<'a>(after: &'a [u8], low: &mut Low, high: &mut High) -> &'a [u8] {
     after
 }
 
-/// A character of two bytes below 0x80. EUC-JP has the same table with the high bits set.
+/// Decodes a character of two bytes below 0x80. EUC-JP uses the same table with the high bits set.
 fn kanji(low: Low, pair: &[u8]) -> String {
     let mut bytes = Vec::with_capacity(3);
     if low == Low::MoreKanji {
@@ -174,7 +174,8 @@ fn push_high(high: High, run: &[u8], text: &mut String) {
                 offset.and_then(|offset| char::from_u32(KATAKANA.1 + u32::from(offset)));
             character.unwrap_or(char::REPLACEMENT_CHARACTER)
         })),
-        // What states no character set often has one.
+        // Data sets that declare no character set often contain non-ASCII text anyway, so try UTF-8
+        // and fall back to Windows-1252.
         High::Single(encoding) if encoding == UTF_8 => match std::str::from_utf8(run) {
             Ok(run) => text.push_str(run),
             Err(_) => text.push_str(&WINDOWS_1252.decode_without_bom_handling(run).0),
@@ -190,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_names_of_the_standard_are_read() {
+    fn example_names_from_the_standard_are_decoded() {
         // PS3.5, annexes H, I, J and K.
         let cases: [(&str, &[u8], &str); 10] = [
             (
@@ -223,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_comes_is_a_text() {
+    fn any_bytes_decode_to_text() {
         for stated in ["ISO 2022 IR 87", "ISO 2022 IR 149", "ISO_IR 13", "GB18030", "nonsense"] {
             for bytes in [&b"\x1B"[..], b"\x1B$", b"\x1B$B\x30", b"\xFF\xFE\x80", b"\x1B$)C\xFB"] {
                 let text = Charsets::of(stated).decode(VR::PN, bytes);

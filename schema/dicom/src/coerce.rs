@@ -23,8 +23,9 @@ use crate::{recode, vr_of};
 const ITEM: Tag = Tag(0xFFFE, 0xE000);
 
 impl Coercion {
-    /// The whole file with the changes, in its transfer syntax. `file` is `bytes`, opened; `at` is
-    /// a DT value. `None` if the data set is nested too deeply or cannot be inflated.
+    /// Returns the complete file with the changes applied, in its transfer syntax. `file` is the
+    /// parsed form of `bytes`, and `at` is a DT value. Returns `None` if the data set is nested too
+    /// deeply or cannot be inflated.
     #[must_use]
     pub fn rewrite_file(&self, file: &DicomFile<'_>, bytes: &[u8], at: &str) -> Option<Vec<u8>> {
         let (head, stored) = bytes.split_at_checked(file.data_set_at)?;
@@ -34,7 +35,7 @@ impl Coercion {
             self.write(&mut written, file, at)?;
             return Some(written);
         }
-        // Only the beginning is in memory; the rest is streamed.
+        // Only the beginning of the inflated data set is in memory; the rest is streamed.
         let mut encoder = DeflateEncoder::new(written, Compression::fast());
         encoder.write_all(&self.rewrite(file, at)?).ok()?;
         let mut decoder = DeflateDecoder::new(stored);
@@ -46,8 +47,8 @@ impl Coercion {
         Some(written)
     }
 
-    /// The elements of a file with the changes, in the file's encoding and not deflated. The file
-    /// may be truncated.
+    /// Returns the elements of a file with the changes applied, in the file's encoding and not
+    /// deflated. The file may be truncated.
     #[must_use]
     pub fn rewrite(&self, file: &DicomFile<'_>, at: &str) -> Option<Vec<u8>> {
         let mut written = Vec::new();
@@ -79,13 +80,13 @@ impl Coercion {
                 written.append(&mut next.remove());
             }
             if element.is_cut {
-                // Nothing can follow a truncated element.
+                // Nothing can follow a truncated element, so write the pending elements before it.
                 written.extend(std::mem::take(&mut pending).into_values().flatten());
             }
-            // Group lengths are retired, and would be wrong.
+            // Group lengths are retired and would no longer be correct.
             let is_dropped = is_changed(tag) || tag == original || tag.1 == 0;
             if !is_dropped {
-                writer.copy(written, (&element, raw), 0)?;
+                writer.copy(written, &element, raw, 0)?;
             }
         }
         written.extend(pending.into_values().flatten());
@@ -93,7 +94,8 @@ impl Coercion {
         Some(())
     }
 
-    /// The Original Attributes Sequence: its existing items, and one for these changes.
+    /// Builds the Original Attributes Sequence from its existing items and a new item for these
+    /// changes.
     fn original_attributes(
         &self,
         writer: &Writer,
@@ -105,10 +107,10 @@ impl Coercion {
         let mut elements = file.elements();
         while let Some((element, raw)) = next_raw(&mut elements).filter(|(one, _)| !one.is_cut) {
             let tag = element.tag;
-            // The issuer tells which patient the previous ID denoted.
+            // The issuer is needed to determine which patient the previous ID referred to.
             let is_context = has_new_id && tag == tags::ISSUER_OF_PATIENT_ID;
             if self.set.get(tag).is_some() || self.remove.contains(&tag) || is_context {
-                writer.copy(previous.entry(tag).or_default(), (&element, raw), 0)?;
+                writer.copy(previous.entry(tag).or_default(), &element, raw, 0)?;
             } else if tag == tags::ORIGINAL_ATTRIBUTES_SEQUENCE {
                 writer.items(&mut items, &element, 0)?;
             }
@@ -116,12 +118,12 @@ impl Coercion {
         for (tag, _) in self.set.iter() {
             let added = previous.entry(tag).or_default();
             if added.is_empty() {
-                writer.element(added, (tag, vr_of(tag)), &[]);
+                writer.element(added, tag, vr_of(tag), &[]);
             }
         }
         let (mut modified, mut item) = (Vec::new(), Vec::new());
         writer.item(&mut modified, &previous.into_values().flatten().collect::<Vec<_>>());
-        writer.element(&mut item, (tags::MODIFIED_ATTRIBUTES_SEQUENCE, VR::SQ), &modified);
+        writer.element(&mut item, tags::MODIFIED_ATTRIBUTES_SEQUENCE, VR::SQ, &modified);
         let texts = [
             (tags::ATTRIBUTE_MODIFICATION_DATE_TIME, at),
             (tags::MODIFYING_SYSTEM, IMPLEMENTATION_NAME),
@@ -133,12 +135,12 @@ impl Coercion {
         }
         writer.item(&mut items, &item);
         let mut sequence = Vec::new();
-        writer.element(&mut sequence, (tags::ORIGINAL_ATTRIBUTES_SEQUENCE, VR::SQ), &items);
+        writer.element(&mut sequence, tags::ORIGINAL_ATTRIBUTES_SEQUENCE, VR::SQ, &items);
         Some(sequence)
     }
 }
 
-/// The next element with all its encoded bytes.
+/// Returns the next element together with its encoded bytes.
 pub(crate) fn next_raw<'a>(elements: &mut Elements<'a>) -> Option<(Element<'a>, &'a [u8])> {
     let before = elements.rest();
     let element = elements.next()?;
@@ -157,10 +159,10 @@ impl Writer {
         Self { encoding, transcodes: None }
     }
 
-    pub(crate) fn element(&self, written: &mut Vec<u8>, (tag, vr): (Tag, VR), value: &[u8]) {
+    pub(crate) fn element(&self, written: &mut Vec<u8>, tag: Tag, vr: VR, value: &[u8]) {
         let start = written.len();
         let is_explicit = self.encoding.is_explicit && tag != ITEM;
-        put(written, (tag, vr), value, Encoding { is_explicit, is_big_endian: false });
+        put(written, tag, vr, value, Encoding { is_explicit, is_big_endian: false });
         if self.encoding.is_big_endian {
             let end = written.len() - value.len();
             let is_short = is_explicit && !is_long(vr) && end - start == 8;
@@ -172,10 +174,11 @@ impl Writer {
     }
 
     pub(crate) fn item(&self, written: &mut Vec<u8>, content: &[u8]) {
-        self.element(written, (ITEM, VR::UN), content);
+        self.element(written, ITEM, VR::UN, content);
     }
 
-    /// Writes a new attribute. All of them are texts or sequences, so values have no byte order.
+    /// Writes a new attribute. New attributes are always text or sequences, so the byte order does
+    /// not affect their values.
     fn attribute(&self, written: &mut Vec<u8>, tag: Tag, value: &AttributeValue) {
         let vr = vr_of(tag);
         let content = match value {
@@ -186,7 +189,7 @@ impl Writer {
                 content
             }
         };
-        self.element(written, (tag, vr), &content);
+        self.element(written, tag, vr, &content);
     }
 
     fn attributes(&self, attributes: &Attributes) -> Vec<u8> {
@@ -199,7 +202,8 @@ impl Writer {
     fn copy(
         &self,
         written: &mut Vec<u8>,
-        (element, raw): (&Element<'_>, &[u8]),
+        element: &Element<'_>,
+        raw: &[u8],
         depth: usize,
     ) -> Option<()> {
         let (tag, vr) = (element.tag, element.vr);
@@ -207,12 +211,12 @@ impl Writer {
         match self.transcodes.filter(|_| !element.is_cut) {
             Some(charsets) if is_text => {
                 let text = charsets.decode(vr, element.value);
-                self.element(written, (tag, vr), &encode_value(vr, text.trim_end_matches(' ')));
+                self.element(written, tag, vr, &encode_value(vr, text.trim_end_matches(' ')));
             }
             Some(_) if vr == VR::SQ => {
                 let mut items = Vec::new();
                 self.items(&mut items, element, depth)?;
-                self.element(written, (tag, vr), &items);
+                self.element(written, tag, vr, &items);
             }
             Some(_) | None => written.extend_from_slice(raw),
         }
@@ -229,12 +233,12 @@ impl Writer {
             if sequence.encoding() != self.encoding {
                 // A sequence with the VR UN has implicit items.
                 let to = Some(self.encoding).filter(|to| !to.is_big_endian)?;
-                recode::items(&mut content, item, (to, depth))?;
+                recode::items(&mut content, item, to, depth)?;
             } else if item.clone().any(|one| one.tag == tags::SPECIFIC_CHARACTER_SET) {
                 content.extend_from_slice(item.rest());
             } else {
                 while let Some((element, raw)) = next_raw(&mut item) {
-                    self.copy(&mut content, (&element, raw), depth + 1)?;
+                    self.copy(&mut content, &element, raw, depth + 1)?;
                 }
             }
             self.item(written, &content);

@@ -1,4 +1,4 @@
-//! Coercion in every encoding.
+//! Tests attribute coercion in every encoding.
 
 use super::*;
 use crate::{encode_file_head, syntaxes};

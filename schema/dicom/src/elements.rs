@@ -1,6 +1,6 @@
-//! Walks through an encoded data set (PS3.5 chapter 7) without building it. Lengths are believed
-//! only as far as there are bytes, and sequences are passed without calls into themselves, so that
-//! a file made for it costs no more than its length.
+//! Iterates over an encoded data set (PS3.5 chapter 7) without building a tree. Lengths are clamped
+//! to the available bytes and sequences are skipped without recursion, so the cost of a crafted
+//! file is bounded by its length.
 
 use dicom_core::dictionary::{DataDictionary, DataDictionaryEntry};
 use dicom_core::{Tag, VR};
@@ -13,22 +13,22 @@ const ITEM_END: Tag = Tag(0xFFFE, 0xE00D);
 const SEQUENCE_END: Tag = Tag(0xFFFE, 0xE0DD);
 const UNDEFINED: u32 = u32::MAX;
 
-/// How elements are written.
+/// The encoding of the elements in a data set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Encoding {
-    /// Whether each element says its value representation.
+    /// Whether each element specifies its value representation (VR).
     pub is_explicit: bool,
-    /// Whether numbers begin with their greatest byte.
+    /// Whether numbers are big-endian.
     pub is_big_endian: bool,
 }
 
 impl Encoding {
-    /// Implicit VR Little Endian: what commands and unknown sequences are in.
+    /// Implicit VR Little Endian, the encoding of commands and of sequences with an unknown VR.
     pub const IMPLICIT: Self = Self { is_explicit: false, is_big_endian: false };
     /// Explicit VR Little Endian.
     pub const EXPLICIT: Self = Self { is_explicit: true, is_big_endian: false };
 
-    /// A number of two bytes.
+    /// Reads a 16-bit number.
     #[must_use]
     pub fn short(self, bytes: &[u8]) -> Option<u16> {
         let bytes = bytes.first_chunk::<2>()?;
@@ -39,7 +39,7 @@ impl Encoding {
         })
     }
 
-    /// A number of four bytes.
+    /// Reads a 32-bit number.
     #[must_use]
     pub fn long(self, bytes: &[u8]) -> Option<u32> {
         let bytes = bytes.first_chunk::<4>()?;
@@ -58,13 +58,13 @@ impl Encoding {
 /// One element of a data set.
 #[derive(Clone, Copy)]
 pub struct Element<'a> {
-    /// Which.
+    /// The tag.
     pub tag: Tag,
-    /// As stated, or as the dictionary has it.
+    /// The VR from the encoding or, if it is implicit, from the dictionary.
     pub vr: VR,
-    /// Its value, without the marks that end it.
+    /// The value, without its delimitation item.
     pub value: &'a [u8],
-    /// Whether the data set ends within it.
+    /// Whether the data set is truncated inside this element.
     pub is_cut: bool,
     encoding: Encoding,
 }
@@ -77,13 +77,13 @@ impl std::fmt::Debug for Element<'_> {
 }
 
 impl<'a> Element<'a> {
-    /// How its numbers are written.
+    /// Returns the encoding of the value.
     #[must_use]
     pub const fn encoding(&self) -> Encoding {
         self.encoding
     }
 
-    /// The items of a sequence, each a data set.
+    /// Returns the items of a sequence, each of which is a data set.
     pub fn items(&self) -> impl Iterator<Item = Elements<'a>> + use<'a> {
         let (mut rest, encoding) = (self.value, self.encoding);
         std::iter::from_fn(move || {
@@ -104,7 +104,8 @@ impl<'a> Element<'a> {
     }
 }
 
-/// The elements of a data set, in order. Ends at its end, or where it cannot be read on.
+/// An iterator over the elements of a data set. It stops at the end, or at the first element that
+/// cannot be parsed.
 #[derive(Clone)]
 pub struct Elements<'a> {
     rest: &'a [u8],
@@ -118,13 +119,13 @@ impl std::fmt::Debug for Elements<'_> {
 }
 
 impl<'a> Elements<'a> {
-    /// The elements of bytes.
+    /// Creates an iterator over the elements in `bytes`.
     #[must_use]
     pub const fn new(bytes: &'a [u8], encoding: Encoding) -> Self {
         Self { rest: bytes, encoding }
     }
 
-    /// Bytes that were not read, after the last element: zeros that fill up, or what is no element.
+    /// Returns the unread bytes. After the last element, these are zero padding or invalid data.
     #[must_use]
     pub const fn rest(&self) -> &'a [u8] {
         self.rest
@@ -135,8 +136,8 @@ impl<'a> Iterator for Elements<'a> {
     type Item = Element<'a>;
 
     fn next(&mut self) -> Option<Element<'a>> {
-        let head = Head::read(self.rest, self.encoding)?;
-        // Zeros fill up some files.
+        let head = ElementHeader::read(self.rest, self.encoding)?;
+        // Some files are padded with zeros.
         if head.tag.0 == ITEM.0 || (head.tag == Tag(0, 0) && head.length == Some(0)) {
             return None;
         }
@@ -156,17 +157,17 @@ impl<'a> Iterator for Elements<'a> {
     }
 }
 
-/// What stands before a value.
-struct Head {
+/// The header of an element.
+struct ElementHeader {
     tag: Tag,
     vr: VR,
-    /// `None`: up to a mark.
+    /// The value length; `None` if it is undefined and the value ends at a delimiter.
     length: Option<usize>,
-    /// Its own bytes.
+    /// The length of the header itself.
     bytes: usize,
 }
 
-impl Head {
+impl ElementHeader {
     fn read(bytes: &[u8], encoding: Encoding) -> Option<Self> {
         let tag = encoding.tag(bytes)?;
         let (first, second) = (bytes.get(4).copied()?, bytes.get(5).copied()?);
@@ -175,7 +176,7 @@ impl Head {
             && first.is_ascii_uppercase()
             && second.is_ascii_uppercase();
         let (vr, length, head_bytes) = if !states_vr {
-            // Some writers fall back to the implicit form for single elements.
+            // Some writers fall back to implicit VR for individual elements.
             (vr_of(tag), encoding.long(bytes.get(4..)?)?, 8)
         } else {
             let vr = VR::from_binary([first, second]).unwrap_or(VR::UN);
@@ -189,13 +190,13 @@ impl Head {
         Some(Self { tag, vr, length, bytes: head_bytes })
     }
 
-    /// How items in the value are written: unknown ones without value representations.
+    /// Returns the encoding of the items in the value. Values with the VR UN use implicit VR.
     fn inner(&self, encoding: Encoding) -> Encoding {
         if self.vr == VR::UN { Encoding::IMPLICIT } else { encoding }
     }
 }
 
-/// Whether the length of a stated value representation has four bytes.
+/// Returns whether an explicit VR has a 32-bit length field.
 pub(crate) const fn is_long(vr: VR) -> bool {
     matches!(
         vr,
@@ -215,7 +216,7 @@ pub(crate) const fn is_long(vr: VR) -> bool {
     )
 }
 
-/// The value representation that the dictionary gives to an attribute.
+/// Looks up the VR of an attribute in the dictionary.
 pub(crate) fn vr_of(tag: Tag) -> VR {
     if tag.1 == 0 {
         return VR::UL;
@@ -224,25 +225,26 @@ pub(crate) fn vr_of(tag: Tag) -> VR {
     entry.map_or(VR::UN, |entry| entry.vr().relaxed())
 }
 
-/// What is open on the way through a value that ends at a mark.
+/// A nesting level inside a value of undefined length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Level {
     Sequence,
     Item,
 }
 
-/// Where a sequence or item of undefined length ends, and where the next element begins.
+/// Returns the end offset of a sequence or item of undefined length, and the offset of the next
+/// element.
 fn end_of(bytes: &[u8], encoding: Encoding, outermost: Level) -> Option<(usize, usize)> {
     let mut open = vec![(outermost, encoding)];
     let mut at = 0;
     while let Some(&(level, encoding)) = open.last() {
         let rest = bytes.get(at..)?;
-        let head = Head::read(rest, encoding)?;
+        let head = ElementHeader::read(rest, encoding)?;
         let is_end = head.tag == SEQUENCE_END || head.tag == ITEM_END;
         match level {
             _ if is_end => {
                 open.pop();
-                // A sequence may end without the end of its last item.
+                // A sequence may end without a delimiter for its last item.
                 if head.tag == SEQUENCE_END && level == Level::Item {
                     open.pop();
                 }
@@ -276,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn elements_of_all_encodings_are_found() {
+    fn elements_are_parsed_in_all_encodings() {
         let study = Tag(0x0020, 0x000D);
         let implicit = b"\x20\0\x0D\0\x04\0\0\x001.2\0";
         assert_eq!(tags(implicit, Encoding::IMPLICIT), [(study, VR::UI, 4, false)]);
@@ -290,12 +292,12 @@ mod tests {
     }
 
     #[test]
-    fn a_sequence_without_length_is_passed_and_read() {
+    fn a_sequence_of_undefined_length_is_skipped_and_read() {
         let bytes: Vec<u8> = [
             &b"\x08\0\x10\x11SQ\0\0\xFF\xFF\xFF\xFF"[..],
             b"\xFE\xFF\0\xE0\xFF\xFF\xFF\xFF",
             b"\x08\0\x55\x11UI\x02\x001\0",
-            // A sequence of unknown kind within, in the implicit form.
+            // A nested sequence with an unknown VR, in implicit encoding.
             b"\x09\0\x01\x10UN\0\0\xFF\xFF\xFF\xFF",
             b"\xFE\xFF\0\xE0\x0A\0\0\0\x08\0\x60\0\x02\0\0\0CT",
             b"\xFE\xFF\xDD\xE0\0\0\0\0",
@@ -316,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn nesting_without_end_is_cut() {
+    fn unterminated_nesting_is_reported_as_truncated() {
         let level = b"\x08\0\x10\x11SQ\0\0\xFF\xFF\xFF\xFF\xFE\xFF\0\xE0\xFF\xFF\xFF\xFF";
         let bytes = level.repeat(100_000);
         let elements: Vec<_> = Elements::new(&bytes, Encoding::EXPLICIT).collect();

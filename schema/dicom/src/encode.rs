@@ -1,4 +1,4 @@
-//! Writes data sets of attributes, and what stands before a data set in a file.
+//! Encodes data sets and the file meta information.
 
 use dicom_core::{Tag, VR};
 use dicom_dictionary_std::tags;
@@ -7,13 +7,13 @@ use crate::attributes::{AttributeValue, Attributes};
 use crate::elements::{Encoding, is_long};
 use crate::vr_of;
 
-/// What Medulla calls itself in files and on connections.
+/// Medulla's Implementation Class UID, used in files and associations.
 pub const IMPLEMENTATION_UID: &str = "2.25.134178251906437250162403748310946752113";
 pub(crate) const IMPLEMENTATION_NAME: &str = "MEDULLA";
 pub(crate) const UTF_8: &str = "ISO_IR 192";
 
-/// A data set. Texts are UTF-8, and it says so where that matters. Both encodings are little
-/// endian.
+/// Encodes a data set in little endian, with explicit or implicit VR. Text is UTF-8, and the
+/// character set is declared if any text is not ASCII.
 #[must_use]
 pub fn encode_data_set(attributes: &Attributes, is_explicit: bool) -> Vec<u8> {
     let encoding = if is_explicit { Encoding::EXPLICIT } else { Encoding::IMPLICIT };
@@ -39,8 +39,8 @@ fn put_all(bytes: &mut Vec<u8>, attributes: &Attributes, encoding: Encoding) {
         match value {
             AttributeValue::Text(text) => {
                 let vr = vr_of(tag);
-                // A sequence that was asked for without items.
-                put(bytes, (tag, vr), &encode_value(vr, text), encoding);
+                // This also covers a sequence that was requested without items.
+                put(bytes, tag, vr, &encode_value(vr, text), encoding);
             }
             AttributeValue::Items(items) => {
                 let mut content = Vec::new();
@@ -51,7 +51,7 @@ fn put_all(bytes: &mut Vec<u8>, attributes: &Attributes, encoding: Encoding) {
                     content.extend_from_slice(&length(inner.len()).to_le_bytes());
                     content.append(&mut inner);
                 }
-                put(bytes, (tag, VR::SQ), &content, encoding);
+                put(bytes, tag, VR::SQ, &content, encoding);
             }
         }
     }
@@ -61,8 +61,8 @@ fn length(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX - 1)
 }
 
-/// Writes an element, little endian.
-pub(crate) fn put(bytes: &mut Vec<u8>, (tag, vr): (Tag, VR), value: &[u8], to: Encoding) {
+/// Writes an element in little endian.
+pub(crate) fn put(bytes: &mut Vec<u8>, tag: Tag, vr: VR, value: &[u8], to: Encoding) {
     bytes.extend_from_slice(&tag.0.to_le_bytes());
     bytes.extend_from_slice(&tag.1.to_le_bytes());
     let short = u16::try_from(value.len()).ok().filter(|_| !is_long(vr));
@@ -72,7 +72,7 @@ pub(crate) fn put(bytes: &mut Vec<u8>, (tag, vr): (Tag, VR), value: &[u8], to: E
             bytes.extend_from_slice(&short.to_le_bytes());
         }
         (true, None) => {
-            // What is too long for its kind is written as of an unknown one (PS3.5 6.2.2).
+            // A value that is too long for its VR is written as UN (PS3.5 6.2.2).
             let vr = if is_long(vr) { vr } else { VR::UN };
             bytes.extend_from_slice(&vr.to_bytes());
             bytes.extend_from_slice(&[0, 0]);
@@ -83,7 +83,7 @@ pub(crate) fn put(bytes: &mut Vec<u8>, (tag, vr): (Tag, VR), value: &[u8], to: E
     bytes.extend_from_slice(value);
 }
 
-/// A value, with an even number of bytes. Numbers that are none are left out.
+/// Encodes a value, padded to an even length. Invalid numbers are skipped.
 #[must_use]
 pub fn encode_value(vr: VR, text: &str) -> Vec<u8> {
     fn all<const N: usize>(text: &str, number: impl Fn(&str) -> Option<[u8; N]>) -> Vec<u8> {
@@ -123,7 +123,7 @@ pub fn encode_value(vr: VR, text: &str) -> Vec<u8> {
     }
 }
 
-/// What stands before a data set in a file: the preamble and the head (PS3.10 7.1).
+/// Encodes the preamble and the file meta information that precede a data set (PS3.10 7.1).
 #[must_use]
 pub fn encode_file_head(sop_class: &str, sop_instance: &str, syntax: &str) -> Vec<u8> {
     let mut head = Vec::new();
@@ -134,16 +134,21 @@ pub fn encode_file_head(sop_class: &str, sop_instance: &str, syntax: &str) -> Ve
         (tags::TRANSFER_SYNTAX_UID, syntax),
         (tags::IMPLEMENTATION_CLASS_UID, IMPLEMENTATION_UID),
     ];
-    put(&mut head, (tags::FILE_META_INFORMATION_VERSION, VR::OB), &[0, 1], encoding);
+    put(&mut head, tags::FILE_META_INFORMATION_VERSION, VR::OB, &[0, 1], encoding);
     for (tag, uid) in uids {
-        put(&mut head, (tag, VR::UI), &encode_value(VR::UI, uid), encoding);
+        put(&mut head, tag, VR::UI, &encode_value(VR::UI, uid), encoding);
     }
     let name = encode_value(VR::SH, IMPLEMENTATION_NAME);
-    put(&mut head, (tags::IMPLEMENTATION_VERSION_NAME, VR::SH), &name, encoding);
+    put(&mut head, tags::IMPLEMENTATION_VERSION_NAME, VR::SH, &name, encoding);
     let mut bytes = vec![0; 128];
     bytes.extend_from_slice(b"DICM");
-    let group_length = (tags::FILE_META_INFORMATION_GROUP_LENGTH, VR::UL);
-    put(&mut bytes, group_length, &length(head.len()).to_le_bytes(), encoding);
+    put(
+        &mut bytes,
+        tags::FILE_META_INFORMATION_GROUP_LENGTH,
+        VR::UL,
+        &length(head.len()).to_le_bytes(),
+        encoding,
+    );
     bytes.append(&mut head);
     bytes
 }
@@ -155,7 +160,7 @@ mod tests {
     use crate::file::{DicomFile, syntaxes};
 
     #[test]
-    fn what_is_written_can_be_read() {
+    fn an_encoded_data_set_round_trips() {
         let mut item = Attributes::default();
         item.set(tags::CODE_VALUE, "24627-2");
         let mut attributes = Attributes::default();
@@ -172,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_begins_with_its_head() {
+    fn a_file_starts_with_its_meta_information() {
         let mut bytes = encode_file_head("1.2.840.10008.5.1.4.1.1.2", "1.2.3", syntaxes::DEFLATED);
         let head = bytes.len();
         bytes.extend_from_slice(b"\x08\0\x60\0CS\x02\0CT");

@@ -1,5 +1,5 @@
-//! Finds the data set in a file (PS3.10). Files come as people save them: without the preamble,
-//! without the head, with a head that misses the encoding or tells another one than it is.
+//! Locates the data set in a DICOM file (PS3.10). Tolerates files that lack the preamble or the
+//! file meta information, or whose transfer syntax is missing or wrong.
 
 use std::borrow::Cow;
 use std::io::Read as _;
@@ -7,15 +7,15 @@ use std::io::Read as _;
 use dicom_core::Tag;
 use dicom_dictionary_std::tags;
 use flate2::read::DeflateDecoder;
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::elements::{Elements, Encoding};
 use crate::limits::{INFLATED_BYTES_MAX, INFLATED_BYTES_MIN, INFLATION_RATIO_MAX};
 
-/// Names of encodings (transfer syntaxes).
+/// Transfer syntax UIDs.
 pub mod syntaxes {
-    /// Implicit VR Little Endian, which everybody can read.
+    /// Implicit VR Little Endian, which every implementation supports.
     pub const IMPLICIT_LITTLE: &str = "1.2.840.10008.1.2";
     /// Explicit VR Little Endian.
     pub const EXPLICIT_LITTLE: &str = "1.2.840.10008.1.2.1";
@@ -28,26 +28,26 @@ pub mod syntaxes {
 const PREAMBLE_BYTES: usize = 128;
 const MARK: &[u8] = b"DICM";
 const HEAD_GROUP: u16 = 0x0002;
-/// Data sets begin with one of these groups.
+/// The groups that a data set can start with.
 const FIRST_GROUPS: [u16; 6] = [0x0004, 0x0008, 0x0009, 0x0010, 0x0018, 0x0020];
 
-/// A file with its parts found.
+/// An opened DICOM file.
 #[derive(Clone)]
 pub struct DicomFile<'a> {
-    /// UID of the encoding: as stated, else as it looks.
+    /// The transfer syntax UID, as declared or otherwise as detected.
     pub syntax: String,
-    /// How the elements of the data set are written.
+    /// The encoding of the data set.
     pub encoding: Encoding,
-    /// What the head says that the object is; may be empty.
+    /// The SOP class UID in the file meta information; may be empty.
     pub sop_class: String,
-    /// The UID of the object in the head; may be empty.
+    /// The SOP instance UID in the file meta information; may be empty.
     pub sop_instance: String,
-    /// Where the data set begins in the file.
+    /// The offset of the data set in the file.
     pub data_set_at: usize,
-    /// Whether the file had its head.
+    /// Whether the file has file meta information.
     pub has_head: bool,
     data_set: Cow<'a, [u8]>,
-    /// Whether `data_set` is all of it: false if inflation stopped at a limit or an error.
+    /// Whether `data_set` is complete. False if inflation stopped at a limit or an error.
     is_complete: bool,
 }
 
@@ -59,25 +59,26 @@ impl std::fmt::Debug for DicomFile<'_> {
 }
 
 impl<'a> DicomFile<'a> {
-    /// Finds the parts of a file.
+    /// Parses the file meta information and locates the data set.
     ///
     /// # Errors
-    /// `MED-FILE-002` when it is no DICOM.
+    /// Fails with `MED-FILE-002` if the input is not DICOM.
     pub fn open(bytes: &'a [u8]) -> Result<Self, Refusal> {
         Self::open_within(bytes, INFLATED_BYTES_MAX)
     }
 
-    /// Like [`DicomFile::open`] for a file that is being received: a deflated data set is inflated
-    /// only as far as its size justifies.
+    /// Like [`DicomFile::open`], but for a file that is being received. A deflated data set is
+    /// inflated only up to a limit proportional to its size.
     ///
     /// # Errors
-    /// As [`DicomFile::open`].
+    /// Fails in the same cases as [`DicomFile::open`].
     pub fn open_received(bytes: &'a [u8]) -> Result<Self, Refusal> {
         Self::open_within(bytes, received_limit(bytes))
     }
 
     fn open_within(bytes: &'a [u8], inflated_max: u64) -> Result<Self, Refusal> {
-        let unreadable = || Refusal::new(ErrorCode::FileUnreadable, "", "this is no DICOM file");
+        let unreadable =
+            || Refusal::new(ErrorCode::FileUnreadable, "", "the input is not a DICOM file");
         let begins_at = |at: usize| bytes.get(at..).is_some_and(|rest| rest.starts_with(MARK));
         let start = if begins_at(PREAMBLE_BYTES) {
             PREAMBLE_BYTES + MARK.len()
@@ -121,7 +122,7 @@ impl<'a> DicomFile<'a> {
         })
     }
 
-    /// A data set as it came over a connection.
+    /// Wraps a data set that was received over an association.
     #[must_use]
     pub fn of_data_set(bytes: &'a [u8], syntax: &str) -> Self {
         let (syntax, encoding) = encoding(bytes, syntax.to_owned());
@@ -151,15 +152,15 @@ impl<'a> DicomFile<'a> {
         matches!(self.data_set, Cow::Owned(_))
     }
 
-    /// The elements of the data set. Of a deflated one only the beginning is unpacked.
+    /// Returns the elements of the data set. Only the beginning of a deflated data set is inflated.
     #[must_use]
     pub fn elements(&self) -> Elements<'_> {
         Elements::new(&self.data_set, self.encoding)
     }
 
-    /// Where the data set ends too early: within this element.
+    /// Returns the tag of the element in which the data set is truncated, if any.
     #[must_use]
-    pub fn cut_in(&self) -> Option<Tag> {
+    pub fn truncated_in(&self) -> Option<Tag> {
         let last = self.elements().last().filter(|last| last.is_cut && self.is_complete);
         last.map(|last| last.tag)
     }
@@ -170,9 +171,9 @@ fn received_limit(bytes: &[u8]) -> u64 {
     justified.clamp(INFLATED_BYTES_MIN, INFLATED_BYTES_MAX)
 }
 
-/// The data set, inflated if necessary, and whether that is all of it.
+/// Returns the data set, inflated if necessary, and whether it is complete.
 fn inflate<'a>(bytes: &'a [u8], syntax: &str, bytes_max: u64) -> (Cow<'a, [u8]>, bool) {
-    if syntax != syntaxes::DEFLATED || looks_plain(bytes) {
+    if syntax != syntaxes::DEFLATED || looks_uncompressed(bytes) {
         return (Cow::Borrowed(bytes), true);
     }
     let mut inflated = Vec::new();
@@ -181,23 +182,25 @@ fn inflate<'a>(bytes: &'a [u8], syntax: &str, bytes_max: u64) -> (Cow<'a, [u8]>,
     (Cow::Owned(inflated), is_complete)
 }
 
-/// A UID as it is written in elements.
+/// Decodes a UID value and removes its padding.
 pub(crate) fn uid(value: &[u8]) -> String {
     String::from_utf8_lossy(value).trim_matches(['\0', ' ']).to_owned()
 }
 
-/// Whether bytes begin with an element of a first group, in any encoding.
-fn looks_plain(data_set: &[u8]) -> bool {
+/// Returns whether the bytes start with an explicit VR element of a group in `FIRST_GROUPS`, in
+/// either byte order.
+fn looks_uncompressed(data_set: &[u8]) -> bool {
     let Some(&[first, second]) = data_set.first_chunk::<2>() else { return false };
     let groups = [u16::from_le_bytes([first, second]), u16::from_be_bytes([first, second])];
     let states_vr = data_set.get(4..6).is_some_and(|vr| vr.iter().all(u8::is_ascii_uppercase));
     groups.iter().any(|group| FIRST_GROUPS.contains(group)) && states_vr
 }
 
-/// The encoding by its UID; where that is missing or the bytes speak against it, as they look.
+/// Determines the encoding from the transfer syntax UID. If the UID is missing or contradicts the
+/// bytes, the encoding is detected from the bytes.
 fn encoding(data_set: &[u8], stated: String) -> (String, Encoding) {
     let states_vr = data_set.get(4..6).is_some_and(|vr| vr.iter().all(u8::is_ascii_uppercase));
-    // Groups are small numbers.
+    // Group numbers are small, so a leading zero byte indicates big endian.
     let looks_big =
         data_set.first_chunk::<2>().is_some_and(|[first, second]| *first == 0 && *second > 0);
     let looks = Encoding { is_explicit: states_vr, is_big_endian: looks_big };
@@ -215,7 +218,8 @@ fn encoding(data_set: &[u8], stated: String) -> (String, Encoding) {
         }
         syntaxes::DEFLATED => (stated, Encoding::EXPLICIT),
         syntaxes::IMPLICIT_LITTLE => (stated, Encoding::IMPLICIT),
-        // All others, private ones too, are explicit and little (PS3.5 A.4).
+        // All other transfer syntaxes, including private ones, are explicit VR little endian (PS3.5
+        // A.4).
         _ => (stated, looks),
     }
 }
@@ -235,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn the_data_set_is_found_with_any_head() {
+    fn the_data_set_is_found_whatever_the_meta_information() {
         let explicit = [&head(syntaxes::EXPLICIT_LITTLE)[..], STUDY].concat();
         let wrong = [&head(syntaxes::IMPLICIT_LITTLE)[..], STUDY].concat();
         let no_preamble = explicit[PREAMBLE_BYTES..].to_vec();
@@ -244,14 +248,14 @@ mod tests {
             assert_eq!(file.syntax, syntaxes::EXPLICIT_LITTLE);
             assert_eq!(file.elements().count(), 2);
             assert_eq!(&bytes[file.data_set_at..], STUDY);
-            assert_eq!(file.cut_in(), None);
+            assert_eq!(file.truncated_in(), None);
         }
         let cut = DicomFile::open(&explicit[..explicit.len() - 1]).unwrap();
-        assert_eq!(cut.cut_in(), Some(tags::STUDY_INSTANCE_UID));
+        assert_eq!(cut.truncated_in(), Some(tags::STUDY_INSTANCE_UID));
     }
 
     #[test]
-    fn a_packed_data_set_is_read() {
+    fn a_deflated_data_set_is_read() {
         use std::io::Write as _;
         let mut packer =
             flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::fast());
@@ -261,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_dicom_is_refused() {
+    fn input_that_is_not_dicom_is_rejected() {
         for bytes in
             [&b""[..], b"MSH|^~\\&|", b"%PDF-1.7 and so on", &[0; 300], b"\xFF\xD8\xFF\xE0"]
         {

@@ -1,7 +1,7 @@
-//! The patient attributes of a data set as the patient record has them now (IHE PIR).
+//! Updates the patient attributes of a data set to match the current patient record (IHE PIR).
 //!
-//! This module does not decide who the patient is. It is given the record that a study is filed
-//! under, and computes which attributes a merge, a correction or a move has outdated.
+//! This module does not perform patient matching. Given the record that a study is filed under, it
+//! computes which attributes a merge, correction or move has made outdated.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use dicom_dictionary_std::tags;
 use schema_types::patient::{AdministrativeSex, Demographics, Identifier, PersonName};
 
 use crate::attributes::{AttributeValue, Attributes};
-use crate::person::own_number;
+use crate::person::issuer_and_patient_id;
 
-/// Attributes that belong to the former Patient ID, and are removed when it is replaced. The
-/// unnamed one is the retired Other Patient IDs.
+/// Attributes that belong to the former Patient ID and are removed when it is replaced. The numeric
+/// tag is the retired Other Patient IDs.
 const OF_FORMER_ID: [Tag; 9] = [
     Tag(0x0010, 0x1000),
     tags::PATIENT_BIRTH_TIME,
@@ -28,13 +28,13 @@ const OF_FORMER_ID: [Tag; 9] = [
 const ISSUER: [Tag; 2] =
     [tags::ISSUER_OF_PATIENT_ID, tags::ISSUER_OF_PATIENT_ID_QUALIFIERS_SEQUENCE];
 
-/// Tests whether two names denote one assigning authority.
+/// Tests whether two names refer to the same assigning authority.
 pub type SameAuthority = Arc<dyn Fn(&str, &str) -> bool + Send + Sync>;
 
 /// The patient record that a study is filed under, after all merges.
 #[derive(Clone)]
 pub struct PatientRecord {
-    /// The record's id: the Patient ID of a patient without identifiers.
+    /// The record's id, which is used as the Patient ID of a patient without identifiers.
     pub key: String,
     /// Current identifiers and demographics.
     pub demographics: Demographics,
@@ -72,12 +72,12 @@ impl Coercion {
 }
 
 impl PatientRecord {
-    /// The changes that bring a header up to date; `None` if it agrees with the record. `issuer`
-    /// applies to a Patient ID that names none.
+    /// Returns the changes that bring a header up to date, or `None` if it matches the record.
+    /// `issuer` is the default for a Patient ID without an issuer.
     #[must_use]
     pub fn coercion(&self, header: &Attributes, issuer: &str) -> Option<Coercion> {
         let mut coercion = Coercion::default();
-        let (system, number) = own_number(header, issuer);
+        let (system, number) = issuer_and_patient_id(header, issuer);
         let has_new_id = !self.is_current(&system, &number);
         if has_new_id {
             self.replace_id(&system, &mut coercion);
@@ -96,7 +96,7 @@ impl PatientRecord {
             ),
             (
                 tags::PATIENT_BIRTH_DATE,
-                // DICOM has no partial dates.
+                // DICOM has no partial dates, so a partial birth date becomes empty.
                 born.as_ref()
                     .map(|born| if born.len() == 8 { born.clone() } else { String::new() }),
                 born.as_ref().is_some_and(|born| stated_birth.starts_with(born.as_str())),
@@ -107,7 +107,7 @@ impl PatientRecord {
                 sex.is_some_and(|sex| sex.eq_ignore_ascii_case(stated_sex)),
             ),
         ];
-        // A value that the header merely lacks is no reason to change a file.
+        // A value that is missing from the header does not, on its own, make the file outdated.
         let is_outdated = fields.iter().any(|(tag, value, agrees)| {
             value.is_some() && !agrees && !header.first(*tag).is_empty()
         });
@@ -125,21 +125,23 @@ impl PatientRecord {
         Some(coercion)
     }
 
-    /// The attributes of a study in a query response: up to date, and with the issuer of the
-    /// Patient ID wherever the record has one, so that equal IDs of two patients can be told apart.
+    /// Returns the attributes of a study for a query response. They are up to date and include the
+    /// issuer of the Patient ID if the record has one, so that equal IDs of different patients can
+    /// be distinguished.
     ///
-    /// A patient with several IDs is listed under the one that `keys` asks for, if it is of the
-    /// same issuer (a renumbering) or of the issuer that `keys` names.
+    /// A patient with several IDs is listed under the ID requested in `keys`. That ID must have the
+    /// issuer specified in `keys` or, if `keys` specifies none, the same issuer as the study's ID
+    /// (a renumbering).
     #[must_use]
     pub fn present(&self, stored: &Attributes, issuer: &str, keys: &Attributes) -> Attributes {
         let mut attributes = stored.clone();
         if let Some(coercion) = self.coercion(stored, issuer) {
             coercion.update(&mut attributes);
         }
-        let (system, number) = own_number(&attributes, issuer);
+        let (system, number) = issuer_and_patient_id(&attributes, issuer);
         let own = self.identifier(&system, &number);
         let system = own.map_or(system.as_str(), |own| own.system.as_str());
-        let (asked_system, asked_number) = own_number(keys, "");
+        let (asked_system, asked_number) = issuer_and_patient_id(keys, "");
         let has_issuer = !asked_system.is_empty() && !asked_system.contains(['*', '?']);
         let wanted_system = if has_issuer { asked_system.as_str() } else { system };
         let asked = self.demographics.identifiers.iter().find(|one| {
@@ -155,7 +157,7 @@ impl PatientRecord {
             if !(self.same_authority)(system, wanted_system) {
                 Coercion { remove: ISSUER.to_vec(), ..Coercion::default() }.update(&mut attributes);
             }
-            // The response names the issuer as the query does.
+            // The response identifies the issuer in the same way as the query.
             let mut named = Attributes::default();
             set_issuer(&mut named, wanted_system);
             let local = keys.first(tags::ISSUER_OF_PATIENT_ID);
@@ -163,7 +165,7 @@ impl PatientRecord {
                 named.set(tags::ISSUER_OF_PATIENT_ID, local);
             }
             Coercion { set: named, remove: Vec::new() }.update(&mut attributes);
-        } else if own_number(&attributes, "").0.is_empty() {
+        } else if issuer_and_patient_id(&attributes, "").0.is_empty() {
             set_issuer(&mut attributes, system);
         }
         attributes
@@ -185,7 +187,8 @@ impl PatientRecord {
         })
     }
 
-    /// Whether a Patient ID may stay: the record has it, and not only from a merged record.
+    /// Returns whether a Patient ID can be kept. The record must have the ID. An ID that came from
+    /// a merged record is kept only if the record has no medical record number of its own.
     fn is_current(&self, system: &str, number: &str) -> bool {
         let Some(own) = self.identifier(system, number) else {
             return self.demographics.identifiers.is_empty() && number == self.key;
@@ -231,7 +234,7 @@ fn set_issuer(attributes: &mut Attributes, system: &str) {
         None if system.contains(':') => (system, "URI"),
         None => (system, ""),
     };
-    // Issuer of Patient ID is an LO.
+    // Issuer of Patient ID has the VR LO, which allows at most 64 characters.
     if (1..=64).contains(&id.len()) {
         attributes.set(tags::ISSUER_OF_PATIENT_ID, id);
     }
@@ -253,7 +256,7 @@ const fn sex_code(sex: AdministrativeSex) -> Option<&'static str> {
     }
 }
 
-/// A name as a PN value (PS3.5 6.2).
+/// Formats a name as a PN value (PS3.5 6.2).
 fn person_name(name: &PersonName) -> String {
     let first = name.given.first().cloned().unwrap_or_default();
     let middle = name.given.get(1..).unwrap_or_default().join(" ");
@@ -262,7 +265,7 @@ fn person_name(name: &PersonName) -> String {
     parts.join("^").trim_end_matches('^').to_owned()
 }
 
-/// Whether one of the component groups of a PN value spells a name, in any case.
+/// Returns whether any component group of a PN value matches a name, ignoring case.
 fn is_name(stated: &str, name: &PersonName) -> bool {
     let words =
         |text: &str| -> Vec<String> { text.split_whitespace().map(str::to_lowercase).collect() };

@@ -1,4 +1,4 @@
-//! The DICOM JSON model (PS3.18, annex F), with long values fetched apart.
+//! The DICOM JSON model (PS3.18, annex F), with long values as separate bulk data.
 
 mod read;
 mod write;
@@ -8,9 +8,9 @@ use dicom_core::Tag;
 use crate::elements::{Element, Elements};
 
 pub use read::{BulkData, JsonProblem, from_json};
-pub use write::{BulkPlace, to_json, to_json_text};
+pub use write::{BulkDataLocation, to_json, to_json_text};
 
-/// The element at a path: tags and numbers of items, for example `00081140/0/00081155`.
+/// Returns the element at a path of tags and item indexes, for example `00081140/0/00081155`.
 #[must_use]
 pub fn at_path<'a>(mut elements: Elements<'a>, path: &str) -> Option<Element<'a>> {
     let mut steps = path.split('/');
@@ -22,7 +22,7 @@ pub fn at_path<'a>(mut elements: Elements<'a>, path: &str) -> Option<Element<'a>
     }
 }
 
-/// A tag in eight hexadecimal digits.
+/// Parses a tag from eight hexadecimal digits.
 #[must_use]
 pub fn tag_of(text: &str) -> Option<Tag> {
     let is_tag = text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -31,7 +31,7 @@ pub fn tag_of(text: &str) -> Option<Tag> {
     Some(Tag(half(group)?, half(element)?))
 }
 
-/// The same the other way.
+/// Formats a tag as eight hexadecimal digits.
 #[must_use]
 pub fn tag_text(tag: Tag) -> String {
     format!("{:04X}{:04X}", tag.0, tag.1)

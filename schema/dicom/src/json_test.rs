@@ -1,4 +1,4 @@
-//! Tests of the JSON model, both ways.
+//! Tests conversion to and from the DICOM JSON model.
 
 use dicom_core::Tag;
 use serde_json::json;
@@ -11,7 +11,7 @@ fn json_of(bytes: &[u8]) -> serde_json::Value {
 }
 
 #[test]
-fn values_have_their_form_in_json() {
+fn values_have_the_expected_json_representation() {
     let bytes = [
         &b"\x08\0\x05\0CS\x0A\0ISO_IR 100"[..],
         b"\x08\0\x08\0CS\x10\0ORIGINAL\\PRIMARY",
@@ -44,7 +44,7 @@ fn values_have_their_form_in_json() {
         "7FE00010": { "vr": "OW" },
     });
     let written = json_of(&bytes);
-    // Numbers keep their digits, which a literal has no way to say.
+    // Numbers preserve their digits, which a literal in `json!` cannot express.
     let expected = expected.to_string().replace("87.09,", "87.090,");
     assert_eq!(written.to_string(), expected);
     let again = from_json(&written, &|_| None).unwrap();
@@ -52,7 +52,7 @@ fn values_have_their_form_in_json() {
 }
 
 #[test]
-fn long_values_are_fetched_apart() {
+fn long_values_become_bulk_data() {
     let text = "x".repeat(200);
     let item = [b"\x08\0\x15\x01UT\0\0\xC8\0\0\0", text.as_bytes()].concat();
     let length = u8::try_from(item.len()).unwrap();
@@ -60,7 +60,7 @@ fn long_values_are_fetched_apart() {
     let bytes =
         [&head[..], &[length, 0, 0, 0], &item, b"\xE0\x7F\x10\0OB\0\0\x02\0\0\0\x05\x06"].concat();
     let elements = Elements::new(&bytes, Encoding::EXPLICIT);
-    let bulk = BulkPlace { url: "http://a/bulkdata", inline_bytes_max: 100 };
+    let bulk = BulkDataLocation { url: "http://a/bulkdata", inline_bytes_max: 100 };
     let written = to_json(elements.clone(), Some(bulk));
     let url = &written["00081115"]["Value"][0]["00080115"]["BulkDataURI"];
     assert_eq!(url, "http://a/bulkdata/00081115/0/00080115");
@@ -80,7 +80,7 @@ fn long_values_are_fetched_apart() {
 }
 
 #[test]
-fn what_is_no_data_set_is_told_with_its_place() {
+fn an_invalid_data_set_is_reported_with_its_path() {
     let item = json!({ "00400009": { "vr": "SH", "Value": [1] } });
     let cases = [
         (json!([]), ""),

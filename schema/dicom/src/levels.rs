@@ -1,5 +1,4 @@
-//! The attributes by which objects are found, and whose they are (PS3.4 C.6.1 and C.6.2, PS3.18
-//! 10.6).
+//! The searchable attributes and the query level of each (PS3.4 C.6.1 and C.6.2, PS3.18 10.6).
 
 use dicom_core::{Tag, VR};
 use dicom_dictionary_std::tags;
@@ -7,21 +6,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::elements;
 
-/// Levels of the information model, greatest first.
+/// The levels of the information model, from highest to lowest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Level {
-    /// A person.
+    /// A patient.
     Patient,
-    /// A study of a person.
+    /// A study of a patient.
     Study,
     /// A series of a study.
     Series,
-    /// An object of a series.
+    /// An instance of a series.
     Instance,
 }
 
 impl Level {
-    /// The level of a value of QueryRetrieveLevel.
+    /// Parses a QueryRetrieveLevel value.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name.trim().to_ascii_uppercase().as_str() {
@@ -33,7 +32,7 @@ impl Level {
         }
     }
 
-    /// The value of QueryRetrieveLevel.
+    /// Returns the QueryRetrieveLevel value.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -136,7 +135,7 @@ const INSTANCE: [Tag; 22] = [
     tags::AVAILABLE_TRANSFER_SYNTAX_UID,
 ];
 
-/// Whose an attribute is; `None`: nothing is found by it.
+/// Returns the level of an attribute, or `None` if it is not searchable.
 #[must_use]
 pub fn attribute_level(tag: Tag) -> Option<Level> {
     let all: [(&[Tag], Level); 4] = [
@@ -148,7 +147,7 @@ pub fn attribute_level(tag: Tag) -> Option<Level> {
     all.into_iter().find(|(tags, _)| tags.contains(&tag)).map(|(_, level)| level)
 }
 
-/// The value representation that the dictionary gives to an attribute.
+/// Looks up the VR of an attribute in the dictionary.
 #[must_use]
 pub fn vr_of(tag: Tag) -> VR {
     elements::vr_of(tag)

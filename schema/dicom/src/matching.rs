@@ -1,5 +1,5 @@
-//! Queries as C-FIND and QIDO-RS ask them (PS3.4 C.2.2.2): single values, lists, wildcards, ranges,
-//! names of persons, sequences.
+//! Attribute matching for C-FIND and QIDO-RS (PS3.4 C.2.2.2): single values, lists, wildcards,
+//! ranges, person names and sequences.
 
 use dicom_core::{Tag, VR};
 
@@ -7,34 +7,34 @@ use crate::attributes::{AttributeValue, Attributes};
 use crate::levels::{Level, attribute_level};
 use crate::vr_of;
 
-/// What is looked for.
+/// A C-FIND or QIDO-RS query.
 #[derive(Debug, Clone)]
 pub struct Query {
-    /// What is wanted: persons, studies, series or instances.
+    /// The query level: patients, studies, series or instances.
     pub level: Level,
-    /// What must hold; an attribute without a value is only wanted in the answer.
+    /// The matching keys. An attribute without a value is only a return key.
     pub keys: Attributes,
-    /// Whether a name is found by the beginnings of its words.
+    /// Whether names are matched by word prefixes (fuzzy matching).
     pub is_fuzzy: bool,
 }
 
 impl Query {
-    /// Whether the keys of one level hold of the attributes of an object.
+    /// Returns whether the keys of one level match the attributes of an object.
     #[must_use]
     pub fn matches(&self, level: Level, held: &Attributes) -> bool {
         let of_level = self.keys.iter().filter(|(tag, _)| attribute_level(*tag) == Some(level));
-        of_level.into_iter().all(|(tag, wanted)| self.holds(tag, wanted, held.get(tag)))
+        of_level.into_iter().all(|(tag, wanted)| self.key_matches(tag, wanted, held.get(tag)))
     }
 
-    /// Whether the keys hold of something that has attributes of all levels. Those that it does not
-    /// know at all are not regarded.
+    /// Returns whether the keys match an object that has attributes of all levels. Keys for
+    /// attributes that the object lacks are ignored.
     #[must_use]
     pub fn matches_all(&self, held: &Attributes) -> bool {
         let known = self.keys.iter().filter_map(|(tag, key)| Some((tag, key, held.get(tag)?)));
-        known.into_iter().all(|(tag, wanted, held)| self.holds(tag, wanted, Some(held)))
+        known.into_iter().all(|(tag, wanted, held)| self.key_matches(tag, wanted, Some(held)))
     }
 
-    /// Whether a key must hold on a level.
+    /// Returns whether any key restricts the given level.
     #[must_use]
     pub fn narrows(&self, level: Level) -> bool {
         self.keys
@@ -42,7 +42,8 @@ impl Query {
             .any(|(tag, wanted)| attribute_level(tag) == Some(level) && !is_universal(wanted))
     }
 
-    /// The value of a key that is one value, or a list of them, as a whole; empty: none.
+    /// Returns the exact values of a single-value or list key. Returns an empty list if the key is
+    /// empty or contains wildcards.
     #[must_use]
     pub fn values(&self, tag: Tag) -> Vec<&str> {
         let text = self.keys.text(tag);
@@ -52,7 +53,7 @@ impl Query {
         text.split('\\').map(str::trim).filter(|value| !value.is_empty()).collect()
     }
 
-    /// The first and last day of a range of dates, or of one date, as `YYYYMMDD`.
+    /// Returns the first and last day of a date range or single date, as `YYYYMMDD`.
     #[must_use]
     pub fn days(&self, tag: Tag) -> Option<(String, String)> {
         let text = self.keys.text(tag).replace('.', "");
@@ -63,25 +64,30 @@ impl Query {
         Some((first.trim().to_owned(), last.trim().to_owned()))
     }
 
-    fn holds(&self, tag: Tag, wanted: &AttributeValue, held: Option<&AttributeValue>) -> bool {
+    fn key_matches(
+        &self,
+        tag: Tag,
+        wanted: &AttributeValue,
+        held: Option<&AttributeValue>,
+    ) -> bool {
         if is_universal(wanted) {
             return true;
         }
         match (wanted, held) {
             (AttributeValue::Text(wanted), Some(AttributeValue::Text(held))) => {
-                self.text_holds(tag, wanted, held)
+                self.text_matches(tag, wanted, held)
             }
             (AttributeValue::Items(wanted), Some(AttributeValue::Items(held))) => {
                 let Some(wanted) = wanted.first() else { return true };
                 held.iter().any(|held| {
-                    wanted.iter().all(|(tag, value)| self.holds(tag, value, held.get(tag)))
+                    wanted.iter().all(|(tag, value)| self.key_matches(tag, value, held.get(tag)))
                 })
             }
             (AttributeValue::Text(_) | AttributeValue::Items(_), _) => false,
         }
     }
 
-    fn text_holds(&self, tag: Tag, wanted: &str, held: &str) -> bool {
+    fn text_matches(&self, tag: Tag, wanted: &str, held: &str) -> bool {
         let vr = vr_of(tag);
         let held: Vec<&str> = held.split('\\').collect();
         let any = |one: &dyn Fn(&str) -> bool| held.iter().any(|held| one(held));
@@ -89,7 +95,7 @@ impl Query {
             return any(&|held| in_range(vr, wanted, held));
         }
         if vr == VR::PN {
-            return any(&|held| self.name_holds(wanted, held));
+            return any(&|held| self.name_matches(wanted, held));
         }
         if matches!(vr, VR::LT | VR::ST | VR::UT) {
             return like(wanted.trim_end(), &held.join("\\"));
@@ -104,9 +110,8 @@ impl Query {
         })
     }
 
-    /// Names are compared without regard to capitals, group by group: as written in letters, in
-    /// ideograms, by sound.
-    fn name_holds(&self, wanted: &str, held: &str) -> bool {
+    /// Matches names case-insensitively, by component group: alphabetic, ideographic and phonetic.
+    fn name_matches(&self, wanted: &str, held: &str) -> bool {
         let (wanted, held) = (wanted.to_lowercase(), held.to_lowercase());
         if self.is_fuzzy {
             let words = |text: &str| -> Vec<String> {
@@ -139,14 +144,14 @@ fn is_universal(wanted: &AttributeValue) -> bool {
     }
 }
 
-/// `007` is `7`.
+/// Compares integer strings numerically, so that `007` equals `7`.
 fn same_number(vr: VR, wanted: &str, held: &str) -> bool {
     let number = |text: &str| text.trim().parse::<i64>().ok();
     vr == VR::IS && number(wanted).is_some_and(|wanted| number(held) == Some(wanted))
 }
 
-/// Whether a text is like a pattern in which `*` stands for any text and `?` for one character.
-/// Costs at most the product of their lengths, which are bounded.
+/// Matches a text against a pattern in which `*` matches any text and `?` one character. The cost
+/// is at most the product of their lengths, which are bounded.
 fn like(pattern: &str, text: &str) -> bool {
     let (pattern, text): (Vec<char>, Vec<char>) =
         (pattern.chars().collect(), text.chars().collect());
@@ -171,12 +176,12 @@ fn like(pattern: &str, text: &str) -> bool {
     pattern.get(at..).unwrap_or_default().iter().all(|rest| *rest == '*')
 }
 
-/// Whether a date or time is one, or between two. What is written with less precision stands for
-/// all of it.
+/// Returns whether a date or time matches a single value or a range. A less precise value covers
+/// its entire period.
 fn in_range(vr: VR, wanted: &str, held: &str) -> bool {
     let digits = |text: &str| -> String {
         let text = text.trim();
-        // The zone of a date and time is not compared: both are of one place.
+        // The time zone of a date-time is ignored, because both values come from the same site.
         let text = if vr == VR::DT { text.split(['+', '-']).next().unwrap_or(text) } else { text };
         text.chars().filter(char::is_ascii_digit).collect()
     };
@@ -200,7 +205,7 @@ fn in_range(vr: VR, wanted: &str, held: &str) -> bool {
     })
 }
 
-/// `093000` is `0930`.
+/// Compares times of different precision, so that `093000` equals `0930`.
 fn same_time(wanted: &str, held: &str) -> bool {
     wanted.len() > held.len() && wanted == pad(held, '0').get(..wanted.len()).unwrap_or_default()
 }
@@ -225,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_match_as_the_standard_has_it() {
+    fn keys_match_as_the_standard_specifies() {
         let name = tags::PATIENT_NAME;
         let (date, time) = (tags::STUDY_DATE, tags::STUDY_TIME);
         let cases = [
@@ -285,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn fuzzy_names_are_found_by_their_words() {
+    fn fuzzy_names_match_by_word_prefix() {
         let mut keys = Attributes::default();
         keys.set(tags::PATIENT_NAME, "tar yam");
         let query = Query { level: Level::Patient, keys, is_fuzzy: true };
@@ -297,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_cost_little() {
+    fn wildcard_matching_does_not_take_exponential_time() {
         let (pattern, text) = ("*a".repeat(30) + "b", "a".repeat(4_000));
         assert!(!like(&pattern, &text));
     }

@@ -1,8 +1,8 @@
-//! What a file, or a study that grows, amounts to.
+//! Converts a file, or a study that is still being received, to FHIR resources.
 
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
-use schema_drafts::{Draft, DraftName, LeftOut, Part, Reading, Refusal, link};
+use schema_conversion::{ConversionContext, Draft, DraftName, Part, Refusal, SkippedItem, link};
 use schema_types::error_code::ErrorCode;
 
 use crate::attributes::Attributes;
@@ -11,11 +11,11 @@ use crate::levels::{Level, attribute_level};
 use crate::person;
 use crate::study::{SeriesContent, StudyContent, imaging_study};
 
-/// Reads one file: an object of a series.
+/// Converts one file, which contains one instance of a series.
 ///
 /// # Errors
-/// When it is no DICOM, names no study, series or object, or is a directory of files.
-pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
+/// Fails if the input is not DICOM, lacks a study, series or instance UID, or is a DICOMDIR.
+pub fn read(bytes: &[u8], reading: &ConversionContext<'_>) -> Result<Vec<Part>, Refusal> {
     let file = DicomFile::open_received(bytes)?;
     let mut all = Attributes::read(file.elements(), |tag| attribute_level(tag).is_some());
     check(&file, &mut all)?;
@@ -31,21 +31,21 @@ pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
     let study =
         StudyContent { attributes: of(&[Level::Patient, Level::Study]), series: vec![series] };
     let mut part = study_part(&study, reading, "");
-    if let Some(tag) = file.cut_in() {
-        let reason = "the file ends within this element";
-        part.left.push(LeftOut::new(ErrorCode::FileCut, place(tag), reason));
+    if let Some(tag) = file.truncated_in() {
+        let reason = "the file is truncated inside this element";
+        part.left.push(SkippedItem::new(ErrorCode::FileCut, place(tag), reason));
     }
     Ok(vec![part])
 }
 
-/// Sees to it that an object can be stored: it names itself, its series and its study. What is only
-/// in the head of the file is added.
+/// Checks that an object has the instance, series and study UIDs required to store it. UIDs that
+/// appear only in the file meta information are copied to `attributes`.
 ///
 /// # Errors
-/// What is missing, or that it is no object of a patient.
+/// Fails if a UID is missing or invalid, or if the file is not a patient's object.
 pub(crate) fn check(file: &DicomFile<'_>, attributes: &mut Attributes) -> Result<(), Refusal> {
     if file.sop_class == uids::MEDIA_STORAGE_DIRECTORY_STORAGE {
-        let reason = "this is a directory of files: send the files";
+        let reason = "the file is a DICOMDIR: send the files that it lists";
         return Err(Refusal::new(ErrorCode::FileKind, "", reason));
     }
     check_header_is_read(file)?;
@@ -65,10 +65,14 @@ pub(crate) fn check(file: &DicomFile<'_>, attributes: &mut Attributes) -> Result
     for tag in needed {
         let uid = attributes.first(tag);
         if uid.is_empty() {
-            return Err(Refusal::new(ErrorCode::FileMissing, place(tag), "there is no UID"));
+            return Err(Refusal::new(ErrorCode::FileMissing, place(tag), "the UID is missing"));
         }
         if !is_uid(uid) {
-            return Err(Refusal::new(ErrorCode::FileValue, place(tag), "this is no UID"));
+            return Err(Refusal::new(
+                ErrorCode::FileValue,
+                place(tag),
+                "the value is not a valid UID",
+            ));
         }
     }
     Ok(())
@@ -88,8 +92,8 @@ fn check_header_is_read(file: &DicomFile<'_>) -> Result<(), Refusal> {
     Err(Refusal::new(ErrorCode::FileUnreadable, "", reason))
 }
 
-/// Rejects phantom, quality control and service images. Quality Control Image `BOTH` shows a
-/// patient together with a phantom, and Content Qualification `RESEARCH` a real person.
+/// Rejects phantom, quality control and service images. Quality Control Image `BOTH` (a patient
+/// together with a phantom) and Content Qualification `RESEARCH` (a real person) are accepted.
 pub(crate) fn check_is_of_patient(file: &DicomFile<'_>) -> Result<(), Refusal> {
     const MARKS: [(Tag, &str); 3] = [
         (tags::QUALITY_CONTROL_SUBJECT, "YES"),
@@ -105,7 +109,7 @@ pub(crate) fn check_is_of_patient(file: &DicomFile<'_>) -> Result<(), Refusal> {
     Err(Refusal::new(ErrorCode::FileNotProduction, place(*tag), reason))
 }
 
-/// The place of an attribute, as people of the field write it.
+/// Formats an attribute as its keyword and tag, for error messages.
 pub(crate) fn place(tag: Tag) -> String {
     use dicom_core::dictionary::{DataDictionary as _, DataDictionaryEntry as _};
 
@@ -113,12 +117,12 @@ pub(crate) fn place(tag: Tag) -> String {
     entry.map_or_else(|| tag.to_string(), |entry| format!("{} {tag}", entry.alias()))
 }
 
-/// A study as far as it is known, with its patient. Their numbers are taken to be of `issuer` where
-/// the data set names none.
+/// Converts the part of a study received so far, together with its patient. `issuer` is the default
+/// for a Patient ID without an issuer.
 #[must_use]
-pub fn study_part(study: &StudyContent, reading: &Reading<'_>, issuer: &str) -> Part {
+pub fn study_part(study: &StudyContent, reading: &ConversionContext<'_>, issuer: &str) -> Part {
     let attributes = &study.attributes;
-    let (system, number) = person::own_number(attributes, issuer);
+    let (system, number) = person::issuer_and_patient_id(attributes, issuer);
     let patient = DraftName::Sender(format!("{system}|{number}"));
     let subject = link("Patient", &patient);
     let uid = attributes.first(tags::STUDY_INSTANCE_UID).trim();

@@ -1,16 +1,16 @@
-//! Files to resources: their mapping, and every file of the corpus.
+//! Tests the mapping of files to resources, including every file of the corpus.
 
 use std::path::{Path, PathBuf};
 
-use schema_r4::validate::{Severity, Validation, validate};
+use schema_fhir_r4::validate::{Severity, Validation, validate};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
 use super::*;
 use crate::attributes::AttributeValue;
 
-fn reading() -> Reading<'static> {
-    Reading {
+fn reading() -> ConversionContext<'static> {
+    ConversionContext {
         source: "test",
         received_at: Timestamp::from_unix_micros(0),
         east_seconds: &|_| 3_600,
@@ -21,7 +21,8 @@ fn resources(part: &Part) -> Vec<Value> {
     part.drafts.iter().map(|draft| draft.resource.expose().clone()).collect()
 }
 
-/// What is wrong with a resource, apart from references to other drafts.
+/// Returns the validation errors of a resource, ignoring its references to other converted
+/// resources that have no id yet.
 fn errors(resource: &Value) -> Vec<String> {
     let mut resource = resource.clone();
     if resource.get("subject").is_some() {
@@ -90,7 +91,7 @@ fn a_study_becomes_patient_and_imaging_study() {
     assert_eq!((errors(patient), errors(study)), (Vec::new(), Vec::new()));
 }
 
-/// Files that name no study, series or object, and the attribute that is missed first.
+/// The corpus files that are rejected, with their error codes.
 const REFUSED: [(&str, ErrorCode); 10] = [
     ("DICOMDIR", ErrorCode::FileKind),
     ("JPEGLSNearLossless_08.dcm", ErrorCode::FileMissing),
@@ -121,7 +122,7 @@ fn corpus() -> Option<PathBuf> {
 }
 
 #[test]
-fn every_file_of_the_corpus_is_read_or_refused_for_its_reason() {
+fn every_corpus_file_is_read_or_rejected_as_expected() {
     let Some(folder) = corpus() else { return };
     let table = std::fs::read_to_string(folder.join("expected-headers.tsv")).unwrap();
     let mut found = Vec::new();
@@ -150,7 +151,7 @@ fn every_file_of_the_corpus_is_read_or_refused_for_its_reason() {
         let all = Attributes::read(file.elements(), |tag| attribute_level(tag).is_some());
         let person = all.text(tags::PATIENT_NAME).trim_end_matches('=');
         assert_eq!(person, expected[5], "{name}");
-        // What is cut can still be read up to any place.
+        // Reading must not panic, wherever the file is truncated.
         for length in (0..bytes.len().min(4_000)).step_by(97) {
             drop(read(&bytes[..length], &reading()));
         }

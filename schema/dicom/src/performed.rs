@@ -1,28 +1,26 @@
-//! Steps that devices perform (PS3.3 C.4.13 to C.4.15): what they tell of one as a Procedure, and
-//! what it does to the order that it is for.
+//! Modality Performed Procedure Steps (PS3.3 C.4.13 to C.4.15): conversion to a Procedure, and the
+//! effect on the corresponding order.
 
 use dicom_core::Tag;
 use dicom_dictionary_std::tags;
-use schema_drafts::{Reading, coding, json_without_gaps};
+use schema_conversion::{ConversionContext, coding, strip_empty_json};
 use serde_json::{Value, json};
 
 use crate::attributes::Attributes;
 use crate::person::display;
 use crate::study::{codes, moment};
-use crate::worklist::{is_step_of, is_under_way};
+use crate::worklist::{STEP_IN_PROGRESS_URL, has_step_in_progress, is_step_of};
 
-/// The extension of an order that names a step in progress.
-pub(crate) const UNDER_WAY: &str = "urn:medulla:step-in-progress";
 const SNOMED: &str = "http://snomed.info/sct";
 
-/// How far a step is (0040,0252).
+/// The status of a step (0040,0252).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StepState {
-    /// It was begun.
+    /// The step has started.
     InProgress,
-    /// It was done, and changes no more.
+    /// The step was completed. This status is final.
     Completed,
-    /// It was given up, and changes no more.
+    /// The step was discontinued. This status is final.
     Discontinued,
 }
 
@@ -37,23 +35,23 @@ impl StepState {
         }
     }
 
-    /// The state that a device names; `None`: there is no such state.
+    /// Parses the status that a modality reported. Returns `None` if it is not a valid status.
     #[must_use]
-    pub fn told(attributes: &Attributes) -> Option<Self> {
+    pub fn from_attributes(attributes: &Attributes) -> Option<Self> {
         let told = attributes.first(tags::PERFORMED_PROCEDURE_STEP_STATUS).trim();
         Self::ALL.into_iter().find(|state| state.names().0 == told)
     }
 
-    /// The state of a Procedure that was made of a step.
+    /// Returns the status of a Procedure that was converted from a step.
     #[must_use]
     pub fn of(procedure: &Value) -> Option<Self> {
         Self::ALL.into_iter().find(|state| procedure["status"] == state.names().1)
     }
 }
 
-/// A Procedure that says nothing yet but what it is: a step with this UID on a person.
+/// Creates a minimal Procedure for a step, with only its UID and subject.
 #[must_use]
-pub fn begun_procedure(uid: &str, subject: &str) -> Value {
+pub fn new_step_procedure(uid: &str, subject: &str) -> Value {
     json!({
         "resourceType": "Procedure",
         "id": uid,
@@ -64,10 +62,15 @@ pub fn begun_procedure(uid: &str, subject: &str) -> Value {
     })
 }
 
-/// Adds what a device tells of a step to its Procedure. What it does not tell stays.
-pub fn tell_step(procedure: &mut Value, attributes: &Attributes, reading: &Reading<'_>) {
-    let told = json_without_gaps(json!({
-        "status": StepState::told(attributes).map(|state| state.names().1),
+/// Applies the attributes that a modality reported to the step's Procedure. Fields that it did not
+/// report are unchanged.
+pub fn apply_step_update(
+    procedure: &mut Value,
+    attributes: &Attributes,
+    reading: &ConversionContext<'_>,
+) {
+    let told = strip_empty_json(json!({
+        "status": StepState::from_attributes(attributes).map(|state| state.names().1),
         "statusReason": reason(attributes),
         "code": code(attributes),
         "performer": performers(attributes),
@@ -93,7 +96,8 @@ pub fn tell_step(procedure: &mut Value, attributes: &Attributes, reading: &Readi
     }
 }
 
-/// Adds a value to what is there: members to an object, and to a list what it does not have.
+/// Merges a value into an existing one. Objects are extended, and arrays gain the items that they
+/// lack.
 fn add(known: &mut Value, told: Value) {
     match (known, told) {
         (Value::Object(known), Value::Object(told)) => known.extend(told),
@@ -113,7 +117,7 @@ fn reason(attributes: &Attributes) -> Option<Value> {
     codes(attributes, tag).into_iter().next()
 }
 
-/// What is done: as the device says it, else as it was ordered.
+/// Returns the procedure code that the modality reported, falling back to the ordered one.
 fn code(attributes: &Attributes) -> Option<Value> {
     let ordered = attributes.items(tags::SCHEDULED_STEP_ATTRIBUTES_SEQUENCE).first();
     let own = codes(attributes, tags::PROCEDURE_CODE_SEQUENCE).into_iter();
@@ -132,7 +136,7 @@ fn code(attributes: &Attributes) -> Option<Value> {
     code
 }
 
-/// The people at the device, and the device.
+/// Returns the performing physicians, the operators and the device.
 fn performers(attributes: &Attributes) -> Vec<Value> {
     let mut names: Vec<String> = Vec::new();
     for series in attributes.items(tags::PERFORMED_SERIES_SEQUENCE) {
@@ -151,22 +155,22 @@ fn performers(attributes: &Attributes) -> Vec<Value> {
     people.chain(device).collect()
 }
 
-/// The order among those of a patient that a step is for.
+/// Finds the order that a step belongs to among a patient's orders.
 #[must_use]
 pub fn order_of_step<'a>(orders: &'a [Value], attributes: &Attributes) -> Option<&'a Value> {
     let items = attributes.items(tags::SCHEDULED_STEP_ATTRIBUTES_SEQUENCE);
     orders.iter().find(|order| items.iter().any(|item| is_step_of(order, item)))
 }
 
-/// An order after a step for it changed its state; `None`: it stays as it is. It is completed with
-/// a completed step once no other is in progress. When a step is given up, the order is still to be
-/// done, until somebody decides otherwise.
+/// Returns the updated order after one of its steps changed status, or `None` if it is unchanged.
+/// The order is completed when a step completes and no other step is in progress. After a
+/// discontinued step, the order remains open until a user changes it.
 #[must_use]
 pub fn order_after(order: &Value, step: &str, state: StepState) -> Option<Value> {
     if !matches!(order["status"].as_str(), Some("active" | "draft" | "on-hold")) {
         return None;
     }
-    let named = json!({ "url": UNDER_WAY, "valueReference": { "reference": step } });
+    let named = json!({ "url": STEP_IN_PROGRESS_URL, "valueReference": { "reference": step } });
     let mut extensions = order["extension"].as_array().cloned().unwrap_or_default();
     extensions.retain(|one| *one != named);
     if state == StepState::InProgress {
@@ -174,10 +178,10 @@ pub fn order_after(order: &Value, step: &str, state: StepState) -> Option<Value>
     }
     let mut changed = order.clone();
     changed["extension"] = Value::Array(extensions);
-    if state == StepState::Completed && !is_under_way(&changed) {
+    if state == StepState::Completed && !has_step_in_progress(&changed) {
         changed["status"] = json!("completed");
     }
-    let changed = json_without_gaps(changed);
+    let changed = strip_empty_json(changed);
     (changed != *order).then_some(changed)
 }
 
@@ -196,12 +200,12 @@ mod tests {
 
     fn tell(procedure: &mut Value, attributes: &Attributes) {
         let received_at = Timestamp::from_unix_micros(0);
-        let reading = Reading { source: "ct", received_at, east_seconds: &|_| 3_600 };
-        tell_step(procedure, attributes, &reading);
+        let reading = ConversionContext { source: "ct", received_at, east_seconds: &|_| 3_600 };
+        apply_step_update(procedure, attributes, &reading);
     }
 
     #[test]
-    fn a_step_is_a_procedure_that_grows() {
+    fn step_updates_accumulate_in_the_procedure() {
         let mut begun = attributes(&[
             (tags::PERFORMED_PROCEDURE_STEP_STATUS, "IN PROGRESS"),
             (tags::PERFORMED_PROCEDURE_STEP_START_DATE, "20261123"),
@@ -211,7 +215,7 @@ mod tests {
         let ordered = attributes(&[(tags::SCHEDULED_PROCEDURE_STEP_DESCRIPTION, "CT Chest")]);
         let ordered = AttributeValue::Items(vec![ordered]);
         begun.put(tags::SCHEDULED_STEP_ATTRIBUTES_SEQUENCE, ordered);
-        let mut procedure = begun_procedure("1.2.3", "Patient/ada");
+        let mut procedure = new_step_procedure("1.2.3", "Patient/ada");
         tell(&mut procedure, &begun);
         assert_eq!(StepState::of(&procedure), Some(StepState::InProgress));
         assert_eq!(procedure["code"]["text"], "CT Chest");
@@ -242,22 +246,22 @@ mod tests {
         assert_eq!(procedure["performedPeriod"]["end"], "2026-11-23T08:30:00+01:00");
         for wrong in ["", "DONE", "in progress"] {
             let told = attributes(&[(tags::PERFORMED_PROCEDURE_STEP_STATUS, wrong)]);
-            assert_eq!(StepState::told(&told), None, "{wrong}");
+            assert_eq!(StepState::from_attributes(&told), None, "{wrong}");
         }
     }
 
     #[test]
-    fn an_order_is_done_with_the_last_of_its_steps() {
+    fn an_order_is_completed_by_its_last_step() {
         let order = json!({ "resourceType": "ServiceRequest", "id": "o1", "status": "active" });
         let after = |order: &Value, step, state| order_after(order, step, state).unwrap();
         let one = after(&order, "Procedure/1", StepState::InProgress);
-        assert!(is_under_way(&one) && one["status"] == "active");
+        assert!(has_step_in_progress(&one) && one["status"] == "active");
         assert_eq!(order_after(&one, "Procedure/1", StepState::InProgress), None, "a repeat");
         let two = after(&one, "Procedure/2", StepState::InProgress);
         let first = after(&two, "Procedure/1", StepState::Completed);
-        assert_eq!((is_under_way(&first), &first["status"]), (true, &json!("active")));
+        assert_eq!((has_step_in_progress(&first), &first["status"]), (true, &json!("active")));
         let last = after(&first, "Procedure/2", StepState::Completed);
-        assert_eq!((is_under_way(&last), &last["status"]), (false, &json!("completed")));
+        assert_eq!((has_step_in_progress(&last), &last["status"]), (false, &json!("completed")));
         assert_eq!(after(&one, "Procedure/1", StepState::Discontinued), order, "still to be done");
         assert_eq!(order_after(&last, "Procedure/3", StepState::InProgress), None);
     }

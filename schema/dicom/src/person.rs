@@ -1,30 +1,32 @@
-//! The person of a data set as a Patient.
+//! Converts the patient attributes of a data set to a FHIR Patient.
 
 use std::collections::BTreeSet;
 
 use dicom_dictionary_std::tags;
-use schema_drafts::{Moment, Reading, coding, identifier, json_without_gaps, oid_system};
+use schema_conversion::{
+    ConversionContext, Moment, coding, identifier, oid_system, strip_empty_json,
+};
 use serde_json::{Value, json};
 
 use crate::attributes::Attributes;
-use crate::study::IDENTIFIER_TYPES;
 
-/// How a name is written, by the group that it stands in (PS3.5 6.2.1.1).
+/// The representation code of each component group of a name (PS3.5 6.2.1.1).
 const REPRESENTATIONS: [&str; 3] = ["ABC", "IDE", "SYL"];
 const REPRESENTATION: &str = "http://hl7.org/fhir/StructureDefinition/iso21090-EN-representation";
 
-/// The Patient that the attributes describe. Numbers without an issuer are taken to be of `issuer`,
-/// when that is not empty.
+/// Builds the Patient that the attributes describe. If `issuer` is not empty, it is the default for
+/// a Patient ID without an issuer.
 #[must_use]
-pub fn patient(attributes: &Attributes, reading: &Reading<'_>, issuer: &str) -> Value {
-    let birth = reading.digits(&attributes.first(tags::PATIENT_BIRTH_DATE).replace('.', ""));
+pub fn patient(attributes: &Attributes, reading: &ConversionContext<'_>, issuer: &str) -> Value {
+    let birth =
+        reading.parse_compact_time(&attributes.first(tags::PATIENT_BIRTH_DATE).replace('.', ""));
     let gender = match attributes.first(tags::PATIENT_SEX).trim().to_ascii_uppercase().as_str() {
         "M" => "male",
         "F" => "female",
         "O" => "other",
         _ => "",
     };
-    json_without_gaps(json!({
+    strip_empty_json(json!({
         "resourceType": "Patient",
         "identifier": identifiers(attributes, issuer),
         "name": names(attributes.first(tags::PATIENT_NAME)),
@@ -33,8 +35,8 @@ pub fn patient(attributes: &Attributes, reading: &Reading<'_>, issuer: &str) -> 
     }))
 }
 
-/// The number of a person and who gave it, as the data set has them.
-pub(crate) fn own_number(attributes: &Attributes, issuer: &str) -> (String, String) {
+/// Returns the issuer and the value of the Patient ID.
+pub(crate) fn issuer_and_patient_id(attributes: &Attributes, issuer: &str) -> (String, String) {
     let stated = issuer_of(attributes);
     let system = if stated.is_empty() { issuer.to_owned() } else { stated };
     (system, attributes.first(tags::PATIENT_ID).trim().to_owned())
@@ -42,11 +44,12 @@ pub(crate) fn own_number(attributes: &Attributes, issuer: &str) -> (String, Stri
 
 fn identifiers(attributes: &Attributes, issuer: &str) -> Vec<Value> {
     let others = attributes.items(tags::OTHER_PATIENT_I_DS_SEQUENCE).iter();
-    // A number without an issuer could be any patient's, so only the Patient ID may lack one. This
-    // also rules out the retired Other Patient IDs (0010,1000), which cannot name an issuer.
-    let others = others.map(|item| (own_number(item, ""), item));
+    // An identifier without an issuer could belong to any patient, so only the Patient ID may lack
+    // one. This also excludes the retired Other Patient IDs (0010,1000), which cannot specify an
+    // issuer.
+    let others = others.map(|item| (issuer_and_patient_id(item, ""), item));
     let others: Vec<_> = others.filter(|((system, _), _)| !system.is_empty()).collect();
-    let (mut system, value) = own_number(attributes, issuer);
+    let (mut system, value) = issuer_and_patient_id(attributes, issuer);
     if issuer_of(attributes).is_empty()
         && let Some(((named, _), _)) = others.iter().find(|((_, other), _)| *other == value)
     {
@@ -68,7 +71,7 @@ fn identifiers(attributes: &Attributes, issuer: &str) -> Vec<Value> {
     found
 }
 
-/// The system of a number: by its universal name, else by the local one.
+/// Returns the identifier system: the universal entity ID, falling back to the local issuer name.
 fn issuer_of(attributes: &Attributes) -> String {
     let qualifiers = attributes.items(tags::ISSUER_OF_PATIENT_ID_QUALIFIERS_SEQUENCE);
     if let Some(qualifiers) = qualifiers.first() {
@@ -82,12 +85,12 @@ fn issuer_of(attributes: &Attributes) -> String {
             _ => {}
         }
     }
-    // The system of an identifier has no blanks.
+    // An identifier system cannot contain whitespace.
     let local = attributes.first(tags::ISSUER_OF_PATIENT_ID).trim();
     local.split_whitespace().collect::<Vec<_>>().join("_")
 }
 
-/// A name in each way in which it is written.
+/// Converts each component group of a name to a `HumanName`.
 fn names(name: &str) -> Vec<Value> {
     let groups = name.split('=').zip(REPRESENTATIONS);
     let groups: Vec<_> =
@@ -110,10 +113,12 @@ fn names(name: &str) -> Vec<Value> {
     names.collect()
 }
 
-/// A person who is named only: `Buc^Jérôme` is `Jérôme Buc`.
+/// Formats a PN value for display: `Buc^Jérôme` becomes `Jérôme Buc`.
 pub(crate) fn display(name: &str) -> String {
     let group = name.split('=').find(|group| !group.trim_matches(['^', ' ']).is_empty());
     let parts: Vec<&str> = group.unwrap_or_default().split('^').map(str::trim).collect();
     let order = [3, 1, 2, 0, 4].into_iter().filter_map(|at| parts.get(at).copied());
     order.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
+
+pub(crate) const IDENTIFIER_TYPES: &str = "http://terminology.hl7.org/CodeSystem/v2-0203";

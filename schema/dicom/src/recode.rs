@@ -1,5 +1,5 @@
-//! Data sets in another plain encoding: for peers that do not take the one in which an object came.
-//! Pixels stay as they are.
+//! Transcodes data sets between uncompressed transfer syntaxes, for peers that do not accept an
+//! object's original one. Pixel values are unchanged.
 
 use std::borrow::Cow;
 
@@ -10,14 +10,14 @@ use crate::encode::put;
 use crate::file::{DicomFile, syntaxes};
 use crate::limits::DEPTH_MAX;
 
-/// Whether an encoding is one of those in which pixels are plain numbers.
+/// Returns whether a transfer syntax is uncompressed.
 #[must_use]
 pub fn is_plain(syntax: &str) -> bool {
     [syntaxes::IMPLICIT_LITTLE, syntaxes::EXPLICIT_LITTLE, syntaxes::EXPLICIT_BIG].contains(&syntax)
 }
 
-/// The data set of a file in Implicit or Explicit VR Little Endian; `None` when it cannot be
-/// written so: it is compressed, cut, or nested too deeply.
+/// Returns the data set of a file in Implicit or Explicit VR Little Endian. Returns `None` if the
+/// data set is compressed, truncated or nested too deeply.
 #[must_use]
 pub fn recode(file: &DicomFile<'_>, syntax: &str) -> Option<Vec<u8>> {
     let to = match syntax {
@@ -30,12 +30,13 @@ pub fn recode(file: &DicomFile<'_>, syntax: &str) -> Option<Vec<u8>> {
         return None;
     }
     let mut bytes = Vec::new();
-    items(&mut bytes, file.elements(), (to, 0))?;
+    items(&mut bytes, file.elements(), to, 0)?;
     Some(bytes)
 }
 
-/// Whether two files have the same data set: byte for byte, or value for value where both are
-/// uncompressed. Compressed pixel data are never taken to equal others.
+/// Returns whether two files have the same data set: byte for byte, or value for value if both are
+/// uncompressed. Compressed pixel data is never considered equal to data in another transfer
+/// syntax.
 #[must_use]
 pub fn is_same_content<'a>(one: &DicomFile<'a>, other: &DicomFile<'a>) -> bool {
     if !one.is_complete() || !other.is_complete() {
@@ -51,9 +52,10 @@ pub fn is_same_content<'a>(one: &DicomFile<'a>, other: &DicomFile<'a>) -> bool {
 pub(crate) fn items(
     bytes: &mut Vec<u8>,
     mut elements: Elements<'_>,
-    (to, depth): (Encoding, usize),
+    to: Encoding,
+    depth: usize,
 ) -> Option<()> {
-    // Half of the depth that is followed: this calls itself.
+    // Allow only half of the usual depth, because this function is recursive.
     if depth > DEPTH_MAX / 2 {
         return None;
     }
@@ -61,7 +63,7 @@ pub(crate) fn items(
         if element.is_cut {
             return None;
         }
-        // Lengths of groups are not the same in another encoding.
+        // Skip group lengths, which differ between encodings.
         if element.tag.1 == 0 {
             continue;
         }
@@ -69,12 +71,12 @@ pub(crate) fn items(
             let mut content = Vec::new();
             for item in element.items() {
                 let mut inner = Vec::new();
-                items(&mut inner, item, (to, depth + 1))?;
+                items(&mut inner, item, to, depth + 1)?;
                 content.extend_from_slice(&[0xFE, 0xFF, 0x00, 0xE0]);
                 content.extend_from_slice(&u32::try_from(inner.len()).ok()?.to_le_bytes());
                 content.append(&mut inner);
             }
-            put(bytes, (element.tag, VR::SQ), &content, to);
+            put(bytes, element.tag, VR::SQ, &content, to);
             continue;
         }
         let mut value = Cow::Borrowed(element.value);
@@ -82,13 +84,13 @@ pub(crate) fn items(
             let numbers = value.to_mut().chunks_exact_mut(width(element.vr));
             numbers.for_each(<[u8]>::reverse);
         }
-        put(bytes, (element.tag, element.vr), &value, to);
+        put(bytes, element.tag, element.vr, &value, to);
     }
-    // Bytes that are neither elements nor padding would be lost.
+    // Fail if the remaining bytes are not zero padding, because they would be lost.
     elements.rest().iter().all(|byte| *byte == 0).then_some(())
 }
 
-/// Bytes of one number of a value; 1: it is none.
+/// Returns the size of one number of a VR in bytes, or 1 if the VR is not a binary number.
 fn width(vr: VR) -> usize {
     const WIDTHS: [(usize, &[VR]); 3] = [
         (2, &[VR::US, VR::SS, VR::OW, VR::AT]),
@@ -106,7 +108,7 @@ mod tests {
     use crate::Attributes;
 
     #[test]
-    fn an_object_says_the_same_in_every_plain_encoding() {
+    fn content_is_equal_in_every_uncompressed_encoding() {
         let big = b"\0\x08\0\x60CS\0\x02CT\0\x08\x10\x32SQ\0\0\0\0\0\x12\xFF\xFE\xE0\0\0\0\0\x0A\
             \0\x08\x01\0SH\0\x02AB\0\x28\0\x10US\0\x02\x02\0\
             \x7F\xE0\0\x10OW\0\0\0\0\0\x04\x01\x02\x03\x04";

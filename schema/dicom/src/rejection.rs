@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::attributes::Attributes;
@@ -27,7 +27,7 @@ pub enum RejectionTitle {
 }
 
 impl RejectionTitle {
-    /// The title of an instance; `None` if it is no rejection note.
+    /// Returns the title of an instance, or `None` if it is not a rejection note.
     #[must_use]
     pub fn of(instance: &Attributes) -> Option<Self> {
         if instance.first(tags::SOP_CLASS_UID) != uids::KEY_OBJECT_SELECTION_DOCUMENT_STORAGE {
@@ -54,11 +54,12 @@ pub struct RejectionNote {
 }
 
 impl RejectionNote {
-    /// Reads all references of a note: those of its evidence, and any that only its content has.
+    /// Reads all references of a note: those in its evidence, and any that appear only in its
+    /// content.
     ///
     /// # Errors
-    /// When the note is truncated, references nothing, or has a reference that is no UID. Applying
-    /// part of a note would leave rejected instances in use.
+    /// Fails if the note is truncated, references nothing, or has a reference that is not a valid
+    /// UID. Applying only part of a note would leave rejected instances in use.
     pub(crate) fn read(
         file: &DicomFile<'_>,
         attributes: &Attributes,
@@ -86,7 +87,10 @@ impl RejectionNote {
             return refuse(ErrorCode::FileMissing, "the rejection note references no instance");
         }
         if !instances.keys().chain(instances.values().flatten()).all(|one| is_uid(one)) {
-            return refuse(ErrorCode::FileValue, "a reference of the rejection note is no UID");
+            return refuse(
+                ErrorCode::FileValue,
+                "a reference in the rejection note is not a valid UID",
+            );
         }
         Ok(Some(Self { title, instances }))
     }

@@ -1,9 +1,9 @@
-//! What an archive needs to know of a file that it stores.
+//! The metadata that an archive needs to store a file.
 
 use std::io::Read as _;
 
 use flate2::read::DeflateDecoder;
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::attributes::Attributes;
@@ -13,29 +13,29 @@ use crate::limits::INFLATED_DATA_SET_BYTES_MAX;
 use crate::part::{check, check_is_of_patient, place};
 use crate::rejection::RejectionNote;
 
-/// An object, ready to be stored: it names itself, its series and its study.
+/// An object that is ready to be stored. It has instance, series and study UIDs.
 #[derive(Debug, Clone)]
 pub struct StoredFile {
-    /// By what it is found, of all levels.
+    /// The indexed attributes of all levels.
     pub attributes: Attributes,
-    /// UID of the encoding of its data set.
+    /// The transfer syntax UID of the data set.
     pub syntax: String,
-    /// Where the data set begins in the file.
+    /// The offset of the data set in the file.
     pub data_set_at: u64,
-    /// What is damaged, in words; empty: nothing.
+    /// A description of any corruption; empty if there is none.
     pub warning: String,
-    /// What it rejects, if it is a rejection note.
+    /// The rejected instances, if the object is a rejection note.
     pub rejection: Option<RejectionNote>,
-    /// What marks it as a phantom or test image, if anything.
+    /// The error that identifies the object as a phantom or test image, if it is one.
     pub test_mark: Option<Refusal>,
 }
 
 impl StoredFile {
-    /// Reads a file up to its pixels.
+    /// Reads a file up to its pixel data.
     ///
     /// # Errors
-    /// When it is no DICOM, names no study, series or object, or is a directory of files, or cannot
-    /// be inflated.
+    /// Fails if the input is not DICOM, lacks a study, series or instance UID, is a DICOMDIR, or
+    /// cannot be inflated.
     pub fn read(bytes: &[u8]) -> Result<Self, Refusal> {
         let file = DicomFile::open_received(bytes)?;
         let mut attributes =
@@ -44,14 +44,14 @@ impl StoredFile {
         check_inflates(&file, bytes)?;
         let rejection = RejectionNote::read(&file, &attributes)?;
         let test_mark = check_is_of_patient(&file).err();
-        let cut = file.cut_in();
+        let cut = file.truncated_in();
         let warning = cut.map(|tag| format!("the file ends within {}", place(tag)));
         let data_set_at = u64::try_from(file.data_set_at).unwrap_or(u64::MAX);
         let warning = warning.unwrap_or_default();
         Ok(Self { attributes, syntax: file.syntax, data_set_at, warning, rejection, test_mark })
     }
 
-    /// The attributes of some levels.
+    /// Returns the attributes of the given levels.
     #[must_use]
     pub fn of(&self, levels: &[Level]) -> Attributes {
         let is_of = |tag| attribute_level(tag).is_some_and(|level| levels.contains(&level));

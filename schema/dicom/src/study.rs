@@ -1,40 +1,39 @@
-//! A study as an ImagingStudy, by the map that FHIR has for DICOM.
+//! Converts a study to an ImagingStudy, following the DICOM mapping in FHIR.
 
 use dicom_dictionary_std::tags;
-use schema_drafts::{Moment, Reading, coding, json_without_gaps, oid_system};
+use schema_conversion::{ConversionContext, Moment, coding, oid_system, strip_empty_json};
 use serde_json::{Value, json};
 
 use crate::attributes::Attributes;
 use crate::limits::NAMED_INSTANCES_MAX;
-use crate::person::display;
+use crate::person::{IDENTIFIER_TYPES, display};
 
 const DICOM: &str = "http://dicom.nema.org/resources/ontology/DCM";
 const SNOMED: &str = "http://snomed.info/sct";
-pub(crate) const IDENTIFIER_TYPES: &str = "http://terminology.hl7.org/CodeSystem/v2-0203";
-/// What a series is of whose modality is not stated: other.
+/// The default modality of a series: `OT` (other).
 const OTHER: &str = "OT";
 
-/// What is known of a study.
+/// The attributes and series of a study.
 #[derive(Debug, Clone, Default)]
 pub struct StudyContent {
-    /// Its own attributes, and those of its patient.
+    /// The attributes of the study and its patient.
     pub attributes: Attributes,
-    /// Its series.
+    /// The series of the study.
     pub series: Vec<SeriesContent>,
 }
 
-/// What is known of a series.
+/// The attributes and instances of a series.
 #[derive(Debug, Clone, Default)]
 pub struct SeriesContent {
-    /// Its own attributes.
+    /// The attributes of the series.
     pub attributes: Attributes,
-    /// Its instances, as far as they are to be named.
+    /// The instances to list individually.
     pub instances: Vec<Attributes>,
-    /// How many it has.
+    /// The total number of instances.
     pub instance_count: usize,
 }
 
-/// Terms of BodyPartExamined and their codes (PS3.16, annex L).
+/// The defined terms of BodyPartExamined and their codes (PS3.16, annex L).
 const BODY_PARTS: [(&str, &str, &str); 44] = [
     ("ABDOMEN", "818981001", "Abdomen"),
     ("ABDOMENPELVIS", "818982008", "Abdomen and Pelvis"),
@@ -82,7 +81,7 @@ const BODY_PARTS: [(&str, &str, &str); 44] = [
     ("WHOLEBODY", "38266002", "Entire body"),
 ];
 
-/// Designators of coding schemes and their systems (PS3.16 8).
+/// Coding scheme designators and their code systems (PS3.16 8).
 const SCHEMES: [(&str, &str); 12] = [
     ("SCT", SNOMED),
     ("99SDM", "http://snomed.info/srt"),
@@ -98,14 +97,18 @@ const SCHEMES: [(&str, &str); 12] = [
     ("UCUM", "http://unitsofmeasure.org"),
 ];
 
-/// The designator of a system of codes.
+/// Returns the coding scheme designator of a code system.
 pub(crate) fn scheme_of(system: &str) -> Option<&'static str> {
     SCHEMES.iter().find(|(_, known)| *known == system).map(|(scheme, _)| *scheme)
 }
 
-/// The ImagingStudy of a study about a patient.
+/// Builds the ImagingStudy for a study of the given subject.
 #[must_use]
-pub fn imaging_study(study: &StudyContent, reading: &Reading<'_>, subject: &str) -> Value {
+pub fn imaging_study(
+    study: &StudyContent,
+    reading: &ConversionContext<'_>,
+    subject: &str,
+) -> Value {
     let attributes = &study.attributes;
     let total = study.series.iter().map(|series| series.instance_count).sum::<usize>();
     let are_named = total <= NAMED_INSTANCES_MAX;
@@ -125,7 +128,7 @@ pub fn imaging_study(study: &StudyContent, reading: &Reading<'_>, subject: &str)
         name => json!({ "display": name }),
     };
     let started = (tags::STUDY_DATE, tags::STUDY_TIME);
-    json_without_gaps(json!({
+    strip_empty_json(json!({
         "resourceType": "ImagingStudy",
         "identifier": [{ "system": "urn:dicom:uid", "value": uid }, accession],
         "status": "available",
@@ -155,7 +158,7 @@ fn series(
     series: &SeriesContent,
     study: &Attributes,
     are_named: bool,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
 ) -> Value {
     let attributes = &series.attributes;
     let started = (tags::SERIES_DATE, tags::SERIES_TIME);
@@ -196,30 +199,30 @@ fn instance(attributes: &Attributes) -> Value {
     })
 }
 
-/// A number that FHIR can have: none below zero.
+/// Parses a number within the range of a FHIR `unsignedInt`.
 fn number(attributes: &Attributes, tag: dicom_core::Tag) -> Option<u32> {
     let number = attributes.first(tag).trim().parse::<u32>().ok();
     number.filter(|number| i32::try_from(*number).is_ok())
 }
 
-/// A date with its time, in the zone of the study.
+/// Combines a date and a time, in the time zone of the study.
 pub(crate) fn moment(
     attributes: &Attributes,
     (date, time): (dicom_core::Tag, dicom_core::Tag),
     study: &Attributes,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
 ) -> Option<String> {
     let date = attributes.first(date).trim().replace('.', "");
     let time = attributes.first(time).trim().replace(':', "");
     let zone = study.first(tags::TIMEZONE_OFFSET_FROM_UTC).trim();
     let with_time = match time.len() {
         0 | 1 => None,
-        _ => reading.digits(&format!("{date}{time}{zone}")),
+        _ => reading.parse_compact_time(&format!("{date}{time}{zone}")),
     };
-    with_time.or_else(|| reading.digits(&date)).map(Moment::to_fhir)
+    with_time.or_else(|| reading.parse_compact_time(&date)).map(Moment::to_fhir)
 }
 
-/// The codes of a sequence, each as a concept.
+/// Converts the items of a code sequence to `CodeableConcept`s.
 pub(crate) fn codes(attributes: &Attributes, tag: dicom_core::Tag) -> Vec<Value> {
     let items = attributes.items(tag).iter().filter_map(code);
     items.map(|code| json!({ "coding": [code] })).collect()

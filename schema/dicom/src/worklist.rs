@@ -1,4 +1,4 @@
-//! Orders of images, and appointments for them, as steps of a modality worklist (PS3.4 annex K).
+//! Converts imaging orders and their appointments to modality worklist steps (PS3.4 annex K).
 
 use chrono::{DateTime, Duration, NaiveDateTime};
 use dicom_dictionary_std::tags;
@@ -6,11 +6,10 @@ use schema_types::ids::MessageDigest;
 use serde_json::Value;
 
 use crate::attributes::{AttributeValue, Attributes};
-use crate::performed::UNDER_WAY;
 use crate::study::scheme_of;
 
-/// Codes of categories and services that mean images, and their modality where they tell it
-/// (HL7 table 0074, SNOMED CT).
+/// The category and service codes that indicate imaging, with their modality if they imply one (HL7
+/// table 0074, SNOMED CT).
 const SERVICES: [(&str, &str); 17] = [
     ("363679005", ""),
     ("IMG", ""),
@@ -31,8 +30,8 @@ const SERVICES: [(&str, &str); 17] = [
     ("XRC", "XA"),
 ];
 
-/// Words with which names of procedures say how the image is made.
-const WORDS: [(&str, &str); 22] = [
+/// The words in procedure names that indicate a modality.
+const MODALITY_KEYWORDS: [(&str, &str); 22] = [
     ("CT", "CT"),
     ("MR", "MR"),
     ("MRI", "MR"),
@@ -57,19 +56,19 @@ const WORDS: [(&str, &str); 22] = [
     ("XA", "XA"),
 ];
 
-/// Characters of values that are numbers or names (SH).
+/// The maximum length of a Short String (SH) value.
 const SHORT_LENGTH_MAX: usize = 16;
 
-/// What a step is made of.
+/// The inputs of a worklist step.
 #[derive(Clone, Copy)]
 pub struct Ordered<'a> {
     /// The ServiceRequest.
     pub order: &'a Value,
-    /// Its Patient.
+    /// The Patient of the order.
     pub patient: &'a Value,
-    /// When it is planned.
+    /// The Appointment, if the order is scheduled.
     pub appointment: Option<&'a Value>,
-    /// Seconds east of UTC where the devices are.
+    /// The UTC offset at the location of the modalities, in seconds east.
     pub east_seconds: &'a (dyn Fn(NaiveDateTime) -> i32 + Sync),
 }
 
@@ -79,7 +78,8 @@ impl std::fmt::Debug for Ordered<'_> {
     }
 }
 
-/// The step of a worklist; `None`: the order is of no image. What is not known is there and empty.
+/// Builds a worklist step, or returns `None` if the order is not for imaging. Unknown attributes
+/// are present but empty.
 #[must_use]
 pub fn worklist_step(ordered: &Ordered<'_>) -> Option<Attributes> {
     let Ordered { order, patient, appointment, east_seconds } = *ordered;
@@ -89,10 +89,10 @@ pub fn worklist_step(ordered: &Ordered<'_>) -> Option<Attributes> {
     let times = ["/occurrenceDateTime", "/occurrencePeriod/start", "/authoredOn"];
     let stated = times.iter().find_map(|place| order.pointer(place).and_then(Value::as_str));
     let (date, time) = local(planned.or(stated).unwrap_or_default(), east_seconds);
-    let number = numbers(order);
+    let number = order_number(order);
     let procedure = procedure(order);
     let code = codes(&order["code"]);
-    let state = if is_under_way(order) { "STARTED" } else { "SCHEDULED" };
+    let state = if has_step_in_progress(order) { "STARTED" } else { "SCHEDULED" };
     for (tag, text) in [
         (tags::MODALITY, modality),
         (tags::SCHEDULED_STATION_AE_TITLE, ""),
@@ -135,21 +135,23 @@ pub fn worklist_step(ordered: &Ordered<'_>) -> Option<Attributes> {
     Some(step)
 }
 
-/// Whether a device is at work for an order.
-pub(crate) fn is_under_way(order: &Value) -> bool {
+/// Returns whether a step of the order is in progress.
+pub(crate) fn has_step_in_progress(order: &Value) -> bool {
     let extensions = order["extension"].as_array();
-    extensions.into_iter().flatten().any(|one| one["url"] == UNDER_WAY)
+    extensions.into_iter().flatten().any(|one| one["url"] == STEP_IN_PROGRESS_URL)
 }
 
-/// Whether a device names this order: by the study that it was told, or by its number.
+/// Returns whether a modality's item refers to this order, by the study UID from the worklist or by
+/// the order number.
 pub(crate) fn is_step_of(order: &Value, item: &Attributes) -> bool {
-    let number = numbers(order);
+    let number = order_number(order);
     let names = [tags::ACCESSION_NUMBER, tags::REQUESTED_PROCEDURE_ID];
     item.first(tags::STUDY_INSTANCE_UID) == study_uid(order)
         || (!number.is_empty() && names.iter().any(|tag| item.text(*tag).trim() == number))
 }
 
-/// How the image is to be made; empty: nobody says it. `None`: it is no image.
+/// Returns the modality of an order, which is empty if unspecified. Returns `None` if the order is
+/// not for imaging.
 fn modality(order: &Value) -> Option<&'static str> {
     let codings = |concept: &Value| -> Vec<Value> {
         concept["coding"].as_array().cloned().unwrap_or_default()
@@ -166,10 +168,11 @@ fn modality(order: &Value) -> Option<&'static str> {
     let texts = displays.chain([code["text"].clone()]);
     let words = texts.filter_map(|text| text.as_str().map(str::to_ascii_uppercase));
     let word = words.into_iter().find_map(|text| {
-        // Names of procedures begin with it; elsewhere it may mean something else.
+        // Match only the first word of a procedure name. Elsewhere, the same word may mean
+        // something else.
         let first = text.split([' ', ',', '-', '.', '/']).next().unwrap_or_default();
         let is_whole = |known: &str| first == known || text.starts_with(&format!("{known} "));
-        WORDS.iter().find(|(known, _)| is_whole(known)).map(|(_, kind)| *kind)
+        MODALITY_KEYWORDS.iter().find(|(known, _)| is_whole(known)).map(|(_, kind)| *kind)
     });
     word.or(of_category)
 }
@@ -194,9 +197,9 @@ fn codes(concept: &Value) -> Vec<Attributes> {
     codings.take(1).collect()
 }
 
-/// The number under which the images come back: the accession number, else that of who does the
-/// order, else that of who placed it.
-fn numbers(order: &Value) -> String {
+/// Returns the number that identifies the order in its images: the accession number, falling back
+/// to the filler order number and then the placer order number.
+fn order_number(order: &Value) -> String {
     let all = order["identifier"].as_array().cloned().unwrap_or_default();
     let of_kind = |kind: &str| {
         let is_kind = |one: &&Value| {
@@ -211,12 +214,12 @@ fn numbers(order: &Value) -> String {
     if number.len() <= SHORT_LENGTH_MAX {
         return number.to_owned();
     }
-    // Longer ones have no room there; the end tells them apart.
+    // Longer numbers do not fit in an SH value. Keep the end, which is the most distinctive part.
     let start = number.char_indices().rev().nth(SHORT_LENGTH_MAX - 1).map_or(0, |(at, _)| at);
     number.get(start..).unwrap_or_default().to_owned()
 }
 
-/// The study that an order will make, the same whenever it is asked for.
+/// Derives a deterministic Study Instance UID from an order.
 fn study_uid(order: &Value) -> String {
     let digest = MessageDigest::of(format!("study {}", order["id"]).as_bytes());
     let number = digest.0.first_chunk::<16>().map_or(0, |bytes| u128::from_be_bytes(*bytes));
@@ -266,7 +269,8 @@ fn person(patient: &Value) -> Attributes {
     person
 }
 
-/// `Dr. Eva Robin` is `Robin^Eva`, as far as that can be told.
+/// Converts a display name to a PN value on a best-effort basis: `Dr. Eva Robin` becomes
+/// `Robin^Eva`.
 fn name_of(display: &str) -> String {
     if display.contains('^') {
         return display.to_owned();
@@ -280,7 +284,7 @@ fn name_of(display: &str) -> String {
     }
 }
 
-/// Date and time as a clock on the wall there shows them.
+/// Returns the date and time in the local time of the modalities.
 fn local(text: &str, east_seconds: &dyn Fn(NaiveDateTime) -> i32) -> (String, String) {
     match DateTime::parse_from_rfc3339(text) {
         Ok(at) => {
@@ -291,6 +295,9 @@ fn local(text: &str, east_seconds: &dyn Fn(NaiveDateTime) -> i32) -> (String, St
         Err(_) => (text.replace('-', "").chars().take(8).collect(), String::new()),
     }
 }
+
+/// The extension on an order that references a step in progress.
+pub(crate) const STEP_IN_PROGRESS_URL: &str = "urn:medulla:step-in-progress";
 
 #[cfg(test)]
 #[path = "worklist_test.rs"]

@@ -1,4 +1,4 @@
-//! Orders to steps of a worklist.
+//! Tests the conversion of orders to worklist steps.
 
 use serde_json::json;
 
@@ -65,7 +65,7 @@ fn an_order_becomes_a_step() {
 }
 
 #[test]
-fn only_orders_of_images_are_listed() {
+fn only_imaging_orders_are_listed() {
     let modality_of = |order: &Value| {
         let made = step(order, None)?;
         let item = made.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE).first()?;
@@ -85,7 +85,7 @@ fn only_orders_of_images_are_listed() {
 }
 
 #[test]
-fn a_device_names_the_order_that_it_was_told() {
+fn a_performed_step_is_matched_to_its_worklist_order() {
     let order = order(&json!({ "text": "CT Chest" }));
     let made = step(&order, None).unwrap();
     assert!(is_step_of(&order, &made));
@@ -98,7 +98,7 @@ fn a_device_names_the_order_that_it_was_told() {
     assert!(named(tags::STUDY_INSTANCE_UID, made.text(tags::STUDY_INSTANCE_UID)));
     assert!(!named(tags::ACCESSION_NUMBER, "") && !named(tags::STUDY_INSTANCE_UID, "1.2.3"));
     let mut begun = order.clone();
-    begun["extension"] = json!([{ "url": UNDER_WAY }]);
+    begun["extension"] = json!([{ "url": STEP_IN_PROGRESS_URL }]);
     let made = step(&begun, None).unwrap();
     let item = &made.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE)[0];
     assert_eq!(item.text(tags::SCHEDULED_PROCEDURE_STEP_STATUS), "STARTED");

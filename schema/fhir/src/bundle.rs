@@ -1,5 +1,6 @@
-//! Transaction, batch and collection Bundles as a plan of entries: checked, ordered, with
-//! references between entries rewritten once ids are assigned. Nothing is executed here.
+//! Plans the execution of transaction, batch and collection Bundles
+//! (<https://hl7.org/fhir/R4/http.html#transaction>). Entries are validated and ordered, and
+//! references between them are rewritten once ids are assigned. This module executes nothing.
 
 mod references;
 mod request;
@@ -25,39 +26,40 @@ pub use response::{EntryResponse, response_bundle};
 /// The kinds of Bundle that `POST /fhir` processes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BundleKind {
-    /// All or nothing.
+    /// The entries are applied atomically.
     Transaction,
-    /// Each entry on its own.
+    /// Each entry is applied independently.
     Batch,
-    /// No requests: each entry is stored on its own, by PUT if it has an id, else by POST.
+    /// The entries have no requests. Each is stored independently, with PUT if it has an id and
+    /// with POST otherwise.
     Collection,
 }
 
 /// One entry to execute.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BundleEntry {
-    /// Its place in `Bundle.entry`.
+    /// The index in `Bundle.entry`.
     pub index: usize,
     /// `fullUrl` as sent.
     pub full_url: Option<String>,
-    /// What to do.
+    /// The request method.
     pub method: Method,
-    /// What to do it to.
+    /// The request target.
     pub target: Target,
-    /// The search of `ifNoneExist`: create only when it finds nothing.
+    /// The `ifNoneExist` search. The resource is created only if the search has no matches.
     pub if_none_exist: Option<String>,
-    /// The version of `ifMatch`.
+    /// The version in `ifMatch`.
     pub if_match: Option<u64>,
-    /// What the client has already, as `ifNoneMatch` and `ifModifiedSince` say it.
+    /// The values of `ifNoneMatch` and `ifModifiedSince`, which describe the client's cached copy.
     pub known: [Option<String>; 2],
     /// The body.
     pub resource: Option<Resource>,
-    /// The logical id that the entry ends up with: from the URL, or assigned.
+    /// The final logical id of the entry, either from the URL or assigned.
     pub id: Option<String>,
 }
 
 impl BundleEntry {
-    /// The FHIR type that the entry concerns, if it names one.
+    /// Returns the resource type of the entry's target, if it has one.
     #[must_use]
     pub const fn resource_type(&self) -> Option<&'static str> {
         self.target.resource_type()
@@ -67,7 +69,8 @@ impl BundleEntry {
         format!("Bundle.entry[{}]", self.index)
     }
 
-    /// What no other entry of a transaction may change too: `Type/id`, `Type?query`.
+    /// Returns the identities (`Type/id`, `Type?query`) that no other entry of a transaction may
+    /// also change.
     fn identities(&self) -> Vec<String> {
         let Some(name) = self.target.resource_type() else { return Vec::new() };
         let by_id = self.id.as_ref().map(|id| format!("{name}/{id}"));
@@ -80,27 +83,28 @@ impl BundleEntry {
     }
 }
 
-/// A Bundle made ready for execution.
+/// A Bundle that is ready for execution.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BundlePlan {
-    /// What kind of Bundle it is.
+    /// The kind of Bundle.
     pub kind: BundleKind,
-    /// How many entries were sent.
+    /// The number of entries that were sent.
     pub entries_total: usize,
-    /// Sound entries in the order sent.
+    /// The valid entries, in the order in which they were sent.
     pub entries: Vec<BundleEntry>,
-    /// Refused entries of a batch or collection: index and first problem. Empty for transactions.
+    /// The rejected entries of a batch or collection, each with its index and first error. Empty
+    /// for transactions.
     pub refused: Vec<(usize, FhirError)>,
 }
 
 impl BundlePlan {
-    /// Reads and validates a Bundle with all its resources; no separate
-    /// [`Resource::validate`] is needed.
+    /// Parses and validates a Bundle, including all its resources. No separate
+    /// [`Resource::validate`] call is needed.
     ///
     /// # Errors
-    /// `MED-FHIR-007` when it is no Bundle of a kind that is processed; for transactions also every
-    /// problem of every entry. A batch or collection keeps the problems of entries in
-    /// [`BundlePlan::refused`].
+    /// Fails with `MED-FHIR-007` if the resource is not a Bundle of a supported kind. For a
+    /// transaction, also returns all errors of all entries. For a batch or collection, entry errors
+    /// are stored in [`BundlePlan::refused`] instead.
     pub fn parse(bundle: Resource, limits: &FhirLimits) -> Result<Self, Vec<FhirError>> {
         let kind = kind_of(&bundle).map_err(|problem| vec![problem])?;
         let mut bundle = bundle;
@@ -119,7 +123,7 @@ impl BundlePlan {
             return Err(vec![FhirError::new(
                 ErrorCode::FhirTooLarge,
                 "Bundle.entry",
-                "more entries than the limit",
+                "the Bundle has more entries than the limit",
             )]);
         }
         let mut plan = Self { kind, entries_total, entries: Vec::new(), refused: Vec::new() };
@@ -132,7 +136,7 @@ impl BundlePlan {
         }
         if kind == BundleKind::Transaction {
             let mut all: Vec<FhirError> = problems.into_iter().flat_map(|(_, list)| list).collect();
-            all.extend(plan.repeated_identities());
+            all.extend(plan.duplicate_identities());
             return if all.is_empty() { Ok(plan) } else { Err(all) };
         }
         plan.refused = problems
@@ -142,8 +146,9 @@ impl BundlePlan {
         Ok(plan)
     }
 
-    /// The positions in [`BundlePlan::entries`] in the order in which FHIR executes them: DELETE,
-    /// POST, PUT and PATCH, GET for a transaction; as sent otherwise.
+    /// Returns the indexes into [`BundlePlan::entries`] in FHIR processing order. For a
+    /// transaction, that is DELETE, POST, PUT and PATCH, then GET. Other Bundles keep their
+    /// original order.
     #[must_use]
     pub fn execution_order(&self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.entries.len()).collect();
@@ -153,12 +158,13 @@ impl BundlePlan {
         order
     }
 
-    /// Gives every entry that needs one its id: `assign` answers with the id for a POST, or for a
-    /// conditional PUT or DELETE the id that its search found (or a new one for PUT).
+    /// Assigns an id to every entry that needs one. `assign` returns the new id for a POST. For a
+    /// conditional PUT or DELETE, it returns the id that the search matched (or a new id for a
+    /// PUT).
     ///
     /// # Errors
-    /// The problems that `assign` reports, and two entries of a transaction that end up at the
-    /// same resource; entries of a batch are moved to [`BundlePlan::refused`] instead.
+    /// Returns the errors from `assign`, and an error if two entries of a transaction resolve to
+    /// the same resource. Failed entries of a batch are moved to [`BundlePlan::refused`] instead.
     pub fn assign_ids(
         &mut self,
         assign: &mut dyn FnMut(&BundleEntry) -> Result<String, FhirError>,
@@ -175,15 +181,15 @@ impl BundlePlan {
         }
         if self.kind == BundleKind::Transaction {
             let mut all: Vec<FhirError> = problems.into_iter().map(|(_, one)| one).collect();
-            all.extend(self.repeated_identities());
+            all.extend(self.duplicate_identities());
             return if all.is_empty() { Ok(()) } else { Err(all) };
         }
-        self.refuse(problems);
+        self.reject_entries(problems);
         Ok(())
     }
 
-    /// Moves entries to the refused ones.
-    fn refuse(&mut self, problems: Vec<(usize, FhirError)>) {
+    /// Moves entries to the list of rejected entries.
+    fn reject_entries(&mut self, problems: Vec<(usize, FhirError)>) {
         let gone: BTreeSet<usize> = problems.iter().map(|(index, _)| *index).collect();
         self.entries.retain(|entry| !gone.contains(&entry.index));
         self.refused.extend(problems);
@@ -195,27 +201,28 @@ impl BundlePlan {
         let list = root.child("entry");
         let place = list.item(index);
         let body = value.as_object_mut().and_then(|map| map.shift_remove("resource"));
-        // Without its resource the entry may look empty; bdl-5 is judged below.
+        // Without its resource, the entry may appear empty. Invariant bdl-5 is checked below.
         let empty = value.as_object().is_none_or(serde_json::Map::is_empty);
         if !(empty && body.is_some()) {
             let rest = match &body {
                 Some(_) => with_stub(&value),
                 None => value.clone(),
             };
-            stop(validate::part("Bundle.entry", &rest, &place))?;
+            fail_if_any(validate::part("Bundle.entry", &rest, &place))?;
         }
         let resource = match body {
             None => None,
             Some(body) => {
-                stop(validate::nested_resource(&body, &place.child("resource")))?;
+                fail_if_any(validate::nested_resource(&body, &place.child("resource")))?;
                 Some(Resource::from_value(body).map_err(|problem| vec![problem])?)
             }
         };
         request::entry(self.kind, index, &value, resource).map_err(|problem| vec![problem])
     }
 
-    /// Entries that change the same resource, or whose fullUrl names another entry.
-    fn repeated_identities(&self) -> Vec<FhirError> {
+    /// Returns an error for each entry that changes the same resource as another, or whose fullUrl
+    /// identifies another entry.
+    fn duplicate_identities(&self) -> Vec<FhirError> {
         let changing = || self.entries.iter().filter(|entry| entry.method.changes());
         let mut identities = BTreeSet::new();
         let mut urls = BTreeSet::new();
@@ -241,11 +248,11 @@ impl BundlePlan {
     }
 }
 
-fn stop(problems: Vec<FhirError>) -> Result<(), Vec<FhirError>> {
+fn fail_if_any(problems: Vec<FhirError>) -> Result<(), Vec<FhirError>> {
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
-/// The entry with a token resource, so that `bdl-5` sees that there is one.
+/// Returns the entry with a stub resource, so that it satisfies `bdl-5`.
 fn with_stub(entry: &Value) -> Value {
     let mut entry = entry.clone();
     if let Some(map) = entry.as_object_mut() {
@@ -263,21 +270,22 @@ fn kind_of(bundle: &Resource) -> Result<BundleKind, FhirError> {
         Some("transaction") => Ok(BundleKind::Transaction),
         Some("batch") => Ok(BundleKind::Batch),
         Some("collection") => Ok(BundleKind::Collection),
-        Some(_) => Err(refuse("only transaction, batch and collection are processed")),
+        Some(_) => Err(refuse("only transaction, batch and collection Bundles are supported")),
         None => Err(refuse("Bundle.type is missing")),
     }
 }
 
-/// The version of `ifMatch` in an entry or of an `If-Match` header.
+/// Parses the version from an entry's `ifMatch` or from an `If-Match` header.
 ///
 /// # Errors
-/// `MED-FHIR-005` when it is not one weak entity tag with a number: no version of ours has such.
+/// Fails with `MED-FHIR-005` if the text is not a single weak entity tag with a number, because it
+/// then cannot match any version.
 pub fn if_match_version(text: &str, path: &str) -> Result<u64, FhirError> {
     let reason = "the entity tag is not of the form W/\"version\"";
     etag::parse(text).ok_or_else(|| FhirError::new(ErrorCode::FhirVersionConflict, path, reason))
 }
 
-/// Where a reference between entries would point: `Type/id` of a RESTful URL.
+/// Extracts `Type/id` from a RESTful URL, which is the form that references between entries use.
 fn local_tail(url: &str) -> Option<String> {
     match Reference::from_text(url) {
         Reference::Local { resource_type, id } | Reference::Absolute { resource_type, id, .. } => {

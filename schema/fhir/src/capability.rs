@@ -1,5 +1,5 @@
-//! The CapabilityStatement: the resources, and what the Bundle plan accepts. What a server does
-//! beyond that it adds itself.
+//! The base CapabilityStatement: the resource types and the interactions that the Bundle plan
+//! supports. The server adds its other capabilities.
 
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 use crate::tables::resource_types;
 use crate::time::render_instant;
 
-/// The facts about the running server in the statement.
+/// The details of the running server that appear in the statement.
 #[derive(Debug, Clone)]
 pub struct ServerFacts<'a> {
     /// The version of the software.
     pub software_version: &'a str,
-    /// The base URL of the FHIR interface, without a slash at the end.
+    /// The base URL of the FHIR interface, without a trailing slash.
     pub base_url: &'a str,
-    /// What a person should know of the installation, for example where it listens for HL7 v2.
+    /// A human-readable description of the installation, for example where it listens for HL7 v2.
     pub description: &'a str,
-    /// When the server started: the date of the statement.
+    /// When the server started. This is used as the date of the statement.
     pub started_at: Timestamp,
 }
 
@@ -64,7 +64,7 @@ mod tests {
     use crate::resource::Resource;
 
     #[test]
-    fn lists_every_type_and_is_sound() {
+    fn statement_lists_every_type_and_is_valid() {
         let facts = ServerFacts {
             software_version: "0.1.0",
             base_url: "http://localhost:8080/fhir",

@@ -1,24 +1,24 @@
-//! Counts and locates the entries of a Bundle in its bytes without parsing them, so that one over
-//! the limit is rejected cheaply. Invalid JSON is left to the parser.
+//! Counts and locates the entries of a Bundle without parsing it, so that a Bundle over the limit
+//! is rejected cheaply. Invalid JSON is left to the parser.
 
 use schema_types::error_code::ErrorCode;
 
 use crate::error::FhirError;
 use crate::limits::FhirLimits;
 
-/// Where the scan stands.
+/// The state of the scan.
 #[derive(Default)]
 struct EntryScan {
     depth: usize,
     entries: usize,
-    /// Whether the list at hand is `Bundle.entry`.
+    /// Whether the current array is `Bundle.entry`.
     is_inside: bool,
 }
 
-/// Refuses a Bundle with more entries than the limit.
+/// Rejects a Bundle with more entries than the limit.
 ///
 /// # Errors
-/// `MED-FHIR-011`, with the limit.
+/// Fails with `MED-FHIR-011`. The message includes the limit.
 pub fn check_entries(bytes: &[u8], limits: &FhirLimits) -> Result<(), FhirError> {
     let most = limits.bundle_entries_max;
     let mut scan = EntryScan::default();
@@ -44,14 +44,14 @@ pub fn check_entries(bytes: &[u8], limits: &FhirLimits) -> Result<(), FhirError>
             _ => {}
         }
         if scan.entries > most {
-            let reason = format!("a Bundle has at most {most} entries; send it in parts");
+            let reason = format!("a Bundle may have at most {most} entries; send it in parts");
             return Err(FhirError::new(ErrorCode::FhirTooLarge, "Bundle.entry", reason));
         }
     }
     Ok(())
 }
 
-/// The text of each entry of a Bundle that is valid JSON.
+/// Returns the text of each entry of a Bundle. The Bundle must be valid JSON.
 #[must_use]
 pub fn entry_texts(bytes: &[u8]) -> Vec<&[u8]> {
     let (mut texts, mut depth, mut is_inside) = (Vec::new(), 0_usize, false);
@@ -87,7 +87,7 @@ pub fn entry_texts(bytes: &[u8]) -> Vec<&[u8]> {
     texts
 }
 
-/// The place of the quote that ends a string.
+/// Returns the offset of the quote that closes a string.
 fn string_end(bytes: &[u8], mut at: usize) -> usize {
     while let Some(byte) = bytes.get(at) {
         match byte {
@@ -99,7 +99,7 @@ fn string_end(bytes: &[u8], mut at: usize) -> usize {
     bytes.len()
 }
 
-/// Whether a colon and the beginning of a list follow.
+/// Returns whether a colon and the start of an array follow.
 fn is_list(bytes: &[u8], from: usize) -> bool {
     let rest = bytes.get(from..).unwrap_or_default();
     let mut rest = rest.iter().filter(|byte| !byte.is_ascii_whitespace());
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_entries_of_the_bundle_itself_count() {
+    fn only_top_level_entries_are_counted() {
         let limits = FhirLimits { bundle_entries_max: 2, ..FhirLimits::default() };
         let sound = [
             r#"{"entry":[{"a":[{},{},{}]},{"resource":{"entry":[{},{},{}]}}]}"#,

@@ -1,28 +1,29 @@
-//! Why FHIR input is refused: our stable code, the HTTP status, the FHIR issue type and the place.
-//! Paths and reasons never hold a value of the input (PHI-1).
+//! FHIR errors, each with a stable Medulla code, an HTTP status, a FHIR issue type and a path.
+//! Paths and reasons never contain a value from the input (PHI-1).
 
 use schema_types::error_code::ErrorCode;
 
 use crate::limits::PATH_BYTES_MAX;
 
-/// A refusal, or one of several problems of a resource.
+/// The reason for rejecting a request, or one of several problems in a resource.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{code}{}{path}: {reason}", if path.is_empty() { "" } else { " at " })]
 pub struct FhirError {
     /// The stable code.
     pub code: ErrorCode,
-    /// The HTTP status that answers a request with this problem.
+    /// The HTTP status of the response for this error.
     pub http_status: u16,
     /// A code of the FHIR value set `issue-type`.
     pub issue_type: &'static str,
-    /// A FHIRPath-like place such as `Observation.component[1].code`; empty when it concerns all.
+    /// A FHIRPath-like location such as `Observation.component[1].code`; empty if the error
+    /// concerns the entire input.
     pub path: String,
-    /// What is wrong, in words, without any value of the input.
+    /// A description of the error, without any value from the input.
     pub reason: String,
 }
 
 impl FhirError {
-    /// A problem with the status and issue type that its code usually has.
+    /// Creates an error with the default HTTP status and issue type of its code.
     #[must_use]
     pub fn new(code: ErrorCode, path: &str, reason: impl Into<String>) -> Self {
         let (http_status, issue_type) = defaults(code);
@@ -30,14 +31,14 @@ impl FhirError {
         Self { code, http_status, issue_type, path, reason: reason.into() }
     }
 
-    /// The same problem with a more exact FHIR issue type.
+    /// Sets a more specific FHIR issue type.
     #[must_use]
     pub const fn with_issue_type(mut self, issue_type: &'static str) -> Self {
         self.issue_type = issue_type;
         self
     }
 
-    /// The same problem with another HTTP status.
+    /// Sets a different HTTP status.
     #[must_use]
     pub const fn with_status(mut self, http_status: u16) -> Self {
         self.http_status = http_status;
@@ -94,7 +95,7 @@ fn defaults(code: ErrorCode) -> (u16, &'static str) {
         .map_or((422, "processing"), |(_, status, issue_type)| (*status, *issue_type))
 }
 
-/// The name of a JSON property as it may stand in a path: only what could be an element name.
+/// Returns a JSON property name for use in a path, or `?` if it could not be an element name.
 pub(crate) fn path_name(name: &str) -> &str {
     let plain = |character: char| character.is_ascii_alphanumeric() || character == '_';
     if !name.is_empty() && name.len() <= 64 && name.chars().all(plain) { name } else { "?" }

@@ -1,12 +1,12 @@
-//! Weak entity tags: how FHIR shows a version in `ETag` and `If-Match`.
+//! Weak entity tags, which FHIR uses for versions in `ETag` and `If-Match`.
 
-/// `W/"3"` for version 3.
+/// Formats a version as an entity tag, for example `W/"3"` for version 3.
 #[must_use]
 pub fn render(version: u64) -> String {
     format!("W/\"{version}\"")
 }
 
-/// The version in `W/"3"` or `"3"`; `None` for anything else.
+/// Parses the version from `W/"3"` or `"3"`. Returns `None` for anything else.
 #[must_use]
 pub fn parse(text: &str) -> Option<u64> {
     let text = text.trim();
@@ -18,7 +18,7 @@ pub fn parse(text: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn reads_what_it_writes() {
+    fn entity_tags_round_trip() {
         assert_eq!(super::parse(&super::render(7)), Some(7));
         assert_eq!(super::parse("\"7\""), Some(7));
         for text in ["7", "W/7", "W/\"\"", "W/\"-1\"", "W/\"+1\"", "*", "W/\"1\", W/\"2\""] {

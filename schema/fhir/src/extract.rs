@@ -1,13 +1,13 @@
-//! From a resource to domain values: who, what, when, and for Observation, Patient and Encounter
-//! the facts that the entities keep. Nothing is guessed: what the resource does not say stays
-//! empty.
+//! Extracts domain values from a resource: patient, codes and date for all types, and the facts
+//! that entities store for Observation, Patient and Encounter. Nothing is inferred: values that the
+//! resource lacks remain empty.
 
+mod encounter;
 mod monitoring;
 mod observation;
 mod paths;
 mod person;
 mod privacy;
-mod stay;
 mod subject;
 mod timing;
 
@@ -21,6 +21,7 @@ use crate::reference::Reference;
 use crate::resource::Resource;
 use crate::time::Interval;
 
+pub use encounter::{EncounterFacts, EncounterLifecycle, EncounterLocation};
 pub use monitoring::{EXPECTED_MAX, GRACE, TIMES_IN_A_ROW};
 pub(crate) use observation::decimal;
 pub use paths::FactPaths;
@@ -29,26 +30,25 @@ pub use person::{ADDRESS_USES, NAME_USES, PHONE_USES, demographics};
 pub use privacy::{
     CONFIDENTIALITY, NAMES_MAX, PROVISIONS_MAX, SENSITIVITY, access_marks, security_labels,
 };
-pub use stay::{EncounterFacts, EncounterLifecycle, StayLocation};
-pub use subject::{contained_subject, nameless_subject};
+pub use subject::{contained_subject, unresolvable_subject};
 
-/// What the caller knows of the message that a resource came in.
+/// The context of the message in which a resource was received.
 #[derive(Debug, Clone)]
 pub struct ExtractContext {
-    /// Whose data these are.
+    /// The tenant that owns the data.
     pub tenant: TenantId,
     /// The sending system.
     pub source: SourceId,
     /// The archived raw message.
     pub message: MessageDigest,
-    /// When it arrived: the time of an observation that states none.
+    /// When the message was received. This is the default time of an observation that has none.
     pub received_at: Timestamp,
 }
 
 /// A statement that two patient records are about one person (`Patient.link`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PatientLink {
-    /// Which side this record is.
+    /// The role of this record in the link.
     pub role: PatientLinkRole,
     /// The other record.
     pub other: Reference,
@@ -63,44 +63,46 @@ pub enum PatientLinkRole {
     Replaces,
 }
 
-/// What a resource says, in words.
+/// The domain values extracted from a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FhirFacts {
     /// The FHIR type.
     pub resource_type: &'static str,
     /// The logical id, if it has one yet.
     pub id: Option<String>,
-    /// The patient it belongs to: the first reference of the Patient compartment that can be to a
-    /// patient. For a Patient with an id: itself.
+    /// The patient that the resource belongs to: the first Patient compartment reference that can
+    /// refer to a patient. For a Patient with an id, this is the resource itself.
     pub patient_reference: Option<Reference>,
-    /// The device it is about or came from.
+    /// The device that the resource is about or came from.
     pub device_reference: Option<Reference>,
-    /// The stay it belongs to.
+    /// The encounter that the resource belongs to.
     pub encounter_reference: Option<Reference>,
-    /// Codes for code search, first the most specific element.
+    /// The codes for code search, most specific element first.
     pub codes: Vec<Code>,
     /// Categories for category search.
     pub categories: Vec<Code>,
-    /// What the clinical date covers, by its precision.
+    /// The interval that the clinical date covers, given its precision.
     pub date: Option<Interval>,
     /// Status as sent; empty when there is none.
     pub status: String,
-    /// The observations of an Observation: itself when it has a value of its own or nothing else,
-    /// and one for each component. Empty for other types.
+    /// The observations in an Observation resource: one for each component, and one for the
+    /// resource itself if it has its own value or no components. Empty for other types.
     pub observations: Vec<Observation>,
-    /// What a Patient says of the person.
+    /// The demographics in a Patient resource.
     pub demographics: Option<DemographicsPatch>,
-    /// What an Encounter says of the stay.
+    /// The facts in an Encounter resource.
     pub encounter: Option<EncounterFacts>,
     /// The records that a Patient replaces or is replaced by.
     pub links: Vec<PatientLink>,
-    /// Who may see the record; `None` for a consent with more rules or names than are read.
+    /// The access restrictions on the record; `None` for a consent that exceeds the limit on rules
+    /// or names.
     pub marks: Option<AccessMarks>,
-    /// What is expected of the patient at home; `None` where it is more than is read.
+    /// The patient's home monitoring plan; `None` if it exceeds the limit.
     pub monitoring: Option<MonitoringPlan>,
 }
 
-/// Reads the facts of a resource. Assign the id first: observations are named after it.
+/// Extracts the facts of a resource. Assign the id first, because observation ids are derived from
+/// it.
 #[must_use]
 pub fn extract(resource: &Resource, context: &ExtractContext) -> FhirFacts {
     let mut facts = outline(resource);
@@ -112,13 +114,14 @@ pub fn extract(resource: &Resource, context: &ExtractContext) -> FhirFacts {
             facts.demographics = Some(demographics(resource.value()));
             facts.links = person::links(resource.value());
         }
-        "Encounter" => facts.encounter = Some(stay::encounter(resource.value())),
+        "Encounter" => facts.encounter = Some(encounter::encounter(resource.value())),
         _ => {}
     }
     facts
 }
 
-/// The facts that every type has, without observations, person and stay.
+/// Extracts the facts that are common to all types, without observations, demographics or encounter
+/// facts.
 #[must_use]
 pub fn outline(resource: &Resource) -> FhirFacts {
     let resource_type = resource.resource_type();

@@ -1,5 +1,5 @@
-//! One entry point that drives bytes through everything this crate does, for the fuzz target and
-//! its smoke test. No result counts, only that nothing panics or hangs.
+//! The entry point that runs arbitrary bytes through every feature of this crate, for the fuzz
+//! target and its smoke test. Results are ignored; the aim is to detect panics and hangs.
 
 use schema_types::ids::{MessageDigest, SourceId, TenantId};
 use schema_types::time::Timestamp;
@@ -11,22 +11,26 @@ use crate::limits::FhirLimits;
 use crate::outcome;
 use crate::resource::Resource;
 
-/// Parses, validates, extracts and plans whatever `bytes` are. Answers whether they were
-/// a resource.
+/// Parses, validates, extracts and plans arbitrary bytes. Returns whether they were a resource.
 ///
 /// # Panics
-/// When what is written does not read the same: the finding that fuzzing looks for.
+/// Panics if a serialised resource does not parse back to the same value, which is the bug that
+/// fuzzing looks for.
 pub fn fuzz_entry(bytes: &[u8]) -> bool {
     drop(check_entries(bytes, &FhirLimits::default()));
     let Ok(mut resource) = Resource::parse(bytes, &FhirLimits::default()) else {
         return false;
     };
     let problems = resource.validate();
-    let _shown = outcome::refusal(&problems).to_string();
+    let _shown = outcome::error_outcome(&problems).to_string();
     resource.set_id("fuzz");
     resource.set_version(1, Timestamp::from_unix_seconds(0));
     let again = Resource::parse(&resource.to_json(), &FhirLimits::default());
-    assert_eq!(again.as_ref(), Ok(&resource), "what is written must read the same");
+    assert_eq!(
+        again.as_ref(),
+        Ok(&resource),
+        "a serialised resource must parse back to the same value"
+    );
     let context = ExtractContext {
         tenant: TenantId::new("t"),
         source: SourceId::new("fuzz"),

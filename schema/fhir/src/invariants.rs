@@ -1,4 +1,4 @@
-//! Invariants of FHIR R4 that need no FHIRPath engine, by type. The keys are those of the
+//! Checks the FHIR R4 invariants that need no FHIRPath engine, by type. The keys are those of the
 //! specification (`obs-6`, `bdl-3`). Best-practice warnings are not enforced.
 
 use std::collections::BTreeSet;
@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use crate::path::ElementPath;
+use crate::problems::ProblemList;
 use crate::time::{interval, parse_date_time};
-use crate::validate::ProblemList;
 
 type Fields = Map<String, Value>;
 
@@ -35,7 +35,7 @@ pub(crate) fn check(report: &mut ProblemList, name: &str, map: &Fields, path: &E
         }
         "Observation" => observation(report, map, path),
         "Observation.component" => {
-            demand(report, path, "obs-6", !(has(map, "dataAbsentReason") && valued(map)));
+            demand(report, path, "obs-6", !(has(map, "dataAbsentReason") && has_value(map)));
         }
         "Observation.referenceRange" => {
             let any = ["low", "high", "text"].iter().any(|key| has(map, key));
@@ -77,34 +77,37 @@ fn demand(report: &mut ProblemList, path: &ElementPath<'_>, key: &str, holds: bo
 
 const RULES: &[(&str, &str)] = &[
     ("att-1", "data needs a contentType"),
-    ("bdl-1", "total only in a searchset or history"),
-    ("bdl-2", "entry.search only in a searchset"),
-    ("bdl-3", "entry.request exactly in a batch, transaction or history"),
-    ("bdl-4", "entry.response exactly in a response or history"),
+    ("bdl-1", "total is allowed only in a searchset or history"),
+    ("bdl-2", "entry.search is allowed only in a searchset"),
+    (
+        "bdl-3",
+        "entry.request is required in a batch, transaction or history, and not allowed otherwise",
+    ),
+    ("bdl-4", "entry.response is required in a response or history, and not allowed otherwise"),
     ("bdl-5", "an entry needs a resource, request or response"),
     ("bdl-7", "fullUrl and version must be unique"),
     ("bdl-8", "fullUrl must not name a version"),
     ("bdl-9", "a document needs an identifier with system and value"),
     ("bdl-10", "a document needs a timestamp"),
-    ("bdl-11", "a document begins with a Composition"),
-    ("bdl-12", "a message begins with a MessageHeader"),
+    ("bdl-11", "a document must start with a Composition"),
+    ("bdl-12", "a message must start with a MessageHeader"),
     ("con-4", "abatement needs a clinicalStatus of inactive, resolved or remission"),
-    ("con-5", "no clinicalStatus when entered in error"),
+    ("con-5", "clinicalStatus must be absent if the condition was entered in error"),
     ("cpt-2", "a value needs a system"),
     ("dom-2", "contained resources must not be nested"),
-    ("dom-4", "contained resources have no version"),
-    ("ext-1", "either a value or extensions"),
+    ("dom-4", "contained resources must not have a version"),
+    ("ext-1", "an extension must have either a value or extensions, but not both"),
     ("obs-3", "a reference range needs low, high or text"),
-    ("obs-6", "dataAbsentReason only without a value"),
-    ("obs-7", "no value when a component has the same code"),
+    ("obs-6", "dataAbsentReason is allowed only without a value"),
+    ("obs-7", "value must be absent if a component has the same code"),
     ("org-1", "an organization needs a name or identifier"),
     ("pat-1", "a contact needs a name, telecom, address or organization"),
     ("per-1", "start must not be after end"),
     ("qty-3", "a unit code needs a system"),
-    ("rat-1", "numerator and denominator must both be there"),
+    ("rat-1", "numerator and denominator must both be present"),
 ];
 
-/// Whether the element is there, with a value or only with extensions.
+/// Returns whether an element is present, either with a value or only with extensions.
 fn has(map: &Fields, name: &str) -> bool {
     map.contains_key(name) || map.contains_key(&format!("_{name}"))
 }
@@ -117,7 +120,7 @@ fn items<'a>(map: &'a Fields, name: &str) -> &'a [Value] {
     map.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-fn valued(map: &Fields) -> bool {
+fn has_value(map: &Fields) -> bool {
     map.keys().any(|key| key.trim_start_matches('_').starts_with("value"))
 }
 
@@ -125,7 +128,8 @@ fn period_in_order(map: &Fields) -> bool {
     let begin = text(map, "start").and_then(parse_date_time);
     let end = text(map, "end").and_then(parse_date_time);
     match (begin, end) {
-        // Stated with different precision, the later edge of the end counts.
+        // The bounds may differ in precision, so compare with the latest instant that the end
+        // covers.
         (Some(begin), Some(end)) => begin.at < interval(end).end,
         (None, _) | (_, None) => true,
     }
@@ -143,7 +147,7 @@ fn codings(concept: Option<&Value>) -> BTreeSet<(&str, &str)> {
 }
 
 fn observation(report: &mut ProblemList, map: &Fields, path: &ElementPath<'_>) {
-    let valued = valued(map);
+    let valued = has_value(map);
     demand(report, path, "obs-6", !(has(map, "dataAbsentReason") && valued));
     if valued {
         let own = codings(map.get("code"));
@@ -163,7 +167,7 @@ fn condition(report: &mut ProblemList, map: &Fields, path: &ElementPath<'_>) {
     demand(report, path, "con-5", !(in_error && has(map, "clinicalStatus")));
     let abated = map.keys().any(|key| key.trim_start_matches('_').starts_with("abatement"));
     let over = clinical.iter().any(|code| matches!(*code, "inactive" | "resolved" | "remission"));
-    // Only a contradiction is refused: an absent status leaves the abatement believable.
+    // Reject only a contradiction. An abatement without a status is plausible.
     demand(report, path, "con-4", !(abated && !clinical.is_empty() && !over));
 }
 
@@ -184,7 +188,8 @@ fn bundle(report: &mut ProblemList, map: &Fields, path: &ElementPath<'_>) {
         demand(report, &place, "bdl-4", present("response") == wants_response);
         if let Some(url) = entry.get("fullUrl").and_then(Value::as_str) {
             let version = entry.pointer("/resource/meta/versionId").and_then(Value::as_str);
-            // A history repeats fullUrl; deletions in it carry no version to tell them apart.
+            // A history Bundle is exempt: it repeats fullUrls, and its deletions have no version to
+            // distinguish them.
             demand(report, &place, "bdl-7", kind == "history" || urls.insert((url, version)));
         }
     }

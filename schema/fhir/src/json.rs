@@ -1,6 +1,6 @@
-//! JSON text to values with order and decimals as sent (of an exponent only the spelling changes:
-//! `1E-22` is written `1e-22`), and with what serde_json lets pass refused:
-//! repeated property names, deep nesting. Not here: anything about FHIR.
+//! Parses JSON text, preserving member order and decimal digits (only the spelling of an exponent
+//! changes: `1E-22` becomes `1e-22`). Unlike serde_json, it rejects duplicate property names and
+//! deep nesting. This module has no FHIR-specific rules.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(crate) fn parse(bytes: &[u8], limits: &FhirLimits) -> Result<Value, FhirErro
     }
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
     let text = std::str::from_utf8(bytes).map_err(|error| {
-        syntax(format!("body is not UTF-8 from byte {} on", error.valid_up_to()))
+        syntax(format!("body is not UTF-8 starting at byte {}", error.valid_up_to()))
     })?;
     let shape = scan(text.as_bytes());
     if shape.depth > limits.depth_max.min(JSON_DEPTH_MAX) {
@@ -31,9 +31,10 @@ pub(crate) fn parse(bytes: &[u8], limits: &FhirLimits) -> Result<Value, FhirErro
         ParseError::OverBudget(over) => FhirError::from(over),
         ParseError::Syntax(error) => syntax(not_json(&error)),
     })?;
-    // serde_json keeps the last of equal names; fewer members than name separators betrays that.
+    // serde_json keeps only the last of duplicate names, so a parsed value with fewer members than
+    // the text has names reveals a duplicate.
     if members(&value) != shape.names {
-        return Err(repeated(text));
+        return Err(duplicate_name_error(text));
     }
     Ok(value)
 }
@@ -44,8 +45,8 @@ impl From<OverBudget> for FhirError {
     }
 }
 
-/// Place and cause, such as a trailing comma. What serde_json says of syntax quotes no input; of
-/// anything else only the place is told (PHI-1).
+/// Describes the position and cause of a parse error, such as a trailing comma. serde_json's syntax
+/// errors quote no input. For all other errors, only the position is reported (PHI-1).
 fn not_json(error: &serde_json::Error) -> String {
     let place = format!("body is not JSON at line {} column {}", error.line(), error.column());
     let words = error.to_string();
@@ -100,8 +101,8 @@ fn members(value: &Value) -> usize {
     }
 }
 
-/// Finds the first repeated name in text that is known to be JSON.
-fn repeated(text: &str) -> FhirError {
+/// Builds the error for the first duplicate name in a text that is valid JSON.
+fn duplicate_name_error(text: &str) -> FhirError {
     let mut open: Vec<BTreeSet<String>> = Vec::new();
     let mut rest = text;
     while let Some(at) = rest.find(['"', '{', '}']) {
@@ -166,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_not_json() {
+    fn invalid_json_is_rejected() {
         let deep = format!("{}{}", "[".repeat(65), "]".repeat(65));
         let very_deep = "[".repeat(1_000_000);
         let cases: &[(&[u8], &str)] = &[

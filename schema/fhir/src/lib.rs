@@ -1,10 +1,11 @@
-//! FHIR R4 (4.0.1) JSON to and from the words of `schema-types`.
+//! Converts between FHIR R4 (4.0.1) JSON and the domain types of `schema-types`. See
+//! <https://hl7.org/fhir/R4/json.html>.
 //!
-//! A resource is parsed once, checked by tables, kept whole with order and decimals as sent, and
-//! read for what the entities need: [`resource`], [`extract`](mod@extract), [`bundle`],
-//! [`outcome`], [`capability`], [`questionnaire`], [`render`]. Nothing here performs I/O, reads a
-//! clock or assigns an id. Other FHIR versions, XML, FHIRPath and terminology are deliberately
-//! absent.
+//! A resource is parsed once, validated against tables, and retained in full with its original
+//! order and decimals. The values that entities need are then extracted from it. See [`resource`],
+//! [`extract`](mod@extract), [`bundle`], [`outcome`], [`capability`], [`questionnaire`] and
+//! [`render`]. This crate performs no I/O, reads no clock and assigns no ids. Other FHIR versions,
+//! XML, FHIRPath and terminology are deliberately out of scope.
 
 pub mod bundle;
 pub mod capability;
@@ -19,8 +20,9 @@ pub mod limits;
 mod narrative;
 pub mod outcome;
 mod path;
-mod people;
+mod patient_references;
 pub mod primitive;
+mod problems;
 pub mod questionnaire;
 pub mod reference;
 pub mod render;

@@ -1,4 +1,5 @@
-//! The XHTML of a narrative: basic formatting only, and no active content (`txt-1`).
+//! Validates the XHTML of a narrative: only basic formatting is allowed, and no active content
+//! (`txt-1`).
 //!
 //! Applications insert narratives into HTML pages, so markup that is inert as XML but that an HTML
 //! parser would read differently is rejected too.
@@ -6,8 +7,8 @@
 use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
 
-/// Why a narrative is rejected.
-pub(crate) const NOT_A_NARRATIVE: &str = "txt-1: not an XHTML div, or with active content";
+/// The error message for a rejected narrative.
+pub(crate) const NOT_A_NARRATIVE: &str = "txt-1: not an XHTML div, or contains active content";
 const XHTML: &str = "http://www.w3.org/1999/xhtml";
 /// The formatting elements of HTML 4.0 chapters 7 to 11 and 15, links and images.
 const ELEMENTS: &str = "a abbr acronym address area b bdo big blockquote br caption center cite \
@@ -17,7 +18,7 @@ const ELEMENTS: &str = "a abbr acronym address area b bdo big blockquote br capt
 const URL_ATTRIBUTES: [&str; 9] =
     ["background", "cite", "dynsrc", "href", "longdesc", "lowsrc", "src", "srcset", "usemap"];
 const SCRIPT_SCHEMES: [&str; 3] = ["javascript:", "vbscript:", "livescript:"];
-/// What can run code in a style; escapes and comments could hide the others.
+/// Style constructs that can run code, plus escapes and comments, which could hide them.
 const ACTIVE_STYLES: [&str; 6] = ["expression(", "behavior:", "binding:", "@import", "\\", "/*"];
 
 /// Whether a text is a `div` without active content.
@@ -37,7 +38,7 @@ pub(crate) fn is_narrative(text: &str) -> bool {
             Ok(Event::End(tag)) => is_element(tag.name().as_ref()),
             Ok(Event::Text(_) | Event::GeneralRef(_)) => true,
             Ok(Event::Comment(comment)) => !ends_early_in_html(&comment),
-            // HTML ends these at the first `>`.
+            // HTML parsers end a CDATA section at the first `>`.
             Ok(Event::CData(data)) => !has_tag_after_bracket(&data),
             Ok(Event::PI(_) | Event::Decl(_) | Event::DocType(_)) | Err(_) => false,
         };
@@ -96,8 +97,8 @@ fn is_inert_attribute(name: &str, value: &str) -> bool {
     is_image || !SCRIPT_SCHEMES.iter().chain(&["data:"]).any(|scheme| url.starts_with(scheme))
 }
 
-/// An attribute value as a browser compares it: character references resolved, in lower case, and
-/// without white space and control characters.
+/// Normalises an attribute value as a browser would: resolves character references, converts to
+/// lower case, and removes white space and control characters.
 fn normalized(value: &str) -> String {
     let mut parts = value.split('&');
     let mut text = parts.next().unwrap_or_default().to_owned();
@@ -110,8 +111,9 @@ fn normalized(value: &str) -> String {
     text.to_ascii_lowercase()
 }
 
-/// The character that follows an ampersand, and the rest. HTML does not need the final semicolon
-/// of a number. Of the named references only those matter that can spell active content.
+/// Parses the character reference after an ampersand and returns the character and the remaining
+/// text. HTML allows numeric references without the final semicolon. Only the named references that
+/// can spell active content are recognised.
 fn character_reference(text: &str) -> Option<(char, &str)> {
     const NAMED: [(&str, char); 9] = [
         ("colon;", ':'),

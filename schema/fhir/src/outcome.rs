@@ -1,18 +1,18 @@
-//! OperationOutcome: how a client is told of a refusal or a result.
+//! Builds the OperationOutcome resources that report errors and results to a client.
 
 use serde_json::{Value, json};
 
 use crate::error::FhirError;
 use crate::limits::OUTCOME_ISSUES_MAX;
 
-/// How bad an issue is.
+/// The severity of an issue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IssueSeverity {
-    /// The action did not take place.
+    /// The action failed.
     Error,
-    /// It took place, but something is doubtful.
+    /// The action succeeded, but there is a potential problem.
     Warning,
-    /// It took place.
+    /// The action succeeded.
     Information,
 }
 
@@ -28,9 +28,10 @@ impl IssueSeverity {
     }
 }
 
-/// An OperationOutcome with one issue per problem; `diagnostics` begins with our code.
+/// Builds an OperationOutcome with one issue per problem. `diagnostics` starts with the Medulla
+/// error code.
 #[must_use]
-pub fn refusal(problems: &[FhirError]) -> Value {
+pub fn error_outcome(problems: &[FhirError]) -> Value {
     let listed = problems.iter().take(OUTCOME_ISSUES_MAX);
     let mut issues: Vec<Value> = listed.map(|p| issue(p, IssueSeverity::Error)).collect();
     if problems.len() > OUTCOME_ISSUES_MAX {
@@ -47,7 +48,7 @@ pub fn refusal(problems: &[FhirError]) -> Value {
     json!({ "resourceType": "OperationOutcome", "issue": issues })
 }
 
-/// An OperationOutcome that says that all went well, or an unspecific trouble.
+/// Builds an OperationOutcome with a single message, for a success or an unspecific error.
 #[must_use]
 pub fn message(words: &str, issue_type: &str, severity: IssueSeverity) -> Value {
     json!({
@@ -60,7 +61,7 @@ pub fn message(words: &str, issue_type: &str, severity: IssueSeverity) -> Value 
     })
 }
 
-/// One issue.
+/// Builds one issue from an error.
 #[must_use]
 pub fn issue(problem: &FhirError, severity: IssueSeverity) -> Value {
     let mut issue = json!({
@@ -84,9 +85,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_code_place_and_reason() {
+    fn an_issue_has_code_path_and_reason() {
         let problem = FhirError::new(ErrorCode::FhirStructure, "Patient.gender", "not a code");
-        let outcome = refusal(&[problem]);
+        let outcome = error_outcome(&[problem]);
         let issue = &outcome["issue"][0];
         assert_eq!(issue["diagnostics"], "MED-FHIR-002 at Patient.gender: not a code");
         assert_eq!(issue["expression"][0], "Patient.gender");

@@ -1,10 +1,11 @@
-//! The path of a value while a resource is walked; formatted only when a problem is reported.
+//! The path of the current value during the traversal of a resource. It is formatted only when a
+//! problem is reported.
 
 use std::fmt;
 
 use crate::error::path_name;
 
-/// A place, linked to the place that contains it.
+/// A path step, linked to its parent.
 #[derive(Clone, Copy)]
 pub(crate) struct ElementPath<'a> {
     parent: Option<&'a ElementPath<'a>>,

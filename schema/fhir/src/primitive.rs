@@ -1,4 +1,5 @@
-//! The formats of FHIR R4 primitive types. Where the specification says SHOULD, this is lenient.
+//! Validates the formats of FHIR R4 primitive types. Requirements that the specification marks as
+//! SHOULD are not enforced.
 
 use serde_json::Value;
 
@@ -58,7 +59,7 @@ impl Primitive {
         })
     }
 
-    /// What is wrong with `value` as this type, if anything.
+    /// Returns the reason why `value` is not valid for this type, if any.
     pub(crate) fn problem(self, value: &Value) -> Option<&'static str> {
         match self {
             Self::Boolean => (!value.is_boolean()).then_some("not a JSON boolean"),
@@ -110,7 +111,7 @@ impl Primitive {
             | Self::Decimal
             | Self::Integer
             | Self::PositiveInt
-            | Self::UnsignedInt => (false, "not of its type"),
+            | Self::UnsignedInt => (false, "not a valid value of its type"),
         };
         (!sound).then_some(problem)
     }
@@ -123,7 +124,7 @@ fn integer_problem(value: &Value, lowest: i64, problem: &'static str) -> Option<
     (!sound).then_some(problem)
 }
 
-/// Whether `text` has the form of a FHIR id: 1 to 64 of `A-Z a-z 0-9 - .`.
+/// Returns whether `text` is a valid FHIR id: 1 to 64 characters from `A-Z a-z 0-9 - .`.
 #[must_use]
 pub fn is_id(text: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.';
@@ -181,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn accepts_and_refuses_by_type() {
+    fn values_are_accepted_or_rejected_by_type() {
         let cases: &[(&str, &[&str], &[&str])] = &[
             ("boolean", &["true"], &["\"true\"", "1"]),
             ("decimal", &["1.00", "1E-22", "-0"], &["\"1.0\""]),

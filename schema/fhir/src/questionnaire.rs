@@ -1,5 +1,5 @@
-//! What a patient answered, as observations: measurements, and the scores of questionnaires that
-//! are known here. What a form does not ask or a patient does not say is never taken for a zero.
+//! Extracts observations from a patient's questionnaire answers: measurements, and the scores of
+//! supported questionnaires. A missing question or answer is never treated as zero.
 
 mod form;
 mod scale;
@@ -19,10 +19,11 @@ const CATEGORIES: &str = "http://terminology.hl7.org/CodeSystem/observation-cate
 const INTERPRETATIONS: &str = "http://terminology.hl7.org/CodeSystem/v3-ObservationInterpretation";
 const ABSENCES: &str = "http://terminology.hl7.org/CodeSystem/data-absent-reason";
 const UNITS: &str = "http://unitsofmeasure.org";
-/// Hexadecimal digits of an id.
-const ID_LETTERS: usize = 32;
+/// The number of hexadecimal digits in an id.
+const ID_HEX_DIGITS: usize = 32;
 
-/// What people can measure on themselves. How awake somebody is, others have to say.
+/// The measures that patients can take themselves. Level of consciousness is excluded because
+/// another person must assess it.
 const SELF_MEASURED: [Measure; 10] = [
     Measure::SystolicPressure,
     Measure::DiastolicPressure,
@@ -37,18 +38,18 @@ const SELF_MEASURED: [Measure; 10] = [
 ];
 
 /// One question with its answers.
-struct Answered<'a> {
+struct AnsweredItem<'a> {
     link_id: &'a str,
-    /// What the form says of it.
+    /// The item's definition in the Questionnaire.
     asked: Option<&'a FormItem>,
-    /// LOINC code, from the form, the definition or the link; may be empty.
+    /// The LOINC code, from the Questionnaire, the `definition` or the `linkId`; may be empty.
     code: &'a str,
     answers: &'a [Value],
 }
 
-/// The observations in a `QuestionnaireResponse` with an id, each with an id of its own that stays
-/// the same when the response is written again. `form` is its `Questionnaire`, where that is known.
-/// Empty unless the response is complete.
+/// Extracts the observations from a `QuestionnaireResponse`, which must have an id. Each
+/// observation gets an id that is stable when the response is written again. `form` is the
+/// response's `Questionnaire`, if available. Returns nothing unless the response is complete.
 #[must_use]
 pub fn observations(response: &Value, form: Option<&Value>) -> Vec<Value> {
     let status = match text(response, "status") {
@@ -78,14 +79,14 @@ pub fn observations(response: &Value, form: Option<&Value>) -> Vec<Value> {
         found.extend(frame.self_harm(one));
         let is_scored = scored.iter().any(|scale| scale.items.contains(&one.code));
         let is_total = scored.iter().any(|scale| scale.total == one.code);
-        if one.code != SELF_HARM && !is_total && is_wanted(&form, one, is_scored) {
+        if one.code != SELF_HARM && !is_total && should_extract(&form, one, is_scored) {
             found.extend(frame.answers(one));
         }
     }
     found
 }
 
-/// The patient of a response; `None`: it is about something else, or about nobody here.
+/// Returns the patient of a response, or `None` if its subject is missing or is not a patient.
 fn subject(response: &Value) -> Option<&Value> {
     let about = response.get("subject").or_else(|| response.get("source"))?;
     let reference = Reference::from_value(about)?;
@@ -96,9 +97,9 @@ fn subject(response: &Value) -> Option<&Value> {
     is_patient.then_some(about)
 }
 
-/// The same observation as one that was a mistake.
+/// Marks an observation as `entered-in-error`.
 #[must_use]
-pub fn withdrawn(mut observation: Value) -> Value {
+pub fn mark_entered_in_error(mut observation: Value) -> Value {
     if let Some(members) = observation.as_object_mut() {
         members.insert("status".to_owned(), Value::from("entered-in-error"));
     }
@@ -109,8 +110,8 @@ fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
     value.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// Every question of a response, in order, also those within groups and answers.
-fn collect<'a>(form: &'a Form, within: &'a Value, found: &mut Vec<Answered<'a>>) {
+/// Collects all items of a response in order, including those nested in groups and answers.
+fn collect<'a>(form: &'a Form, within: &'a Value, found: &mut Vec<AnsweredItem<'a>>) {
     for item in list(within, "item") {
         let link_id = text(item, "linkId");
         let asked = form.items.get(link_id);
@@ -119,14 +120,15 @@ fn collect<'a>(form: &'a Form, within: &'a Value, found: &mut Vec<Answered<'a>>)
         let by_name = named.into_iter().find_map(code_in);
         let answers = list(item, "answer");
         let code = by_form.or(by_name).unwrap_or_default();
-        found.push(Answered { link_id, asked, code, answers });
+        found.push(AnsweredItem { link_id, asked, code, answers });
         collect(form, item, found);
         answers.iter().for_each(|answer| collect(form, answer, found));
     }
 }
 
-/// A LOINC code at the end of an address or a link, as forms made from LOINC panels have it. Only
-/// one that means something here: `1-2` may be a number of a question.
+/// Extracts a LOINC code from the end of a URL or link id, as found in forms generated from LOINC
+/// panels. Only supported codes are accepted, because a value such as `1-2` may be a question
+/// number.
 fn code_in(name: &str) -> Option<&str> {
     let code = name.rsplit(['/', '#', '|']).next()?;
     let is_scored = |scale: &Scale| scale.total == code || scale.items.contains(&code);
@@ -134,8 +136,9 @@ fn code_in(name: &str) -> Option<&str> {
     is_known.then_some(code)
 }
 
-/// Whether the answers are those of a scale: one question that only it asks is there.
-fn applies(scale: &Scale, form: &Form, answered: &[Answered<'_>]) -> bool {
+/// Returns whether the answers belong to a scale, which requires at least one question that is
+/// specific to that scale.
+fn applies(scale: &Scale, form: &Form, answered: &[AnsweredItem<'_>]) -> bool {
     let is_there = |code: &&str| {
         answered.iter().any(|one| one.code == *code)
             || form.items.values().any(|item| item.code == *code)
@@ -149,9 +152,9 @@ fn applies(scale: &Scale, form: &Form, answered: &[Answered<'_>]) -> bool {
     !is_part && own.iter().any(is_there)
 }
 
-/// Whether an answer becomes an observation of its own: where the form says so, and without a word
-/// of it for what people measure.
-fn is_wanted(form: &Form, one: &Answered<'_>, is_scored: bool) -> bool {
+/// Returns whether an answer becomes a separate observation. The Questionnaire decides if it has
+/// extraction rules. Otherwise, only self-measured values are extracted.
+fn should_extract(form: &Form, one: &AnsweredItem<'_>, is_scored: bool) -> bool {
     if one.code.is_empty() {
         return false;
     }
@@ -165,7 +168,7 @@ fn is_wanted(form: &Form, one: &Answered<'_>, is_scored: bool) -> bool {
     }
 }
 
-/// What all observations of a response have in common.
+/// The fields that all observations from a response share.
 struct Frame<'a> {
     response: &'a Value,
     subject: &'a Value,
@@ -176,11 +179,11 @@ impl Frame<'_> {
     fn observation(&self, name: &str, code: Value, category: &str) -> Map<String, Value> {
         let id = text(self.response, "id");
         let digest = MessageDigest::of(format!("QuestionnaireResponse/{id}/{name}").as_bytes());
-        let digest: String = digest.to_hex().chars().take(ID_LETTERS).collect();
+        let digest: String = digest.to_hex().chars().take(ID_HEX_DIGITS).collect();
         let mut members = Map::new();
         members.insert("resourceType".to_owned(), json!("Observation"));
         members.insert("id".to_owned(), json!(digest));
-        // What is sensitive in the answers is sensitive in what they amount to.
+        // Derived observations inherit the security labels of the response.
         if let Some(labels) = self.response.pointer("/meta/security") {
             members.insert("meta".to_owned(), json!({ "security": labels }));
         }
@@ -189,7 +192,8 @@ impl Frame<'_> {
         members.insert("category".to_owned(), category);
         members.insert("code".to_owned(), code);
         members.insert("subject".to_owned(), self.subject.clone());
-        // What is within the response has no address outside it.
+        // References to contained resources are not valid outside the response, so they are not
+        // copied.
         let stated = |name: &str| {
             let value = self.response.get(name)?;
             (!text(value, "reference").starts_with('#')).then_some(value)
@@ -200,7 +204,7 @@ impl Frame<'_> {
         if let Some(authored) = self.response.get("authored") {
             members.insert("effectiveDateTime".to_owned(), authored.clone());
         }
-        // Who says it: the patient, unless somebody else answered.
+        // The performer is the patient, unless another person answered.
         let author = stated("author").filter(|one| !text(one, "reference").contains("Device/"));
         let source = stated("source").or(author).unwrap_or(self.subject);
         members.insert("performer".to_owned(), json!([source]));
@@ -209,7 +213,7 @@ impl Frame<'_> {
         members
     }
 
-    /// The sum of all answers. With one missing there is no sum.
+    /// Builds the total score. If any answer is missing, the observation has no value.
     fn score(&self, scale: &Scale, answers: &BTreeMap<&str, Option<u32>>) -> Value {
         let code = coded(scale.total, scale.name);
         let mut observation = self.observation(scale.total, code, "survey");
@@ -231,9 +235,10 @@ impl Frame<'_> {
         Value::Object(observation)
     }
 
-    /// Any thought of it is for somebody to look at now. No such thought is no observation: a later
-    /// answer does not take back an earlier one before anybody spoke with the patient.
-    fn self_harm(&self, one: &Answered<'_>) -> Option<Value> {
+    /// Builds a critical observation for any reported thought of self-harm, which needs immediate
+    /// attention. A negative answer produces no observation, so that it cannot supersede an earlier
+    /// positive one before a clinician has spoken with the patient.
+    fn self_harm(&self, one: &AnsweredItem<'_>) -> Option<Value> {
         let answer = one.answers.first().filter(|_| one.code == SELF_HARM)?;
         points(answer, one.asked).filter(|points| *points > 0)?;
         let name = "Thoughts of being better off dead or of self-harm";
@@ -245,7 +250,7 @@ impl Frame<'_> {
         Some(Value::Object(observation))
     }
 
-    fn answers(&self, one: &Answered<'_>) -> Vec<Value> {
+    fn answers(&self, one: &AnsweredItem<'_>) -> Vec<Value> {
         let words = one.asked.map(|asked| asked.text.as_str()).unwrap_or_default();
         let unit = one.asked.map(|asked| asked.unit.as_str()).unwrap_or_default();
         let is_vital = Measure::from_loinc(one.code).is_some();
@@ -270,7 +275,8 @@ fn coded(code: &str, display: &str) -> Value {
     concept
 }
 
-/// An answer as the value of an observation; `None` for kinds that it cannot have.
+/// Converts an answer to an observation value. Returns `None` for types that an observation cannot
+/// have.
 fn value_of(answer: &Value, unit: &str) -> Option<(&'static str, Value)> {
     let (kind, value) = answer.as_object()?.iter().find(|(name, _)| name.starts_with("value"))?;
     Some(match kind.as_str() {

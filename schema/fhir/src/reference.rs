@@ -1,5 +1,5 @@
-//! What a `Reference` points at. Ids and queries can be identifiers of patients: `Debug` shows only
-//! the form and the type (PHI-1).
+//! Parsing of FHIR references (<https://hl7.org/fhir/R4/references.html>). Ids and queries can
+//! identify patients, so `Debug` prints only the variant and the resource type (PHI-1).
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ pub enum Reference {
         /// The logical id.
         id: String,
     },
-    /// The same under an absolute base URL.
+    /// `Type/id` or `Type/id/_history/version` under an absolute base URL.
     Absolute {
         /// Everything before the type.
         base: String,
@@ -40,7 +40,7 @@ pub enum Reference {
     Contained(String),
     /// A logical reference by business identifier.
     Identifier {
-        /// The FHIR type, if stated.
+        /// The FHIR type, if specified.
         resource_type: Option<&'static str>,
         /// The identifier's system; may be empty.
         system: String,
@@ -52,7 +52,7 @@ pub enum Reference {
 }
 
 impl Reference {
-    /// Reads the text of `Reference.reference`.
+    /// Parses the value of `Reference.reference`.
     #[must_use]
     pub fn from_text(text: &str) -> Self {
         if let Some(id) = text.strip_prefix('#') {
@@ -66,10 +66,11 @@ impl Reference {
         {
             return Self::Conditional { resource_type, query: query.to_owned() };
         }
-        restful(text).unwrap_or_else(|| Self::Other(text.to_owned()))
+        parse_restful(text).unwrap_or_else(|| Self::Other(text.to_owned()))
     }
 
-    /// Reads a `Reference` object; `None` when it names nothing but a display text.
+    /// Parses a `Reference` object. Returns `None` if it has neither a `reference` nor an
+    /// identifier value, for example only a display text.
     #[must_use]
     pub fn from_value(value: &Value) -> Option<Self> {
         if let Some(text) = value.get("reference").and_then(Value::as_str) {
@@ -84,7 +85,7 @@ impl Reference {
         })
     }
 
-    /// The FHIR type that the reference names, if it does.
+    /// Returns the target resource type, if the reference specifies one.
     #[must_use]
     pub const fn resource_type(&self) -> Option<&'static str> {
         match self {
@@ -96,7 +97,7 @@ impl Reference {
         }
     }
 
-    /// The id of the patient of this server to whom it leads.
+    /// Returns the patient id if this is a reference to a Patient on this server.
     #[must_use]
     pub fn into_patient(self) -> Option<String> {
         match self {
@@ -111,8 +112,8 @@ impl Reference {
         }
     }
 
-    /// The logical id, for references to this server; an absolute URL keeps only its last part, so
-    /// check [`Reference::Absolute`] first where the base matters.
+    /// Returns the logical id of a local or absolute reference. The base URL is discarded, so check
+    /// for [`Reference::Absolute`] first if the server matters.
     #[must_use]
     pub fn id(&self) -> Option<&str> {
         match self {
@@ -126,7 +127,7 @@ impl Reference {
     }
 }
 
-fn restful(text: &str) -> Option<Reference> {
+fn parse_restful(text: &str) -> Option<Reference> {
     let path = text.split_once("/_history/").map_or(text, |(path, _)| path);
     let (head, id) = path.rsplit_once('/')?;
     if !is_id(id) {
@@ -164,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_every_form() {
+    fn parses_every_reference_format() {
         let cases = [
             ("Patient/1", "Local(Patient)", Some("1")),
             ("Patient/1/_history/2", "Local(Patient)", Some("1")),

@@ -1,5 +1,5 @@
-//! Facts that came by HL7 v2 or from devices, shown as FHIR resources. What was stored as FHIR is
-//! never rendered from facts: it is given back as sent.
+//! Renders data received through HL7 v2 or from devices as FHIR resources. Data that was stored as
+//! FHIR is never rendered: it is returned as it was sent.
 
 use std::str::FromStr;
 
@@ -31,8 +31,8 @@ pub struct ResourceVersion {
     pub updated_at: Timestamp,
 }
 
-/// The FHIR id under which a name from elsewhere is shown: itself if it has the form of an id, else
-/// a digest of it.
+/// Converts an external identifier to a FHIR id. A valid id is returned unchanged, and anything
+/// else is replaced by its digest.
 #[must_use]
 pub fn resource_id(name: &str) -> String {
     if is_id(name) {
@@ -41,13 +41,14 @@ pub fn resource_id(name: &str) -> String {
     format!("x-{}", &MessageDigest::of(name.as_bytes()).to_hex()[..40])
 }
 
-/// The name of the stay of a patient whose messages number no stays.
-const NAMELESS_STAY: &str = "default";
+/// The encounter id used when a patient's messages have no visit number.
+const DEFAULT_ENCOUNTER_ID: &str = "default";
 
-/// The id of the Encounter of a stay. Stays without a number have one name for all patients.
+/// Returns the FHIR id of an encounter. Encounters without a visit number share one internal id
+/// across all patients, so the patient key is added to it.
 #[must_use]
 pub fn encounter_id(patient_key: &str, stay: &str) -> String {
-    if stay == NAMELESS_STAY {
+    if stay == DEFAULT_ENCOUNTER_ID {
         return resource_id(&format!("{patient_key}.{stay}"));
     }
     resource_id(stay)
@@ -75,7 +76,7 @@ impl Builder {
     }
 }
 
-/// An observation as a FHIR Observation.
+/// Renders an observation as a FHIR Observation.
 #[must_use]
 pub fn render_observation(
     observation: &Observation,
@@ -111,7 +112,7 @@ pub fn render_observation(
     Value::Object(built.0)
 }
 
-/// The value with what the sender says of the number, and text with its unit.
+/// Adds the sender's comparator to a quantity, or appends the unit to a text value.
 fn with_details(mut value: Value, details: &ResultDetails) -> Value {
     let sign = details.bound.sign();
     if let Some(quantity) = value.as_object_mut().filter(|quantity| quantity.contains_key("value"))
@@ -169,7 +170,7 @@ fn absent(reason: &str) -> Value {
     json!({ "coding": [{ "system": ABSENT_REASON, "code": code }] })
 }
 
-/// A decimal with exactly its digits.
+/// Converts a decimal to a JSON number, preserving its precision.
 fn number(value: Decimal) -> Value {
     serde_json::Number::from_str(&value.to_string()).map_or(Value::Null, Value::Number)
 }
@@ -180,7 +181,7 @@ fn quantity(amount: &Quantity) -> Value {
     let unit = amount.unit.trim();
     if !unit.is_empty() {
         map.insert("unit".to_owned(), Value::from(unit));
-        // A code has no white space; such a unit stays a text for people.
+        // A FHIR code may not contain whitespace, so such a unit is rendered as display text only.
         if !unit.contains(char::is_whitespace) {
             map.insert("system".to_owned(), Value::from(UCUM));
             map.insert("code".to_owned(), Value::from(unit));
@@ -207,7 +208,8 @@ fn concept(code: &Code) -> Value {
     json!({ "coding": [coding] })
 }
 
-/// The URI of a code system that HL7 v2 names by table 0396; others get a URN of their own.
+/// Returns the URI of a code system named in HL7 v2 table 0396. Other names are mapped to a Medulla
+/// URN.
 #[must_use]
 pub fn system_uri(system: &str) -> String {
     let known = match system {
@@ -235,7 +237,7 @@ fn reference(resource_type: &str, id: &str) -> Value {
     json!({ "reference": format!("{resource_type}/{id}") })
 }
 
-/// A person as a FHIR Patient.
+/// Renders demographics as a FHIR Patient.
 #[must_use]
 pub fn render_patient(key: &str, person: &Demographics, version: ResourceVersion) -> Value {
     let mut built = Builder::new("Patient", key, version);
@@ -278,7 +280,7 @@ pub fn render_patient(key: &str, person: &Demographics, version: ResourceVersion
     Value::Object(built.0)
 }
 
-/// The URI of an assigning authority of which only a name is known.
+/// Returns a URI for an assigning authority that is identified only by name.
 #[must_use]
 pub fn authority_uri(authority: &str) -> String {
     let plain = authority.split_whitespace().collect::<Vec<_>>().join("-");
@@ -303,7 +305,7 @@ fn person_name(name: &PersonName) -> Option<Value> {
     (!map.is_empty()).then_some(Value::Object(map))
 }
 
-/// The FHIR code of an administrative sex.
+/// Returns the FHIR code for an administrative sex.
 #[must_use]
 pub const fn gender_code(sex: AdministrativeSex) -> &'static str {
     match sex {

@@ -1,5 +1,5 @@
-//! A FHIR resource of any R4 type, kept whole: order and decimals as sent. Only its id, its
-//! `meta.versionId`, its `meta.lastUpdated` and rewritten references ever change.
+//! A FHIR R4 resource of any type, with element order and decimal precision preserved as sent. Only
+//! the id, `meta.versionId`, `meta.lastUpdated` and rewritten references are ever modified.
 
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
@@ -22,12 +22,13 @@ pub struct Resource {
 }
 
 impl Resource {
-    /// Parses JSON and checks size, nesting, repeated names, `resourceType` and the form of `id`.
-    /// The structure is checked by [`Resource::validate`].
+    /// Parses JSON and checks size, nesting depth, duplicate keys, `resourceType` and the format of
+    /// `id`. The structure is checked by [`Resource::validate`].
     ///
     /// # Errors
-    /// `MED-FHIR-001` not JSON or not a resource, `MED-FHIR-003` unknown type, `MED-FHIR-011` too
-    /// large, `MED-FHIR-002` malformed id.
+    /// Returns `MED-FHIR-001` if the input is not JSON or not a resource, `MED-FHIR-003` if the
+    /// type is unknown, `MED-FHIR-011` if it is too large, and `MED-FHIR-002` if the id is
+    /// malformed.
     pub fn parse(bytes: &[u8], limits: &FhirLimits) -> Result<Self, FhirError> {
         let resource = Self::from_value(json::parse(bytes, limits)?)?;
         if resource.resource_type != "Bundle" && bytes.len() > limits.resource_bytes_max {
@@ -37,10 +38,10 @@ impl Resource {
         Ok(resource)
     }
 
-    /// A resource from a JSON value.
+    /// Creates a resource from a JSON value.
     ///
     /// # Errors
-    /// As [`Resource::parse`], size and nesting excepted.
+    /// Same as [`Resource::parse`], except that size and nesting depth are not checked.
     pub fn from_value(value: Value) -> Result<Self, FhirError> {
         let Some(map) = value.as_object() else {
             let reason = "body is not a JSON object";
@@ -91,13 +92,14 @@ impl Resource {
         self.value().to_string().into_bytes()
     }
 
-    /// Gives up the wrapper.
+    /// Consumes the resource and returns its JSON value.
     #[must_use]
     pub fn into_value(self) -> Value {
         self.body.into_exposed()
     }
 
-    /// Sets the logical id. `id` must have the form of an id (at most 64 of `A-Z a-z 0-9 - .`).
+    /// Sets the logical id. `id` must be a valid FHIR id (at most 64 characters from `A-Z a-z 0-9 -
+    /// .`).
     pub fn set_id(&mut self, id: &str) {
         self.change(|map| {
             if let Some(place) = map.get_mut("id") {
@@ -109,7 +111,7 @@ impl Resource {
         });
     }
 
-    /// Sets `meta.versionId` and `meta.lastUpdated`; the rest of `meta` stays as sent.
+    /// Sets `meta.versionId` and `meta.lastUpdated`. The rest of `meta` is unchanged.
     pub fn set_version(&mut self, version: u64, updated_at: Timestamp) {
         self.change(|map| {
             if !map.get("meta").is_some_and(Value::is_object) {
@@ -137,7 +139,8 @@ impl Resource {
         });
     }
 
-    /// Every structural problem, at most [`crate::limits::ISSUES_MAX`]; empty when it is sound.
+    /// Returns the structural errors, up to [`crate::limits::ISSUES_MAX`]. The result is empty if
+    /// the resource is valid.
     #[must_use]
     pub fn validate(&self) -> Vec<FhirError> {
         validate::resource(self.resource_type, self.value())

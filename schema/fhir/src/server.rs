@@ -1,5 +1,5 @@
-//! Servers by their base URL: which references point to this one, and how resources of another one
-//! are named here. Nothing is fetched.
+//! Base URL handling: detects references to this server and derives local ids for resources on
+//! other servers. Nothing is fetched.
 
 use schema_types::ids::MessageDigest;
 use serde_json::Value;
@@ -7,29 +7,29 @@ use serde_json::Value;
 use crate::reference::Reference;
 use crate::resource::Resource;
 
-/// What names of resources of other servers begin with.
-const ELSEWHERE: &str = "elsewhere-";
-/// Hexadecimal digits of such a name: 192 bits, so that two never meet.
+/// Prefix of the local ids derived for resources on other servers.
+const EXTERNAL_ID_PREFIX: &str = "elsewhere-";
+/// Number of hexadecimal digits in a derived id. 192 bits make collisions negligible.
 const DIGITS: usize = 48;
-/// Names of the machine that a client is on.
+/// Loopback host names.
 const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 
-/// Whether two base URLs are of one server. The scheme, the case of the host and a default port
-/// make no difference; the path does.
+/// Returns whether two base URLs identify the same server. The scheme, the case of the host and a
+/// default port are ignored. The path is significant.
 #[must_use]
 pub fn is_same_server(one: &str, other: &str) -> bool {
     canonical(one) == canonical(other)
 }
 
-/// The name under which this server keeps what another one calls `id`: never that of a resource of
-/// its own, never that of a third server's, and the same each time.
+/// Returns the local id for resource `id` of the server at `base`. The result is deterministic and
+/// does not collide with the ids of local resources or of any other server's resources.
 #[must_use]
-pub fn name_of(base: &str, id: &str) -> String {
+pub fn local_id_for_external(base: &str, id: &str) -> String {
     let digest = MessageDigest::of(format!("{}\n{id}", canonical(base)).as_bytes()).to_hex();
-    format!("{ELSEWHERE}{}", &digest[..DIGITS])
+    format!("{EXTERNAL_ID_PREFIX}{}", &digest[..DIGITS])
 }
 
-/// Host, port and path, in one spelling.
+/// Normalises a base URL to host, port and path.
 fn canonical(base: &str) -> String {
     let (scheme, rest) = base.split_once("://").unwrap_or(("", base));
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -45,9 +45,9 @@ fn canonical(base: &str) -> String {
 }
 
 impl Reference {
-    /// The reference as the server at `base` reads it: its own URLs are local.
+    /// Converts an absolute reference to a local one if it points to the server at `base`.
     #[must_use]
-    pub fn seen_from(self, base: &str) -> Self {
+    pub fn relative_to_server(self, base: &str) -> Self {
         if let Self::Absolute { base: stated, resource_type, id } = &self
             && is_same_server(stated, base)
         {
@@ -56,23 +56,25 @@ impl Reference {
         self
     }
 
-    /// The reference by the name under which its target is kept here: that of another server's
-    /// resource depends on the server too.
+    /// Converts an absolute reference to the local id under which its target is stored. That id is
+    /// derived from both the base URL and the remote id.
     #[must_use]
-    pub fn kept_here(self) -> Self {
+    pub fn into_local_reference(self) -> Self {
         if let Self::Absolute { base, resource_type, id } = &self {
-            return Self::Local { resource_type, id: name_of(base, id) };
+            return Self::Local { resource_type, id: local_id_for_external(base, id) };
         }
         self
     }
 }
 
 impl Resource {
-    /// Makes references by URLs of the server at `base` relative, so that they mean the same
-    /// whatever name the server is called by later.
+    /// Makes absolute references to the server at `base` relative, so that they remain valid if the
+    /// server's URL changes.
     pub fn localise_references(&mut self, base: &str) {
         if has_url(self.value()) {
-            self.change(|map| map.values_mut().for_each(|value| relative(value, base)));
+            self.change(|map| {
+                map.values_mut().for_each(|value| make_references_relative(value, base))
+            });
         }
     }
 }
@@ -88,21 +90,21 @@ fn has_url(value: &Value) -> bool {
     }
 }
 
-fn relative(value: &mut Value, base: &str) {
+fn make_references_relative(value: &mut Value, base: &str) {
     if let Some(map) = value.as_object_mut() {
         for (name, value) in map.iter_mut() {
             if let (Value::String(text), "reference") = (&mut *value, name.as_str()) {
-                shorten(text, base);
+                strip_base_url(text, base);
             } else {
-                relative(value, base);
+                make_references_relative(value, base);
             }
         }
     } else if let Some(items) = value.as_array_mut() {
-        items.iter_mut().for_each(|item| relative(item, base));
+        items.iter_mut().for_each(|item| make_references_relative(item, base));
     }
 }
 
-fn shorten(text: &mut String, base: &str) {
+fn strip_base_url(text: &mut String, base: &str) {
     if let Reference::Absolute { base: stated, .. } = Reference::from_text(text)
         && is_same_server(&stated, base)
     {
@@ -118,7 +120,7 @@ mod tests {
     use crate::primitive::is_id;
 
     #[test]
-    fn one_server_has_many_spellings() {
+    fn equivalent_base_urls_are_the_same_server() {
         let same = [
             ("http://a.org/fhir", "https://A.org:443/fhir/"),
             ("http://a.org:80/fhir", "http://a.org/fhir"),
@@ -141,8 +143,9 @@ mod tests {
     }
 
     #[test]
-    fn resources_of_two_servers_have_two_names() {
-        let name = |text: &str| Reference::from_text(text).kept_here().id().unwrap().to_owned();
+    fn same_id_on_two_servers_gets_distinct_local_ids() {
+        let name =
+            |text: &str| Reference::from_text(text).into_local_reference().id().unwrap().to_owned();
         let one = name("http://a/fhir/Patient/17");
         assert!(is_id(&one), "{one}");
         assert_eq!(one, name("https://a/fhir/Patient/17/_history/3"), "a version is no other one");
@@ -150,11 +153,14 @@ mod tests {
             assert_ne!(one, name(other), "{other}");
         }
         let own = Reference::from_text("http://us:1/fhir/Patient/17");
-        assert_eq!(own.seen_from("http://us:1/fhir").kept_here().id(), Some("17"));
+        assert_eq!(
+            own.relative_to_server("http://us:1/fhir").into_local_reference().id(),
+            Some("17")
+        );
     }
 
     #[test]
-    fn only_references_to_us_become_relative() {
+    fn only_references_to_this_server_become_relative() {
         let mut resource = Resource::from_value(json!({
             "resourceType": "Observation",
             "subject": { "reference": "http://us/fhir/Patient/1/_history/2" },

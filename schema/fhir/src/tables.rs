@@ -1,8 +1,10 @@
-//! The structure of the supported R4 types as data: element, type, cardinality, required codes.
+//! Table-driven definitions of the supported R4 types: elements, types, cardinalities and required
+//! codes.
 //!
-//! The text files beside this module state facts of HL7 FHIR R4 (4.0.1, CC0). One line per element:
-//! `name type min..max [code set]`; `name[x]` with types joined by `|` is a choice. The heading
-//! says the shape: `domain` and `plain` resources, `backbone` elements, `type` for data types.
+//! The text files in `tables/` are derived from HL7 FHIR R4 (4.0.1, CC0). Each line defines one
+//! element: `name type min..max [code set]`. A choice is written as `name[x]` with types separated
+//! by `|`. The heading of each block gives its kind: `domain` or `plain` for resources, `backbone`
+//! for backbone elements and `type` for data types.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -21,7 +23,7 @@ const DOMAIN: &str = "id id 0..1\nmeta Meta 0..1\nimplicitRules uri 0..1\nlangua
 text Narrative 0..1\ncontained Resource 0..*\nextension Extension 0..*
 modifierExtension Extension 0..*";
 
-/// What an element holds.
+/// The kind of value in an element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ElementKind {
     Primitive(Primitive),
@@ -56,24 +58,24 @@ pub(crate) struct TypeDefinition {
     pub(crate) groups: Vec<ElementGroup>,
 }
 
-/// All types, and where to find each.
+/// All type definitions, indexed by name.
 #[derive(Debug)]
 pub(crate) struct Tables {
     pub(crate) types: Vec<TypeDefinition>,
     by_name: BTreeMap<&'static str, usize>,
     codes: BTreeMap<&'static str, Vec<&'static str>>,
-    /// Lines that could not be understood; empty, as a test proves.
+    /// Lines that failed to parse. A test checks that there are none.
     faults: Vec<&'static str>,
 }
 
 impl Tables {
-    /// The tables, read once.
+    /// Returns the tables, parsing them on first use.
     pub(crate) fn get() -> &'static Self {
         static TABLES: OnceLock<Tables> = OnceLock::new();
         TABLES.get_or_init(Self::read)
     }
 
-    /// The index of a type, if its structure is known.
+    /// Returns the index of a type, if the tables define it.
     pub(crate) fn index(&self, name: &str) -> Option<usize> {
         self.by_name.get(name).copied()
     }
@@ -144,7 +146,7 @@ impl Tables {
     }
 }
 
-/// `value` and `dateTime` make `valueDateTime`.
+/// Builds the property name of a choice variant: `value` and `dateTime` give `valueDateTime`.
 fn choice_name(base: &str, type_name: &str) -> String {
     let mut letters = type_name.chars();
     let first = letters.next().map(|letter| letter.to_ascii_uppercase());
@@ -163,7 +165,7 @@ pub fn resource_types() -> impl Iterator<Item = &'static str> {
     RESOURCE_TYPES.lines()
 }
 
-/// The static name of a resource type of FHIR R4.
+/// Returns `name` as a static string if it is a FHIR R4 resource type.
 #[must_use]
 pub fn resource_type(name: &str) -> Option<&'static str> {
     static NAMES: OnceLock<Vec<&'static str>> = OnceLock::new();

@@ -1,22 +1,22 @@
-//! FHIR date, dateTime, instant and time to instants and back. A value without a time of day begins
-//! at midnight UTC, since FHIR gives it no offset.
+//! Conversion between timestamps and the FHIR types date, dateTime, instant and time. A value
+//! without a time of day starts at midnight UTC, because FHIR gives it no offset.
 
 use chrono::{DateTime, Datelike, Days, Months, NaiveDate, Timelike};
 use schema_types::time::{
     MICROS_PER_DAY, MICROS_PER_MINUTE, MICROS_PER_SECOND, Precision, StatedTime, Timestamp,
 };
 
-/// Year 1 in microseconds since the Unix epoch: nothing earlier is accepted.
+/// The start of year 1, in microseconds since the Unix epoch. Earlier times are rejected.
 const FIRST_MICROS: i64 = -62_135_596_800_000_000;
 /// The last microsecond of year 9999.
 const LAST_MICROS: i64 = 253_402_300_799_999_999;
 
-/// What a statement of time covers: from `begin` (inclusive) to `end` (exclusive).
+/// The time range that a date or period covers, from `begin` (inclusive) to `end` (exclusive).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Interval {
-    /// First instant; [`Timestamp::MIN`] when open.
+    /// Inclusive start, or [`Timestamp::MIN`] if unbounded.
     pub begin: Timestamp,
-    /// First instant after; [`Timestamp::MAX`] when open.
+    /// Exclusive end, or [`Timestamp::MAX`] if unbounded.
     pub end: Timestamp,
 }
 
@@ -27,7 +27,7 @@ impl Interval {
         Self { begin: at, end: at.plus_micros(1) }
     }
 
-    /// The earliest known instant: the begin, or the last instant when the begin is open.
+    /// Returns the start of the interval, or its last instant if the start is unbounded.
     #[must_use]
     pub fn anchor(&self) -> Option<Timestamp> {
         if self.begin != Timestamp::MIN {
@@ -60,7 +60,7 @@ pub fn parse_date_time(text: &str) -> Option<StatedTime> {
             let (micros, precision) = time_of_day(clock)?;
             let shift = micros - i64::from(offset_minutes) * MICROS_PER_MINUTE;
             let at = midnight(date).plus_micros(shift);
-            // Offsets can carry the first and last day out of range.
+            // An offset can move a time on the first or last supported day out of range.
             if at.unix_micros() < FIRST_MICROS {
                 return None;
             }
@@ -69,25 +69,25 @@ pub fn parse_date_time(text: &str) -> Option<StatedTime> {
     }
 }
 
-/// Parses a FHIR `instant`: like a dateTime, but to the second at least.
+/// Parses a FHIR `instant`: a dateTime with a precision of at least one second.
 #[must_use]
 pub fn parse_instant(text: &str) -> Option<StatedTime> {
     parse_date_time(text).filter(|stated| stated.offset_minutes.is_some())
 }
 
-/// Parses a FHIR `time` of day; microseconds since midnight.
+/// Parses a FHIR `time` into microseconds since midnight.
 #[must_use]
 pub fn parse_time(text: &str) -> Option<i64> {
     time_of_day(text).map(|(micros, _)| micros)
 }
 
-/// What a stated time covers, by its precision.
+/// Returns the interval that a time covers at its precision.
 #[must_use]
 pub fn interval(stated: StatedTime) -> Interval {
     let begin = stated.at;
     let end = match stated.precision {
-        Precision::Year => months_later(begin, 12),
-        Precision::Month => months_later(begin, 1),
+        Precision::Year => add_months(begin, 12),
+        Precision::Month => add_months(begin, 1),
         Precision::Day => begin.plus_micros(MICROS_PER_DAY),
         Precision::Hour => begin.plus_micros(60 * MICROS_PER_MINUTE),
         Precision::Minute => begin.plus_micros(MICROS_PER_MINUTE),
@@ -97,8 +97,8 @@ pub fn interval(stated: StatedTime) -> Interval {
     Interval { begin, end }
 }
 
-/// An instant in FHIR form, UTC, with as many decimals (0, 3 or 6) as it needs. Instants outside
-/// year 1 to 9999 are shown as the nearest that FHIR can write.
+/// Formats a timestamp as a FHIR instant in UTC, with 0, 3 or 6 decimals as needed. Values outside
+/// the years 1 to 9999 are clamped to that range.
 #[must_use]
 pub fn render_instant(at: Timestamp) -> String {
     let micros = at.unix_micros().clamp(FIRST_MICROS, LAST_MICROS);
@@ -122,7 +122,7 @@ fn midnight(date: NaiveDate) -> Timestamp {
     Timestamp::from_unix_micros(days.saturating_mul(MICROS_PER_DAY))
 }
 
-fn months_later(begin: Timestamp, months: u32) -> Timestamp {
+fn add_months(begin: Timestamp, months: u32) -> Timestamp {
     let days = u64::try_from(begin.unix_micros().div_euclid(MICROS_PER_DAY) - FIRST_DAY);
     NaiveDate::from_ymd_opt(1, 1, 1)
         .and_then(|first| first.checked_add_days(Days::new(days.ok()?)))
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_every_precision() {
+    fn parses_every_precision() {
         let cases = [
             ("2020", 1_577_836_800_000_000, Precision::Year, None, 366 * MICROS_PER_DAY),
             ("2020-02", 1_580_515_200_000_000, Precision::Month, None, 29 * MICROS_PER_DAY),
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_not_a_time() {
+    fn rejects_invalid_times() {
         let cases = [
             "",
             "0000",
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_what_it_reads() {
+    fn instants_round_trip() {
         for text in [
             "2026-11-23T08:00:00Z",
             "2026-11-23T08:00:00.123Z",

@@ -1,6 +1,7 @@
-//! Structural rules of FHIR R4 by table: elements, cardinality, primitive formats, required codes,
-//! choices, primitive extensions. Not here: terminology beyond required code sets, profiles,
-//! slicing, and the elements of types outside the table, which are kept whole.
+//! Table-driven structural validation of FHIR R4: elements, cardinality, primitive formats,
+//! required codes, choices and primitive extensions. It does not check terminology beyond required
+//! code sets, profiles, slicing, or the elements of types that the tables do not define, which are
+//! preserved unchanged.
 
 use schema_types::error_code::ErrorCode;
 use serde_json::{Map, Value};
@@ -10,65 +11,53 @@ use crate::invariants;
 use crate::limits::ISSUES_MAX;
 use crate::narrative::{NOT_A_NARRATIVE, is_narrative};
 use crate::path::ElementPath;
+use crate::problems::ProblemList;
 use crate::tables::{Element, ElementKind, Tables, TypeDefinition, resource_type};
 
-/// Collects problems up to the limit.
-pub(crate) struct ProblemList {
-    tables: &'static Tables,
-    problems: Vec<FhirError>,
-}
-
-impl ProblemList {
-    pub(crate) fn add(&mut self, path: &ElementPath<'_>, issue_type: &'static str, reason: &str) {
-        if self.problems.len() < ISSUES_MAX {
-            self.problems.push(FhirError::structure(&path.to_string(), issue_type, reason));
-        }
-    }
-
-    fn is_full(&self) -> bool {
-        self.problems.len() >= ISSUES_MAX
-    }
-}
-
-/// Every structural problem of a resource of a known type.
+/// Returns the structural errors of a resource of a known type.
 pub(crate) fn resource(known: &'static str, value: &Value) -> Vec<FhirError> {
     let mut report = ProblemList { tables: Tables::get(), problems: Vec::new() };
-    whole(&mut report, known, value, &ElementPath::root(known));
+    check_resource(&mut report, known, value, &ElementPath::root(known));
     report.problems
 }
 
-/// Every structural problem of a resource within a Bundle.
+/// Returns the structural errors of a resource within a Bundle.
 pub(crate) fn nested_resource(value: &Value, path: &ElementPath<'_>) -> Vec<FhirError> {
     let mut report = ProblemList { tables: Tables::get(), problems: Vec::new() };
-    nested(&mut report, value, path);
+    check_nested_resource(&mut report, value, path);
     report.problems
 }
 
-/// Every structural problem of an object of a known type that is not a resource.
+/// Returns the structural errors of an object whose type is known and is not a resource.
 pub(crate) fn part(type_name: &str, value: &Value, path: &ElementPath<'_>) -> Vec<FhirError> {
     let mut report = ProblemList { tables: Tables::get(), problems: Vec::new() };
     match (report.tables.index(type_name), value.as_object()) {
-        (Some(index), Some(map)) => object(&mut report, index, map, path),
+        (Some(index), Some(map)) => check_object(&mut report, index, map, path),
         (_, _) => report.add(path, "structure", "not a JSON object"),
     }
     report.problems
 }
 
-fn whole(report: &mut ProblemList, known: &'static str, value: &Value, path: &ElementPath<'_>) {
+fn check_resource(
+    report: &mut ProblemList,
+    known: &'static str,
+    value: &Value,
+    path: &ElementPath<'_>,
+) {
     let Some(map) = value.as_object() else {
         report.add(path, "structure", "not a JSON object");
         return;
     };
     match report.tables.index(known) {
-        Some(index) => object(report, index, map, path),
-        None => loose_resource(report, map, path),
+        Some(index) => check_object(report, index, map, path),
+        None => check_untyped_resource(report, map, path),
     }
 }
 
-fn nested(report: &mut ProblemList, value: &Value, path: &ElementPath<'_>) {
+fn check_nested_resource(report: &mut ProblemList, value: &Value, path: &ElementPath<'_>) {
     let name = value.get("resourceType").and_then(Value::as_str);
     match (name, name.and_then(resource_type)) {
-        (_, Some(known)) => whole(report, known, value, path),
+        (_, Some(known)) => check_resource(report, known, value, path),
         (None, None) => report.add(path, "required", "resourceType is missing"),
         (Some(_), None) => {
             let reason = "resourceType is not a type of FHIR R4";
@@ -80,7 +69,7 @@ fn nested(report: &mut ProblemList, value: &Value, path: &ElementPath<'_>) {
     }
 }
 
-fn object(
+fn check_object(
     report: &mut ProblemList,
     index: usize,
     map: &Map<String, Value>,
@@ -116,7 +105,7 @@ fn object(
             let companion = PrimitiveExtension { element, value, plain: map.get(plain) };
             primitive_extension(report, &companion, &place);
         } else {
-            property(report, element, value, &place, map.get(&format!("_{name}")));
+            check_property(report, element, value, &place, map.get(&format!("_{name}")));
         }
     }
     for (group, seen) in definition.groups.iter().zip(&seen) {
@@ -127,7 +116,7 @@ fn object(
     invariants::check(report, definition.name, map, path);
 }
 
-fn property(
+fn check_property(
     report: &mut ProblemList,
     element: &Element,
     value: &Value,
@@ -138,7 +127,7 @@ fn property(
         if element.many {
             report.add(path, "structure", "not a JSON array");
         } else {
-            single(report, element, value, path);
+            check_single_value(report, element, value, path);
         }
         return;
     };
@@ -154,12 +143,17 @@ fn property(
         let extended = companion.and_then(|list| list.get(index)).is_some_and(Value::is_object);
         let is_primitive = matches!(element.kind, ElementKind::Primitive(_));
         if !(item.is_null() && is_primitive && extended) {
-            single(report, element, item, &place);
+            check_single_value(report, element, item, &place);
         }
     }
 }
 
-fn single(report: &mut ProblemList, element: &Element, value: &Value, path: &ElementPath<'_>) {
+fn check_single_value(
+    report: &mut ProblemList,
+    element: &Element,
+    value: &Value,
+    path: &ElementPath<'_>,
+) {
     if value.is_null() {
         report.add(path, "structure", "null");
         return;
@@ -175,10 +169,10 @@ fn single(report: &mut ProblemList, element: &Element, value: &Value, path: &Ele
             }
         }
         ElementKind::Complex(index) => match value.as_object() {
-            Some(map) => object(report, index, map, path),
+            Some(map) => check_object(report, index, map, path),
             None => report.add(path, "structure", "not a JSON object"),
         },
-        ElementKind::Resource => nested(report, value, path),
+        ElementKind::Resource => check_nested_resource(report, value, path),
     }
 }
 
@@ -188,7 +182,7 @@ struct PrimitiveExtension<'a> {
     plain: Option<&'a Value>,
 }
 
-/// `_birthDate` and the like: id and extensions of a primitive.
+/// Validates a property such as `_birthDate`, which contains the id and extensions of a primitive.
 fn primitive_extension(
     report: &mut ProblemList,
     companion: &PrimitiveExtension<'_>,
@@ -235,11 +229,15 @@ fn extension_holder(report: &mut ProblemList, value: &Value, path: &ElementPath<
 fn typed_list(report: &mut ProblemList, type_name: &str, value: &Value, path: &ElementPath<'_>) {
     let Some(index) = report.tables.index(type_name) else { return };
     let element = Element { kind: ElementKind::Complex(index), many: true, group: 0, codes: None };
-    property(report, &element, value, path, None);
+    check_property(report, &element, value, path, None);
 }
 
-/// Base rules for resource types outside the table.
-fn loose_resource(report: &mut ProblemList, map: &Map<String, Value>, path: &ElementPath<'_>) {
+/// Applies the base rules to a resource type that the tables do not define.
+fn check_untyped_resource(
+    report: &mut ProblemList,
+    map: &Map<String, Value>,
+    path: &ElementPath<'_>,
+) {
     let tables = report.tables;
     let base = tables.index("Patient").map(|index| &tables.types[index]);
     for (name, value) in map {
@@ -251,14 +249,20 @@ fn loose_resource(report: &mut ProblemList, map: &Map<String, Value>, path: &Ele
                 "id" | "meta" | "implicitRules" | "language" | "text" | "contained" | "extension"
                 | "modifierExtension",
                 Some(element),
-            ) => property(report, element, value, &place, None),
-            _ => loose(report, name, value, &place),
+            ) => check_property(report, element, value, &place, None),
+            _ => check_untyped_value(report, name, value, &place),
         }
     }
 }
 
-/// No empty object, array or string, no null outside arrays of primitives, sound extensions.
-fn loose(report: &mut ProblemList, name: &str, value: &Value, path: &ElementPath<'_>) {
+/// Applies the generic rules: no empty objects, arrays or strings, no nulls outside arrays of
+/// primitives, and valid extensions.
+fn check_untyped_value(
+    report: &mut ProblemList,
+    name: &str,
+    value: &Value,
+    path: &ElementPath<'_>,
+) {
     if report.is_full() {
         return;
     }
@@ -282,7 +286,7 @@ fn loose(report: &mut ProblemList, name: &str, value: &Value, path: &ElementPath
             }
             for (index, item) in items.iter().enumerate() {
                 if !item.is_null() {
-                    loose(report, name, item, &path.item(index));
+                    check_untyped_value(report, name, item, &path.item(index));
                 }
             }
         }
@@ -290,13 +294,14 @@ fn loose(report: &mut ProblemList, name: &str, value: &Value, path: &ElementPath
             if map.is_empty() {
                 report.add(path, "structure", "empty object");
             }
-            // Parameters.parameter.resource is the only such place outside the table.
+            // Among the types that the tables do not define, only Parameters.parameter.resource
+            // contains a nested resource.
             if name == "resource" && map.contains_key("resourceType") {
-                nested(report, value, path);
+                check_nested_resource(report, value, path);
                 return;
             }
             for (inner, value) in map {
-                loose(report, inner, value, &path.child(inner));
+                check_untyped_value(report, inner, value, &path.child(inner));
             }
         }
     }

@@ -1,6 +1,6 @@
-//! Virtual visits: who was there from when until when, and how long patient and staff saw each
-//! other. Joins and leaves may come late, twice and in any order, as messages of video platforms
-//! do.
+//! Attendance tracking for virtual visits: when each participant was connected, and for how long
+//! patient and staff were connected together. Video platforms may deliver join and leave events
+//! late, more than once and in any order.
 
 use std::collections::BTreeSet;
 
@@ -12,30 +12,31 @@ use crate::time::{parse_date_time, render_instant};
 
 const PARTICIPATION: &str = "http://terminology.hl7.org/CodeSystem/v3-ParticipationType";
 const UNITS: &str = "http://unitsofmeasure.org";
-/// A participant of an Encounter is no patient in R4: their times have this type and nobody's name.
+/// In R4 a patient cannot be an Encounter participant, so the patient's connections use this
+/// participation type and have no `individual`.
 const PATIENT: &str = "SBJ";
-/// Connections of one visit that are kept (LIM-1).
+/// Maximum number of connections stored per visit (LIM-1).
 pub const CONNECTIONS_MAX: usize = 500;
 
-/// What happened to the connection of a participant.
+/// A kind of change in the connection of a participant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AttendanceChange {
-    /// It began.
+    /// The participant connected.
     Joined,
-    /// It ended, on purpose or not.
+    /// The participant disconnected, intentionally or not.
     Left,
-    /// The visit is over for everybody.
+    /// The visit ended for all participants.
     Ended,
 }
 
-/// A participant and what happened to their connection.
+/// A change in a participant's connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attendance {
-    /// The reference of a participant; `None`: the patient.
+    /// Reference to the participant, or `None` for the patient.
     pub who: Option<String>,
-    /// What happened.
+    /// The kind of change.
     pub change: AttendanceChange,
-    /// When.
+    /// The time of the change.
     pub at: Timestamp,
 }
 
@@ -46,7 +47,7 @@ pub fn is_virtual(encounter: &Value) -> bool {
         && encounter.pointer("/class/code").and_then(Value::as_str) == Some("VR")
 }
 
-/// A connection, as far as both ends are known.
+/// A connection whose start or end may be unknown.
 #[derive(Clone, Copy)]
 struct Connection {
     from: Option<Timestamp>,
@@ -65,56 +66,58 @@ fn participants(encounter: &Value) -> &[Value] {
     encounter.get("participant").and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-fn named(participant: &Value) -> Option<&str> {
+fn participant_reference(participant: &Value) -> Option<&str> {
     participant.get("individual").map(|individual| text(individual, "reference"))
 }
 
 fn is_patient(participant: &Value) -> bool {
     let types = participant.get("type").and_then(Value::as_array).into_iter().flatten();
     let mut codings = types.filter_map(|kind| kind.get("coding")?.as_array()).flatten();
-    named(participant).is_none() && codings.any(|coding| text(coding, "code") == PATIENT)
+    participant_reference(participant).is_none()
+        && codings.any(|coding| text(coding, "code") == PATIENT)
 }
 
-fn is_of(participant: &Value, who: Option<&str>) -> bool {
+fn is_same_participant(participant: &Value, who: Option<&str>) -> bool {
     match who {
         None => is_patient(participant),
-        Some(_) => named(participant) == who,
+        Some(_) => participant_reference(participant) == who,
     }
 }
 
-/// The Encounter after somebody joined or left. The same message again changes nothing. `None`:
-/// there were too many connections.
+/// Returns the Encounter with an attendance event applied. Applying the same event again changes
+/// nothing. Returns `None` if there are too many connections.
 #[must_use]
-pub fn attended(encounter: &Value, attendance: &Attendance) -> Option<Value> {
+pub fn apply_attendance(encounter: &Value, attendance: &Attendance) -> Option<Value> {
     let mut changed = encounter.clone();
     let (who, at) = (attendance.who.as_deref(), attendance.at);
     match attendance.change {
-        AttendanceChange::Joined => connect(&mut changed, who, (Some(at), None)),
-        AttendanceChange::Left => connect(&mut changed, who, (None, Some(at))),
+        AttendanceChange::Joined => connect(&mut changed, who, Some(at), None),
+        AttendanceChange::Left => connect(&mut changed, who, None, Some(at)),
         AttendanceChange::Ended => {}
     }
     advance(&mut changed, attendance);
     if text(&changed, "status") == "finished" {
-        end(&mut changed);
+        close_open_connections(&mut changed);
     }
     (participants(&changed).len() <= CONNECTIONS_MAX).then_some(changed)
 }
 
-/// Adds a begin or an end to the connections of a participant. They are matched anew from all that
-/// is known, so that the order of messages makes no difference: an end is that of the connection
-/// that began last before it.
+/// Adds a start or end time to a participant's connections. All starts and ends are then paired
+/// again, so that the order of events does not matter. Each end is paired with the latest open
+/// start before it.
 fn connect(
     encounter: &mut Value,
     who: Option<&str>,
-    (begin, end): (Option<Timestamp>, Option<Timestamp>),
+    begin: Option<Timestamp>,
+    end: Option<Timestamp>,
 ) {
     let Some(members) = encounter.as_object_mut() else { return };
     let list = members.entry("participant").or_insert_with(|| json!([]));
     let Some(list) = list.as_array_mut() else { return };
     let (own, mut others): (Vec<Value>, Vec<Value>) =
-        std::mem::take(list).into_iter().partition(|one| is_of(one, who));
+        std::mem::take(list).into_iter().partition(|one| is_same_participant(one, who));
     let known = own.iter().map(connection);
-    // Who leaves and comes back at one instant leaves first.
+    // If a participant leaves and rejoins at the same instant, the leave sorts first.
     let edges = known.flat_map(|one| [one.until.map(|at| (at, 0)), one.from.map(|at| (at, 1))]);
     let added = [end.map(|at| (at, 0)), begin.map(|at| (at, 1))];
     let edges: BTreeSet<(Timestamp, u8)> = edges.chain(added).flatten().collect();
@@ -145,24 +148,26 @@ fn connect(
     *list = others;
 }
 
-/// Whoever is still there leaves with the end of the visit.
-fn end(encounter: &mut Value) {
+/// Closes all open connections at the end time of the visit.
+fn close_open_connections(encounter: &mut Value) {
     let end = encounter.pointer("/period/end").and_then(Value::as_str).and_then(parse_date_time);
     let Some(end) = end.map(|stated| stated.at) else { return };
     let is_open = |one: &&Value| {
         let Connection { from, until } = connection(one);
-        let is_somebody = is_patient(one) || named(one).is_some();
+        let is_somebody = is_patient(one) || participant_reference(one).is_some();
         is_somebody && until.is_none() && from.is_some_and(|from| from < end)
     };
     let there = participants(encounter).iter().filter(is_open);
-    let there: BTreeSet<Option<String>> = there.map(|one| named(one).map(str::to_owned)).collect();
+    let there: BTreeSet<Option<String>> =
+        there.map(|one| participant_reference(one).map(str::to_owned)).collect();
     for who in there {
-        connect(encounter, who.as_deref(), (None, Some(end)));
+        connect(encounter, who.as_deref(), None, Some(end));
     }
 }
 
-/// Moves the status on: with the first who comes, when both sides are there, and at the end. Who
-/// leaves may come back. The visit begins with the first connection, whatever was planned.
+/// Advances the status when the first participant joins, when both sides have joined, and when the
+/// visit ends. Leaving does not end the visit, because the participant may rejoin. The visit starts
+/// with the first connection, regardless of the planned time.
 fn advance(encounter: &mut Value, attendance: &Attendance) {
     let before = text(encounter, "status").to_owned();
     let begins = participants(encounter).iter().filter_map(|one| connection(one).from);
@@ -182,7 +187,7 @@ fn advance(encounter: &mut Value, attendance: &Attendance) {
     };
     let Some(members) = encounter.as_object_mut() else { return };
     if let Some(status) = status {
-        note_status(members, &before, attendance.at);
+        append_status_history(members, &before, attendance.at);
         members.insert("status".to_owned(), json!(status));
     }
     let period = members.entry("period").or_insert_with(|| json!({}));
@@ -195,7 +200,7 @@ fn advance(encounter: &mut Value, attendance: &Attendance) {
             let end = begin.map_or(attendance.at, |begin| begin.max(attendance.at));
             period.insert("end".to_owned(), json!(render_instant(end)));
         }
-        // Until then an end is a plan.
+        // Until the visit is finished, `end` is only the planned end, so it is removed.
         Some(_) => drop(period.shift_remove("end")),
         None => {}
     }
@@ -204,8 +209,9 @@ fn advance(encounter: &mut Value, attendance: &Attendance) {
     }
 }
 
-/// Adds the former status to the history. Messages may be late, and a history goes forward.
-fn note_status(members: &mut Map<String, Value>, before: &str, at: Timestamp) {
+/// Appends the previous status to `statusHistory`. Events can arrive late, so the time is clamped
+/// to keep the history in order.
+fn append_status_history(members: &mut Map<String, Value>, before: &str, at: Timestamp) {
     let history = members.entry("statusHistory").or_insert_with(|| json!([]));
     let Some(history) = history.as_array_mut() else { return };
     let last = history.last().and_then(|last| last.pointer("/period/end")?.as_str());
@@ -217,10 +223,10 @@ fn note_status(members: &mut Map<String, Value>, before: &str, at: Timestamp) {
     history.push(json!({ "status": before, "period": period }));
 }
 
-/// The same Encounter with the length that its connections give: whole minutes in which patient and
-/// staff were there together, without the time in which either was away. Where nobody tells when
-/// the patient was there, the staff counts. `None`: it is no virtual visit, no connection has both
-/// ends, or its length is right.
+/// Returns the Encounter with `length` set to the whole minutes during which patient and staff were
+/// both connected. If the patient's connections are not reported, only the staff's are used.
+/// Returns `None` if this is not a virtual visit, no connection has both a start and an end, or the
+/// length is already correct.
 #[must_use]
 pub fn with_length(encounter: &Value) -> Option<Value> {
     if !is_virtual(encounter) {
@@ -229,7 +235,7 @@ pub fn with_length(encounter: &Value) -> Option<Value> {
     let spans = |of_patient: bool| -> Vec<(Timestamp, Timestamp)> {
         let side = participants(encounter).iter().filter(|one| is_patient(one) == of_patient);
         let whole = side.map(connection).filter_map(|one| Some((one.from?, one.until?)));
-        joined(whole.filter(|(from, until)| until > from).collect())
+        merge_spans(whole.filter(|(from, until)| until > from).collect())
     };
     let (patient, staff) = (spans(true), spans(false));
     if staff.is_empty() {
@@ -255,8 +261,8 @@ pub fn with_length(encounter: &Value) -> Option<Value> {
     Some(changed)
 }
 
-/// Spans without those that touch each other: somebody may be there with two devices.
-fn joined(mut spans: Vec<(Timestamp, Timestamp)>) -> Vec<(Timestamp, Timestamp)> {
+/// Merges overlapping or adjacent spans. A participant may be connected from two devices.
+fn merge_spans(mut spans: Vec<(Timestamp, Timestamp)>) -> Vec<(Timestamp, Timestamp)> {
     spans.sort_unstable();
     let mut joined: Vec<(Timestamp, Timestamp)> = Vec::with_capacity(spans.len());
     for (from, until) in spans {

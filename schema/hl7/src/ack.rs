@@ -1,6 +1,7 @@
-//! Acknowledgements: MSH, MSA and, for an error, ERR in the form of the sender's version.
+//! HL7 v2 acknowledgements (ACKs): MSH, MSA and, for errors, ERR in the format of the sender's
+//! version.
 //!
-//! When to send one is the gateway's business; `AA` leaves only after the commit (ACK-1).
+//! The gateway decides when to send an ACK. `AA` is sent only after the commit (ACK-1).
 
 use schema_types::error_code::ErrorCode;
 use schema_types::time::Timestamp;
@@ -14,25 +15,26 @@ use crate::message::escape;
 use crate::time::format_utc;
 use crate::typed::VERSIONS;
 
-/// MSA-1.
+/// The acknowledgement code (MSA-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AckCode {
-    /// Taken.
+    /// The message was accepted.
     Accept,
-    /// The content is wrong.
+    /// The content is invalid.
     Error,
-    /// Not taken whatever its content, or not now.
+    /// The message was rejected regardless of its content, or cannot be processed now.
     Reject,
-    /// Enhanced mode: safe with us.
+    /// Enhanced mode: the message is stored durably.
     CommitAccept,
-    /// Enhanced mode: not taken, the content is wrong.
+    /// Enhanced mode: the message was not stored because its content is invalid.
     CommitError,
-    /// Enhanced mode: not taken whatever its content, or not now.
+    /// Enhanced mode: the message was rejected regardless of its content, or cannot be processed
+    /// now.
     CommitReject,
 }
 
 impl AckCode {
-    /// `AA`, `AE` or `AR`; of an accept acknowledgement `CA`, `CE` or `CR`.
+    /// Returns `AA`, `AE` or `AR`, or `CA`, `CE` or `CR` for an accept acknowledgement.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -45,7 +47,7 @@ impl AckCode {
         }
     }
 
-    /// The same outcome as an accept acknowledgement says it.
+    /// Returns the accept acknowledgement code for the same outcome.
     #[must_use]
     pub const fn commit(self) -> Self {
         match self {
@@ -70,16 +72,16 @@ impl From<AckRefusal> for AckCode {
     }
 }
 
-/// What is said about one problem.
+/// An error or warning reported in an ACK.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AckProblem<'a> {
     /// The stable code.
     pub code: ErrorCode,
-    /// Where in the message, if it is about a place.
+    /// The position in the message, if applicable.
     pub position: MessagePosition,
-    /// What is wrong, without patient data.
+    /// A description of the problem, without patient data.
     pub reason: &'a str,
-    /// Whether the message was taken all the same.
+    /// Whether the message was accepted despite the problem.
     pub is_warning: bool,
 }
 
@@ -90,27 +92,27 @@ impl<'a> From<&'a Hl7Error> for AckProblem<'a> {
     }
 }
 
-/// An answer to be written.
+/// The content of an ACK to encode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Acknowledgement<'a> {
     /// MSA-1.
     pub code: AckCode,
-    /// MSA-3 of an answer without problems, for example `duplicate`; may be empty.
+    /// MSA-3 of an ACK without problems, for example `duplicate`. May be empty.
     pub note: &'a str,
-    /// MSH-10 of the answer, unique among our answers.
+    /// MSH-10 of the ACK, unique among the ACKs that Medulla sends.
     pub control_id: &'a str,
-    /// MSH-7 of the answer.
+    /// MSH-7 of the ACK.
     pub at: Timestamp,
-    /// What is wrong; empty for a plain `AA`.
+    /// The problems to report. Empty for a plain `AA`.
     pub problems: &'a [AckProblem<'a>],
 }
 
-/// The bytes of the answer, without MLLP framing. Without a header the answer is addressed to
-/// nobody and MSA-2 is empty.
+/// Encodes an ACK, without MLLP framing. If there is no request header, the receiver fields and
+/// MSA-2 are empty.
 #[must_use]
 pub fn acknowledge(request: Option<&Header>, answer: &Acknowledgement<'_>) -> Vec<u8> {
     let delimiters = request.map_or(Delimiters::STANDARD, |header| header.delimiters);
-    let version = request.map_or("2.5.1", answer_version);
+    let version = request.map_or("2.5.1", ack_version);
     let writer = AckWriter { delimiters, text: String::new() };
     let text = writer.write(request, answer, version);
     let charset = request.map_or(Charset::UTF_8, |header| header.charset);
@@ -120,40 +122,41 @@ pub fn acknowledge(request: Option<&Header>, answer: &Acknowledgement<'_>) -> Ve
     })
 }
 
-/// The acknowledgements that a sender asked for when its message ended as `outcome` (`AA`, `AE`
-/// or `AR`), in the order in which they are sent: none, one or two. What was not accepted ends with
-/// the accept acknowledgement, if that is wanted (HL7 2.9.3).
+/// Returns the acknowledgements that the sender requested for `outcome` (`AA`, `AE` or `AR`), in
+/// sending order: none, one or two. A rejected message gets only the accept acknowledgement, if one
+/// was requested (HL7 2.9.3).
 #[must_use]
-pub fn wanted(header: Option<&Header>, outcome: AckCode) -> Vec<AckCode> {
+pub fn requested_acks(header: Option<&Header>, outcome: AckCode) -> Vec<AckCode> {
     let Some(header) = header.filter(|header| is_enhanced(header)) else { return vec![outcome] };
     let success = outcome.is_success();
-    let accept = is_wanted(&header.accept_acknowledgement, success);
+    let accept = is_ack_requested(&header.accept_acknowledgement, success);
     let application = application_ack_wanted(header, success) && (success || !accept);
     let accept = accept.then_some(outcome.commit());
     accept.into_iter().chain(application.then_some(outcome)).collect()
 }
 
-/// Whether a sender hears exactly one acknowledgement, however its message ends.
+/// Returns whether the sender receives exactly one acknowledgement for every outcome.
 #[must_use]
-pub fn is_answered_once(header: &Header) -> bool {
+pub fn expects_single_ack(header: &Header) -> bool {
     let outcomes = [AckCode::Accept, AckCode::Error, AckCode::Reject];
-    outcomes.iter().all(|outcome| wanted(Some(header), *outcome).len() == 1)
+    outcomes.iter().all(|outcome| requested_acks(Some(header), *outcome).len() == 1)
 }
 
-/// Whether MSH-15 or MSH-16 ask for the enhanced mode.
+/// Returns whether MSH-15 or MSH-16 requests enhanced mode.
 fn is_enhanced(header: &Header) -> bool {
     !header.accept_acknowledgement.is_empty() || !header.application_acknowledgement.is_empty()
 }
 
-/// Whether the sender wants an application acknowledgement (MSH-16). In original mode (MSH-15 and
-/// MSH-16 empty) always.
+/// Returns whether the sender requests an application acknowledgement (MSH-16). This is always true
+/// in original mode (MSH-15 and MSH-16 empty).
 #[must_use]
 pub fn application_ack_wanted(header: &Header, success: bool) -> bool {
-    !is_enhanced(header) || is_wanted(&header.application_acknowledgement, success)
+    !is_enhanced(header) || is_ack_requested(&header.application_acknowledgement, success)
 }
 
-/// HL7 table 0155. An unknown condition is answered: somebody may be waiting.
-fn is_wanted(condition: &str, success: bool) -> bool {
+/// Evaluates an acknowledgement condition from HL7 table 0155. An unknown condition gets an ACK,
+/// because the sender may be waiting for one.
+fn is_ack_requested(condition: &str, success: bool) -> bool {
     match condition.to_ascii_uppercase().as_str() {
         "" | "NE" => false,
         "ER" => !success,
@@ -162,8 +165,8 @@ fn is_wanted(condition: &str, success: bool) -> bool {
     }
 }
 
-/// The messages of an answer, which stand one after the other: each goes into a frame of its own.
-/// An answer to a batch is one.
+/// Splits a response into its consecutive messages, each of which is sent in its own frame. A
+/// response to a batch is not split.
 pub fn messages(answer: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = answer;
     std::iter::from_fn(move || {
@@ -176,7 +179,8 @@ pub fn messages(answer: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// HL7 table 0357 for codes that senders can act on; anything else is an internal error.
+/// Maps the error codes that senders can act on to HL7 table 0357. All other codes are reported as
+/// internal errors.
 const CONDITIONS: [(ErrorCode, &str, &str); 21] = [
     (ErrorCode::Hl7NotAMessage, "100", "Segment sequence error"),
     (ErrorCode::Hl7Delimiters, "102", "Data type error"),
@@ -201,20 +205,20 @@ const CONDITIONS: [(ErrorCode, &str, &str); 21] = [
     (ErrorCode::PatientMismatch, "204", "Unknown key identifier"),
 ];
 
-/// The condition code and text of HL7 table 0357.
+/// Returns the condition code and text from HL7 table 0357.
 #[must_use]
 pub fn condition(code: ErrorCode) -> (&'static str, &'static str) {
     let known = CONDITIONS.iter().find(|(known, _, _)| *known == code);
     known.map_or(("207", "Application internal error"), |(_, number, text)| (*number, *text))
 }
 
-fn answer_version(header: &Header) -> &str {
+fn ack_version(header: &Header) -> &str {
     if VERSIONS.contains(&header.version.as_str()) { &header.version } else { "2.5.1" }
 }
 
-/// MSH-18 of the answer: as the sender wrote it, but for forms of Unicode that are answered in
-/// UTF-8.
-fn answer_charset(header: &Header) -> String {
+/// Returns MSH-18 for the ACK. It echoes the sender's value, except that UTF-16 and UTF-32 are
+/// replaced by UTF-8.
+fn ack_charset(header: &Header) -> String {
     let declared = &header.raw_charset;
     let is_wide = ["UTF-16", "UTF-32"].iter().any(|form| declared.contains(form));
     if is_wide { "UNICODE UTF-8".to_owned() } else { declared.clone() }
@@ -246,8 +250,8 @@ impl AckWriter {
             if has_error_segment {
                 self.segment("ERR", &self.error(problem));
             } else if !problem.is_warning {
-                // The older form cannot say that something is a warning only.
-                self.segment("ERR", &self.old_error(problem));
+                // Before version 2.5, ERR has no severity field to mark a warning.
+                self.segment("ERR", &self.legacy_error_fields(problem));
             }
         }
         self.text
@@ -265,7 +269,7 @@ impl AckWriter {
         };
         let processing = request.map(|header| header.processing_id.as_str());
         let processing = self.escaped(processing.filter(|id| !id.is_empty()).unwrap_or("P"));
-        let charset = request.map(answer_charset).unwrap_or_default();
+        let charset = request.map(ack_charset).unwrap_or_default();
         let mut fields = vec![self.delimiters.encoding_characters()];
         // The sender becomes the receiver.
         fields.extend([to_application, to_facility, application, facility]);
@@ -276,7 +280,8 @@ impl AckWriter {
         self.segment("MSH", &fields);
     }
 
-    /// ERR since version 2.5: location, condition, severity, our code, texts.
+    /// Builds the ERR fields for version 2.5 and later: location, condition, severity, Medulla
+    /// error code and texts.
     fn error(&self, problem: &AckProblem<'_>) -> Vec<String> {
         let (number, text) = condition(problem.code);
         let severity = if problem.is_warning { "W" } else { "E" };
@@ -293,8 +298,8 @@ impl AckWriter {
         ]
     }
 
-    /// ERR-1 before version 2.5: location and condition in one.
-    fn old_error(&self, problem: &AckProblem<'_>) -> Vec<String> {
+    /// Builds ERR-1 for versions before 2.5, which combines location and condition.
+    fn legacy_error_fields(&self, problem: &AckProblem<'_>) -> Vec<String> {
         let (number, text) = condition(problem.code);
         let separator = char::from(self.delimiters.subcomponent);
         let condition = format!("{number}{separator}{text}{separator}HL70357");
@@ -313,7 +318,7 @@ impl AckWriter {
         self.components(&parts)
     }
 
-    /// As many problems as MSA-3 has room for, at least the first.
+    /// Summarises as many problems as fit in MSA-3, and always the first.
     fn summary(&self, problems: &[AckProblem<'_>]) -> String {
         let mut text = String::new();
         for problem in problems {

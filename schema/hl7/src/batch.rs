@@ -1,8 +1,8 @@
-//! Files: single messages, several messages one after the other, HL7 batches (FHS, BHS, BTS, FTS)
-//! and recorded MLLP streams, taken apart into messages.
+//! Splits files into messages. Supports a single message, concatenated messages, HL7 batches (FHS,
+//! BHS, BTS, FTS) and recorded MLLP streams.
 //!
-//! Every byte that is not blank ends up in an item, a heading between messages in a warning:
-//! nothing is dropped silently. What the messages mean is not looked at.
+//! Nothing is dropped silently: every non-blank byte ends up in an item, and a heading between
+//! messages produces a warning. The content of the messages is not interpreted.
 
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
@@ -11,35 +11,35 @@ use crate::error::{Hl7Error, MessagePosition, SegmentName};
 use crate::limits::{BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, TITLE_BYTES_MAX};
 use crate::mllp::{END_BLOCK, FrameDecoder, START_BLOCK};
 
-/// A piece of a file.
+/// An item produced by splitting a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BatchItem {
     /// The raw bytes of one message.
     Message {
-        /// Which message of the file, from 1.
+        /// The 1-based index of the message in the file.
         index: usize,
         /// From MSH to its last segment.
         bytes: Phi<Vec<u8>>,
     },
     /// Bytes that belong to no message, for quarantine.
     Refused {
-        /// Why.
+        /// The reason for the rejection.
         error: Hl7Error,
         /// The bytes.
         bytes: Phi<Vec<u8>>,
     },
-    /// Batch headers, trailers or counts do not agree; the messages are delivered all the same.
+    /// Batch headers, trailers or counts are inconsistent. The messages are still delivered.
     Warning(Hl7Error),
 }
 
-/// Takes a file apart. Items come in file order; there is always at least one.
+/// Splits a file into items, in file order. Returns at least one item.
 #[must_use]
 pub fn split(bytes: &[u8]) -> Vec<BatchItem> {
     let mut splitter = Splitter::default();
     let utf16 =
         matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [b'M', 0, ..] | [0, b'M', ..]);
     if utf16 {
-        // Line ends are two bytes wide: such a file is one message.
+        // Line endings in UTF-16 are two bytes wide, so the file is treated as a single message.
         splitter.message(bytes);
     } else if bytes.iter().any(|byte| matches!(*byte, START_BLOCK | END_BLOCK)) {
         splitter.frames(bytes);
@@ -47,7 +47,7 @@ pub fn split(bytes: &[u8]) -> Vec<BatchItem> {
         splitter.plain(bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(bytes));
     }
     if splitter.items.is_empty() {
-        splitter.refuse(ErrorCode::Hl7NotAMessage, "there is no MSH", bytes);
+        splitter.refuse(ErrorCode::Hl7NotAMessage, "no MSH segment was found", bytes);
     }
     splitter.items
 }
@@ -56,9 +56,9 @@ pub fn split(bytes: &[u8]) -> Vec<BatchItem> {
 struct Splitter {
     items: Vec<BatchItem>,
     messages: usize,
-    /// Messages in the file when the open batch began.
+    /// Message count at the start of the open batch.
     batch: Option<usize>,
-    /// Batches closed when the open file began.
+    /// Number of batches that had been closed when the FHS of the open file was read.
     file: Option<usize>,
     batches: usize,
     saw_batch: bool,
@@ -74,13 +74,13 @@ enum BatchLine {
     Other,
 }
 
-/// What the bytes between two structuring lines are.
+/// The kind of content between two header or trailer lines.
 #[derive(Clone, Copy)]
-enum Stretch {
+enum SectionKind {
     Message,
-    /// Text with messages around it.
+    /// Text before, between or after messages.
     AmongMessages,
-    /// Text in a file that has had no message.
+    /// Text in a file in which no message has been found.
     Other,
 }
 
@@ -105,40 +105,41 @@ impl Splitter {
         let mut piece = 0;
         let mut in_message = false;
         for (start, end) in lines(bytes) {
-            let line = bare(&bytes[start..end]);
+            let line = strip_line_prefix(&bytes[start..end]);
             let kind = kind_of(line);
             if kind == BatchLine::Other {
                 continue;
             }
-            let stretch = if in_message { Stretch::Message } else { Stretch::AmongMessages };
+            let stretch =
+                if in_message { SectionKind::Message } else { SectionKind::AmongMessages };
             self.piece(&bytes[piece..start], stretch);
             in_message = kind == BatchLine::MessageHeader;
             piece = if in_message { start } else { end };
             self.structure(kind, line);
         }
         let stretch = match in_message {
-            true => Stretch::Message,
-            false if self.items.len() > before => Stretch::AmongMessages,
-            false => Stretch::Other,
+            true => SectionKind::Message,
+            false if self.items.len() > before => SectionKind::AmongMessages,
+            false => SectionKind::Other,
         };
         self.piece(&bytes[piece..], stretch);
         self.end(before);
         if self.items.len() == before && !self.saw_batch && !bytes.trim_ascii().is_empty() {
-            self.refuse(ErrorCode::Hl7NotAMessage, "there is no MSH", bytes);
+            self.refuse(ErrorCode::Hl7NotAMessage, "no MSH segment was found", bytes);
         }
     }
 
-    /// Takes what stands between two lines that structure the file.
-    fn piece(&mut self, bytes: &[u8], stretch: Stretch) {
+    /// Processes the bytes between two header or trailer lines.
+    fn piece(&mut self, bytes: &[u8], stretch: SectionKind) {
         match stretch {
-            Stretch::Message => self.message(bytes),
-            Stretch::AmongMessages | Stretch::Other if bytes.trim_ascii().is_empty() => {}
-            Stretch::AmongMessages if is_title(bytes) => {
-                let reason = "a line between messages was left out";
+            SectionKind::Message => self.message(bytes),
+            SectionKind::AmongMessages | SectionKind::Other if bytes.trim_ascii().is_empty() => {}
+            SectionKind::AmongMessages if is_title(bytes) => {
+                let reason = "a line between messages was skipped";
                 let error = Hl7Error::new(ErrorCode::Hl7Batch, MessagePosition::default(), reason);
                 self.items.push(BatchItem::Warning(error));
             }
-            Stretch::AmongMessages | Stretch::Other => {
+            SectionKind::AmongMessages | SectionKind::Other => {
                 self.refuse(ErrorCode::Hl7NotAMessage, "segments without an MSH", bytes);
             }
         }
@@ -176,7 +177,7 @@ impl Splitter {
         self.saw_batch |= !matches!(kind, BatchLine::MessageHeader | BatchLine::Other);
     }
 
-    /// Ends the open batch, if there is one; without a trailer that is worth a warning.
+    /// Closes the open batch, if any, and adds a warning if it has no trailer.
     fn close_batch(&mut self, name: &str, trailer: Option<TrailerCount>) {
         let Some(begin) = self.batch.take() else { return };
         self.batches += 1;
@@ -198,7 +199,9 @@ impl Splitter {
         match count {
             TrailerCount::NotStated => {}
             TrailerCount::Stated(count) if count == found => {}
-            TrailerCount::Stated(_) => self.warn(name, "the count is not what the file holds"),
+            TrailerCount::Stated(_) => {
+                self.warn(name, "the trailer count does not match the file's content")
+            }
             TrailerCount::Unreadable => self.warn(name, "the count is not a number"),
         }
     }
@@ -211,7 +214,7 @@ impl Splitter {
         let is_content = |item: &BatchItem| !matches!(item, BatchItem::Warning(_));
         let has_content = self.items.iter().skip(before).any(is_content);
         if self.saw_batch && !has_content {
-            self.warn("BHS", "the batch holds no message");
+            self.warn("BHS", "the batch contains no messages");
         }
     }
 
@@ -233,7 +236,7 @@ enum TrailerCount {
     Unreadable,
 }
 
-/// BTS-1 or FTS-1.
+/// Parses the count in BTS-1 or FTS-1.
 fn count_of(line: &[u8]) -> TrailerCount {
     let Some(separator) = line.get(3) else { return TrailerCount::NotStated };
     let field = line.split(|byte| byte == separator).nth(1).unwrap_or_default().trim_ascii();
@@ -244,13 +247,14 @@ fn count_of(line: &[u8]) -> TrailerCount {
     number.map_or(TrailerCount::Unreadable, TrailerCount::Stated)
 }
 
-/// Whether lines are headings or comments: nothing in them is separated, so no segment was lost.
+/// Returns whether the lines are headings or comments. They contain no field separator, so skipping
+/// them loses no segment.
 fn is_title(bytes: &[u8]) -> bool {
     !bytes.contains(&b'|') && lines(bytes).all(|(start, end)| end - start <= TITLE_BYTES_MAX)
 }
 
-/// A line without the blanks and byte-order marks that files which were put together have inside.
-fn bare(line: &[u8]) -> &[u8] {
+/// Strips leading whitespace and a byte-order mark, which occur inside concatenated files.
+fn strip_line_prefix(line: &[u8]) -> &[u8] {
     let line = line.trim_ascii_start();
     line.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(line)
 }
@@ -266,7 +270,7 @@ fn kind_of(line: &[u8]) -> BatchLine {
     }
 }
 
-/// Start and end of every line, ended by a carriage return or a line feed.
+/// Returns the start and end offsets of each line. A carriage return or a line feed ends a line.
 fn lines(bytes: &[u8]) -> impl Iterator<Item = (usize, usize)> + '_ {
     let mut at = 0;
     bytes.split(|byte| matches!(byte, b'\r' | b'\n')).map(move |line| {

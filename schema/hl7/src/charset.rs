@@ -1,7 +1,7 @@
-//! Character sets: from the bytes of a message to text by MSH-18 (HL7 table 0211), and back.
+//! Decodes and encodes messages in the character set declared in MSH-18 (HL7 table 0211).
 //!
-//! What cannot be true is not believed: bytes that MSH-18 does not explain are read by the set of
-//! the site, else by the best guess, with a warning.
+//! If the bytes contradict MSH-18, they are decoded with the site's default character set, or else
+//! a detected one, and a warning is added.
 
 mod guess;
 
@@ -14,17 +14,18 @@ use crate::error::{Hl7Error, MessagePosition};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Charset(&'static Encoding);
 
-/// The text of a message and how it was found.
+/// The decoded text of a message and how its character set was determined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DecodedText {
     pub(crate) text: String,
     pub(crate) charset: Charset,
-    /// Whether something else than MSH-18 decided: a byte-order mark, the site, a guess.
+    /// Whether the character set came from a byte-order mark, the site default or detection instead
+    /// of MSH-18.
     pub(crate) is_marked: bool,
     pub(crate) warning: Option<&'static str>,
 }
 
-/// HL7 table 0211 and the names that senders use instead.
+/// Character set names from HL7 table 0211, and non-standard names that senders use.
 const TABLE_0211: [(&str, &str); 27] = [
     ("8859/1", "iso-8859-1"),
     ("8859/2", "iso-8859-2"),
@@ -55,7 +56,7 @@ const TABLE_0211: [(&str, &str); 27] = [
     ("UTF8", "utf-8"),
 ];
 
-/// What MSH-18 says.
+/// The character set declared in MSH-18.
 enum Declared {
     Nothing,
     Ascii,
@@ -67,8 +68,8 @@ impl Charset {
     /// UTF-8.
     pub const UTF_8: Self = Self(encoding_rs::UTF_8);
 
-    /// The character set of an HL7 table 0211 name or a common name, for a replay with a declared
-    /// character set.
+    /// Looks up a character set by its HL7 table 0211 name or a common name, for example to replay
+    /// a message with an explicit character set.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         let name = name.trim();
@@ -83,70 +84,83 @@ impl Charset {
         self.0.name()
     }
 
-    /// The bytes of `text`; `None` when a character does not exist in the set.
+    /// Encodes `text`. Returns `None` if a character does not exist in this character set.
     #[must_use]
     pub fn encode(self, text: &str) -> Option<Vec<u8>> {
         let (bytes, used, lossy) = self.0.encode(text);
         (!lossy && used == self.0).then(|| bytes.into_owned())
     }
 
-    /// The text of bytes that were written by themselves in a message of this set, as this set or
-    /// as the UTF-8 that they are; `None` when they do not fit.
+    /// Decodes a byte sequence embedded in a message, using this character set or UTF-8 if the
+    /// bytes appear to be UTF-8. Returns `None` if the bytes are invalid.
     pub(crate) fn read(self, bytes: &[u8]) -> Option<String> {
-        let is_utf8 = !bytes.is_ascii() && guess::is_rather_utf8(bytes, self);
+        let is_utf8 = !bytes.is_ascii() && guess::is_probably_utf8(bytes, self);
         if is_utf8 { Self::UTF_8.decode(bytes) } else { self.decode(bytes) }
     }
 
-    /// The text of `bytes`; `None` when they do not fit.
+    /// Decodes `bytes`. Returns `None` if they are invalid in this character set.
     pub(crate) fn decode(self, bytes: &[u8]) -> Option<String> {
         self.0.decode_without_bom_handling_and_without_replacement(bytes).map(Into::into)
     }
 }
 
-/// The text of a whole message. A byte-order mark decides, then MSH-18, unless the bytes contradict
-/// it; `default` is the set of a sender that declares none.
+/// Decodes a complete message. A byte-order mark takes precedence, then MSH-18 unless the bytes
+/// contradict it. `default` is used for senders that declare no character set.
 pub(crate) fn decode(bytes: &[u8], default: Option<Charset>) -> Result<DecodedText, Hl7Error> {
     if let Some((encoding, mark)) = Encoding::for_bom(bytes) {
         let decoded = decode_marked(&bytes[mark..], encoding);
         if decoded.is_ok() || guess::is_wide(encoding) {
             return decoded;
         }
-        return Ok(best_guess(&bytes[mark..], default, "the bytes are not all UTF-8 as marked"));
+        return Ok(best_guess(
+            &bytes[mark..],
+            default,
+            "the message has a UTF-8 byte-order mark but is not valid UTF-8",
+        ));
     }
     match bytes {
         [b'M', 0, ..] => return decode_marked(bytes, encoding_rs::UTF_16LE),
         [0, b'M', ..] => return decode_marked(bytes, encoding_rs::UTF_16BE),
         _ => {}
     }
-    Ok(match declared(bytes) {
+    Ok(match declared_charset(bytes) {
         Declared::Known(charset) => decode_declared(bytes, charset, default),
         Declared::Nothing => decode_undeclared(bytes, default),
         Declared::Ascii if bytes.is_ascii() => plain(bytes, None),
-        Declared::Ascii => {
-            best_guess(bytes, default, "MSH-18 says ASCII, the bytes are something else")
-        }
+        Declared::Ascii => best_guess(
+            bytes,
+            default,
+            "MSH-18 declares ASCII, but the message contains non-ASCII bytes",
+        ),
         Declared::Unknown => {
-            best_guess(bytes, default, "the character set in MSH-18 is unknown, it was guessed")
+            best_guess(bytes, default, "the character set in MSH-18 is unknown, so it was guessed")
         }
     })
 }
 
 fn decode_declared(bytes: &[u8], charset: Charset, default: Option<Charset>) -> DecodedText {
-    if charset != Charset::UTF_8 && !bytes.is_ascii() && guess::is_rather_utf8(bytes, charset) {
-        return best_guess(bytes, default, "the bytes are UTF-8, not what MSH-18 says");
+    if charset != Charset::UTF_8 && !bytes.is_ascii() && guess::is_probably_utf8(bytes, charset) {
+        return best_guess(
+            bytes,
+            default,
+            "the bytes are UTF-8, not the character set declared in MSH-18",
+        );
     }
     match decode_as(bytes, charset) {
         Ok(decoded) if !guess::is_misread(&decoded.text, charset) => decoded,
-        Ok(_) | Err(_) => {
-            best_guess(bytes, default, "the bytes do not fit MSH-18, the set was guessed")
-        }
+        Ok(_) | Err(_) => best_guess(
+            bytes,
+            default,
+            "the bytes do not match MSH-18, so the character set was guessed",
+        ),
     }
 }
 
-/// Most senders in Europe declare nothing and write the set of their machines.
+/// Decodes a message with an empty MSH-18. Most European senders declare nothing and use their
+/// system's character set.
 fn decode_undeclared(bytes: &[u8], default: Option<Charset>) -> DecodedText {
     let is_utf8 = match default {
-        Some(charset) if !bytes.is_ascii() => guess::is_rather_utf8(bytes, charset),
+        Some(charset) if !bytes.is_ascii() => guess::is_probably_utf8(bytes, charset),
         Some(_) | None => std::str::from_utf8(bytes).is_ok(),
     };
     if is_utf8 {
@@ -157,7 +171,8 @@ fn decode_undeclared(bytes: &[u8], default: Option<Charset>) -> DecodedText {
     DecodedText { warning: decoded.warning.filter(|_| !is_known), ..decoded }
 }
 
-/// Text in a Unicode form that its first bytes show; it is sent on as UTF-8.
+/// Decodes text whose Unicode encoding is identified by its first bytes. It is re-encoded as UTF-8
+/// on output.
 fn decode_marked(bytes: &[u8], encoding: &'static Encoding) -> Result<DecodedText, Hl7Error> {
     let decoded = decode_as(bytes, Charset(encoding))?;
     Ok(DecodedText { charset: Charset::UTF_8, is_marked: true, ..decoded })
@@ -166,20 +181,21 @@ fn decode_marked(bytes: &[u8], encoding: &'static Encoding) -> Result<DecodedTex
 fn decode_as(bytes: &[u8], charset: Charset) -> Result<DecodedText, Hl7Error> {
     let text = charset.decode(bytes).ok_or_else(|| {
         let position = MessagePosition::segment("MSH", 1).with_field(18);
-        let reason = "bytes do not fit the character set";
+        let reason = "the bytes are not valid in the character set";
         Hl7Error::new(ErrorCode::Hl7Encoding, position, reason)
     })?;
     Ok(DecodedText { text, charset, is_marked: false, warning: None })
 }
 
-/// Bytes that are known to be UTF-8.
+/// Wraps bytes that are known to be valid UTF-8.
 fn plain(bytes: &[u8], warning: Option<&'static str>) -> DecodedText {
     let text = String::from_utf8_lossy(bytes).into_owned();
     DecodedText { text, charset: Charset::UTF_8, is_marked: false, warning }
 }
 
-/// The best reading of bytes whose set MSH-18 does not tell: a wrong letter in a name is seen and
-/// mended, a message that was refused is seen by nobody.
+/// Decodes bytes whose character set cannot be determined from MSH-18. Guessing is safer than
+/// rejecting: a wrong character in a name is noticed and corrected, but a rejected message goes
+/// unseen.
 fn best_guess(bytes: &[u8], default: Option<Charset>, warning: &'static str) -> DecodedText {
     if std::str::from_utf8(bytes).is_ok() {
         return DecodedText { is_marked: true, ..plain(bytes, Some(warning)) };
@@ -193,8 +209,8 @@ fn best_guess(bytes: &[u8], default: Option<Charset>, warning: &'static str) -> 
     DecodedText { text, charset, is_marked: true, warning: Some(warning) }
 }
 
-/// Reads MSH-18 from bytes in any set that contains ASCII.
-fn declared(bytes: &[u8]) -> Declared {
+/// Reads MSH-18 from bytes in any ASCII-compatible character set.
+fn declared_charset(bytes: &[u8]) -> Declared {
     let line = bytes.split(|byte| matches!(byte, b'\r' | b'\n')).find(|line| !line.is_empty());
     let Some(line) = line else { return Declared::Nothing };
     let Some(separator) = line.get(3) else { return Declared::Nothing };
@@ -202,20 +218,22 @@ fn declared(bytes: &[u8]) -> Declared {
     let mut fields = line.split(|byte| byte == separator).skip(17);
     let Some(mut field) = fields.next() else { return Declared::Nothing };
     if !line.is_ascii() {
-        // A separator may be half of a character of two bytes in a sender's name.
+        // A byte of a double-byte character in the sender's name can equal the field separator and
+        // shift the fields, so the next two fields are also searched for a character set name.
         let names_set = |field: &&[u8]| matches!(named(field), Declared::Known(_));
         field = std::iter::once(field).chain(fields.take(2)).find(names_set).unwrap_or(field);
     }
     let mut names = field.split(|byte| *byte == repetition).map(|name| name.trim_ascii());
     let first = names.next().unwrap_or_default();
     if names.clone().any(|name| matches!(name, b"ISO IR87" | b"ISO IR159")) {
-        // ISO 2022 switching: the first set holds until an escape sequence selects another.
+        // ISO 2022 switching: the first character set applies until an escape sequence selects
+        // another.
         return Declared::Known(Charset(encoding_rs::ISO_2022_JP));
     }
     named(first)
 }
 
-/// One name of MSH-18.
+/// Parses one character set name from MSH-18.
 fn named(name: &[u8]) -> Declared {
     match name.trim_ascii() {
         b"" | b"\"\"" => Declared::Nothing,

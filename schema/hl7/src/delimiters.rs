@@ -38,10 +38,11 @@ impl Delimiters {
         truncation: None,
     };
 
-    /// The delimiters of a header segment (`MSH`, `FHS`, `BHS`).
+    /// Parses the delimiters of a header segment (`MSH`, `FHS`, `BHS`).
     ///
     /// # Errors
-    /// `MED-HL7-002` when one is missing, a letter, a digit, not printable ASCII, or used twice.
+    /// Returns `MED-HL7-002` if a delimiter is missing, alphanumeric, not printable ASCII, or used
+    /// twice.
     pub fn of_header(segment: &[u8]) -> Result<Self, Hl7Error> {
         let refused = |field: usize, reason: &'static str| {
             let position = MessagePosition::segment("MSH", 1).with_field(field);
@@ -85,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_punctuation_is_taken() {
+    fn any_punctuation_is_accepted() {
         let hash = Delimiters::of_header(br"MSH#!@%*#X").unwrap();
         assert_eq!((hash.field, hash.component, hash.subcomponent), (b'#', b'!', b'*'));
         assert_eq!(hash.encoding_characters(), "!@%*");
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn invalid_delimiters_are_rejected() {
         let cases: [&[u8]; 9] = [
             b"MSH",
             b"MSH|",

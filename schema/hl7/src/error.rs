@@ -1,6 +1,7 @@
-//! The one error of the codec: a stable code, a place in the message and a reason without values.
+//! The error type of the codec: a stable code, a position in the message and a reason.
 //!
-//! No text here ever holds content of the message (PHI-1): places are segment names and numbers.
+//! Errors never contain message content (PHI-1). Positions consist only of segment names and
+//! numbers.
 
 use std::fmt;
 
@@ -13,7 +14,8 @@ use crate::limits::WARNINGS_MAX;
 pub struct SegmentName([u8; 3]);
 
 impl SegmentName {
-    /// The name of three bytes, if they are a letter and two letters or digits in upper case.
+    /// Creates a name from an upper-case letter followed by two upper-case letters or digits.
+    /// Returns `None` for any other bytes.
     #[must_use]
     pub const fn new(bytes: [u8; 3]) -> Option<Self> {
         let [first, second, third] = bytes;
@@ -23,8 +25,8 @@ impl SegmentName {
         if fits { Some(Self(bytes)) } else { None }
     }
 
-    /// The name at the start of `line`, which must end there or go on with something that can be
-    /// a delimiter.
+    /// Parses the name at the start of `line`. The name must be followed by the end of the line or
+    /// a possible delimiter.
     #[must_use]
     pub fn at_start_of(line: &[u8]) -> Option<Self> {
         let (name, rest) = line.split_first_chunk::<3>()?;
@@ -34,7 +36,7 @@ impl SegmentName {
         Self::new(*name)
     }
 
-    /// Whether it is this name.
+    /// Returns whether this name equals `name`.
     pub(crate) fn is(self, name: &str) -> bool {
         self.0 == name.as_bytes()
     }
@@ -58,12 +60,12 @@ impl fmt::Display for SegmentName {
     }
 }
 
-/// A place in a message. Numbers count from 1; 0 means that the place is not narrowed that far.
+/// A position in a message. Numbers are 1-based, and 0 means that the level is unspecified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MessagePosition {
-    /// The segment's name, where it has one.
+    /// The segment name, if there is one.
     pub segment: Option<SegmentName>,
-    /// Which of the segments of that name; without a name, which line.
+    /// The occurrence among segments with this name, or the line number if there is no name.
     pub sequence: usize,
     /// The field.
     pub field: usize,
@@ -74,14 +76,14 @@ pub struct MessagePosition {
 }
 
 impl MessagePosition {
-    /// The `sequence`-th segment of a name.
+    /// Returns the position of the `sequence`-th segment named `name`.
     #[must_use]
     pub fn segment(name: &str, sequence: usize) -> Self {
         let segment = name.as_bytes().first_chunk::<3>().and_then(|name| SegmentName::new(*name));
         Self { segment, sequence, ..Self::default() }
     }
 
-    /// A line that has no segment name.
+    /// Returns the position of a line that has no segment name.
     #[must_use]
     pub fn line(number: usize) -> Self {
         Self { sequence: number, ..Self::default() }
@@ -123,32 +125,33 @@ impl fmt::Display for MessagePosition {
     }
 }
 
-/// How a refused message is answered.
+/// The ACK code that an error results in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AckRefusal {
-    /// `AE`: the content is wrong; the sender must repair it.
+    /// `AE`: the content is invalid and the sender must correct it.
     Error,
-    /// `AR`: this kind of message is never taken here, whatever its content.
+    /// `AR`: this kind of message is never accepted, regardless of its content.
     Reject,
-    /// Not at all: it was understood although it is not as the standard says.
+    /// No rejection: the content is non-standard but was interpreted successfully.
     Understood,
 }
 
-/// Why bytes are not taken, or what is doubtful about them.
+/// An error or warning about HL7 v2 input.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{code} at {position}: {reason}")]
 pub struct Hl7Error {
     /// The stable code.
     pub code: ErrorCode,
-    /// Where.
+    /// The position in the message.
     pub position: MessagePosition,
-    /// What is wrong, without any value of the message.
+    /// A description of the problem, without any value from the message.
     pub reason: &'static str,
-    /// How the sender is answered.
+    /// Determines the ACK code returned to the sender.
     pub refusal: AckRefusal,
 }
 
-/// Codes that say that a kind of message is never taken, rather than that this one is wrong.
+/// Codes that mean a kind of message is never accepted, as opposed to one message having invalid
+/// content.
 const REJECTED: [ErrorCode; 7] = [
     ErrorCode::Hl7NotAMessage,
     ErrorCode::Hl7Delimiters,
@@ -160,17 +163,17 @@ const REJECTED: [ErrorCode; 7] = [
 ];
 
 impl Hl7Error {
-    /// An error of `code` at `position`; the code decides between `AE` and `AR`.
+    /// Creates an error at `position`. `code` determines whether the ACK is `AE` or `AR`.
     #[must_use]
     pub fn new(code: ErrorCode, position: MessagePosition, reason: &'static str) -> Self {
         let refusal = if REJECTED.contains(&code) { AckRefusal::Reject } else { AckRefusal::Error };
         Self { code, position, reason, refusal }
     }
 
-    /// Whether a warning is about content that is missing from the record, rather than about an
-    /// unusual way to write it.
+    /// Returns whether a warning reports content that is missing from the record, as opposed to
+    /// non-standard formatting.
     #[must_use]
-    pub fn is_left_out(&self) -> bool {
+    pub fn is_content_dropped(&self) -> bool {
         let is_missing = matches!(
             self.code,
             ErrorCode::Hl7DataType
@@ -183,38 +186,39 @@ impl Hl7Error {
         is_missing && self.refusal != AckRefusal::Understood
     }
 
-    /// Adds a warning to a list of at most [`WARNINGS_MAX`]. In a full list a warning about missing
-    /// content replaces a remark, because it is the reason to quarantine the message (LOSS-1).
+    /// Adds a warning to a list of at most [`WARNINGS_MAX`]. If the list is full, a warning about
+    /// missing content replaces an informational warning, because missing content causes the
+    /// message to be quarantined (LOSS-1).
     pub fn add_to(self, warnings: &mut Vec<Self>) {
         if warnings.len() < WARNINGS_MAX {
             warnings.push(self);
-        } else if self.is_left_out()
-            && let Some(remark) = warnings.iter_mut().rfind(|one| !one.is_left_out())
+        } else if self.is_content_dropped()
+            && let Some(remark) = warnings.iter_mut().rfind(|one| !one.is_content_dropped())
         {
             *remark = self;
         }
     }
 
-    /// A required segment is absent.
+    /// Creates the error for a missing required segment.
     #[must_use]
     pub fn segment_missing(name: &str) -> Self {
         let position = MessagePosition::segment(name, 1);
         Self::new(ErrorCode::Hl7SegmentMissing, position, "the segment is required")
     }
 
-    /// A required field is empty.
+    /// Creates the error for an empty required field.
     #[must_use]
     pub fn field_missing(position: MessagePosition) -> Self {
         Self::new(ErrorCode::Hl7FieldMissing, position, "the field is required")
     }
 
-    /// A remark on a field of which nothing is lost.
+    /// Creates an informational warning about a field from which no content was lost.
     #[must_use]
-    pub fn understood(position: MessagePosition, reason: &'static str) -> Self {
+    pub fn informational(position: MessagePosition, reason: &'static str) -> Self {
         Self { refusal: AckRefusal::Understood, ..Self::data_type(position, reason) }
     }
 
-    /// A field does not have its data type.
+    /// Creates the error for a value that is invalid for its data type.
     #[must_use]
     pub fn data_type(position: MessagePosition, reason: &'static str) -> Self {
         Self::new(ErrorCode::Hl7DataType, position, reason)
@@ -226,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn positions_read_like_the_standard() {
+    fn positions_use_standard_hl7_notation() {
         let cases = [
             (MessagePosition::segment("OBX", 3).with_field(5), "OBX[3]-5"),
             (MessagePosition::segment("PID", 1).with_field(3).with_component(1), "PID-3.1"),

@@ -1,5 +1,5 @@
-//! What the fuzz target and the smoke test run on arbitrary bytes: every decoder, with the
-//! properties that must always hold.
+//! The entry point shared by the fuzz target and the smoke test. It runs every decoder on arbitrary
+//! bytes and checks their invariants.
 
 use std::sync::Arc;
 
@@ -14,21 +14,21 @@ use crate::{DecodeContext, Header, Message, decode};
 
 /// 2026-11-23T00:00:00Z.
 const RECEIVED_AT_SECONDS: i64 = 1_795_392_000;
-/// Small, so that oversize frames are reached.
+/// Deliberately small, so that fuzzing produces oversize frames.
 const FRAME_BYTES_MAX: usize = 4_096;
 
-/// Runs everything on `bytes`.
+/// Runs all decoders on `bytes`.
 ///
 /// # Panics
-/// When a property is broken: that is a bug in this crate.
+/// Panics if an invariant is violated, which indicates a bug in this crate.
 pub fn fuzz_entry(bytes: &[u8]) {
     frames_do_not_depend_on_reads(bytes);
     for item in batch::split(bytes) {
         if let BatchItem::Message { bytes, .. } = item {
-            one_message(bytes.expose());
+            fuzz_message(bytes.expose());
         }
     }
-    one_message(bytes);
+    fuzz_message(bytes);
 }
 
 fn frames_do_not_depend_on_reads(bytes: &[u8]) {
@@ -51,7 +51,7 @@ fn frames_do_not_depend_on_reads(bytes: &[u8]) {
     }
 }
 
-fn one_message(bytes: &[u8]) {
+fn fuzz_message(bytes: &[u8]) {
     let context = DecodeContext {
         tenant: TenantId::new("fuzz"),
         digest: MessageDigest::of(bytes),
@@ -64,7 +64,11 @@ fn one_message(bytes: &[u8]) {
         Err(error) => (header, Some(error)),
         Ok(message) => {
             if let Ok(again) = message.to_bytes() {
-                assert_eq!(Message::parse(&again).as_ref(), Ok(&message), "not the same again");
+                assert_eq!(
+                    Message::parse(&again).as_ref(),
+                    Ok(&message),
+                    "the message does not round-trip"
+                );
             }
             let header = Header::of(&message, &context.zone);
             (Some(header), decode(&message, &context).err())
@@ -81,5 +85,8 @@ fn one_message(bytes: &[u8]) {
         problems: &problems,
     };
     let bytes = acknowledge(header.as_ref(), &answer);
-    assert!(!bytes.iter().any(|byte| matches!(byte, 0x0B | 0x1C)), "an answer breaks its frame");
+    assert!(
+        !bytes.iter().any(|byte| matches!(byte, 0x0B | 0x1C)),
+        "the ACK contains MLLP framing bytes"
+    );
 }

@@ -1,8 +1,9 @@
-//! HL7 v2: MLLP framing, character sets, messages, batches, acknowledgements, and the meaning of
-//! the ADT and ORU messages that Medulla takes, as the words of `schema-types`.
+//! HL7 v2 codec: MLLP framing, character sets, messages, batches, acknowledgements, and the mapping
+//! of supported ADT and ORU messages to the domain types of `schema-types`.
 //!
-//! Bytes go in, words or a [`Hl7Error`] come out: no I/O, no clock, no panic on any input. Errors
-//! and `Debug` output never show content of a message (PHI-1).
+//! The crate converts bytes to domain types or an [`Hl7Error`]. It performs no I/O, reads no clock
+//! and does not panic on any input. Errors and `Debug` output never contain message content
+//! (PHI-1).
 
 pub mod ack;
 pub mod batch;

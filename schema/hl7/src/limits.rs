@@ -1,32 +1,37 @@
-//! The named limits of the codec (LIM-1). Sizes are in bytes unless the name says otherwise.
+//! The limits of the codec (LIM-1). Sizes are in bytes unless the name specifies another unit.
 
-/// Largest message that is decoded. Gateways give the same number to the frame decoder.
+/// Maximum size of a message. Gateways pass the same limit to the frame decoder.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Most segments in one message.
+/// Maximum number of segments in a message.
 pub const SEGMENTS_MAX: usize = 50_000;
-/// Most fields in one segment; the longest standard segment has fewer than 100.
+/// Maximum number of fields in a segment. The longest standard segment has fewer than 100.
 pub const FIELDS_PER_SEGMENT_MAX: usize = 1_000;
-/// How many bytes of an oversize frame are kept for quarantine.
+/// Number of bytes of an oversize frame that are retained for quarantine.
 pub const OVERSIZE_KEPT_BYTES_MAX: usize = 64 * 1024;
-/// Most blank lines or spaces that one formatting escape (`\.sp99\`) may produce.
+/// Maximum number of blank lines or spaces that one formatting escape (`\.sp99\`) may produce.
 pub const ESCAPE_REPEAT_MAX: usize = 100;
-/// Most messages taken from one file.
+/// Maximum number of messages accepted from one file.
 pub const BATCH_MESSAGES_MAX: usize = 1_000_000;
-/// Longest line between messages that is taken for a heading.
+/// Maximum length of a line between messages that is treated as a heading.
 pub const TITLE_BYTES_MAX: usize = 200;
-/// Longest control id (MSH-10). The standard allows 199 characters since version 2.7.
+/// Maximum length of a control id (MSH-10). The standard has allowed 199 characters since version
+/// 2.7.
 pub const CONTROL_ID_BYTES_MAX: usize = 199;
-/// Warnings that one message gives: what else is wrong with it shows when these are mended.
+/// Maximum number of warnings per message. Further problems are reported only after the sender has
+/// fixed the earlier ones.
 pub const WARNINGS_MAX: usize = 20;
-/// Characters of the notes on one result.
+/// Maximum number of characters in the notes on one result.
 pub const NOTE_CHARACTERS_MAX: usize = 8_000;
-/// How far in the future an event may lie by clocks that differ, microseconds.
+/// Maximum time by which an event may be in the future because of clock skew, in microseconds.
 pub const CLOCK_AHEAD_MICROS_MAX: i64 = 2 * schema_types::time::MICROS_PER_MINUTE;
-/// Most warnings that an acknowledgement names; one more says that there were others.
+/// Maximum number of warnings listed in an acknowledgement. One additional entry reports that there
+/// were more.
 pub const ACK_WARNINGS_MAX: usize = 20;
-/// Longest text of an acknowledgement in MSA-3, characters: versions before 2.5 allow 80.
+/// Maximum length of the acknowledgement text in MSA-3, in characters. Versions before 2.5 allow
+/// 80.
 pub const ACK_TEXT_CHARACTERS_MAX: usize = 80;
-/// How far in the future a birth may lie by zones that differ, microseconds.
+/// Maximum time by which a birth may be in the future because of time zone differences, in
+/// microseconds.
 pub const FUTURE_TOLERANCE_MICROS_MAX: i64 = schema_types::time::MICROS_PER_DAY;
 
 const _: () = assert!(OVERSIZE_KEPT_BYTES_MAX < MESSAGE_BYTES_MAX);

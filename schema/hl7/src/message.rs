@@ -1,7 +1,7 @@
-//! One message as segments and fields, whatever its type: parsing, access and encoding.
+//! Parsing, field access and encoding for HL7 v2 messages of any type.
 //!
-//! The text is kept as sent; parts are split and unescaped when asked for. What the fields mean
-//! is the business of [`crate::typed`].
+//! The text is stored as sent, and parts are split and unescaped on demand. Fields are interpreted
+//! in [`crate::typed`].
 
 mod budget;
 mod escape;
@@ -22,8 +22,8 @@ use crate::limits::{FIELDS_PER_SEGMENT_MAX, MESSAGE_BYTES_MAX, SEGMENTS_MAX};
 pub use escape::escape;
 pub use part::{FieldPart, Presence};
 
-/// Field separators that a short message has.
-const SEPARATORS_USUAL: usize = 64;
+/// Typical number of field separators in a short message, used as the initial capacity.
+const SEPARATORS_CAPACITY: usize = 64;
 
 /// A parsed message: at least an MSH segment with usable delimiters.
 #[derive(Clone)]
@@ -33,19 +33,20 @@ pub struct Message {
     charset: Charset,
     is_marked: bool,
     segments: Vec<SegmentSpan>,
-    /// Where the field separators stand in the text, segment after segment.
+    /// Offsets of all field separators in the text, in segment order.
     separators: Vec<u32>,
     warnings: Vec<Hl7Error>,
 }
 
-/// A segment's name, and where its fields stand in the text (from the first separator on).
+/// A segment's name and the range of its fields in the text, starting at the first separator.
 #[derive(Clone, Copy)]
 struct SegmentSpan {
     name: SegmentName,
     sequence: usize,
     start: usize,
     end: usize,
-    /// Which of the message's separators is its first, and how many it has.
+    /// Index of the segment's first separator in the message's list, and the number of its
+    /// separators.
     separators: (usize, usize),
 }
 
@@ -57,15 +58,16 @@ pub struct Segment<'m> {
 }
 
 impl Message {
-    /// Parses the bytes of one message in the character set that its mark or MSH-18 declares.
+    /// Parses one message, in the character set declared by its byte-order mark or MSH-18.
     ///
     /// # Errors
-    /// `MED-HL7-001`, `002`, `004`, `005` or `013`; the error names the place and shows no value.
+    /// Returns `MED-HL7-001`, `002`, `004`, `005` or `013`. The error contains a position but no
+    /// values.
     pub fn parse(bytes: &[u8]) -> Result<Self, Hl7Error> {
         Self::parse_from(bytes, None)
     }
 
-    /// [`Message::parse`] for a sender that writes `default` where it declares no character set.
+    /// Like [`Message::parse`], but uses `default` if the message declares no character set.
     ///
     /// # Errors
     /// As [`Message::parse`].
@@ -98,7 +100,7 @@ impl Message {
         let begin = text.len() - text.trim_start_matches(['\u{FEFF}', '\r', '\n', ' ', '\t']).len();
         let body = &text.as_bytes()[begin..];
         if SegmentName::at_start_of(body).is_none_or(|name| !name.is("MSH")) {
-            let reason = "a message begins with MSH";
+            let reason = "the message must start with MSH";
             return Err(Hl7Error::new(ErrorCode::Hl7NotAMessage, MessagePosition::line(1), reason));
         }
         let first_line = body.split(|byte| matches!(byte, b'\r' | b'\n')).next();
@@ -109,7 +111,7 @@ impl Message {
             charset,
             is_marked: false,
             segments: Vec::new(),
-            separators: Vec::with_capacity(SEPARATORS_USUAL),
+            separators: Vec::with_capacity(SEPARATORS_CAPACITY),
             warnings: Vec::new(),
         };
         message.find_segments(begin)?;
@@ -120,7 +122,8 @@ impl Message {
     fn find_segments(&mut self, begin: usize) -> Result<(), Hl7Error> {
         let lines::SegmentLines { joined, segments, warnings } =
             lines::segments(&self.text, begin, self.delimiters.field)?;
-        // MSH-18 may have been on another line.
+        // If lines were joined, MSH-18 may have been on a continuation line and missed during
+        // decoding.
         self.is_marked = joined.is_some();
         let text = joined.unwrap_or_else(|| std::mem::take(&mut self.text));
         self.warnings.extend(warnings);
@@ -162,7 +165,8 @@ impl Message {
             MessagePosition { segment: Some(name), sequence, ..MessagePosition::default() };
         let (first, separator) = (self.separators.len(), self.delimiters.field);
         let places = (at..).zip(line).skip(3).filter(|(_, byte)| **byte == separator);
-        // Decoding makes a few bytes of each at most: places fit.
+        // The message size is limited and decoding expands each byte to a few bytes at most, so
+        // offsets fit in a `u32`.
         let places = places.map(|(place, _)| u32::try_from(place).unwrap_or(u32::MAX));
         self.separators.extend(places.take(FIELDS_PER_SEGMENT_MAX + 1));
         let separators = (first, self.separators.len() - first);
@@ -190,13 +194,14 @@ impl Message {
         self.charset
     }
 
-    /// Whether MSH-18, or its absence, told the character set: otherwise it was marked or guessed.
+    /// Returns whether the character set follows from MSH-18 or its absence, and not from a
+    /// byte-order mark or detection.
     #[must_use]
     pub const fn declares_charset(&self) -> bool {
         !self.is_marked
     }
 
-    /// What was taken although it is not as the standard says.
+    /// Returns warnings about non-standard input that was accepted.
     #[must_use]
     pub fn warnings(&self) -> &[Hl7Error] {
         &self.warnings
@@ -207,13 +212,14 @@ impl Message {
         self.segments.iter().map(|span| Segment { message: self, span: *span })
     }
 
-    /// The first segment of a name.
+    /// Returns the first segment named `name`.
     #[must_use]
     pub fn segment(&self, name: &str) -> Option<Segment<'_>> {
         self.segments().find(|segment| segment.is(name))
     }
 
-    /// A field of the first segment of a name; empty when the segment is missing.
+    /// Returns a field of the first segment with the given name. The field is empty if the segment
+    /// is missing.
     #[must_use]
     pub fn field(&self, segment: &str, number: usize) -> FieldPart<'_> {
         self.segment(segment).map_or(self.part("", false), |segment| segment.field(number))
@@ -231,11 +237,12 @@ impl Message {
         text
     }
 
-    /// The message as bytes in the character set it was decoded from; parsing them gives an equal
-    /// message. Where MSH-18 did not tell the character set they are UTF-8 with a byte-order mark.
+    /// Encodes the message in its original character set. Parsing the result yields an equal
+    /// message. If the character set did not come from MSH-18, the output is UTF-8 with a
+    /// byte-order mark.
     ///
     /// # Errors
-    /// `MED-HL7-005` when a character does not exist in the character set.
+    /// Returns `MED-HL7-005` if a character does not exist in the character set.
     pub fn to_bytes(&self) -> Result<Vec<u8>, Hl7Error> {
         let mut text = self.to_text();
         if self.is_marked {
@@ -249,8 +256,8 @@ impl Message {
         })
     }
 
-    /// A digest that is the same for the same content, however it was framed and its lines ended:
-    /// to tell a repeat from a control id that was used for something else.
+    /// Returns a digest of the content that is independent of framing and line endings. It
+    /// distinguishes a duplicate message from a reused control id.
     #[must_use]
     pub fn content_digest(&self) -> MessageDigest {
         MessageDigest::of(self.to_text().as_bytes())
@@ -275,7 +282,7 @@ impl PartialEq for Message {
 impl Eq for Message {}
 
 impl std::fmt::Debug for Message {
-    /// Shows the names of the segments only (PHI-1).
+    /// Prints only the segment names (PHI-1).
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_list().entries(self.segments.iter().map(|span| span.name)).finish()
     }
@@ -294,42 +301,42 @@ impl<'m> Segment<'m> {
         self.span.name.is(name)
     }
 
-    /// Whether the segment only adds to the one before it, so that a note after it is about that
-    /// one too.
+    /// Returns whether this segment only supplements the previous one, so that a following note
+    /// applies to that earlier segment.
     #[must_use]
     pub fn is_attached(&self) -> bool {
         let name = self.span.name.as_str();
         matches!(name, "NTE" | "PRT" | "ROL" | "TCD" | "SID" | "ADD") || name.starts_with('Z')
     }
 
-    /// Which of the segments of its name this is, from 1.
+    /// Returns the 1-based occurrence of this segment among those with the same name.
     #[must_use]
     pub const fn sequence(&self) -> usize {
         self.span.sequence
     }
 
-    /// Where the segment stands.
+    /// Returns the position of the segment in the message.
     #[must_use]
     pub fn position(&self) -> MessagePosition {
         let segment = Some(self.span.name);
         MessagePosition { segment, sequence: self.span.sequence, ..MessagePosition::default() }
     }
 
-    /// Field `number`, counted as the standard does: MSH-1 is the field separator.
+    /// Returns field `number`, numbered as in the standard: MSH-1 is the field separator.
     #[must_use]
     pub fn field(&self, number: usize) -> FieldPart<'m> {
         let is_header = ["MSH", "FHS", "BHS"].iter().any(|name| self.is(name));
         let raw = match (number, is_header) {
             (0, _) => None,
             (1, true) => self.body().get(..1),
-            (_, true) => self.behind_separator(number - 2),
-            (_, false) => self.behind_separator(number - 1),
+            (_, true) => self.field_after_separator(number - 2),
+            (_, false) => self.field_after_separator(number - 1),
         };
         self.message.part(raw.unwrap_or(""), is_header && matches!(number, 1 | 2))
     }
 
-    /// What stands between a separator of the segment, counted from 0, and the next one.
-    fn behind_separator(&self, index: usize) -> Option<&'m str> {
+    /// Returns the text between the segment's separator at 0-based `index` and the next separator.
+    fn field_after_separator(&self, index: usize) -> Option<&'m str> {
         let (first, count) = self.span.separators;
         let separators = self.message.separators.get(first..first + count)?;
         let place = |index: usize| separators.get(index).map(|place| *place as usize);
@@ -337,7 +344,7 @@ impl<'m> Segment<'m> {
         self.message.text.get(begin..place(index + 1).unwrap_or(self.span.end))
     }
 
-    /// The fields as sent, from the first separator on.
+    /// Returns the fields as sent, starting at the first separator.
     #[must_use]
     pub fn raw(&self) -> &'m str {
         self.body()

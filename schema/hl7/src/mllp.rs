@@ -1,7 +1,8 @@
-//! MLLP framing: an incremental decoder that takes frames split anywhere, and the encoder.
+//! MLLP framing: an encoder, and an incremental decoder that accepts input split at any byte.
 //!
-//! A frame is `0x0B`, the message, `0x1C 0x0D`. Nothing is dropped silently: whatever is not a
-//! whole frame comes out as a [`FrameError`] with its bytes. Reading sockets is the gateway's.
+//! A frame consists of `0x0B`, the message and `0x1C 0x0D`. Nothing is dropped silently: anything
+//! that is not a complete frame is returned as a [`FrameError`] with its bytes. Socket I/O is left
+//! to the gateway.
 
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
@@ -16,15 +17,15 @@ pub const END_BLOCK: u8 = 0x1C;
 /// Follows the end block.
 pub const CARRIAGE_RETURN: u8 = 0x0D;
 
-/// Whether a byte between frames says nothing: line ends, blanks, zeros and the other control
-/// characters that devices and terminal servers send to keep a line open.
+/// Returns whether a byte between frames can be ignored: line endings, spaces, NUL and other
+/// control characters that devices and terminal servers send as keep-alives.
 #[must_use]
 pub const fn is_idle(byte: u8) -> bool {
     (byte <= b' ' || byte == 0x7F) && byte != START_BLOCK && byte != END_BLOCK
 }
 
-/// Whether the content of a frame only confirms an answer of ours, as the second release of MLLP
-/// has it (`ACK` or `NAK` alone): nobody waits for an answer to that.
+/// Returns whether a frame is an MLLP Release 2 commit acknowledgement (a lone `ACK` or `NAK` byte)
+/// for a response from this side. It requires no reply.
 #[must_use]
 pub fn is_confirmation(content: &[u8]) -> bool {
     matches!(content.trim_ascii(), [0x06 | 0x15])
@@ -37,31 +38,30 @@ pub struct Frame {
     pub bytes: Phi<Vec<u8>>,
 }
 
-/// What is wrong with a piece of the stream.
+/// The kind of framing error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FrameProblem {
-    /// Bytes stand outside any frame.
+    /// Bytes were received outside a frame.
     StartMissing,
-    /// The frame ended without its end block: a new one began or the stream ended.
+    /// The frame has no end block, because a new frame started or the stream ended.
     Truncated,
-    /// An end block stands inside the frame.
+    /// The frame contains an end block before its end.
     EndInside,
-    /// The piece is larger than the limit; only its first bytes were kept.
+    /// The data exceeds the size limit. Only its first bytes were retained.
     TooLarge,
 }
 
-/// A piece of the stream that is not a frame.
+/// A part of the stream that is not a valid frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrameError {
-    /// What is wrong.
+    /// The kind of error.
     pub problem: FrameProblem,
-    /// The bytes, for quarantine; of an oversize piece at most the first
-    /// [`OVERSIZE_KEPT_BYTES_MAX`].
+    /// The bytes, for quarantine. Oversize data is truncated to [`OVERSIZE_KEPT_BYTES_MAX`].
     pub bytes: Phi<Vec<u8>>,
 }
 
 impl FrameError {
-    /// The error in the sender's acknowledgement.
+    /// Returns the error to report in the acknowledgement.
     #[must_use]
     pub fn error(&self) -> Hl7Error {
         let (code, reason) = match self.problem {
@@ -78,11 +78,11 @@ impl FrameError {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum FrameState {
-    /// Between frames; `kept` holds stray bytes.
+    /// Between frames. `kept` contains stray bytes.
     Between,
-    /// In a frame; `kept` holds its content so far.
+    /// Inside a frame. `kept` contains the content so far.
     Inside,
-    /// An end block was seen; the next byte decides.
+    /// An end block was read. The next byte determines whether the frame ends.
     Ending,
     /// Too large: skip to the next start or end block.
     Skipping,
@@ -103,7 +103,7 @@ pub struct FrameDecoder {
 }
 
 impl FrameDecoder {
-    /// A decoder whose frames may hold at most `message_bytes_max` bytes.
+    /// Creates a decoder for frames of at most `message_bytes_max` bytes.
     #[must_use]
     pub fn new(message_bytes_max: usize) -> Self {
         Self {
@@ -116,7 +116,7 @@ impl FrameDecoder {
         }
     }
 
-    /// Adds bytes that were read. Take everything out with `next` before pushing again.
+    /// Appends received bytes. Drain the iterator with `next` before pushing again.
     pub fn push(&mut self, bytes: &[u8]) {
         let mut input = std::mem::take(&mut self.input).into_exposed();
         input.drain(..self.consumed.min(input.len()));
@@ -125,19 +125,21 @@ impl FrameDecoder {
         self.input = Phi::new(input);
     }
 
-    /// Whether a frame is complete but for the carriage return after its end block. Some senders
-    /// leave it out and wait for the answer: after a short silence call [`Self::end_of_burst`].
+    /// Returns whether a frame is complete except for the carriage return after its end block. Some
+    /// senders omit it and wait for the ACK, so call [`Self::end_of_burst`] after a short idle
+    /// period.
     #[must_use]
     pub fn is_waiting_for_carriage_return(&self) -> bool {
         self.state == FrameState::Ending && self.consumed == self.input.expose().len()
     }
 
-    /// Ends a frame whose end block came without its carriage return, if one is waiting.
+    /// Completes a pending frame whose end block was not followed by a carriage return.
     pub fn end_of_burst(&mut self) -> Option<Result<Frame, FrameError>> {
         if self.is_waiting_for_carriage_return() { Some(self.end_frame()) } else { None }
     }
 
-    /// The stream ended: what was left unfinished, if anything. Drain the iterator first.
+    /// Handles the end of the stream and returns any unfinished frame or stray bytes. Drain the
+    /// iterator first.
     pub fn finish(mut self) -> Option<Result<Frame, FrameError>> {
         match self.state {
             FrameState::Between => self.take_stray().map(Err),
@@ -167,7 +169,8 @@ impl FrameDecoder {
         Ok(Frame { bytes: std::mem::take(&mut self.kept) })
     }
 
-    /// Keeps a byte; past the limit gives up the piece and keeps only its beginning.
+    /// Buffers `bytes`. If the limit is exceeded, returns an error with only the first bytes and
+    /// starts skipping.
     fn keep(&mut self, bytes: &[u8]) -> Option<FrameError> {
         let mut kept = std::mem::take(&mut self.kept).into_exposed();
         let room = self.message_bytes_max.saturating_sub(kept.len());
@@ -182,7 +185,7 @@ impl FrameDecoder {
         too_large.then(|| self.take_kept(FrameProblem::TooLarge))
     }
 
-    /// One step: the number of bytes used and what came out.
+    /// Advances the state machine once. Returns the number of bytes consumed and any output.
     fn step(&mut self, rest: &[u8]) -> (usize, Option<Result<Frame, FrameError>>) {
         let Some(first) = rest.first().copied() else { return (0, None) };
         match self.state {
@@ -243,7 +246,7 @@ impl FrameDecoder {
         match next {
             CARRIAGE_RETURN | b'\n' => (1, Some(self.end_frame())),
             START_BLOCK => (0, Some(self.end_frame())),
-            // Some senders write it twice.
+            // Some senders send the end block twice.
             END_BLOCK => (1, None),
             _ if is_idle(next) && self.kept.expose().ends_with(&[CARRIAGE_RETURN]) => {
                 (1, Some(self.end_frame()))
@@ -275,7 +278,7 @@ impl FrameDecoder {
 impl Iterator for FrameDecoder {
     type Item = Result<Frame, FrameError>;
 
-    /// The next frame or error; `None` when more bytes must be pushed.
+    /// Returns the next frame or error, or `None` if more input is needed.
     fn next(&mut self) -> Option<Self::Item> {
         let input = std::mem::take(&mut self.input);
         let mut output = None;
@@ -289,7 +292,7 @@ impl Iterator for FrameDecoder {
     }
 }
 
-/// How many bytes from the start are neither start nor end block; at least one.
+/// Returns the number of bytes before the next start or end block, and at least 1.
 fn plain_length(rest: &[u8]) -> usize {
     rest.iter()
         .position(|byte| matches!(*byte, START_BLOCK | END_BLOCK))
@@ -297,7 +300,7 @@ fn plain_length(rest: &[u8]) -> usize {
         .max(1)
 }
 
-/// The message in a frame.
+/// Wraps a message in an MLLP frame.
 #[must_use]
 pub fn encode_frame(message: &[u8]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(message.len() + 3);

@@ -1,5 +1,6 @@
-//! The HL7 time formats: `YYYY[MM[DD[HH[MM[SS[.S[S[S[S]]]]]]]]][+/-ZZZZ]`, strictly with a fixed
-//! offset ([`parse_time`]), or as senders write them, in a zone ([`parse_time_in`]).
+//! Parsing of HL7 times: `YYYY[MM[DD[HH[MM[SS[.S[S[S[S]]]]]]]]][+/-ZZZZ]`. [`parse_time`] is strict
+//! and uses a fixed offset. [`parse_time_in`] also accepts common non-standard formats and uses a
+//! time zone.
 
 mod lenient;
 mod zone;
@@ -10,17 +11,18 @@ use schema_types::time::{MICROS_PER_MINUTE, Precision, StatedTime, Timestamp};
 pub use lenient::{TimeValue, parse_date, parse_time_before, parse_time_in};
 pub use zone::SourceZone;
 
-/// The furthest that any zone is from UTC.
+/// The largest UTC offset of any time zone.
 const OFFSET_MINUTES_MAX: i16 = 14 * 60;
 
-/// Why text is not a time.
+/// The error reason for text that is not a time.
 pub(crate) const NOT_A_TIME: &str = "the value is not a date and time";
 
-/// Parses an HL7 DT, TS or DTM value; text without an offset is `default_offset_minutes` east of
-/// UTC. The instant is the start of what is stated.
+/// Parses an HL7 DT, TS or DTM value. A value without an offset is `default_offset_minutes` east of
+/// UTC. The resulting instant is the start of the period that the value covers.
 ///
 /// # Errors
-/// A reason without the value, when the text is not a time or the day does not exist.
+/// Fails if the text is not a time or the day does not exist. The reason does not contain the
+/// value.
 pub fn parse_time(text: &str, default_offset_minutes: i16) -> Result<StatedTime, &'static str> {
     let text = text.trim();
     let sign = text.find(['+', '-']);
@@ -85,7 +87,7 @@ fn parse_offset(text: &str) -> Result<i16, &'static str> {
     Ok(if text.starts_with('-') { -total } else { total })
 }
 
-/// An HL7 date as an ISO 8601 date of the same precision, to the day.
+/// Converts an HL7 date to an ISO 8601 date of the same precision, at most to the day.
 pub(crate) fn iso_date(digits: &str, precision: Precision) -> String {
     let part = |range: std::ops::Range<usize>| digits.get(range).unwrap_or_default();
     match precision {
@@ -99,7 +101,7 @@ pub(crate) fn iso_date(digits: &str, precision: Precision) -> String {
     }
 }
 
-/// An instant as HL7 writes it, in UTC to the second.
+/// Formats a timestamp as an HL7 time in UTC, to the second.
 pub(crate) fn format_utc(at: Timestamp) -> String {
     chrono::DateTime::from_timestamp_micros(at.unix_micros())
         .map(|time| time.format("%Y%m%d%H%M%S+0000").to_string())
@@ -111,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_precision_is_read() {
+    fn every_precision_is_parsed() {
         let cases = [
             ("2026", 0, "20260101000000+0000", Precision::Year),
             ("202602", 0, "20260201000000+0000", Precision::Month),
@@ -135,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_exist_is_refused() {
+    fn invalid_times_are_rejected() {
         let cases = [
             "",
             "202",

@@ -1,9 +1,9 @@
-//! The meaning of a message: from segments and fields to the words of `schema-types`.
+//! Maps the segments and fields of a message to the domain types of `schema-types`.
 //!
-//! Every ADT event, ORU R01, R30, R31, R32 and the types in [`OTHERS`] are taken. What one field
-//! says that cannot be read is left out with a warning and hides nothing else; an error is what
-//! leaves nobody to tell about. Whether the facts make sense together with what is known of the
-//! patient is not decided here.
+//! All ADT events, ORU R01, R30, R31 and R32, and the types in [`OTHER_MESSAGE_TYPES`] are
+//! accepted. An unparsable field is skipped with a warning and does not affect other fields. A
+//! message fails only if it cannot be processed at all, for example because no patient can be
+//! identified. Consistency with the patient's stored data is not checked here.
 
 mod adt;
 mod code;
@@ -35,18 +35,18 @@ use crate::time::{SourceZone, TimeValue, parse_time_before, parse_time_in};
 
 pub use result_name::Collection;
 
-/// What the decoder must know beside the message; everything here is data (TIME-1).
+/// The inputs that the decoder needs in addition to the message, all passed as plain data (TIME-1).
 #[derive(Debug, Clone)]
 pub struct DecodeContext {
-    /// Whose message this is.
+    /// The tenant that owns the message.
     pub tenant: TenantId,
     /// The digest of the archived raw bytes, for provenance.
     pub digest: MessageDigest,
-    /// When the message arrived: nothing that it tells of happened later.
+    /// The time the message was received. No event in it can be later.
     pub received_at: Timestamp,
-    /// Where times without an offset are local.
+    /// The time zone for values without an offset.
     pub zone: SourceZone,
-    /// What is known of the sender.
+    /// The sender's profile.
     pub profile: Arc<SourceProfile>,
 }
 
@@ -55,13 +55,15 @@ pub struct DecodeContext {
 pub struct DecodedMessage {
     /// The header.
     pub header: Header,
-    /// What it reports.
+    /// The decoded content.
     pub payload: MessageContent,
-    /// What could not be read, or not as it stands, at most [`crate::limits::WARNINGS_MAX`].
+    /// Warnings about content that was skipped or reinterpreted, at most
+    /// [`crate::limits::WARNINGS_MAX`].
     pub warnings: Vec<Hl7Error>,
-    /// Assigning authorities that the message names twice: `NORTH&1.2.276.0.76&ISO`.
+    /// Assigning authorities for which the message gives both names, as in
+    /// `NORTH&1.2.276.0.76&ISO`.
     pub authorities: Vec<AuthorityNames>,
-    /// Where the times of the message without an offset are local.
+    /// The time zone used for the message's times that have no offset.
     pub zone: SourceZone,
 }
 
@@ -74,102 +76,105 @@ pub struct AuthorityNames {
     pub universal: String,
 }
 
-/// What a message reports.
+/// The content of a decoded message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MessageContent {
-    /// ADT, per person: a movement, new data, or both. Two people for a swap of beds.
+    /// One entry per patient, with an ADT event, a demographics update or both. A bed swap has two
+    /// entries.
     Adt(Vec<Adt>),
-    /// Records of one person are joined.
+    /// Patient records are merged.
     Merge {
-        /// When (EVN-6, else EVN-2, else MSH-7).
+        /// The event time (EVN-6, else EVN-2, else MSH-7).
         event_at: Timestamp,
-        /// One per pair of records, in message order; at least one.
+        /// One entry per pair of records, in message order. Never empty.
         merges: Vec<RecordMerge>,
     },
-    /// A37: two records that were joined are separated again.
+    /// A37: two linked records are unlinked.
     Unlink {
-        /// When (EVN-6, else EVN-2, else MSH-7).
+        /// The event time (EVN-6, else EVN-2, else MSH-7).
         event_at: Timestamp,
         /// The first PID.
         first: Box<PatientIdentity>,
         /// The second PID.
         second: Box<PatientIdentity>,
     },
-    /// What was observed, per person in message order; at least one. ORU and OUL, and every other
-    /// message that names a person.
+    /// Observations grouped by patient, in message order. Never empty. Used for ORU, OUL and all
+    /// other messages that identify a patient.
     Observations(Vec<Results>),
-    /// About no person: an order for the laboratory itself, a master file. The message is worth
-    /// keeping.
+    /// A message without a patient, such as an internal laboratory order or a master file. It is
+    /// only archived.
     Archived,
-    /// Nothing that is kept here.
+    /// The message contains nothing that Medulla stores.
     Nothing,
 }
 
-/// ADT about one person.
+/// The ADT content for one patient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Adt {
     /// The person.
     pub patient: PatientIdentity,
-    /// When it happened (EVN-6, else EVN-2, else MSH-7).
+    /// The event time (EVN-6, else EVN-2, else MSH-7).
     pub event_at: Timestamp,
-    /// The stay and its movement; `None` when nobody moves.
+    /// The encounter and its ADT event, or `None` if no encounter changes.
     pub movement: Option<(EncounterId, Movement)>,
-    /// How the message names the stay.
+    /// The encounter's identifier as given in the message.
     pub visit: VisitName,
-    /// What the stay was called before (MRG-5), when the event gives it another number.
+    /// The previous encounter identifier (MRG-5), if the event changes the visit number.
     pub former_visit: Option<(EncounterId, VisitName)>,
-    /// What was measured and comes in the same message.
+    /// Observations included in the same message.
     pub observations: Vec<Observation>,
-    /// Security labels of the stay, else of the person (ARV-3): sorted, each once.
+    /// Security labels of the encounter, or else of the patient (ARV-3), sorted and deduplicated.
     pub labels: Vec<String>,
 }
 
-/// What was observed on one person.
+/// The observations for one patient.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Results {
     /// The person.
     pub patient: PatientIdentity,
     /// The observations in message order; may be empty.
     pub observations: Vec<Observation>,
-    /// How the message names the stay.
+    /// The encounter's identifier as given in the message.
     pub visit: VisitName,
-    /// Other names that earlier messages may have given to the same results.
+    /// Alternative ids under which earlier messages may have reported the same results.
     pub other_names: BTreeMap<ObservationId, Vec<ObservationId>>,
-    /// What distinguishes results from those of other collections under the same order number.
+    /// Data that distinguishes each result from those of other specimen collections with the same
+    /// order number.
     pub collections: BTreeMap<ObservationId, Collection>,
-    /// Results that are confirmed without being sent again (status `U`): the value is the one
-    /// known.
+    /// Results that are confirmed without being resent (status `U`). Their stored values are
+    /// unchanged.
     pub confirmed: Vec<ObservationId>,
-    /// Security labels of all of them (ARV-3), as FHIR has them: sorted, each once.
+    /// Security labels for all of the results (ARV-3) in FHIR format, sorted and deduplicated.
     pub labels: Vec<String>,
-    /// The stay that the message names.
+    /// The encounter that the message refers to.
     pub encounter: Option<EncounterId>,
-    /// Which PID segments are about the person, from 1.
+    /// The 1-based sequence numbers of the PID segments for this patient.
     pub pids: Vec<usize>,
 }
 
-/// One join of two records.
+/// A merge of two patient records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordMerge {
-    /// The record that stays in use (PID-3).
+    /// The surviving record (PID-3).
     pub survivor: PatientIdentity,
-    /// The record that is retired into it (MRG-1, MRG-4).
+    /// The record that is merged into the survivor (MRG-1, MRG-4).
     pub retired: PatientIdentity,
-    /// Whether it is one record with another number from now on, not two.
+    /// Whether this changes the identifier of one record instead of merging two.
     pub is_renumbering: bool,
 }
 
-/// Who the message is about and what it says about the person.
+/// The patient's identifiers and demographics as given in a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PatientIdentity {
-    /// The name of a record made for this person, from the number that comes first in `numbers`.
+    /// The key to use if a new record is created, derived from the first entry of `numbers`.
     pub key: Phi<String>,
-    /// The person's own numbers, those first that lead to the record with most certainty: record
-    /// numbers of the sender's facility, other record numbers, the others in message order.
+    /// The patient's own identifiers, most reliable first: medical record numbers of the sending
+    /// facility, then other medical record numbers, then the rest in message order.
     pub numbers: Vec<Identifier>,
-    /// What is said about the person, with every number stated: empty fields keep, `""` clears.
+    /// The demographics update, including all identifiers in the message. Empty fields are left
+    /// unchanged and `""` clears a field.
     pub patch: DemographicsPatch,
-    /// When the source said it (EVN-2, else MSH-7, else the event's time).
+    /// The source timestamp of the demographics (EVN-2, else MSH-7, else the event time).
     pub stated_at: Timestamp,
 }
 
@@ -179,27 +184,27 @@ pub const VERSIONS: [&str; 14] = [
     "2.8.2", "2.9",
 ];
 
-/// Types of messages about patients beside movements and results: orders and the answers to them,
-/// dispensing, vaccinations, appointments, documents, billing, referrals, problems and goals; and
-/// master files. What is measured in them counts as in ORU; what else they say is not decoded here.
-pub const OTHERS: [&str; 39] = [
+/// Accepted message types other than ADT and results: orders and order responses, dispensing,
+/// vaccinations, appointments, documents, billing, referrals, problems, goals and master files.
+/// Their observations are processed as in ORU. Their other content is not decoded here.
+pub const OTHER_MESSAGE_TYPES: [&str; 39] = [
     "BAR", "DFT", "MDM", "MFN", "OMB", "OMD", "OMG", "OMI", "OML", "OMN", "OMP", "OMS", "OPL",
     "ORB", "ORD", "ORG", "ORI", "ORL", "ORM", "ORN", "ORP", "ORR", "ORS", "PGL", "PPP", "PPR",
     "PPV", "RAS", "RDE", "RDS", "REF", "RGV", "RRA", "RRD", "RRE", "RRG", "RRI", "SIU", "VXU",
 ];
 
-/// Whether an OBX segment is a result of the person.
+/// A predicate that decides whether an OBX segment is a patient result.
 pub type IsResult<'a> = dyn Fn(&Segment<'_>) -> bool + 'a;
 
 /// Decodes a message.
 ///
 /// # Errors
-/// `MED-HL7-006` to `009` and `014`; see [`Hl7Error::refusal`] for the answer.
+/// Returns `MED-HL7-006` to `009` or `014`. [`Hl7Error::refusal`] determines the ACK code.
 pub fn decode(message: &Message, context: &DecodeContext) -> Result<DecodedMessage, Hl7Error> {
     decode_where(message, context, &|_| true)
 }
 
-/// [`decode`] of a message in which some OBX segments are no results, such as the text of a
+/// Like [`decode`], but skips the OBX segments that `is_result` rejects, such as the text of a
 /// document.
 ///
 /// # Errors
@@ -209,14 +214,14 @@ pub fn decode_where(
     context: &DecodeContext,
     is_result: &IsResult<'_>,
 ) -> Result<DecodedMessage, Hl7Error> {
-    decode_under(Header::of(message, &context.zone), message, context, is_result)
+    decode_with_header(Header::of(message, &context.zone), message, context, is_result)
 }
 
-/// [`decode_where`] of a message whose header was read already, in the zone of the context.
+/// Like [`decode_where`], but uses a header that was already parsed in the context's time zone.
 ///
 /// # Errors
 /// As [`decode`].
-pub fn decode_under(
+pub fn decode_with_header(
     header: Header,
     message: &Message,
     context: &DecodeContext,
@@ -227,8 +232,8 @@ pub fn decode_under(
     decoder.check_version();
     let payload = match (header.message_type.as_str(), header.trigger.as_str()) {
         ("ADT", trigger) => decoder.adt(trigger)?,
-        // Without a person there is nobody whose record could change.
-        (other, _) if OTHERS.contains(&other) && message.segment("PID").is_none() => {
+        // Without a PID there is no patient record to update.
+        (other, _) if OTHER_MESSAGE_TYPES.contains(&other) && message.segment("PID").is_none() => {
             MessageContent::Archived
         }
         _ => decoder.results()?,
@@ -238,14 +243,14 @@ pub fn decode_under(
     Ok(DecodedMessage { header, payload, warnings, authorities, zone })
 }
 
-/// Whether messages of this type and trigger are taken.
+/// Returns whether this message type and trigger event are supported.
 #[must_use]
 pub fn is_supported(message_type: &str, trigger: &str) -> bool {
     match message_type {
         "ADT" => event::meaning(trigger).is_some(),
         "ORU" => matches!(trigger, "R01" | "R30" | "R31" | "R32"),
         "OUL" => matches!(trigger, "R21" | "R22" | "R23" | "R24"),
-        other => OTHERS.contains(&other),
+        other => OTHER_MESSAGE_TYPES.contains(&other),
     }
 }
 
@@ -301,7 +306,7 @@ impl<'m> Decoder<'m> {
             is_result: &|_| true,
         };
         let Some(msh) = message.segment("MSH") else { return decoder };
-        decoder.note_authority(&msh.field(4).repetition(1), [1, 2]);
+        decoder.record_authority(&msh.field(4).repetition(1), [1, 2]);
         let text = msh.field(7).repetition(1).component(1).value();
         if let Some(at) = decoder.time(&msh, 7) {
             decoder.sent_at = Some(at);
@@ -310,7 +315,7 @@ impl<'m> Decoder<'m> {
         decoder
     }
 
-    /// Notes what could not be read. The message is taken without it.
+    /// Records a warning about unparsable content. The message is accepted without that content.
     fn warn(&self, warning: Hl7Error) {
         warning.add_to(&mut self.warnings.borrow_mut());
     }
@@ -319,19 +324,19 @@ impl<'m> Decoder<'m> {
         let version = self.header.version.as_str();
         if !version.is_empty() && !VERSIONS.contains(&version) {
             let position = MessagePosition::segment("MSH", 1).with_field(12);
-            let reason = "the version is not one of the standard";
+            let reason = "the version is not a standard HL7 v2 version";
             self.warn(Hl7Error::new(ErrorCode::Hl7Version, position, reason));
         }
     }
 
-    /// Notes that the components `parts` of an HD are names of one authority.
-    fn note_authority(&self, named: &FieldPart<'_>, [namespace, universal]: [usize; 2]) {
+    /// Records that two components of an HD value are names of the same assigning authority.
+    fn record_authority(&self, named: &FieldPart<'_>, [namespace, universal]: [usize; 2]) {
         let (namespace, universal) =
             (named.component(namespace).value(), named.component(universal).value());
-        self.note_names(namespace, universal);
+        self.record_authority_names(namespace, universal);
     }
 
-    fn note_names(&self, namespace: String, universal: String) {
+    fn record_authority_names(&self, namespace: String, universal: String) {
         if namespace.is_empty() || universal.is_empty() {
             return;
         }
@@ -342,7 +347,8 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// A field as a time; `None` when nobody knows it. What is no time is left out with a warning.
+    /// Parses a field as a time. Returns `None` if the time is unknown, and also adds a warning if
+    /// it is invalid.
     fn time(&self, segment: &Segment<'_>, field: usize) -> Option<Timestamp> {
         let text = segment.field(field).repetition(1).component(1).value();
         let limit = self.sent_at.unwrap_or(self.context.received_at);
@@ -356,44 +362,47 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// A field as the time of an event. None lies in the future: such a clock or zone is wrong.
-    fn past(&self, segment: &Segment<'_>, field: usize) -> Option<Timestamp> {
+    /// Parses a field as an event time. A future time indicates a wrong clock or time zone and is
+    /// replaced by the time of receipt.
+    fn past_time(&self, segment: &Segment<'_>, field: usize) -> Option<Timestamp> {
         let at = self.time(segment, field)?;
-        Some(self.not_ahead(at, segment.position().with_field(field)))
+        Some(self.clamp_to_received(at, segment.position().with_field(field)))
     }
 
-    fn not_ahead(&self, at: Timestamp, position: MessagePosition) -> Timestamp {
+    fn clamp_to_received(&self, at: Timestamp, position: MessagePosition) -> Timestamp {
         let received_at = self.context.received_at;
         if at.micros_since(received_at) <= crate::limits::CLOCK_AHEAD_MICROS_MAX {
             return at;
         }
-        let reason = "the time lies in the future; the time of arrival stands for it";
+        let reason = "the time is in the future; the time of receipt is used instead";
         self.warn(Hl7Error::new(ErrorCode::ClinicalFuture, position, reason));
         received_at
     }
 
-    /// EVN-6, else EVN-2, else MSH-7, else the time of arrival.
+    /// Returns the event time: EVN-6, else EVN-2, else MSH-7, else the time of receipt.
     fn event_at(&self) -> Timestamp {
         let evn = self.message.segment("EVN");
         let stated =
-            evn.and_then(|evn| [6, 2].into_iter().find_map(|field| self.past(&evn, field)));
-        stated.unwrap_or_else(|| self.sent_past())
+            evn.and_then(|evn| [6, 2].into_iter().find_map(|field| self.past_time(&evn, field)));
+        stated.unwrap_or_else(|| self.clamped_sent_at())
     }
 
-    /// MSH-7 where it has to stand in for the time of an event.
-    fn sent_past(&self) -> Timestamp {
+    /// Returns MSH-7 as a fallback for the event time, or the time of receipt if MSH-7 is missing
+    /// or in the future.
+    fn clamped_sent_at(&self) -> Timestamp {
         let position = MessagePosition::segment("MSH", 1).with_field(7);
-        let sent = self.sent_at.map(|at| self.not_ahead(at, position));
+        let sent = self.sent_at.map(|at| self.clamp_to_received(at, position));
         sent.unwrap_or(self.context.received_at)
     }
 
-    /// EVN-2, else MSH-7, else `event_at`: when the source stated what PID says.
+    /// Returns the source timestamp of the PID data: EVN-2, else MSH-7, else `event_at`.
     fn stated_at(&self, event_at: Timestamp) -> Timestamp {
-        let recorded = self.message.segment("EVN").and_then(|evn| self.past(&evn, 2));
+        let recorded = self.message.segment("EVN").and_then(|evn| self.past_time(&evn, 2));
         recorded.or(self.sent_at).unwrap_or(event_at)
     }
 
-    /// A segment as `PV1` or, where there can be many, with its number: `OBX-3`.
+    /// Returns the provenance of a segment. Its position is written as `PV1`, or with the sequence
+    /// number for a repeating segment, as in `OBX-3`.
     fn provenance(&self, position: MessagePosition) -> Provenance {
         let name = position.segment.map(|name| name.to_string()).unwrap_or_default();
         let place = if name == "OBX" || position.sequence > 1 {
@@ -406,8 +415,9 @@ impl<'m> Decoder<'m> {
     }
 }
 
-/// The zone of the other times of a message: the offset that MSH-7 states holds for all of it,
-/// unless it is the one that the source's own zone has at that time.
+/// Returns the time zone for the other times in a message. An offset in MSH-7 applies to the entire
+/// message. If it equals the offset of the source's configured zone at that time, the configured
+/// zone is used instead.
 fn zone_of(text: &str, at: Timestamp, zone: SourceZone) -> SourceZone {
     let TimeValue::Time(stated) = parse_time_in(text, &zone) else { return zone };
     let Some(minutes) = stated.offset_minutes else { return zone };

@@ -1,5 +1,5 @@
-//! Writing messages: segments of escaped fields, answers to queries, and messages of others that
-//! are passed on under another header. What the fields say is the caller's.
+//! Encoding of HL7 v2 messages: segments with escaped fields, query responses, and relayed messages
+//! with a rewritten header. The caller supplies the field content.
 
 use schema_types::time::Timestamp;
 
@@ -9,29 +9,29 @@ use crate::header::Header;
 use crate::message::{Message, escape};
 use crate::time::format_utc;
 
-/// What MSH-18 says of UTF-8.
+/// The MSH-18 value for UTF-8.
 const UNICODE: &str = "UNICODE UTF-8";
 
-/// MSH of a message that is written here.
+/// The MSH fields of an outgoing message.
 #[derive(Debug, Clone, Copy)]
 pub struct HeaderFields<'a> {
-    /// MSH-3 to MSH-6 as they stand in the message.
+    /// MSH-3 to MSH-6, already encoded.
     pub parties: [&'a str; 4],
     /// MSH-7.
     pub at: Timestamp,
-    /// MSH-9 as it stands in the message, for example `ORU^R01^ORU_R01`.
+    /// MSH-9, already encoded, for example `ORU^R01^ORU_R01`.
     pub kind: &'a str,
     /// MSH-10.
     pub control_id: &'a str,
     /// MSH-12.
     pub version: &'a str,
-    /// MSH-18; empty: UTF-8.
+    /// MSH-18. Empty means UTF-8.
     pub charset: &'a str,
-    /// MSH-21 as it stands in the message; may be empty.
+    /// MSH-21, already encoded. May be empty.
     pub profile: &'a str,
 }
 
-/// What separates parts of a field.
+/// A level of subdivision within a field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     /// Repetitions of a field.
@@ -42,7 +42,7 @@ pub enum Part {
     Subcomponent,
 }
 
-/// A field of a segment: its number, and its content as it stands in the message.
+/// A field of a segment: its number and its encoded content.
 pub type Field = (usize, String);
 
 /// Writes one message.
@@ -53,28 +53,28 @@ pub struct MessageWriter {
 }
 
 impl std::fmt::Debug for MessageWriter {
-    /// Shows the length only (PHI-1).
+    /// Prints only the length (PHI-1).
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(formatter, "MessageWriter({} bytes)", self.text.len())
     }
 }
 
 impl MessageWriter {
-    /// Begins a message in the usual delimiters.
+    /// Starts a message with the standard delimiters.
     #[must_use]
     pub fn new(header: &HeaderFields<'_>) -> Self {
         let charset = Charset::named(header.charset).unwrap_or(Charset::UTF_8);
         let mut writer =
             Self { delimiters: Delimiters::STANDARD, charset, text: String::with_capacity(1_024) };
         let declared = if header.charset.is_empty() { UNICODE } else { header.charset };
-        writer.header(header, ("P", declared));
+        writer.header(header, "P", declared);
         writer
     }
 
-    /// Begins the answer to a message, in its delimiters and character set. `header` says MSH-7,
-    /// MSH-9, MSH-10 and MSH-21; the sender becomes the receiver.
+    /// Starts a response in the request's delimiters and character set, with sender and receiver
+    /// swapped. `header` supplies MSH-7, MSH-9, MSH-10 and MSH-21.
     #[must_use]
-    pub fn answer(request: &Header, header: &HeaderFields<'_>) -> Self {
+    pub fn for_response(request: &Header, header: &HeaderFields<'_>) -> Self {
         let (delimiters, charset) = (request.delimiters, request.charset);
         let mut writer = Self { delimiters, charset, text: String::with_capacity(1_024) };
         let [application, facility, to_application, to_facility] = &request.raw_parties;
@@ -84,12 +84,12 @@ impl MessageWriter {
             if request.processing_id.is_empty() { "P" } else { &request.processing_id };
         let is_wide = ["UTF-16", "UTF-32"].iter().any(|form| request.raw_charset.contains(form));
         let declared = if is_wide { UNICODE } else { request.raw_charset.as_str() };
-        writer.header(&HeaderFields { parties, version, ..*header }, (processing, declared));
+        writer.header(&HeaderFields { parties, version, ..*header }, processing, declared);
         writer
     }
 
-    fn header(&mut self, header: &HeaderFields<'_>, (processing, charset): (&str, &str)) {
-        let with_own = |text: &str| self.delimited(text);
+    fn header(&mut self, header: &HeaderFields<'_>, processing: &str, charset: &str) {
+        let with_own = |text: &str| self.translate_delimiters(text);
         let [application, facility, to_application, to_facility] = header.parties;
         let fields = vec![
             (1, self.delimiters.encoding_characters()),
@@ -105,12 +105,12 @@ impl MessageWriter {
             (17, charset.to_owned()),
             (20, with_own(header.profile)),
         ];
-        // MSH-1 is the separator itself, so that MSH-n is the field n - 1 of the line.
+        // MSH-1 is the separator itself, so MSH-n is field n - 1 of the line.
         self.segment("MSH", &fields);
     }
 
-    /// Text in the usual delimiters with those of this message.
-    fn delimited(&self, text: &str) -> String {
+    /// Replaces the standard delimiters in `text` with those of this message.
+    fn translate_delimiters(&self, text: &str) -> String {
         let own = &self.delimiters;
         let standard = Delimiters::STANDARD;
         let pairs = [
@@ -125,15 +125,15 @@ impl MessageWriter {
         text.chars().map(replaced).collect()
     }
 
-    /// Text as it can stand in a field.
+    /// Escapes text for use in a field.
     #[must_use]
     pub fn escaped(&self, text: &str) -> String {
         escape(text, &self.delimiters)
     }
 
-    /// Parts that were written before, without empty ones at the end.
+    /// Joins already encoded parts, omitting trailing empty parts.
     #[must_use]
-    pub fn joined(&self, part: Part, parts: &[String]) -> String {
+    pub fn join_parts(&self, part: Part, parts: &[String]) -> String {
         let delimiter = match part {
             Part::Repetition => self.delimiters.repetition,
             Part::Component => self.delimiters.component,
@@ -144,14 +144,14 @@ impl MessageWriter {
         used.join(char::from(delimiter).encode_utf8(&mut [0; 4]))
     }
 
-    /// Texts as the components of a field.
+    /// Escapes the texts and joins them as the components of a field.
     #[must_use]
     pub fn components(&self, texts: &[&str]) -> String {
         let parts: Vec<String> = texts.iter().map(|text| self.escaped(text)).collect();
-        self.joined(Part::Component, &parts)
+        self.join_parts(Part::Component, &parts)
     }
 
-    /// Adds a segment; fields that are not named are empty.
+    /// Appends a segment. Fields that are not listed are empty.
     pub fn segment(&mut self, name: &str, fields: &[Field]) {
         self.text.push_str(name);
         let mut at = 0;
@@ -165,22 +165,22 @@ impl MessageWriter {
         self.text.push('\r');
     }
 
-    /// Adds a segment of another message as it stood there.
-    pub fn copied(&mut self, name: &str, fields: &str) {
+    /// Appends a segment from another message verbatim.
+    pub fn copy_segment(&mut self, name: &str, fields: &str) {
         self.text.push_str(name);
         self.text.push_str(fields);
         self.text.push('\r');
     }
 
-    /// The message in its character set, without framing. A character that the set does not have
-    /// becomes a question mark.
+    /// Returns the message encoded in its character set, without framing. Characters that cannot be
+    /// encoded become question marks.
     #[must_use]
     pub fn finish(self) -> Vec<u8> {
-        encoded(&self.text, self.charset)
+        encode_lossy(&self.text, self.charset)
     }
 }
 
-fn encoded(text: &str, charset: Charset) -> Vec<u8> {
+fn encode_lossy(text: &str, charset: Charset) -> Vec<u8> {
     charset.encode(text).unwrap_or_else(|| {
         let mut bytes = Vec::with_capacity(text.len());
         for character in text.chars() {
@@ -191,23 +191,25 @@ fn encoded(text: &str, charset: Charset) -> Vec<u8> {
     })
 }
 
-/// What of a header changes when a message is passed on; empty texts keep what came.
+/// The header fields to replace when a message is relayed. An empty string keeps the original
+/// value.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Readdress<'a> {
-    /// MSH-3 to MSH-6, in the usual delimiters.
+    /// MSH-3 to MSH-6, with the standard delimiters.
     pub parties: [&'a str; 4],
     /// MSH-10.
     pub control_id: &'a str,
     /// MSH-12.
     pub version: &'a str,
-    /// MSH-18, and what the message is written in.
+    /// MSH-18, which also selects the encoding of the output.
     pub charset: &'a str,
 }
 
-/// A message as it came under another header. Its own wishes for acknowledgements and its place in
-/// a sequence were for the one whom it was sent to, and go.
+/// Returns the message with a rewritten header and unchanged content. The sequence and
+/// acknowledgement fields (MSH-13 to MSH-16) are cleared, because they applied to the original
+/// receiver.
 #[must_use]
-pub fn readdressed(message: &Message, to: &Readdress<'_>) -> Vec<u8> {
+pub fn readdress_message(message: &Message, to: &Readdress<'_>) -> Vec<u8> {
     let delimiters = *message.delimiters();
     let text = message.to_text();
     let (header, rest) = text.split_once('\r').unwrap_or((&text, ""));
@@ -231,12 +233,13 @@ pub fn readdressed(message: &Message, to: &Readdress<'_>) -> Vec<u8> {
         (18, declared),
     ];
     for (number, stated) in changes.into_iter().filter(|(_, stated)| !stated.is_empty()) {
-        // MSH-n is the field n - 1 of the line, which begins with the name.
+        // MSH-n is at index n - 1, because index 0 is the segment name and MSH-1 is the separator
+        // itself.
         if fields.len() < number {
             fields.resize(number, String::new());
         }
         if let Some(field) = fields.get_mut(number - 1) {
-            *field = writer.delimited(stated);
+            *field = writer.translate_delimiters(stated);
         }
     }
     for number in [13, 14, 15, 16] {
@@ -248,7 +251,7 @@ pub fn readdressed(message: &Message, to: &Readdress<'_>) -> Vec<u8> {
     fields.truncate(used);
     let text = format!("{}\r{rest}", fields.join(separator.encode_utf8(&mut [0; 4])));
     let own = if message.declares_charset() { message.charset() } else { Charset::UTF_8 };
-    encoded(&text, charset.unwrap_or(own))
+    encode_lossy(&text, charset.unwrap_or(own))
 }
 
 #[cfg(test)]
@@ -268,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn written_messages_round_trip() {
         let mut writer = MessageWriter::new(&header());
         let name = writer.components(&["O|Neil", "A^nn", ""]);
         writer.segment("PID", &[(3, writer.escaped("4711")), (5, name)]);
@@ -287,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn letters_that_a_character_set_lacks_become_question_marks() {
+    fn unencodable_characters_become_question_marks() {
         let mut writer = MessageWriter::new(&HeaderFields { charset: "8859/1", ..header() });
         writer.segment("PID", &[(5, writer.escaped("Mü\u{141}ler"))]);
         let bytes = writer.finish();
@@ -295,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_passed_on_with_another_header_and_the_same_content() {
+    fn a_relayed_message_has_a_new_header_and_the_same_content() {
         let raw = b"MSH#*~\\&#KIS#NORTH#MED#NORTH#20260101##ADT*A01#77#P#2.3#5##AL#AL\r\
                     EVN#A01#20260101\rZXX#own#a*b\r";
         let message = Message::parse(raw).unwrap();
@@ -304,21 +307,21 @@ mod tests {
             control_id: "1-ff",
             ..Readdress::default()
         };
-        let passed = String::from_utf8(readdressed(&message, &to)).unwrap();
+        let passed = String::from_utf8(readdress_message(&message, &to)).unwrap();
         let expected = "MSH#*~\\&#KIS#NORTH#LAB*1.2*ISO#NORTH#20260101##ADT*A01#1-ff#P#2.3\r\
                         EVN#A01#20260101\rZXX#own#a*b\r";
         assert_eq!(passed, expected);
     }
 
     #[test]
-    fn a_message_can_be_passed_on_in_another_character_set() {
+    fn a_message_can_be_relayed_in_another_character_set() {
         let raw =
             b"MSH|^~\\&|KIS|N|M|N|20260101||ADT^A01|7|P|2.5||||||8859/1\rPID|||1||M\xFCller\r";
         let message = Message::parse(raw).unwrap();
-        let same = readdressed(&message, &Readdress::default());
+        let same = readdress_message(&message, &Readdress::default());
         assert_eq!(same, raw);
         let to = Readdress { charset: "UNICODE UTF-8", ..Readdress::default() };
-        let passed = String::from_utf8(readdressed(&message, &to)).unwrap();
+        let passed = String::from_utf8(readdress_message(&message, &to)).unwrap();
         assert!(passed.contains("|UNICODE UTF-8\r") && passed.ends_with("Müller\r"), "{passed}");
     }
 }

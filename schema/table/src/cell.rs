@@ -1,14 +1,13 @@
-//! One cell: as text, number, date, time or code, as people write them.
+//! Parses a cell as text, a number, a date, a time or a code, in common human-written formats.
 
 use std::collections::BTreeMap;
 
 use chrono::{NaiveDate, NaiveTime};
-use schema_drafts::{Moment, Reading};
+use schema_conversion::{ConversionContext, Moment};
+use serde::Deserialize;
 use serde_json::Value;
 
-use crate::mapping::DateOrder;
-
-/// How a cell is read.
+/// The conversion applied to a cell.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Filter {
     Text,
@@ -18,7 +17,7 @@ pub(crate) enum Filter {
     Code(BTreeMap<String, String>),
 }
 
-/// A cell that cannot be read.
+/// An error in parsing a cell.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CellError {
     pub(crate) column: String,
@@ -27,11 +26,11 @@ pub(crate) struct CellError {
 
 /// The cells of one row.
 pub(crate) struct Reader<'a> {
-    /// Places by column, in lower case.
+    /// Column indices by lower-case column name.
     pub(crate) columns: &'a BTreeMap<String, usize>,
     pub(crate) row: &'a [&'a str],
     pub(crate) order: DateOrder,
-    pub(crate) reading: &'a Reading<'a>,
+    pub(crate) reading: &'a ConversionContext<'a>,
 }
 
 impl Filter {
@@ -46,15 +45,15 @@ impl Filter {
             "time" => Self::Time,
             other => match codes.get(other) {
                 Some(codes) => Self::Code(codes.clone()),
-                None => return Err(format!("there is no list codes.{other}")),
+                None => return Err(format!("the code list codes.{other} is not defined")),
             },
         })
     }
 }
 
 impl Reader<'_> {
-    /// The content of one cell, or of several with a blank between them. Empty cells are an empty
-    /// text, whatever they should be.
+    /// Returns the value of one cell, or of several cells joined by spaces. Empty cells give an
+    /// empty string, regardless of the filter.
     pub(crate) fn cell(&self, columns: &[String], filter: &Filter) -> Result<Value, CellError> {
         let cells = columns.iter().map(|column| {
             let place = self.columns.get(column).copied();
@@ -67,7 +66,7 @@ impl Reader<'_> {
         let refuse = |reason| CellError { column: columns.join(" + "), reason };
         Ok(match filter {
             Filter::Text => Value::from(text),
-            Filter::Number => number(&text).ok_or_else(|| refuse("no number"))?,
+            Filter::Number => number(&text).ok_or_else(|| refuse("invalid number"))?,
             Filter::Date => {
                 let moment = self.moment(&text).map_err(refuse)?;
                 Value::from(moment.to_fhir_date())
@@ -75,16 +74,16 @@ impl Reader<'_> {
             Filter::Time => Value::from(self.moment(&text).map_err(refuse)?.to_fhir()),
             Filter::Code(codes) => match codes.get(&text.to_lowercase()) {
                 Some(becomes) => Value::from(becomes.clone()),
-                None => return Err(refuse("a code that the mapping does not have")),
+                None => return Err(refuse("a code that is not in the mapping")),
             },
         })
     }
 
-    /// Dates and times in the spellings of spreadsheets.
+    /// Parses a date or time in a common spreadsheet format.
     fn moment(&self, text: &str) -> Result<Moment, &'static str> {
-        const NO_TIME: &str = "no date or time";
+        const NO_TIME: &str = "invalid date or time";
         if text.len() >= 8 && text.bytes().all(|byte| byte.is_ascii_digit()) {
-            return self.reading.digits(text).ok_or(NO_TIME);
+            return self.reading.parse_compact_time(text).ok_or(NO_TIME);
         }
         if let Ok(at) = chrono::DateTime::parse_from_rfc3339(&text.replacen(' ', "T", 1)) {
             return Ok(Moment::Instant(at));
@@ -105,7 +104,7 @@ impl Reader<'_> {
     }
 
     fn day(&self, text: &str) -> Result<NaiveDate, &'static str> {
-        const NO_DATE: &str = "no date";
+        const NO_DATE: &str = "invalid date";
         let separator = text.find(['.', '/', '-']).and_then(|at| text.get(at..=at));
         let separator = separator.ok_or(NO_DATE)?;
         let parts: Vec<&str> = text.split(separator).filter(|part| !part.is_empty()).collect();
@@ -128,21 +127,22 @@ impl Reader<'_> {
             DateOrder::MonthFirst => date(year, first, second),
             DateOrder::Unknown if first > 12 => date(year, second, first),
             DateOrder::Unknown if second > 12 || first == second => date(year, first, second),
-            DateOrder::Unknown => {
-                Err("day and month could be either: say dates = \"day first\" or \"month first\"")
-            }
+            DateOrder::Unknown => Err(
+                "ambiguous order of day and month (set dates = \"day first\" or \"month first\")",
+            ),
         }
     }
 }
 
-/// A number with the digits as written: `1,5`, `1.234,5`, `1,234.5` and `1 234` too.
+/// Parses a number, preserving its precision. Also accepts `1,5`, `1.234,5`, `1,234.5` and `1 234`.
 fn number(text: &str) -> Option<Value> {
     let plain: String = text.chars().filter(|letter| !letter.is_whitespace()).collect();
     let (dot, comma) = (plain.rfind('.'), plain.rfind(','));
     let plain = match (dot, comma) {
         (Some(dot), Some(comma)) if dot < comma => plain.replace('.', "").replace(',', "."),
         (Some(_), Some(_)) => plain.replace(',', ""),
-        // A thousand and a decimal of three digits look alike with a comma alone.
+        // A single comma is ambiguous and is read as a decimal comma. Several commas are thousands
+        // separators.
         (None, Some(_)) if plain.matches(',').count() > 1 => plain.replace(',', ""),
         (None, Some(_)) => plain.replace(',', "."),
         _ => plain,
@@ -160,6 +160,19 @@ fn number(text: &str) -> Option<Value> {
     serde_json::from_str::<serde_json::Number>(&number).ok().map(Value::Number)
 }
 
+/// The order of day and month in dates written with slashes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+pub(crate) enum DateOrder {
+    /// Only unambiguous dates are accepted.
+    #[default]
+    #[serde(rename = "")]
+    Unknown,
+    #[serde(rename = "day first")]
+    DayFirst,
+    #[serde(rename = "month first")]
+    MonthFirst,
+}
+
 #[cfg(test)]
 mod tests {
     use schema_types::time::Timestamp;
@@ -170,7 +183,7 @@ mod tests {
         let columns = BTreeMap::from([("a".to_owned(), 0)]);
         let row = [text];
         let received_at = Timestamp::from_unix_micros(0);
-        let reading = Reading { source: "t", received_at, east_seconds: &|_| 3_600 };
+        let reading = ConversionContext { source: "t", received_at, east_seconds: &|_| 3_600 };
         let reader = Reader { columns: &columns, row: &row, order, reading: &reading };
         let cell = reader.cell(&["a".to_owned()], filter);
         cell.map(|value| value.to_string().trim_matches('"').to_owned())
@@ -178,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_read_as_people_write_them() {
+    fn common_number_formats_are_parsed() {
         let cases = [
             ("72", Some("72")),
             ("7.20", Some("7.20")),
@@ -200,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_read_as_spreadsheets_write_them() {
+    fn spreadsheet_time_formats_are_parsed() {
         use DateOrder::{DayFirst, MonthFirst, Unknown};
         let cases = [
             ("28.2.2026 14:05", Unknown, Some("2026-02-28T14:05:00+01:00")),

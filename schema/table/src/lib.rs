@@ -1,5 +1,5 @@
-//! Tables (CSV, TSV) as FHIR resources, by a mapping that people write: each row gives the
-//! resources of the mapping, with the cells in their places.
+//! Converts tables (CSV, TSV) to FHIR resources using a user-written mapping. Each row produces the
+//! mapping's resources, with cell values substituted for the placeholders.
 //!
 //! ```toml
 //! dates = "day first"
@@ -27,9 +27,9 @@
 //! valueQuantity.code = "/min"
 //! ```
 //!
-//! Doubled braces stand for themselves, as in the unit `{{score}}`. What a cell leaves empty is
-//! left out of the resource. A cell that cannot be read leaves its row out, with its place; the
-//! others count.
+//! Doubled braces are literal, as in the unit `{{score}}`. Elements whose cells are empty are
+//! omitted from the resource. A row with an invalid cell is skipped and reported with its position,
+//! and the other rows are still processed.
 
 mod cell;
 mod mapping;
@@ -40,7 +40,7 @@ mod template;
 pub use mapping::{Mapping, MappingError};
 pub use read::{read, read_parts};
 
-/// Columns of a table (LIM-1).
+/// Maximum number of columns in a table (LIM-1).
 pub const COLUMNS_MAX: usize = 2_000;
-/// Resources that one row can give (LIM-1).
+/// Maximum number of resources that one row can produce (LIM-1).
 pub const TEMPLATES_MAX: usize = 100;

@@ -1,4 +1,4 @@
-//! The mapping as people write it, in TOML.
+//! The user-written mapping, in TOML.
 
 use std::collections::BTreeMap;
 
@@ -6,42 +6,30 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use crate::TEMPLATES_MAX;
+use crate::cell::DateOrder;
 use crate::template::Template;
 
-/// How the rows of a source's tables become resources.
+/// Defines how the rows of a source's tables are converted to resources.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Mapping {
-    /// What separates cells; `None`: what the first line has most of.
+    /// The cell separator. If `None`, the most frequent candidate in the header line is used.
     pub(crate) separator: Option<u8>,
-    /// Lines above the names of the columns.
+    /// Number of lines to skip before the header.
     pub(crate) lines_above: usize,
     pub(crate) order: DateOrder,
-    /// Codes of the table and what stands for them, by the name of the list, in lower case.
+    /// Code lists by name. Each maps a lower-case table code to its replacement.
     pub(crate) codes: BTreeMap<String, BTreeMap<String, String>>,
     pub(crate) templates: Vec<Template>,
 }
 
-/// Which comes first where a date is written with slashes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-pub(crate) enum DateOrder {
-    /// Only dates that can be read in one way are read.
-    #[default]
-    #[serde(rename = "")]
-    Unknown,
-    #[serde(rename = "day first")]
-    DayFirst,
-    #[serde(rename = "month first")]
-    MonthFirst,
-}
-
-/// What is wrong with a mapping, with its place.
+/// An error in a mapping, including its position.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct MappingError(pub(crate) String);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WrittenMapping {
+struct MappingFile {
     #[serde(default)]
     separator: String,
     #[serde(default)]
@@ -54,21 +42,23 @@ struct WrittenMapping {
 }
 
 impl Mapping {
-    /// Reads a mapping.
+    /// Parses a mapping.
     ///
     /// # Errors
-    /// What is wrong with it, with the line or the resource.
+    /// Fails if the mapping is invalid. The error names the line or the resource.
     pub fn parse(text: &str) -> Result<Self, MappingError> {
-        let written: WrittenMapping =
+        let written: MappingFile =
             toml::from_str(text).map_err(|error| MappingError(error.to_string()))?;
         let separator = match written.separator.as_bytes() {
             [] => None,
             [one] => Some(*one),
             _ if written.separator == "tab" => Some(b'\t'),
-            _ => return Err(MappingError("separator is one character, or tab".to_owned())),
+            _ => {
+                return Err(MappingError("separator must be a single character or tab".to_owned()));
+            }
         };
         if written.resource.is_empty() || written.resource.len() > TEMPLATES_MAX {
-            let reason = format!("a mapping has 1 to {TEMPLATES_MAX} resources");
+            let reason = format!("a mapping must have 1 to {TEMPLATES_MAX} resources");
             return Err(MappingError(reason));
         }
         let small = |(name, codes): (String, BTreeMap<String, String>)| {
@@ -89,13 +79,14 @@ impl Mapping {
         Ok(mapping)
     }
 
-    /// Refuses references to what no resource before it is.
+    /// Rejects references to a resource type that is not defined earlier in the mapping.
     fn check_references(&self) -> Result<(), MappingError> {
         for (index, template) in self.templates.iter().enumerate() {
             let earlier = self.templates.get(..index).unwrap_or_default();
             for wanted in &template.refers_to {
                 if !earlier.iter().any(|one| one.resource_type == *wanted) {
-                    let reason = format!("resource {}: no {wanted} stands before it", index + 1);
+                    let reason =
+                        format!("resource {}: no {wanted} is defined before it", index + 1);
                     return Err(MappingError(reason));
                 }
             }
@@ -103,7 +94,7 @@ impl Mapping {
         Ok(())
     }
 
-    /// The columns that it names, in lower case.
+    /// Returns the columns that the mapping uses, in lower case.
     pub(crate) fn columns(&self) -> impl Iterator<Item = &str> {
         self.templates.iter().flat_map(Template::columns)
     }

@@ -1,9 +1,11 @@
-//! Rows to drafts. Rows of one person that follow each other are stored together.
+//! Converts rows to resources. Consecutive rows for the same patient are stored together.
 
 use std::collections::BTreeMap;
 
-use schema_drafts::delimited::{self, Row, RowFault};
-use schema_drafts::{Draft, DraftName, LeftOut, Part, PartList, Parts, Reading, Refusal, link};
+use schema_conversion::delimited::{self, Row, RowFault};
+use schema_conversion::{
+    ConversionContext, Draft, DraftName, Part, PartList, Parts, Refusal, SkippedItem, link,
+};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::MessageDigest;
 use schema_types::phi::Phi;
@@ -12,27 +14,34 @@ use crate::cell::{CellError, Reader};
 use crate::mapping::Mapping;
 use crate::rows::Table;
 
-/// Rows that are stored together.
+/// Maximum number of rows that are stored together.
 const PART_ROWS_MAX: usize = 200;
-/// Columns from which a line with exactly that many cells is a row, even with unreadable values.
+/// Minimum number of columns for which the cell count alone identifies a row. In a table this wide,
+/// a line with as many cells as the header is treated as a row even if its values are invalid.
 const DISTINCTIVE_WIDTH: usize = 5;
 
-/// The parts of a table, all in memory at once.
+/// Like `read_parts`, but collects every `Part` in memory.
 ///
 /// # Errors
 /// As [`read_parts`].
-pub fn read(bytes: &[u8], mapping: &Mapping, reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
+pub fn read(
+    bytes: &[u8],
+    mapping: &Mapping,
+    reading: &ConversionContext<'_>,
+) -> Result<Vec<Part>, Refusal> {
     read_parts(bytes, mapping, reading)?.collect()
 }
 
-/// The parts of a table. Every row is in one of them, as drafts or as a skipped item (LOSS-1).
+/// Converts a table into `Part`s, which are groups of rows that are stored together. Every row ends
+/// up in a `Part`, either as converted resources or as a skipped item (LOSS-1).
 ///
 /// # Errors
-/// When it has no rows, not the columns that the mapping names, or too many values for its size.
+/// Fails if the table has no rows, lacks a column that the mapping uses, or has too many values for
+/// its size.
 pub fn read_parts(
     bytes: &[u8],
     mapping: &Mapping,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
 ) -> Result<Parts, Refusal> {
     let table = Table::open(bytes, mapping)?;
     let convert = |row: &[&str], place: &str| {
@@ -56,7 +65,7 @@ pub fn read_parts(
         });
         match converted.and_then(|drafts| builder.check_repeats(drafts, number)) {
             Ok(drafts) => builder.add(drafts, (&place, text)),
-            Err(reason) => builder.skip((number, reason), text),
+            Err(reason) => builder.skip(number, reason, text),
         }
         builder.finished.check()?;
     }
@@ -81,15 +90,16 @@ fn drafts(mapping: &Mapping, row: &Reader<'_>, place: &str) -> Result<Vec<Draft>
     Ok(drafts)
 }
 
-/// Collects rows into parts.
+/// Collects rows into `Part`s, which are groups of rows that are stored together.
 struct PartBuilder<'a> {
     head: &'a str,
     finished: PartList,
     open: Option<Part>,
-    /// The person of the open part, and its rows.
+    /// The patient of the open part. `rows` counts its rows.
     person: Option<DraftName>,
     rows: usize,
-    /// By name and status of each Observation so far: its content and its row.
+    /// The content fingerprint and row number of each Observation so far, keyed by its name and
+    /// status.
     observations: BTreeMap<Fingerprint, (Fingerprint, usize)>,
 }
 
@@ -109,8 +119,9 @@ impl<'a> PartBuilder<'a> {
         Self { head, finished, open: None, person: None, rows: 0, observations }
     }
 
-    /// Rejects a row whose measurement would replace another one of the same file: it may be a
-    /// second measurement as well as a correction. With another status it is a new version.
+    /// Rejects a row whose measurement would replace another from the same file, because it could
+    /// be either a second measurement or a correction. A row with a different status is a new
+    /// version.
     fn check_repeats(&mut self, drafts: Vec<Draft>, row: usize) -> Result<Vec<Draft>, String> {
         let mut added = BTreeMap::new();
         for draft in drafts.iter().filter(|draft| draft.resource_type() == "Observation") {
@@ -120,8 +131,9 @@ impl<'a> PartBuilder<'a> {
             match self.observations.get(&name).or_else(|| added.get(&name)) {
                 Some((earlier, first)) if *earlier != content => {
                     return Err(format!(
-                        "row {first} has another value for the same patient, code and time; give \
-                         the rows different times, or tell them apart with name_by in the mapping"
+                        "row {first} has a different value for the same patient, code and time; \
+                         give the rows different times, or distinguish them with name_by in the \
+                         mapping"
                     ));
                 }
                 Some(_) => {}
@@ -137,7 +149,7 @@ impl<'a> PartBuilder<'a> {
         (self.person, self.rows) = (None, 0);
     }
 
-    /// Appends the text of a row to the open part, which starts here if there is none.
+    /// Appends the text of a row to the open part, starting a new part if there is none.
     fn append(&mut self, (place, text): (&str, &str)) -> &mut Part {
         self.rows += 1;
         let part = self.open.get_or_insert_with(|| {
@@ -150,7 +162,8 @@ impl<'a> PartBuilder<'a> {
         part
     }
 
-    /// A row joins the open part if it is about the same person and changes none of its resources.
+    /// Adds a row. It is appended to the open part if it has the same patient and changes none of
+    /// that part's resources.
     fn add(&mut self, drafts: Vec<Draft>, row: (&str, &str)) {
         let person = drafts.iter().find(|draft| draft.resource_type() == "Patient");
         let person = person.map(|draft| draft.name.clone());
@@ -171,12 +184,13 @@ impl<'a> PartBuilder<'a> {
         }
     }
 
-    /// Skips a row. After a quotation mark that is not closed, its text includes the following
-    /// lines that cannot be read as rows; each is listed.
-    fn skip(&mut self, (number, reason): (usize, String), text: &str) {
+    /// Skips a row. After an unclosed quote, the row's text includes the following lines that
+    /// cannot be parsed as rows, and each of them is reported.
+    fn skip(&mut self, number: usize, reason: String, text: &str) {
         self.close();
-        let left =
-            |number, reason| LeftOut::new(ErrorCode::FileValue, format!("row {number}"), reason);
+        let left = |number, reason| {
+            SkippedItem::new(ErrorCode::FileValue, format!("row {number}"), reason)
+        };
         let is_unclosed = reason == RowFault::UnclosedQuote.to_string();
         let part = self.append((&format!("row {number}"), text));
         part.left.push(left(number, reason));

@@ -1,38 +1,38 @@
-//! Bytes to rows: character sets, separators and what spreadsheets put above the table.
+//! Decodes a table file: character set, separator, header and any preamble that spreadsheets add.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
-use schema_drafts::Refusal;
-use schema_drafts::delimited::{self, RowFault, split_line};
+use schema_conversion::Refusal;
+use schema_conversion::delimited::{self, RowFault, split_line};
 use schema_types::error_code::ErrorCode;
 
 use crate::COLUMNS_MAX;
 use crate::mapping::Mapping;
 
-/// What separates cells, where the mapping does not say.
+/// Candidate separators, used if the mapping specifies none.
 const SEPARATORS: [u8; 4] = [b';', b',', b'\t', b'|'];
 
-/// Missing columns that a refusal names.
+/// Maximum number of missing columns listed in an error.
 const NAMED_MAX: usize = 10;
 
-/// A table as text.
+/// A decoded table.
 pub(crate) struct Table {
     pub(crate) text: String,
     pub(crate) separator: u8,
-    /// Lines above the first row, the names of the columns among them.
+    /// Number of lines before the first data row, including the header.
     pub(crate) lines_above: usize,
     /// Where the first row starts in the text.
     body_start: usize,
     /// The number of cells in the header.
     pub(crate) width: usize,
-    /// Places by column, in lower case.
+    /// Column indices by lower-case column name.
     pub(crate) columns: BTreeMap<String, usize>,
 }
 
 impl Table {
     /// # Errors
-    /// When there are no columns, or none that the mapping names.
+    /// Fails if the header is invalid or lacks a column that the mapping uses.
     pub(crate) fn open(bytes: &[u8], mapping: &Mapping) -> Result<Self, Refusal> {
         let text = text(bytes);
         let mut lines_above = mapping.lines_above;
@@ -42,7 +42,7 @@ impl Table {
         }
         let (mut first, mut rest) = split_line(rest);
         let mut separator = mapping.separator;
-        // Spreadsheets say so in a line of its own.
+        // Spreadsheets may declare the separator in a `sep=` line.
         if let Some(stated) = first.strip_prefix("sep=") {
             separator = separator.or(stated.bytes().next());
             (first, rest) = split_line(rest);
@@ -76,25 +76,26 @@ impl Table {
             mapping.columns().filter(|name| !columns.contains_key(*name)).collect();
         if !missing.is_empty() {
             let names = missing.into_iter().take(NAMED_MAX).collect::<Vec<_>>().join("\", \"");
-            let reason = format!("the mapping names columns that are not there: \"{names}\"");
+            let reason = format!("the table is missing columns that the mapping uses: \"{names}\"");
             return Err(refuse(ErrorCode::FileMissing, reason));
         }
         let (body_start, width) = (text.len() - rest.len(), names.len());
         Ok(Self { text, separator, lines_above, body_start, width, columns })
     }
 
-    /// The text from the first row on.
+    /// Returns the text from the first data row onwards.
     pub(crate) fn body(&self) -> &str {
         &self.text[self.body_start..]
     }
 
-    /// The text above the first row.
+    /// Returns the text before the first data row.
     pub(crate) fn head(&self) -> &str {
         &self.text[..self.body_start]
     }
 }
 
-/// What is no UTF-8 and has no mark is from an older Windows.
+/// Decodes the file. Text that has no byte-order mark and is not valid UTF-8 is assumed to be
+/// Windows-1252.
 fn text(bytes: &[u8]) -> String {
     if let Some((encoding, mark)) = Encoding::for_bom(bytes) {
         let rest = bytes.get(mark..).unwrap_or_default();

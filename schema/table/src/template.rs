@@ -1,26 +1,26 @@
-//! A resource with places for cells: `{Column}`, `{Column | filter}`, `{Day + Time | time}`.
-//! Doubled braces stand for themselves, as in the unit `{{score}}`.
+//! Resource templates with placeholders for cells: `{Column}`, `{Column | filter}`, `{Day + Time |
+//! time}`. Doubled braces are literal, as in the unit `{{score}}`.
 
 use std::collections::BTreeMap;
 
-use schema_drafts::json_without_gaps;
+use schema_conversion::strip_empty_json;
 use serde_json::{Map, Value};
 
 use crate::cell::{CellError, Filter, Reader};
 
-/// Members whose change is a correction, not another thing.
-const CORRECTED: [&str; 4] = ["value", "status", "interpretation", "note"];
+/// Properties that are not part of a resource's identity, so that changing them is a correction.
+const CORRECTABLE_MEMBERS: [&str; 4] = ["value", "status", "interpretation", "note"];
 
 /// A resource of the mapping.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Template {
     pub(crate) resource_type: String,
-    /// Rows in which this is empty do not give the resource.
+    /// A condition: the resource is not produced for rows in which this text is empty.
     when: Option<Text>,
-    /// What tells one such resource from another.
+    /// The key that distinguishes resources produced by this template.
     name: Option<Text>,
     body: Node,
-    /// Types of the row's other resources that it refers to.
+    /// The types of the other resources of the row that this template references.
     pub(crate) refers_to: Vec<String>,
 }
 
@@ -34,7 +34,7 @@ enum Node {
     Members(Vec<(String, Self)>),
 }
 
-/// Text with cells in it.
+/// Text with cell placeholders.
 #[derive(Debug, Clone, PartialEq)]
 struct Text(Vec<Piece>);
 
@@ -44,10 +44,10 @@ enum Piece {
     Cell { columns: Vec<String>, filter: Filter },
 }
 
-/// What a template makes of a row.
+/// The result of applying a template to a row.
 pub(crate) struct Filled {
     pub(crate) resource: Value,
-    /// Tells it from the others of its type.
+    /// The key that distinguishes the resource from others of its type.
     pub(crate) name: String,
 }
 
@@ -59,7 +59,7 @@ impl Template {
         let mut text = |name: &str| match body.shift_remove(name) {
             None => Ok(None),
             Some(Value::String(text)) => Text::parse(&text, codes).map(Some),
-            Some(_) => Err(format!("{name} is a text")),
+            Some(_) => Err(format!("{name} must be a string")),
         };
         let (when, name) = (text("when")?, text("name_by")?);
         let resource_type = body.get("resourceType").and_then(Value::as_str);
@@ -76,8 +76,8 @@ impl Template {
         columns.into_iter()
     }
 
-    /// The resource of a row; `None` where its condition is empty. `link` gives the reference to
-    /// the row's resource of a type.
+    /// Builds the resource for a row, or returns `None` if the `when` condition is empty. `link`
+    /// returns the reference to the row's resource of a given type.
     pub(crate) fn fill(
         &self,
         row: &Reader<'_>,
@@ -88,7 +88,7 @@ impl Template {
         {
             return Ok(None);
         }
-        let resource = json_without_gaps(self.body.fill(row, link)?);
+        let resource = strip_empty_json(self.body.fill(row, link)?);
         let name = match &self.name {
             Some(name) => plain(&name.fill(row)?),
             None => identity(&resource),
@@ -97,19 +97,20 @@ impl Template {
     }
 }
 
-/// What a resource is about, without what is corrected when it is sent again.
+/// Returns the identity of a resource: its content without the properties that a correction may
+/// change.
 fn identity(resource: &Value) -> String {
     let numbers = resource.get("identifier").filter(|_| resource["resourceType"] == "Patient");
     if let Some(numbers) = numbers {
         return numbers.to_string();
     }
     let Value::Object(members) = resource else { return String::new() };
-    let is_lasting = |name: &str| !CORRECTED.iter().any(|start| name.starts_with(start));
+    let is_lasting = |name: &str| !CORRECTABLE_MEMBERS.iter().any(|start| name.starts_with(start));
     let lasting = members.iter().filter(|(name, _)| is_lasting(name));
     lasting.map(|(name, value)| format!("{name}={value}\n")).collect()
 }
 
-/// A cell as text.
+/// Converts a cell value to text.
 fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
@@ -178,7 +179,8 @@ impl Node {
                 for (name, node) in members {
                     filled.insert(name.clone(), node.fill(row, link)?);
                 }
-                // A unit without its number, or a system without its code, says nothing.
+                // Omit the object if its value or code is empty, because a unit or system alone is
+                // meaningless.
                 let said = ["value", "code"].iter().find(|name| {
                     members.iter().any(|(of, node)| of == *name && matches!(node, Self::Text(_)))
                 });
@@ -191,7 +193,8 @@ impl Node {
     }
 }
 
-/// `Patient`, as a reference to another resource of the row is written.
+/// Returns whether the text looks like a type name such as `Patient`, which denotes a reference to
+/// another resource of the row.
 fn is_type_name(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_uppercase())
         && text.bytes().all(|byte| byte.is_ascii_alphabetic())
@@ -212,7 +215,7 @@ impl Text {
                 continue;
             }
             let inside = behind.strip_prefix('{').and_then(|behind| behind.split_once('}'));
-            let (inside, after) = inside.ok_or_else(|| format!("a brace is alone in {text}"))?;
+            let (inside, after) = inside.ok_or_else(|| format!("unmatched brace in {text}"))?;
             if !plain.is_empty() {
                 pieces.push(Piece::Plain(std::mem::take(&mut plain)));
             }
@@ -236,7 +239,8 @@ impl Text {
         }
     }
 
-    /// Empty as soon as a cell in it is: half a text says something else.
+    /// Substitutes the cell values. The result is empty if any cell is empty, because partial text
+    /// could be misleading.
     fn fill(&self, row: &Reader<'_>) -> Result<Value, CellError> {
         if let [Piece::Cell { columns, filter }] = &self.0[..] {
             return row.cell(columns, filter);

@@ -1,9 +1,9 @@
-//! Tables as people save them, read by mappings as people write them.
+//! Tests of table conversion with realistic files and mappings.
 
 #![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
 
-use schema_drafts::{Part, Reading, Refusal};
-use schema_r4::validate::{Severity, Validation, validate};
+use schema_conversion::{ConversionContext, Part, Refusal};
+use schema_fhir_r4::validate::{Severity, Validation, validate};
 use schema_table::{Mapping, read};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
@@ -39,7 +39,7 @@ const TABLE: &str = "Number;Name;First name;Sex;Born;Day;Time;Pulse\n\
 
 fn take(bytes: &[u8]) -> Result<Vec<Part>, Refusal> {
     let received_at = Timestamp::from_unix_micros(0);
-    let reading = Reading { source: "lab", received_at, east_seconds: &|_| 3_600 };
+    let reading = ConversionContext { source: "lab", received_at, east_seconds: &|_| 3_600 };
     read(bytes, &Mapping::parse(MAPPING).unwrap(), &reading)
 }
 
@@ -48,7 +48,7 @@ fn resources(parts: &[Part]) -> Vec<&Value> {
 }
 
 #[test]
-fn rows_become_resources_of_their_person() {
+fn rows_become_resources_grouped_by_patient() {
     let parts = take(TABLE.as_bytes()).unwrap();
     assert_eq!(parts.len(), 2, "one for each person");
     let found = resources(&parts);
@@ -79,7 +79,7 @@ fn a_part_can_be_read_again_alone() {
 }
 
 #[test]
-fn however_it_is_saved_it_says_the_same() {
+fn encoding_and_separator_do_not_change_the_result() {
     let expected = take(TABLE.as_bytes()).unwrap();
     let quoted = |line: &str, with: &str| {
         let mut cells = Vec::new();
@@ -123,23 +123,23 @@ fn doubled_braces_are_text() {
         valueQuantity = { value = "{Pain | number}", unit = "{{score}} of {Most}" }
     "#;
     let received_at = Timestamp::from_unix_micros(0);
-    let reading = Reading { source: "lab", received_at, east_seconds: &|_| 0 };
+    let reading = ConversionContext { source: "lab", received_at, east_seconds: &|_| 0 };
     let parts = read(b"Pain,Most\n3,10\n", &Mapping::parse(mapping).unwrap(), &reading).unwrap();
     let quantity = json!({ "value": 3, "unit": "{score} of 10" });
     assert_eq!(resources(&parts)[0]["valueQuantity"], quantity);
 }
 
 #[test]
-fn a_row_that_cannot_be_read_leaves_the_others() {
+fn an_invalid_row_does_not_affect_the_others() {
     let table = TABLE.replace("75,5", "about 75");
     let parts = take(table.as_bytes()).unwrap();
     assert_eq!(resources(&parts).len(), 3);
     let left: Vec<_> = parts.iter().flat_map(|part| &part.left).collect();
     assert_eq!((left.len(), left[0].place.as_str()), (1, "row 3"));
-    assert_eq!(left[0].reason, "no number in column pulse");
+    assert_eq!(left[0].reason, "invalid number in column pulse");
 }
 
-/// Place and quarantined text of each skipped row.
+/// Returns the position and quarantined text of each skipped row.
 fn skipped(parts: &[Part]) -> Vec<(&str, String)> {
     let text = |part: &Part| String::from_utf8_lossy(part.bytes.expose()).into_owned();
     let parts = parts.iter().filter(|part| !part.left.is_empty());
@@ -200,7 +200,7 @@ fn a_corrected_value_is_the_same_resource() {
 }
 
 #[test]
-fn wrong_mappings_and_tables_are_refused_by_name() {
+fn invalid_mappings_and_tables_are_rejected_with_the_cause() {
     let wrong = [
         ("resource = []", "1 to 100"),
         ("[[resource]]\nstatus = \"final\"", "resourceType is missing"),

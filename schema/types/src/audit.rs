@@ -1,5 +1,5 @@
-//! Audit records (AUD-1): who did what to whose data, for what purpose, with what outcome. They
-//! name entities, never clinical content.
+//! Audit records (AUD-1): the principal, action, affected entity, purpose and outcome of each
+//! operation. They identify entities but never contain clinical content.
 
 use std::net::IpAddr;
 
@@ -9,18 +9,18 @@ use crate::error_code::ErrorCode;
 use crate::ids::{CommandId, EntityId, MessageDigest, PrincipalId, SourceId};
 use crate::time::Timestamp;
 
-/// What was done.
+/// The type of an audited action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AuditAction {
-    /// Something new was recorded.
+    /// Data was created.
     Create,
-    /// Something was read.
+    /// Data was read.
     Read,
-    /// Something was changed.
+    /// Data was changed.
     Update,
-    /// Something was deleted.
+    /// Data was deleted.
     Delete,
-    /// Something was carried out: a timer, an acknowledgement, a merge.
+    /// An operation was executed, such as a timer, an acknowledgement or a merge.
     Execute,
 }
 
@@ -42,56 +42,56 @@ impl AuditAction {
     }
 }
 
-/// How it ended.
+/// The outcome of an audited action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuditOutcome {
-    /// Done.
+    /// The action succeeded.
     Done,
-    /// A repeat of a command that was done before; no second effect.
+    /// A duplicate of an earlier command, which had no further effect.
     Repeated,
-    /// Refused: not allowed.
+    /// Access was denied.
     Denied(ErrorCode),
-    /// Refused: the command was wrong.
+    /// The command was rejected as invalid.
     Rejected(ErrorCode),
 }
 
-/// One audit record before it gets its place in the log.
+/// An audit record that has not yet been appended to the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditDraft {
-    /// When, by the node's clock.
+    /// The time of the action, by the node's clock.
     pub at: Timestamp,
-    /// Who.
+    /// The principal that performed the action.
     pub principal: PrincipalId,
     /// Purpose of use (HL7 v3 PurposeOfUse code), for example `TREAT`.
     pub purpose: String,
-    /// What was done.
+    /// The type of action.
     pub action: AuditAction,
-    /// To whom.
+    /// The affected entity.
     pub entity: EntityId,
-    /// Which operation, for example `adt-a01`, `show`, `fhir-read Observation`.
+    /// The operation name, for example `adt-a01`, `show`, `fhir-read Observation`.
     pub operation: String,
-    /// How it ended.
+    /// The outcome.
     pub outcome: AuditOutcome,
-    /// Where the command came from.
+    /// The source of the command.
     pub source: SourceId,
-    /// Its name within the source.
+    /// The command's id within its source.
     pub command_id: CommandId,
-    /// The archived message that caused it, if any.
+    /// The archived message that caused the action, if any.
     pub message: Option<MessageDigest>,
     /// Journal sequence after the command.
     pub sequence: u64,
     /// How many events the command caused.
     pub events: u32,
-    /// The network address that it came from, as the gateway saw it.
+    /// The client's network address, as seen by the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<IpAddr>,
 }
 
-/// How the names of commands begin by which refused input is put into quarantine.
+/// The id prefix of commands that quarantine rejected input.
 pub const QUARANTINE_COMMAND: &str = "quarantine-";
 
 impl AuditDraft {
-    /// Whether it says that something refused is kept for a person to look at.
+    /// Returns whether this record is for rejected input that was quarantined for review.
     #[must_use]
     pub fn is_of_quarantine(&self) -> bool {
         self.command_id.as_str().starts_with(QUARANTINE_COMMAND)

@@ -1,4 +1,5 @@
-//! Clinical facts shared by the entities: codes, observations, locations, movements, resources.
+//! Clinical data types shared by the entities: codes, observations, locations, ADT events and
+//! resources.
 
 mod details;
 
@@ -21,30 +22,30 @@ pub struct Code {
     pub system: String,
     /// The code.
     pub code: String,
-    /// What a person reads.
+    /// The display text.
     pub display: String,
 }
 
-/// Where a fact came from: source, archived message, and the place within that message.
+/// The origin of a fact: source system, archived message and position within that message.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Provenance {
     /// The sending system.
     pub source: SourceId,
     /// The archived raw message.
     pub message: MessageDigest,
-    /// The place in the message, for example `OBX-3` or `Observation.component[1]`.
+    /// The position in the message, for example `OBX-3` or `Observation.component[1]`.
     pub position: String,
 }
 
-/// A [`Provenance`] as values in memory hold it: without an allocation of its own as long as its
-/// texts are short.
+/// A compact [`Provenance`] for in-memory values. It needs no heap allocation as long as its
+/// strings are short.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct FactOrigin {
     /// The sending system.
     pub source: SourceId,
     /// The archived raw message.
     pub message: MessageDigest,
-    /// The place in the message.
+    /// The position in the message.
     pub position: MessagePlace,
 }
 
@@ -77,7 +78,7 @@ pub enum ObservationValue {
     Coded(Code),
     /// Text, possibly about the patient.
     Text(Phi<String>),
-    /// A series of samples: what FHIR calls SampledData or HL7 calls NA/MA.
+    /// A series of samples: SampledData in FHIR, or NA/MA in HL7 v2.
     Sampled {
         /// The value of a zero sample, with the unit.
         origin: Quantity,
@@ -92,7 +93,7 @@ pub enum ObservationValue {
     Absent(String),
 }
 
-/// How final an observation is.
+/// The status of an observation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ObservationStatus {
     /// May still change.
@@ -105,38 +106,38 @@ pub enum ObservationStatus {
     Withdrawn,
 }
 
-/// One measured or stated fact about a patient.
+/// One measured or reported fact about a patient.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
     /// Unique within the patient.
     pub id: ObservationId,
-    /// What was observed.
+    /// The observation code.
     pub code: Code,
     /// FHIR observation category code, for example `vital-signs` or `laboratory`; may be empty.
     pub category: String,
     /// The value as sent.
     pub value: ObservationValue,
-    /// The measure and the value in its unit, where the code is known, the unit converts and the
-    /// value is plausible.
+    /// The measure and the value converted to its unit. Set if the code is recognised, the unit is
+    /// convertible and the value is plausible.
     pub measured: Option<(Measure, Decimal)>,
-    /// When it was true of the patient, on the hospital's clock.
+    /// The clinically effective time, by the hospital's clock.
     pub effective_at: Timestamp,
-    /// How final it is.
+    /// The result status.
     pub status: ObservationStatus,
     /// The device that measured it.
     pub device: Option<EntityId>,
-    /// The stay it belongs to.
+    /// The encounter that the observation belongs to.
     pub encounter: Option<EncounterId>,
-    /// Where it came from.
+    /// The origin of the observation.
     pub provenance: Provenance,
-    /// What is doubtful about it: implausible, future-dated, unit unknown.
+    /// Data quality issues: implausible value, future date, unknown unit.
     pub issues: Vec<ErrorCode>,
-    /// What the sender says beside the value.
+    /// Additional details from the sender.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub details: ResultDetails,
 }
 
-/// A place in a hospital, from the HL7 PL data type.
+/// A location in a hospital, from the HL7 PL data type.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Location {
     /// The facility (PL.4), or the sending facility.
@@ -149,10 +150,10 @@ pub struct Location {
     pub bed: String,
 }
 
-/// The kinds of movement that ADT messages report.
+/// The kinds of ADT event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MovementKind {
-    /// A05: pre-admission; reserves, does not occupy.
+    /// A05: pre-admission. Reserves a bed without occupying it.
     PreAdmit,
     /// A01: admitted.
     Admit,
@@ -162,33 +163,32 @@ pub enum MovementKind {
     ToInpatient,
     /// A07: inpatient becomes outpatient.
     ToOutpatient,
-    /// A02: moved.
+    /// A02: transferred.
     Transfer,
-    /// A08: changed data; says where the patient is, moves nobody.
+    /// A08: updated information. Reports the patient's location but is not a transfer.
     Update,
-    /// A11: the admission did not happen.
+    /// A11: the admission is cancelled.
     CancelAdmit,
-    /// A12: the transfer did not happen.
+    /// A12: the transfer is cancelled.
     CancelTransfer,
-    /// A13: the discharge did not happen.
+    /// A13: the discharge is cancelled.
     CancelDischarge,
     /// A03: discharged.
     Discharge,
-    /// A38: the pre-admission is taken back.
+    /// A38: the pre-admission is cancelled.
     CancelPreAdmit,
-    /// A21: on leave; the bed is kept.
+    /// A21: on leave of absence. The bed remains assigned.
     Leave,
     /// A22: back from leave.
     Return,
-    /// A52: the leave did not happen.
+    /// A52: the leave of absence is cancelled.
     CancelLeave,
-    /// A53: the patient has not come back.
+    /// A53: the return from leave is cancelled.
     CancelReturn,
 }
 
 impl MovementKind {
-    /// Every kind, in the order in which movements of equal times are applied that were not
-    /// counted.
+    /// All kinds, in the order used to apply events that have equal times and no arrival number.
     pub const ALL: &'static [Self] = &[
         Self::PreAdmit,
         Self::Admit,
@@ -231,7 +231,7 @@ impl MovementKind {
         }
     }
 
-    /// The kind of a stable number.
+    /// Returns the kind with this stable number.
     #[must_use]
     pub fn from_number(number: u8) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.number() == number)
@@ -261,10 +261,10 @@ impl MovementKind {
     }
 }
 
-/// The class of a stay, from PV1-2 or `Encounter.class`.
+/// The class of an encounter, from PV1-2 or `Encounter.class`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EncounterClass {
-    /// Not stated.
+    /// Not specified.
     Unknown,
     /// Inpatient: occupies a bed.
     Inpatient,
@@ -302,7 +302,7 @@ impl EncounterClass {
         }
     }
 
-    /// The class of a stable number.
+    /// Returns the class with this stable number.
     #[must_use]
     pub fn from_number(number: u8) -> Option<Self> {
         Self::ALL.iter().copied().find(|class| class.number() == number)
@@ -322,45 +322,46 @@ impl EncounterClass {
     }
 }
 
-/// How a message names a stay. Systems leave out the assigner, or the number: then it is the stay
-/// that fits.
+/// An encounter identifier as given in a message. Source systems may omit the assigning authority
+/// or the number, in which case the matching encounter is used.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct VisitName {
-    /// The visit number without its assigner; empty: the message states none.
+    /// The visit number without its assigning authority. Empty if the message has none.
     pub number: String,
-    /// Who assigned the number; empty: the message does not say.
+    /// The assigning authority. Empty if the message has none.
     pub assigner: String,
-    /// Who stands in for an assigner that is not stated: the sending facility.
+    /// The default for a missing assigning authority: the sending facility.
     pub stand_in: String,
 }
 
-/// One reported movement of a stay. Movements are kept sorted by when they happened, then by when
-/// the sender told them, then in the order of their arrival.
+/// One ADT event of an encounter. Events are sorted by event time, then by message time, then by
+/// order of arrival.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Movement {
-    /// What happened.
+    /// The kind of event.
     pub kind: MovementKind,
-    /// When it happened (EVN-6, else EVN-2, else MSH-7).
+    /// The event time (EVN-6, else EVN-2, else MSH-7).
     pub at: Timestamp,
-    /// When the sender told it (MSH-7); the beginning of 1970: not known.
+    /// The message time (MSH-7). The Unix epoch means unknown.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub stated_at: Timestamp,
-    /// Counts up as movements of this patient arrive; 0: not counted, as in earlier versions.
+    /// The order of arrival among this patient's events. 0 means unnumbered, as in data from
+    /// earlier releases.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub arrival: u64,
-    /// The control id of the message: names repeats.
+    /// The control id of the message, which identifies duplicates.
     pub message_id: String,
-    /// The class that the message states.
+    /// The encounter class given in the message.
     pub class: EncounterClass,
-    /// Where the patient is after the movement (PV1-3).
+    /// The patient's location after the event (PV1-3).
     pub location: Option<Location>,
-    /// Where the patient was before (PV1-6).
+    /// The patient's prior location (PV1-6).
     pub prior_location: Option<Location>,
-    /// Where it came from.
+    /// The origin of the event.
     pub provenance: Provenance,
 }
 
-/// A FHIR resource's name within an entity.
+/// The key of a FHIR resource within an entity.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ResourceKey {
     /// The FHIR type, for example `Observation`.
@@ -369,7 +370,7 @@ pub struct ResourceKey {
     pub id: String,
 }
 
-/// What an entity knows of a stored FHIR resource; the body is stored beside the journal.
+/// An entity's metadata for a stored FHIR resource. The body is stored separately from the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourceMeta {
     /// Type and id.

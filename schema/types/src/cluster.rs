@@ -1,11 +1,12 @@
-//! The words of a cluster: nodes, epochs, ranges of the hash space and the shard map as a value.
-//! Actors and the control plane share these and nothing else; nothing here decides anything.
+//! Cluster domain types: nodes, epochs, hash ranges and the shard map. They are the only types that
+//! the actors and the control plane share, and they contain no decision logic.
 
 use std::fmt;
 
 use crate::ids::{ShardCount, ShardId};
 
-/// A node of a cluster, for ever: a node with a fresh disk gets a new id, and no id returns.
+/// The permanent id of a cluster node. A node with a fresh disk gets a new id, and ids are never
+/// reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 
@@ -15,13 +16,13 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A term of ownership of one shard. Each owner gets one above all that the shard had before, so
-/// that the store can refuse the commits of earlier owners (OWN-1).
+/// An ownership term of one shard. Each new owner gets an epoch higher than all of the shard's
+/// earlier ones, so that the store can reject commits from earlier owners (OWN-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Epoch(pub u64);
 
 impl Epoch {
-    /// The epoch after this one; stays at the end of the numbers.
+    /// Returns the next epoch, saturating at the maximum.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
@@ -34,8 +35,8 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// A range of the 64-bit hash space that holds at least one hash. Both ends belong to it, because
-/// the end of the whole space is one past the largest `u64`.
+/// A non-empty range of the 64-bit hash space. Both ends are inclusive, because an exclusive end of
+/// the full space would not fit in a `u64`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HashRange {
     first: u64,
@@ -43,17 +44,18 @@ pub struct HashRange {
 }
 
 impl HashRange {
-    /// The whole hash space.
+    /// The entire hash space.
     pub const WHOLE: Self = Self { first: 0, last: u64::MAX };
 
-    /// The range from `first` to `last`, both in it; nothing when they are in the wrong order.
+    /// Creates the inclusive range from `first` to `last`. Returns `None` if `first` is greater
+    /// than `last`.
     #[must_use]
     pub const fn new(first: u64, last: u64) -> Option<Self> {
         if first <= last { Some(Self { first, last }) } else { None }
     }
 
-    /// The range of one of `count` equal shards, as [`ShardCount::shard_of`] places hashes;
-    /// nothing when there is no such shard.
+    /// Returns the range of one of `count` equal shards, consistent with [`ShardCount::shard_of`].
+    /// Returns `None` if there is no such shard.
     #[must_use]
     pub fn equal(count: ShardCount, shard: ShardId) -> Option<Self> {
         if shard.0 >= count.0 {
@@ -66,8 +68,9 @@ impl HashRange {
         Self::new(first, last)
     }
 
-    /// The whole hash space in parts, of which the first hashes are given: each reaches to where
-    /// the next one begins. In the order of the hashes; nothing when one would be in none or two.
+    /// Partitions the hash space, given the first hash of each shard. Each range extends to the
+    /// start of the next, and the result is in hash order. Returns `None` if there would be a gap
+    /// or an overlap.
     #[must_use]
     pub fn parts(begins: impl IntoIterator<Item = (u64, ShardId)>) -> Option<Vec<(ShardId, Self)>> {
         let mut begins: Vec<(u64, ShardId)> = begins.into_iter().collect();
@@ -86,39 +89,39 @@ impl HashRange {
         self.first
     }
 
-    /// The last hash of the range, in it.
+    /// The last hash of the range, inclusive.
     #[must_use]
     pub const fn last(self) -> u64 {
         self.last
     }
 
-    /// How many hashes the range holds.
+    /// Returns the number of hashes in the range.
     #[must_use]
     pub fn width(self) -> u128 {
         u128::from(self.last - self.first) + 1
     }
 
-    /// Whether the range holds `hash`.
+    /// Returns whether the range contains `hash`.
     #[must_use]
     pub const fn contains(self, hash: u64) -> bool {
         self.first <= hash && hash <= self.last
     }
 
-    /// Whether some hash is in both.
+    /// Returns whether the two ranges overlap.
     #[must_use]
     pub const fn overlaps(self, other: Self) -> bool {
         self.first <= other.last && other.first <= self.last
     }
 
-    /// The first hash of the upper half; nothing when the range holds one hash only.
+    /// Returns the first hash of the upper half, or `None` if the range contains only one hash.
     #[must_use]
     pub const fn middle(self) -> Option<u64> {
         let half = (self.last - self.first) / 2;
         if self.first == self.last { None } else { Some(self.first + half + 1) }
     }
 
-    /// The two ranges that together are this one, the upper of which starts with `at`; nothing
-    /// when one of them would be empty.
+    /// Splits the range so that the upper part starts at `at`. Returns `None` if either part would
+    /// be empty.
     #[must_use]
     pub const fn split_at(self, at: u64) -> Option<(Self, Self)> {
         if at <= self.first || at > self.last {
@@ -127,7 +130,8 @@ impl HashRange {
         Some((Self { first: self.first, last: at - 1 }, Self { first: at, last: self.last }))
     }
 
-    /// This range and the one that follows it as one; nothing when `upper` does not follow.
+    /// Merges this range with the adjacent range `upper`. Returns `None` if `upper` does not
+    /// immediately follow.
     #[must_use]
     pub const fn join(self, upper: Self) -> Option<Self> {
         match self.last.checked_add(1) {
@@ -149,19 +153,19 @@ impl fmt::Display for HashRange {
     }
 }
 
-/// Where one shard is, according to the control plane. The plan, not the truth: what the store
-/// says under `own/{shard}` decides whose commits succeed (OWN-1).
+/// The placement of one shard according to the control plane. It is not authoritative: the store's
+/// record under `own/{shard}` determines whose commits succeed (OWN-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShardPlace {
-    /// Which shard.
+    /// The shard.
     pub shard: ShardId,
-    /// The hashes in it.
+    /// The shard's hash range.
     pub range: HashRange,
-    /// The newest epoch that was given out.
+    /// The latest epoch that was issued.
     pub epoch: Epoch,
     /// The owner in that epoch; `None` while no node is available.
     pub owner: Option<NodeId>,
-    /// Whether the owner serves. While it does not, requests wait at the edge.
+    /// Whether the owner is serving requests. Until it is, requests wait at the edge.
     pub is_open: bool,
 }
 
@@ -174,7 +178,8 @@ pub struct ShardMap {
 }
 
 impl ShardMap {
-    /// A map of places in any order; nothing when they do not cover the space exactly once.
+    /// Creates a map from placements in any order. Returns `None` unless they cover the hash space
+    /// exactly once.
     #[must_use]
     pub fn new(revision: u64, mut places: Vec<ShardPlace>) -> Option<Self> {
         places.sort_unstable_by_key(|place| place.range);
@@ -188,19 +193,19 @@ impl ShardMap {
         (covered == HashRange::WHOLE).then_some(Self { revision, places })
     }
 
-    /// Grows with each change of the plan.
+    /// Returns the revision, which increases with each change of the plan.
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// The places in the order of their ranges.
+    /// Returns the placements in the order of their ranges.
     #[must_use]
     pub fn places(&self) -> &[ShardPlace] {
         &self.places
     }
 
-    /// The place of the shard that holds `hash`: a binary search.
+    /// Returns the placement of the shard that contains `hash`, using a binary search.
     #[must_use]
     pub fn place_of(&self, hash: u64) -> &ShardPlace {
         let after = self.places.partition_point(|place| place.range.first <= hash);
@@ -228,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_the_whole_or_nothing() {
+    fn parts_must_cover_the_hash_space_exactly_once() {
         let range = |first, last| HashRange::new(first, last).unwrap();
         let (a, b) = (ShardId(7), ShardId(2));
         let both = Some(vec![(a, range(0, 9)), (b, range(10, u64::MAX))]);
@@ -239,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_split_joins_again() {
+    fn split_ranges_can_be_rejoined() {
         let cases = [(0, u64::MAX), (5, 6), (0, 1), (u64::MAX - 1, u64::MAX), (10, 20)];
         for range in cases.map(|(first, last)| HashRange::new(first, last).unwrap()) {
             let (lower, upper) = range.split_at(range.middle().unwrap()).unwrap();

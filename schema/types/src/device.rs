@@ -1,4 +1,4 @@
-//! The device in words: events, state and the notices other entities send to a device.
+//! Device domain types: events, state and the notices that other entities send to a device.
 
 use std::collections::BTreeMap;
 
@@ -8,27 +8,27 @@ use crate::clinical::{Provenance, ResourceKey, ResourceMeta};
 use crate::ids::{EntityId, ObservationId};
 use crate::time::Timestamp;
 
-/// What a batch of samples tells about the device itself.
+/// The device-related metadata of a batch of samples.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SampleSummary {
-    /// How many observations the batch holds.
+    /// The number of observations in the batch.
     pub samples: u32,
-    /// The device's own number of the batch, if it counts.
+    /// The device's sequence number for the batch, if it sends one.
     pub sequence: Option<u64>,
-    /// The newest sample on the device's clock.
+    /// The time of the latest sample, by the device's clock.
     pub device_time: Timestamp,
     /// When the batch arrived.
     pub received_at: Timestamp,
-    /// Whether the device says that it sends late what it stored while it was offline.
+    /// Whether the device marked the batch as buffered while offline and sent later.
     pub stored_and_forwarded: bool,
     /// Battery charge in percent, if reported.
     pub battery_percent: Option<u8>,
-    /// Where it came from.
+    /// The origin of the batch.
     pub provenance: Provenance,
 }
 
-/// Live batches with timestamps behind the estimated device clock. They are either a backlog or
-/// the first batches after the clock was set back; later batches decide (DEV-3).
+/// Live batches whose timestamps lag the estimated device clock. They are either a backlog or the
+/// first batches after the clock was set back. Later batches determine which (DEV-3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockStep {
     /// The clock offset if the clock was set back, microseconds.
@@ -39,11 +39,11 @@ pub struct ClockStep {
     pub earliest: Timestamp,
     /// The latest time assigned to one of their observations.
     pub latest: Timestamp,
-    /// Whether the device sent nothing before, so that there is no estimate to contradict.
+    /// Whether these are the device's first batches, so that there is no earlier clock estimate.
     pub is_initial: bool,
 }
 
-/// Stored values of a device whose attribution has to be decided again (DEV-8).
+/// Stored values of a device whose patient attribution must be re-evaluated (DEV-8).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reattribution {
     /// The entity that stores them: a patient, or the device itself for unattributed values.
@@ -56,12 +56,12 @@ pub struct Reattribution {
     pub recorded_since: Timestamp,
     /// Correction of their times, microseconds; 0 unless the device clock was set back.
     pub shift_micros: i64,
-    /// Cursor: only journal rows of the holder before this sequence remain to be read.
+    /// Paging cursor: only the holder's journal rows before this sequence number remain to be read.
     pub before_sequence: u64,
 }
 
-/// The id of an observation after it was moved to `holder`. A moved value is a new resource, so
-/// that each id has one owner and its versions only increase.
+/// Returns the id of an observation after it is moved to `holder`. A moved value is a new resource,
+/// so that each id has one owner and its versions only increase.
 #[must_use]
 pub fn moved_observation_id(id: &ObservationId, holder: &EntityId) -> ObservationId {
     const PREFIX: &str = "moved-";
@@ -70,57 +70,57 @@ pub fn moved_observation_id(id: &ObservationId, holder: &EntityId) -> Observatio
     ObservationId::new(format!("{PREFIX}{:012x}-{original}", holder.hash() >> 16))
 }
 
-/// What happened to a device.
+/// An event in a device's journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeviceEvent {
     /// A batch of samples arrived.
     SamplesReceived {
-        /// What it tells about the device.
+        /// The metadata of the batch.
         summary: SampleSummary,
-        /// How many sequence numbers were skipped just before it.
+        /// The number of sequence numbers skipped just before this batch.
         missed: u64,
         /// The estimated device clock minus hospital clock, microseconds, after this batch.
         clock_offset_micros: i64,
     },
-    /// A batch repeated or preceded what was seen: late, or a repeat.
+    /// A late or duplicate batch arrived.
     SamplesOutOfOrder {
-        /// What it tells about the device.
+        /// The metadata of the batch.
         summary: SampleSummary,
         /// Whether it filled a known gap.
         filled_gap: bool,
     },
-    /// The device measures a patient from now on.
+    /// The device was assigned to a patient.
     Associated {
         /// The patient.
         patient: EntityId,
-        /// Since when.
+        /// The start of the association.
         at: Timestamp,
     },
     /// The device is no longer assigned to a patient.
     Dissociated {
-        /// The patient it measured.
+        /// The patient that the device was assigned to.
         patient: EntityId,
-        /// Since when.
+        /// The end of the association.
         at: Timestamp,
     },
-    /// Nothing arrived for longer than the device's interval allows.
+    /// No data arrived for longer than the device's expected interval allows.
     WentSilent {
-        /// Since when.
+        /// The start of the inactivity.
         at: Timestamp,
     },
-    /// It speaks again.
+    /// The device resumed sending data.
     SpokeAgain {
-        /// Since when.
+        /// The time at which it resumed.
         at: Timestamp,
     },
     /// The expected interval between batches was set.
     IntervalSet {
-        /// Microseconds.
+        /// The interval in microseconds.
         interval_micros: i64,
     },
     /// A version of a FHIR resource was stored or deleted.
     ResourceStored {
-        /// What is known of it.
+        /// The resource's metadata.
         meta: ResourceMeta,
     },
     /// An association was backdated, or one that had ended was shortened.
@@ -139,35 +139,36 @@ pub enum DeviceEvent {
     ValuesReattributed {
         /// The entity that stored them.
         holder: EntityId,
-        /// How many of them were moved or dated again.
+        /// The number of values that were moved or re-dated.
         count: u32,
     },
 }
 
-/// The live state of a device: the fold of its events (DET-1).
+/// The current state of a device, derived by folding its events (DET-1).
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct DeviceState {
-    /// Who is measured, since when.
+    /// The currently assigned patient and the start of the association.
     pub association: Option<(EntityId, Timestamp)>,
-    /// Who was measured before, oldest first: patient, from, to.
+    /// Past associations as patient, start and end, oldest first.
     pub past_associations: Vec<(EntityId, Timestamp, Timestamp)>,
     /// How many samples arrived.
     pub samples_total: u64,
-    /// How many batches arrived late or repeated.
+    /// The number of late or duplicate batches.
     pub out_of_order_total: u64,
     /// The highest sequence number seen.
     pub last_sequence: Option<u64>,
     /// Open gaps as inclusive ranges of sequence numbers, oldest first.
     pub gaps: Vec<(u64, u64)>,
-    /// How many sequence numbers were ever missed at first.
+    /// The total number of sequence numbers that were skipped, including those that arrived later.
     pub missed_total: u64,
     /// Estimated device clock minus hospital clock, microseconds.
     pub clock_offset_micros: i64,
     /// When a batch last arrived.
     pub last_received_at: Option<Timestamp>,
-    /// Expected interval between batches, microseconds; 0 when unknown (no silence alarm).
+    /// Expected interval between batches, in microseconds. 0 means unknown and disables the
+    /// inactivity alarm.
     pub interval_micros: i64,
-    /// Since when it is silent.
+    /// The start of the current inactivity, if any.
     pub silent_since: Option<Timestamp>,
     /// Battery charge in percent.
     pub battery_percent: Option<u8>,
@@ -178,14 +179,14 @@ pub struct DeviceState {
     pub clock_step: Option<ClockStep>,
 }
 
-/// What other entities tell a device, by outbox.
+/// A notice that another entity sends to a device through its outbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeviceNotice {
-    /// Observations that this device made reached a patient by another way.
+    /// Observations from this device reached a patient by another route.
     SamplesSeen {
-        /// The patient they are about.
+        /// The patient that the observations belong to.
         patient: EntityId,
-        /// What they tell about the device.
+        /// The metadata of the observations.
         summary: SampleSummary,
     },
     /// The patient was discharged or died (DEV-9).
@@ -197,7 +198,8 @@ pub enum DeviceNotice {
         /// The time of the discharge or death.
         at: Timestamp,
     },
-    /// From the device to itself. It follows all values that the device sent before (ORD-1), so
-    /// the holder has stored them when it is delivered.
+    /// Sent by the device entity to itself. This notice is ordered after all values that the device
+    /// sent earlier (ORD-1), so the entity in `Reattribution::holder` has stored them by the time
+    /// it is delivered.
     Reattribute(Reattribution),
 }

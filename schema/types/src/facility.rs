@@ -1,4 +1,4 @@
-//! The facility in words: events, state and the notices other entities send to a facility.
+//! Facility domain types: events, state and the notices that other entities send to a facility.
 //!
 //! A facility is a hospital with units and beds, or a directory of shared FHIR resources
 //! (organisations, practitioners, medications) that belong to no patient.
@@ -11,14 +11,14 @@ use crate::clinical::{Movement, ResourceKey, ResourceMeta};
 use crate::ids::{EncounterId, EntityId};
 use crate::time::Timestamp;
 
-/// What a bed is ready for, when nobody is in it.
+/// The status of an unoccupied bed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BedStatus {
-    /// Can take a patient.
+    /// Available for a patient.
     Ready,
-    /// Kept for a named patient.
+    /// Reserved for a specific patient.
     Reserved,
-    /// Left, not cleaned.
+    /// Vacated but not yet cleaned.
     Dirty,
     /// Being cleaned.
     Cleaning,
@@ -39,75 +39,78 @@ pub struct BedKey {
     pub bed: String,
 }
 
-/// A stay as the facility knows it.
+/// A facility's copy of an encounter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stay {
     /// The patient.
     pub patient: EntityId,
-    /// Counts up at the patient; a lower one never replaces a higher one.
+    /// A revision number assigned by the patient entity. A lower revision never replaces a higher
+    /// one.
     pub revision: u64,
-    /// All movements in canonical order.
+    /// All ADT events in canonical order.
     pub movements: Vec<Movement>,
 }
 
-/// What happened at a facility.
+/// An event in a facility's journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FacilityEvent {
-    /// A patient's stay changed.
+    /// A patient's encounter changed.
     StayNoted {
-        /// The stay's name within the patient.
+        /// The encounter's id within the patient.
         encounter: EncounterId,
-        /// What is now known of it.
+        /// The updated encounter.
         stay: Stay,
     },
-    /// Stays that are over left the live state: nothing that holds now depends on them.
+    /// Finished encounters were removed from the live state. No current data depends on them.
     StaysLeft {
-        /// Their names, by patient and encounter.
+        /// The removed encounters, as patient and encounter id.
         stays: Vec<(EntityId, EncounterId)>,
-        /// From when on none of them was in a bed.
+        /// The time after which none of them occupied a bed.
         until: Timestamp,
     },
-    /// Somebody set what a bed is ready for.
+    /// A bed's status was set.
     BedStatusSet {
         /// The bed.
         bed: BedKey,
-        /// From now on.
+        /// The new status.
         status: BedStatus,
-        /// When.
+        /// The time of the change.
         at: Timestamp,
     },
     /// A version of a FHIR resource was stored or deleted.
     ResourceStored {
-        /// What is known of it.
+        /// The resource's metadata.
         meta: ResourceMeta,
     },
 }
 
-/// The live state of a facility: the fold of its events (DET-1).
+/// The current state of a facility, derived by folding its events (DET-1).
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct FacilityState {
-    /// Stays by patient and encounter.
+    /// Encounters by patient and encounter id.
     pub stays: BTreeMap<(EntityId, EncounterId), Stay>,
-    /// Beds ever seen, with what they are ready for when empty.
+    /// Every bed seen so far, with its status when unoccupied.
     pub beds: BTreeMap<BedKey, (BedStatus, Timestamp)>,
     /// Current versions of stored FHIR resources.
     pub resources: BTreeMap<ResourceKey, ResourceMeta>,
-    /// From when on the stays here say all: others left, and the journal has them.
+    /// The time from which `stays` is complete. Earlier encounters were removed and are only in the
+    /// journal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_until: Option<Timestamp>,
-    /// Movements of all stays: counted along, because each new one is held against a limit. Not
-    /// stored, as it follows from the stays.
+    /// The running total of ADT events in all encounters, used to enforce a limit when an event is
+    /// added. It is derived from the encounters and not stored.
     pub movements_total: usize,
 }
 
-/// What other entities tell a facility, by outbox.
+/// A notice that another entity sends to a facility through its outbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FacilityNotice {
-    /// A patient's stay changed: the whole stay, so that order and repeats do not matter.
+    /// A patient's encounter changed. The notice contains the complete encounter, so reordering and
+    /// duplicates are harmless.
     StayChanged {
-        /// The stay's name within the patient.
+        /// The encounter's id within the patient.
         encounter: EncounterId,
-        /// What is now known of it.
+        /// The updated encounter.
         stay: Stay,
     },
 }

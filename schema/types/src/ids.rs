@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 use smol_str::SmolStr;
 
-use crate::serial::{OctetBuffer, Octets};
+use crate::octets::{OctetBuffer, Octets};
 
 /// Longest key of an entity, in bytes; longer source identifiers are shortened with a digest.
 pub const ENTITY_KEY_BYTES_MAX: usize = 64;
@@ -23,8 +23,8 @@ macro_rules! text_id {
         pub struct $name(SmolStr);
 
         impl $name {
-            /// Wraps the text as it stands. Up to 23 bytes are held in place; a longer text is
-            /// shared by all clones.
+            /// Wraps the text unchanged. Up to 23 bytes are stored inline, and longer text is
+            /// shared between clones.
             pub fn new(text: impl Into<SmolStr>) -> Self {
                 Self(text.into())
             }
@@ -45,25 +45,26 @@ macro_rules! text_id {
 }
 
 text_id! {
-    /// A tenant: one organisation, whose data no other can see.
+    /// A tenant: one organisation, whose data is isolated from all others.
     TenantId
 }
 text_id! {
-    /// Where commands come from (sending application and facility, API client, other actor).
-    /// Commands of one source to one entity keep their order (ORD-1).
+    /// A source of commands: a sending application and facility, an API client or another actor.
+    /// Commands from one source to one entity keep their order (ORD-1).
     SourceId
 }
 text_id! {
-    /// A command's name within its source; the pair has one effect (ONCE-1).
+    /// A command's id within its source. Each pair of source and id takes effect only once
+    /// (ONCE-1).
     CommandId
 }
 text_id! {
-    /// Who acts, as the audit log names them.
+    /// The acting user or system, as recorded in the audit log.
     PrincipalId
 }
 text_id! {
-    /// One stay or visit, unique within a patient (HL7 PV1-19 with its assigner, FHIR Encounter
-    /// id).
+    /// An encounter id, unique within a patient (HL7 PV1-19 with its assigning authority, or a FHIR
+    /// Encounter id).
     EncounterId
 }
 text_id! {
@@ -76,7 +77,7 @@ text_id! {
 }
 
 text_id! {
-    /// A place within a message, for example `OBX-3` or `Observation.component[1]`.
+    /// A position within a message, for example `OBX-3` or `Observation.component[1]`.
     MessagePlace
 }
 
@@ -108,7 +109,7 @@ impl<'de> Deserialize<'de> for MessageDigest {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let bytes = OctetBuffer::deserialize(deserializer)?.0;
         let digest = <[u8; 32]>::try_from(bytes);
-        digest.map(Self).map_err(|_| D::Error::custom("a digest has 32 bytes"))
+        digest.map(Self).map_err(|_| D::Error::custom("a digest must have 32 bytes"))
     }
 }
 
@@ -140,7 +141,7 @@ impl EntityKind {
         }
     }
 
-    /// The kind of a stable number.
+    /// Returns the kind with this stable number.
     #[must_use]
     pub const fn from_number(number: u8) -> Option<Self> {
         match number {
@@ -162,8 +163,8 @@ impl EntityKind {
     }
 }
 
-/// One name for a number and who assigned it. Two different pairs never have one name: where the
-/// parts could be told apart in more than one way, a digest of both is added.
+/// Combines an identifier and its assigning authority into one name. Different pairs never produce
+/// the same name: if the result would be ambiguous, a digest of both parts is appended.
 #[must_use]
 pub fn qualified_name(assigner: &str, number: &str) -> String {
     let is_plain =
@@ -179,9 +180,9 @@ pub fn qualified_name(assigner: &str, number: &str) -> String {
     }
 }
 
-/// An entity's full name: tenant, kind and key. The key uses the FHIR id alphabet
-/// (`[A-Za-z0-9.-]`, at most 64), so that it can stand in a URL and in `Reference.reference`.
-/// Clones share one allocation. The order is by tenant, kind, key.
+/// An entity's full id: tenant, kind and key. The key uses the FHIR id alphabet (`[A-Za-z0-9.-]`,
+/// at most 64 characters), so that it can be used in a URL and in `Reference.reference`. Clones
+/// share one allocation. Ids are ordered by tenant, kind and key.
 #[derive(Clone)]
 pub struct EntityId(Arc<EntityName>);
 
@@ -189,13 +190,14 @@ struct EntityName {
     tenant: TenantId,
     kind: EntityKind,
     key: SmolStr,
-    /// Of the other three.
+    /// The hash of the other three fields.
     hash: u64,
 }
 
 impl EntityId {
-    /// Names an entity. Characters outside the FHIR id alphabet are replaced and a digest of the
-    /// original keeps the result unique; so is anything longer than [`ENTITY_KEY_BYTES_MAX`].
+    /// Creates an entity id. Characters outside the FHIR id alphabet are replaced, and keys longer
+    /// than [`ENTITY_KEY_BYTES_MAX`] are shortened. In both cases a digest of the original key is
+    /// appended to keep the result unique.
     #[must_use]
     pub fn new(tenant: TenantId, kind: EntityKind, raw_key: &str) -> Self {
         let key = safe_key(raw_key);
@@ -221,8 +223,8 @@ impl EntityId {
         &self.0.key
     }
 
-    /// The stable 64-bit hash of the whole id: the place of the entity in the shard key space.
-    /// Found when the id is made, free here.
+    /// Returns the stable 64-bit hash of the id, which determines the entity's shard. It is
+    /// computed once, when the id is created.
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.0.hash
@@ -239,8 +241,9 @@ impl<'de> Deserialize<'de> for EntityId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (tenant, kind, key) = <(TenantId, EntityKind, SmolStr)>::deserialize(deserializer)?;
         let id = Self::new(tenant, kind, &key);
-        // Anything else would be a second name of the entity that `new` makes of it.
-        if id.key() == key { Ok(id) } else { Err(D::Error::custom("not the key of an entity")) }
+        // Reject a key that `new` would rewrite, because it would be a second name for the same
+        // entity.
+        if id.key() == key { Ok(id) } else { Err(D::Error::custom("not a valid entity key")) }
     }
 }
 
@@ -285,7 +288,7 @@ impl std::hash::Hash for EntityId {
 }
 
 impl fmt::Debug for EntityId {
-    /// Shows kind and hash only: keys can be medical record numbers (PHI-1).
+    /// Prints only the kind and hash, because keys can be medical record numbers (PHI-1).
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}#{:016x}", self.0.kind.name(), self.0.hash)
     }
@@ -311,7 +314,7 @@ pub struct ShardId(pub u16);
 pub struct ShardCount(pub u16);
 
 impl ShardCount {
-    /// The shard that holds `hash`.
+    /// Returns the shard that contains `hash`.
     #[must_use]
     pub fn shard_of(self, hash: u64) -> ShardId {
         let scaled = (u128::from(hash) * u128::from(self.0)) >> 64;

@@ -1,7 +1,8 @@
-//! Letters without case and accents, so that names are found however they are typed. Similarity of
-//! names beyond their letters is not handled here.
+//! Case and accent folding, so that names match however they are typed. Fuzzy name matching is not
+//! handled here.
 
-/// A text in lower case without accents and punctuation, its words separated by single spaces.
+/// Converts text to lower case, removes accents and punctuation, and separates words with single
+/// spaces.
 #[must_use]
 pub fn plain(text: &str) -> String {
     let mut letters = String::with_capacity(text.len());
@@ -11,7 +12,8 @@ pub fn plain(text: &str) -> String {
     letters.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Appends a letter that is in lower case without its accent; a space for what is no letter.
+/// Appends a lower-case character without its accent, or a space if the character is not
+/// alphanumeric.
 pub fn push_plain(plain: &mut String, letter: char) {
     let replaced = match letter {
         'à'..='å' | 'ā' | 'ă' | 'ą' | 'ǎ' | 'æ' | 'ạ'..='ặ' => "a",
@@ -35,7 +37,7 @@ pub fn push_plain(plain: &mut String, letter: char) {
         'ŵ' => "w",
         'ý' | 'ÿ' | 'ŷ' | 'ỳ'..='ỹ' => "y",
         'ź' | 'ż' | 'ž' => "z",
-        // Accents that stand behind their letter, and apostrophes, are not there.
+        // Combining accents and apostrophes are dropped.
         '\u{300}'..='\u{36f}' | '\'' | '\u{2019}' | '\u{2018}' | '`' | '\u{b4}' => "",
         letter if letter.is_alphanumeric() => {
             plain.push(letter);
@@ -51,7 +53,7 @@ mod tests {
     use super::plain;
 
     #[test]
-    fn letters_lose_case_accents_and_punctuation() {
+    fn normalisation_removes_case_accents_and_punctuation() {
         let cases = [
             ("Müller", "muller"),
             ("  O\u{2019}BRIEN ", "obrien"),

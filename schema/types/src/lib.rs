@@ -1,8 +1,8 @@
-//! The words of Medulla: ids, time, quantities, codes, events and states as plain data.
+//! Medulla's domain types: ids, time, quantities, codes, events and states as plain data.
 //!
-//! Nothing here performs I/O, reads a clock or knows a wire or disk format; `schema/wire`,
-//! `schema/fhir` and `schema/hl7` convert to and from these types. What calls between nodes are
-//! made of also has the data model of serde, whose byte form is the runtime's choice.
+//! This crate performs no I/O, reads no clock and defines no wire or disk format. `schema/wire`,
+//! `schema/fhir` and `schema/hl7` convert to and from these types. Types used in calls between
+//! nodes also implement the serde traits, and the runtime chooses their encoding.
 
 pub mod audit;
 pub mod clinical;
@@ -10,11 +10,11 @@ pub mod cluster;
 pub mod device;
 pub mod error_code;
 pub mod facility;
-pub mod history;
 pub mod ids;
 pub mod letters;
 pub mod live;
 pub mod measure;
+mod octets;
 pub mod patient;
 pub mod phi;
 pub mod privacy;
@@ -23,6 +23,8 @@ pub mod score;
 mod serial;
 pub mod source;
 pub mod time;
-pub mod units;
 
 pub use rust_decimal::Decimal;
+
+pub use patient::history;
+pub use quantity::units;

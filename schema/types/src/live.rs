@@ -1,53 +1,58 @@
-//! The columns of live queries: what can be queried about every entity without loading it, with
-//! their stable numbers, names, units and places in a stored live row.
+//! Live query columns: the attributes that can be queried without loading an entity, with their
+//! stable numbers, names, units and slots in a stored live row.
 //!
-//! Numbers and slots are append only. A name in a query is a column's name or one of its aliases,
-//! in snake case. The bytes of a row are in `schema_wire::live`, its making in each entity.
+//! Numbers and slots are append-only. Queries refer to a column by its name or an alias, in snake
+//! case. The row encoding is in `schema_wire::live`; each entity builds its own row.
+
+mod dates;
 
 use crate::ids::EntityKind;
 use crate::measure::Measure;
 use crate::score::ScoreModel;
 
-/// The version of the layout of live rows. Rows are made again from the states when it grows.
+pub use dates::{packed_date, years_between};
+
+/// The layout version of live rows. Rows are rebuilt from entity state when it is incremented.
 pub const ROW_VERSION: u8 = 1;
-/// How many slots a row has.
+/// The number of slots in a row.
 pub const SLOTS: u8 = 128;
 
-/// What a column holds.
+/// The data type of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColumnType {
     /// Text, compared byte by byte.
     Text,
     /// A number in the column's unit.
     Number,
-    /// An instant, to the second.
+    /// A timestamp with a resolution of one second.
     Time,
     /// True or false, never missing.
     Truth,
-    /// One of these words, compared in this order.
+    /// An enumeration of the given values, which sort in the order listed.
     Word(&'static [&'static str]),
 }
 
-/// Where a column's value is found. A slot holds up to 32 bits or is absent: absent is missing.
+/// The location of a column's value in a row. A slot contains up to 32 bits; an absent slot
+/// represents a missing value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColumnSlot {
-    /// In the key of the row.
+    /// The row key.
     Key,
-    /// A slot with a decimal.
+    /// A slot containing a decimal.
     Decimal(u8),
-    /// A slot with a whole number.
+    /// A slot containing an integer.
     Count(u8),
-    /// A slot with an instant.
+    /// A slot containing a timestamp.
     Time(u8),
-    /// A slot that names a text.
+    /// A slot containing a reference to a string.
     Text(u8),
-    /// Some bits of a slot: 0 is missing, `n` the `n`-th word.
+    /// A bit field within a slot: 0 means missing, and `n` means the `n`-th enumeration value.
     Word {
         /// The slot.
         slot: u8,
         /// The lowest bit.
         shift: u8,
-        /// How many bits.
+        /// The width in bits.
         bits: u8,
     },
     /// One bit of a slot.
@@ -57,7 +62,7 @@ pub enum ColumnSlot {
         /// The bit.
         bit: u8,
     },
-    /// Completed years since the date in a slot, counted when the question is asked.
+    /// Completed years since the date in a slot, computed at query time.
     Age(u8),
 }
 
@@ -66,31 +71,31 @@ pub enum ColumnSlot {
 pub struct Column {
     /// The stable number; never reused.
     pub number: u16,
-    /// The name in queries and answers.
+    /// The name used in queries and results.
     pub name: &'static str,
     /// Other names that queries may use.
     pub aliases: &'static [&'static str],
-    /// What it holds.
+    /// The data type.
     pub holds: ColumnType,
     /// The UCUM unit of a number; empty when it has none.
     pub unit: &'static str,
-    /// Where it is stored.
+    /// The location of the value in the row.
     pub place: ColumnSlot,
-    /// What it says, for people.
+    /// A human-readable description.
     pub about: &'static str,
 }
 
 /// Slots of a patient's row.
 pub mod patient_slot {
-    /// First of the newest values, in the order of `Measure::ALL`; room for 40.
+    /// First of 40 slots for the latest values, in the order of `Measure::ALL`.
     pub const VALUES: u8 = 0;
-    /// First of the times of the newest values; room for 40.
+    /// First of 40 slots for the timestamps of the latest values.
     pub const TIMES: u8 = 40;
-    /// First of the scores' minima, in the order of `ScoreModel::ALL`; room for 8.
+    /// First of 8 slots for the score minima, in the order of `ScoreModel::ALL`.
     pub const MINIMA: u8 = 80;
-    /// First of the scores' maxima; room for 8.
+    /// First of 8 slots for the score maxima.
     pub const MAXIMA: u8 = 88;
-    /// First of the instants for which the scores hold; room for 8.
+    /// First of 8 slots for the times at which the scores apply.
     pub const AS_OF: u8 = 96;
     /// Bands: three bits for each model.
     pub const BANDS: u8 = 104;
@@ -98,40 +103,40 @@ pub mod patient_slot {
     pub const FLAGS: u8 = 105;
     /// Date of birth.
     pub const BIRTH: u8 = 106;
-    /// Begin of the open stay.
+    /// Start time of the open encounter.
     pub const ADMITTED_AT: u8 = 107;
-    /// How many alerts are open.
+    /// Number of open alerts.
     pub const OPEN_ALERTS: u8 = 108;
     /// When the oldest open alert was raised.
     pub const OLDEST_ALERT_AT: u8 = 109;
-    /// How many observations were ever recorded.
+    /// Total number of observations recorded.
     pub const OBSERVATIONS: u8 = 110;
-    /// The time of the newest value.
+    /// Time of the latest value.
     pub const OBSERVED_AT: u8 = 111;
     /// When the person died.
     pub const DECEASED_AT: u8 = 112;
-    /// Facility of the open stay.
+    /// Facility of the open encounter.
     pub const FACILITY: u8 = 113;
-    /// Ward of the open stay.
+    /// Ward of the open encounter.
     pub const UNIT: u8 = 114;
-    /// Room of the open stay.
+    /// Room of the open encounter.
     pub const ROOM: u8 = 115;
-    /// Bed of the open stay.
+    /// Bed of the open encounter.
     pub const BED: u8 = 116;
-    /// NEWS2 of the last hours.
+    /// Hourly NEWS2 trend.
     pub const NEWS2_HOURS: u8 = 117;
-    /// How many open alerts nobody has acknowledged.
+    /// Number of unacknowledged open alerts.
     pub const UNANSWERED: u8 = 118;
-    /// When the oldest of them was raised.
+    /// When the oldest unacknowledged alert was raised.
     pub const UNANSWERED_SINCE: u8 = 119;
 
-    /// Lowest bits of what [`FLAGS`] holds.
+    /// Bit offsets of the fields in [`FLAGS`].
     pub mod flag {
-        /// Two bits: how the patient is known.
+        /// Two bits: registration status.
         pub const REGISTRATION: u8 = 0;
         /// Three bits: administrative sex.
         pub const SEX: u8 = 2;
-        /// Three bits: class of the open stay.
+        /// Three bits: class of the open encounter.
         pub const CLASS: u8 = 5;
         /// Two bits: severity of the most urgent open alert.
         pub const SEVERITY: u8 = 8;
@@ -139,35 +144,36 @@ pub mod patient_slot {
         pub const IN_HOSPITAL: u8 = 10;
         /// One bit: whether the person died.
         pub const DECEASED: u8 = 11;
-        /// One bit: whether the record was retired into another.
+        /// One bit: whether the record was merged into another.
         pub const MERGED: u8 = 12;
-        /// One bit: whether the record has to be read before the row is shown, because it has a
-        /// consent, is restricted as a whole or is part of a merge.
+        /// One bit: whether the patient record must be loaded before the row is returned. This is
+        /// the case if the record has a consent, is entirely restricted or is part of a merge.
         pub const CONSENT: u8 = 13;
-        /// One bit: whether no resource says who may see the record, and it is in no merge.
+        /// One bit: set if the record is neither part of a merge nor has a resource that affects
+        /// access.
         pub const PLAIN: u8 = 14;
     }
 }
 
 /// Slots of a device's row.
 pub mod device_slot {
-    /// Key of the patient it measures.
+    /// Key of the associated patient.
     pub const PATIENT: u8 = 0;
-    /// Since when it measures that patient.
+    /// When the device was associated with the patient.
     pub const ASSOCIATED_AT: u8 = 1;
-    /// Bit 0: whether it is silent.
+    /// Bit 0: whether the device has stopped sending data.
     pub const FLAGS: u8 = 2;
-    /// Since when it is silent.
+    /// When the device became inactive.
     pub const SILENT_SINCE: u8 = 3;
     /// Battery charge.
     pub const BATTERY: u8 = 4;
     /// When a batch last arrived.
     pub const HEARD_AT: u8 = 5;
-    /// Samples that arrived.
+    /// Number of samples received.
     pub const SAMPLES: u8 = 6;
-    /// Sequence numbers that were missed at first.
+    /// Number of sequence numbers initially missed.
     pub const MISSED: u8 = 7;
-    /// Batches that arrived late or repeated.
+    /// Number of late or duplicate batches.
     pub const OUT_OF_ORDER: u8 = 8;
     /// Estimated device clock minus hospital clock.
     pub const CLOCK_OFFSET: u8 = 9;
@@ -175,7 +181,7 @@ pub mod device_slot {
     pub const INTERVAL: u8 = 10;
 }
 
-/// Slots of a facility's row. The numbers of empty beds follow `BedStatus` in order.
+/// Slots of a facility's row. The counts of empty beds are in the order of `BedStatus`.
 pub mod facility_slot {
     /// Inpatients in a ward, in a bed or not.
     pub const OCCUPIED: u8 = 0;
@@ -187,7 +193,7 @@ pub mod facility_slot {
     pub const BEDS_IN_CONFLICT: u8 = 3;
     /// Inpatients in a ward without a bed.
     pub const WITHOUT_BED: u8 = 4;
-    /// First of the empty beds by status; six.
+    /// First of six slots that count empty beds by status.
     pub const BEDS_EMPTY: u8 = 5;
 }
 
@@ -203,12 +209,13 @@ const CLASSES: ColumnType = ColumnType::Word(&[
 ]);
 const SEVERITIES: ColumnType = ColumnType::Word(&["warning", "critical"]);
 const BANDS: ColumnType = ColumnType::Word(&["normal", "low", "low-medium", "medium", "high"]);
-/// How many bits of the slot of bands one model has.
+/// The number of bits per model in the bands slot.
 pub const BAND_BITS: u8 = 3;
 
 const fn column(
     (number, name): (u16, &'static str),
-    (holds, place): (ColumnType, ColumnSlot),
+    holds: ColumnType,
+    place: ColumnSlot,
     about: &'static str,
 ) -> Column {
     Column { number, name, aliases: &[], holds, unit: "", place, about }
@@ -218,56 +225,56 @@ const fn unit(unit: &'static str, column: Column) -> Column {
     Column { unit, ..column }
 }
 
-const fn also(aliases: &'static [&'static str], column: Column) -> Column {
+const fn with_aliases(aliases: &'static [&'static str], column: Column) -> Column {
     Column { aliases, ..column }
 }
 
 const fn key(number: u16, about: &'static str) -> Column {
-    also(&["id"], column((number, "key"), (ColumnType::Text, ColumnSlot::Key), about))
+    with_aliases(&["id"], column((number, "key"), ColumnType::Text, ColumnSlot::Key, about))
 }
 
 const fn text(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    column(id, (ColumnType::Text, ColumnSlot::Text(slot)), about)
+    column(id, ColumnType::Text, ColumnSlot::Text(slot), about)
 }
 
 const fn count(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    unit("1", column(id, (ColumnType::Number, ColumnSlot::Count(slot)), about))
+    unit("1", column(id, ColumnType::Number, ColumnSlot::Count(slot), about))
 }
 
 const fn decimal(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    column(id, (ColumnType::Number, ColumnSlot::Decimal(slot)), about)
+    column(id, ColumnType::Number, ColumnSlot::Decimal(slot), about)
 }
 
 const fn time(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    column(id, (ColumnType::Time, ColumnSlot::Time(slot)), about)
+    column(id, ColumnType::Time, ColumnSlot::Time(slot), about)
 }
 
-const fn truth(id: (u16, &'static str), at: (u8, u8), about: &'static str) -> Column {
-    column(id, (ColumnType::Truth, ColumnSlot::Truth { slot: at.0, bit: at.1 }), about)
+const fn bool_column(id: (u16, &'static str), at: (u8, u8), about: &'static str) -> Column {
+    column(id, ColumnType::Truth, ColumnSlot::Truth { slot: at.0, bit: at.1 }, about)
 }
 
-const fn word(
+const fn enum_column(
     id: (u16, &'static str),
     words: ColumnType,
     (slot, shift, bits): (u8, u8, u8),
     about: &'static str,
 ) -> Column {
-    column(id, (words, ColumnSlot::Word { slot, shift, bits }), about)
+    column(id, words, ColumnSlot::Word { slot, shift, bits }, about)
 }
 
-/// The slot of a measure's newest value.
+/// Returns the slot of a measure's latest value.
 #[must_use]
 pub const fn value_slot(measure: Measure) -> u8 {
     patient_slot::VALUES + measure as u8
 }
 
-/// The slot of the time of a measure's newest value.
+/// Returns the slot of the timestamp of a measure's latest value.
 #[must_use]
 pub const fn time_slot(measure: Measure) -> u8 {
     patient_slot::TIMES + measure as u8
 }
 
-const fn band_place(model: ScoreModel) -> (u8, u8, u8) {
+const fn band_bit_field(model: ScoreModel) -> (u8, u8, u8) {
     (patient_slot::BANDS, BAND_BITS * model as u8, BAND_BITS)
 }
 
@@ -277,13 +284,13 @@ macro_rules! patient_columns {
         measures: [$($measure:ident $value:literal [$($alias:literal),*]),* $(,)?],
         scores: [$($model:ident $score:literal),* $(,)?],
     ) => {
-        /// The columns of patients: the person and the stay, then the newest value of each measure
-        /// (its number is 100 more than the measure's, its time's 200 more), then the scores (from
-        /// 300, ten for each model).
+        /// The patient columns: demographics and encounter, then the latest value of each measure
+        /// (column number 100 + the measure's number for the value, 200 + that number for its
+        /// time), then the scores (from 300, ten numbers per model).
         pub const PATIENT: &[Column] = &[
             $($own,)*
             $(
-                unit(Measure::$measure.unit(), also(&[$($alias),*], decimal(
+                unit(Measure::$measure.unit(), with_aliases(&[$($alias),*], decimal(
                     (100 + Measure::$measure.number(), $value),
                     value_slot(Measure::$measure),
                     concat!("newest ", $value),
@@ -295,26 +302,26 @@ macro_rules! patient_columns {
                 ),
             )*
             $(
-                unit("{score}", also(
+                unit("{score}", with_aliases(
                     &[concat!($score, "_minimum"), concat!($score, "_min")],
                     decimal(
                         (300 + 10 * ScoreModel::$model.number(), $score),
                         patient_slot::MINIMA + ScoreModel::$model as u8,
-                        concat!("lowest ", $score, " that missing inputs allow"),
+                        concat!("lowest ", $score, " possible given the missing inputs"),
                     ),
                 )),
-                unit("{score}", also(
+                unit("{score}", with_aliases(
                     &[concat!($score, "_max")],
                     decimal(
                         (301 + 10 * ScoreModel::$model.number(), concat!($score, "_maximum")),
                         patient_slot::MAXIMA + ScoreModel::$model as u8,
-                        concat!("highest ", $score, " that missing inputs allow"),
+                        concat!("highest ", $score, " possible given the missing inputs"),
                     ),
                 )),
-                word(
+                enum_column(
                     (302 + 10 * ScoreModel::$model.number(), concat!($score, "_band")),
                     BANDS,
-                    band_place(ScoreModel::$model),
+                    band_bit_field(ScoreModel::$model),
                     concat!("band of the lowest ", $score),
                 ),
                 time(
@@ -330,41 +337,44 @@ macro_rules! patient_columns {
 patient_columns! {
     own: [
         key(1, "key of the patient"),
-        word((2, "registration"), REGISTRATIONS,
-            (patient_slot::FLAGS, patient_slot::flag::REGISTRATION, 2), "how the patient is known"),
-        text((3, "facility"), patient_slot::FACILITY, "facility of the open stay"),
-        also(&["ward"], text((4, "unit"), patient_slot::UNIT, "ward of the open stay")),
-        text((5, "room"), patient_slot::ROOM, "room of the open stay"),
-        text((6, "bed"), patient_slot::BED, "bed of the open stay"),
-        also(&["class"], word((7, "encounter_class"), CLASSES,
-            (patient_slot::FLAGS, patient_slot::flag::CLASS, 3), "class of the open stay")),
-        truth((8, "in_hospital"), (patient_slot::FLAGS, patient_slot::flag::IN_HOSPITAL),
-            "whether a stay is open that is neither outpatient nor virtual"),
-        time((9, "admitted_at"), patient_slot::ADMITTED_AT, "begin of the open stay"),
-        unit("a", column((10, "age"), (ColumnType::Number, ColumnSlot::Age(patient_slot::BIRTH)),
+        enum_column((2, "registration"), REGISTRATIONS,
+            (patient_slot::FLAGS, patient_slot::flag::REGISTRATION, 2), "registration status of \
+                the patient"),
+        text((3, "facility"), patient_slot::FACILITY, "facility of the open encounter"),
+        with_aliases(&["ward"], text((4, "unit"), patient_slot::UNIT, "ward of the open \
+            encounter")),
+        text((5, "room"), patient_slot::ROOM, "room of the open encounter"),
+        text((6, "bed"), patient_slot::BED, "bed of the open encounter"),
+        with_aliases(&["class"], enum_column((7, "encounter_class"), CLASSES,
+            (patient_slot::FLAGS, patient_slot::flag::CLASS, 3), "class of the open encounter")),
+        bool_column((8, "in_hospital"), (patient_slot::FLAGS, patient_slot::flag::IN_HOSPITAL),
+            "whether there is an open encounter that is neither outpatient nor virtual"),
+        time((9, "admitted_at"), patient_slot::ADMITTED_AT, "start of the open encounter"),
+        unit("a", column((10, "age"), ColumnType::Number, ColumnSlot::Age(patient_slot::BIRTH),
             "completed years at the time of the query (UTC)")),
-        word((11, "sex"), SEXES,
+        enum_column((11, "sex"), SEXES,
             (patient_slot::FLAGS, patient_slot::flag::SEX, 3), "administrative sex"),
         count((12, "open_alerts"), patient_slot::OPEN_ALERTS, "open alerts"),
-        also(&["severity"], word((13, "highest_severity"), SEVERITIES,
+        with_aliases(&["severity"], enum_column((13, "highest_severity"), SEVERITIES,
             (patient_slot::FLAGS, patient_slot::flag::SEVERITY, 2),
             "severity of the most urgent open alert")),
         time((14, "oldest_alert_at"), patient_slot::OLDEST_ALERT_AT,
             "when the oldest open alert was raised"),
-        also(&["observations"], count((15, "observations_total"), patient_slot::OBSERVATIONS,
+        with_aliases(&["observations"],
+            count((15, "observations_total"), patient_slot::OBSERVATIONS,
             "observations ever recorded")),
         time((16, "last_observed_at"), patient_slot::OBSERVED_AT,
-            "time of the newest value of any measure"),
-        truth((17, "deceased"), (patient_slot::FLAGS, patient_slot::flag::DECEASED),
+            "time of the latest value of any measure"),
+        bool_column((17, "deceased"), (patient_slot::FLAGS, patient_slot::flag::DECEASED),
             "whether the person died"),
         time((18, "deceased_at"), patient_slot::DECEASED_AT, "when the person died"),
-        truth((19, "merged"), (patient_slot::FLAGS, patient_slot::flag::MERGED),
-            "whether the record was retired into another"),
+        bool_column((19, "merged"), (patient_slot::FLAGS, patient_slot::flag::MERGED),
+            "whether the record was merged into another"),
         text((20, "news2_hours"), patient_slot::NEWS2_HOURS,
-            "last news2 of each hour up to that of news2_as_of, for a day; empty: none was found"),
-        count((21, "unanswered_alerts"), patient_slot::UNANSWERED, "open alerts that nobody took"),
+            "last news2 of each of the 24 hours up to news2_as_of; empty where there is no score"),
+        count((21, "unanswered_alerts"), patient_slot::UNANSWERED, "unacknowledged open alerts"),
         time((22, "unanswered_since"), patient_slot::UNANSWERED_SINCE,
-            "when the oldest of them was raised"),
+            "when the oldest unacknowledged alert was raised"),
     ],
     measures: [
         RespiratoryRate "respiratory_rate" ["rr"],
@@ -411,15 +421,23 @@ patient_columns! {
 /// The columns of devices.
 pub const DEVICE: &[Column] = &[
     key(401, "key of the device"),
-    text((402, "patient"), device_slot::PATIENT, "key of the patient that it measures"),
-    time((403, "associated_at"), device_slot::ASSOCIATED_AT, "since when it measures the patient"),
-    truth((404, "silent"), (device_slot::FLAGS, 0), "whether it went silent"),
-    time((405, "silent_since"), device_slot::SILENT_SINCE, "since when it is silent"),
+    text((402, "patient"), device_slot::PATIENT, "key of the associated patient"),
+    time(
+        (403, "associated_at"),
+        device_slot::ASSOCIATED_AT,
+        "when the device was associated with the patient",
+    ),
+    bool_column(
+        (404, "silent"),
+        (device_slot::FLAGS, 0),
+        "whether the device has stopped sending data",
+    ),
+    time((405, "silent_since"), device_slot::SILENT_SINCE, "when the device became inactive"),
     unit("%", count((406, "battery"), device_slot::BATTERY, "battery charge")),
     time((407, "last_heard_at"), device_slot::HEARD_AT, "when a batch last arrived"),
-    count((408, "samples_total"), device_slot::SAMPLES, "samples that arrived"),
-    count((409, "missed_total"), device_slot::MISSED, "sequence numbers missed at first"),
-    count((410, "out_of_order_total"), device_slot::OUT_OF_ORDER, "batches late or repeated"),
+    count((408, "samples_total"), device_slot::SAMPLES, "samples received"),
+    count((409, "missed_total"), device_slot::MISSED, "sequence numbers initially missed"),
+    count((410, "out_of_order_total"), device_slot::OUT_OF_ORDER, "late or duplicate batches"),
     unit(
         "s",
         decimal(
@@ -434,7 +452,7 @@ pub const DEVICE: &[Column] = &[
     ),
 ];
 
-/// The columns of facilities; their rows are made when the question is asked.
+/// The columns of facilities. Their rows are built at query time.
 pub const FACILITY: &[Column] = &[
     key(501, "key of the facility"),
     count((502, "occupied"), facility_slot::OCCUPIED, "inpatients in its wards"),
@@ -443,44 +461,20 @@ pub const FACILITY: &[Column] = &[
     count((505, "beds_in_conflict"), facility_slot::BEDS_IN_CONFLICT, "beds with several patients"),
     count((506, "without_bed"), facility_slot::WITHOUT_BED, "inpatients without a bed"),
     count((507, "beds_ready"), facility_slot::BEDS_EMPTY, "empty beds that are ready"),
-    count((508, "beds_reserved"), facility_slot::BEDS_EMPTY + 1, "empty beds kept for somebody"),
+    count((508, "beds_reserved"), facility_slot::BEDS_EMPTY + 1, "empty beds that are reserved"),
     count((509, "beds_dirty"), facility_slot::BEDS_EMPTY + 2, "empty beds not cleaned"),
     count((510, "beds_cleaning"), facility_slot::BEDS_EMPTY + 3, "empty beds being cleaned"),
     count((511, "beds_blocked"), facility_slot::BEDS_EMPTY + 4, "empty beds out of use"),
     count((512, "beds_closed"), facility_slot::BEDS_EMPTY + 5, "empty beds not staffed"),
 ];
 
-/// The columns of a kind of entity.
+/// Returns the columns of an entity kind.
 #[must_use]
 pub const fn columns(kind: EntityKind) -> &'static [Column] {
     match kind {
         EntityKind::Patient => PATIENT,
         EntityKind::Device => DEVICE,
         EntityKind::Facility => FACILITY,
-    }
-}
-
-/// A date as the slot of a date holds it: ordered, and without calendar arithmetic. `None` when no
-/// calendar has such a date between the years 0 and 9999.
-#[must_use]
-pub const fn packed_date(year: i64, month: i64, day: i64) -> Option<u32> {
-    if year < 0 || year > 9_999 || month < 1 || month > 12 || day < 1 || day > 31 {
-        return None;
-    }
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "checked above")]
-    Some(((year << 9) | (month << 5) | day) as u32)
-}
-
-/// Completed years from one packed date to another; `None` when the first is the later one.
-#[must_use]
-pub const fn years_between(birth: u32, today: u32) -> Option<u32> {
-    const DAY_OF_YEAR: u32 = (1 << 9) - 1;
-    let had_birthday = today & DAY_OF_YEAR >= birth & DAY_OF_YEAR;
-    let years = (today >> 9).checked_sub(birth >> 9);
-    match years {
-        Some(years) if had_birthday => Some(years),
-        Some(years) => years.checked_sub(1),
-        None => None,
     }
 }
 

@@ -1,4 +1,5 @@
-//! The registry of columns: names and numbers are unique, words agree with the labels elsewhere.
+//! Tests of the column registry: names and numbers are unique, and enumeration values match the
+//! labels defined elsewhere.
 
 use super::*;
 use crate::clinical::EncounterClass;
@@ -52,7 +53,7 @@ fn every_measure_and_score_has_its_columns() {
 }
 
 #[test]
-fn words_follow_their_enumerations() {
+fn enum_columns_match_their_enumerations() {
     let labels = |holds: ColumnType| match holds {
         ColumnType::Word(words) => words.to_vec(),
         ColumnType::Text | ColumnType::Number | ColumnType::Time | ColumnType::Truth => Vec::new(),

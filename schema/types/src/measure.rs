@@ -1,14 +1,14 @@
-//! The measurements that scores, rules and views know by name: LOINC and IEEE 11073 codes,
-//! canonical unit, plausible range and how long a value may be used.
+//! The named measures that scores, rules and views use: LOINC and IEEE 11073 codes, canonical unit,
+//! plausible range and validity period.
 //!
-//! Sources: LOINC (vital signs, chemistry, haematology), whose check digits are verified when this
-//! is compiled; ISO/IEEE 11073-10101 nomenclature as IHE PCD-01 sends it; validity per
-//! `clinical-scores` rule 2. Text results and rare tests are kept as observations without a
+//! Sources: LOINC (vital signs, chemistry, haematology), with check digits verified at compile
+//! time; the ISO/IEEE 11073-10101 nomenclature as sent in IHE PCD-01; validity periods from
+//! `clinical-scores` rule 2. Text results and rare tests are stored as observations without a
 //! [`Measure`].
 
 mod check_digit;
 mod consciousness;
-mod habits;
+mod customary_units;
 mod range;
 mod reading;
 mod rounding;
@@ -26,14 +26,14 @@ pub use reading::{MeasureReading, UnitClues};
 pub const LOINC_SYSTEM: &str = "http://loinc.org";
 /// The code system URI of ISO/IEEE 11073-10101.
 pub const MDC_SYSTEM: &str = "urn:iso:std:iso:11073:10101";
-/// The code system of settings that clinicians make here, such as the SpO2 scale.
+/// The code system of settings that clinicians enter in Medulla, such as the SpO2 scale.
 pub const MEDULLA_SYSTEM: &str = "urn:medulla:measure";
 
 macro_rules! measures {
     ($( $(#[$doc:meta])* $name:ident = $number:literal, $label:literal, $unit:literal,
         $low:literal ..= $high:literal, $validity:expr, $analyte:ident,
         [$($loinc:literal),*], [$($mdc:literal = $name_of_mdc:literal),*]; )*) => {
-        /// A measurement known by name. Coded ones use small whole numbers as values.
+        /// A named measure. Coded measures use small integers as values.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Measure { $( $(#[$doc])* $name, )* }
 
@@ -41,10 +41,11 @@ macro_rules! measures {
             /// Every measure, in stable order.
             pub const ALL: &'static [Self] = &[$(Self::$name),*];
 
-            /// How many measures there are.
+            /// The number of measures.
             pub const COUNT: usize = Self::ALL.len();
 
-            /// The place in [`Measure::ALL`]; not stable, for tables in memory only.
+            /// Returns the index in [`Measure::ALL`]. It is not stable, so use it only for
+            /// in-memory tables.
             #[must_use]
             pub const fn index(self) -> usize { self as usize }
 
@@ -52,7 +53,7 @@ macro_rules! measures {
             #[must_use]
             pub const fn number(self) -> u16 { match self { $(Self::$name => $number),* } }
 
-            /// The measure of a stable number.
+            /// Returns the measure with the given stable number.
             #[must_use]
             pub const fn from_number(number: u16) -> Option<Self> {
                 match number { $($number => Some(Self::$name),)* _ => None }
@@ -62,12 +63,12 @@ macro_rules! measures {
             #[must_use]
             pub const fn label(self) -> &'static str { match self { $(Self::$name => $label),* } }
 
-            /// The UCUM unit in which values are held.
+            /// The UCUM unit in which values are stored.
             #[must_use]
             pub const fn unit(self) -> &'static str { match self { $(Self::$name => $unit),* } }
 
-            /// Bounds outside which a value cannot come from a living person, inclusive, in
-            /// [`Measure::unit`]; such a value is kept but never scored.
+            /// The inclusive bounds of values possible in a living person, in [`Measure::unit`]. A
+            /// value outside them is stored but never scored.
             #[must_use]
             pub const fn plausible(self) -> (i64, i64) {
                 match self { $(Self::$name => ($low, $high)),* }
@@ -85,19 +86,20 @@ macro_rules! measures {
                 match self { $(Self::$name => Analyte::$analyte),* }
             }
 
-            /// The measure of a LOINC code.
+            /// Returns the measure for a LOINC code.
             #[must_use]
             pub fn from_loinc(code: &str) -> Option<Self> {
                 match code { $( $($loinc => Some(Self::$name),)* )* _ => Self::from_old_code(code) }
             }
 
-            /// The measure of an IEEE 11073-10101 code: context-free (`150456`), hexadecimal as
-            /// partition and term (`0002-4bb8`), or reference id (`MDC_PULS_OXIM_SAT_O2`).
+            /// Returns the measure for an IEEE 11073-10101 code: context-free (`150456`),
+            /// hexadecimal partition and term (`0002-4bb8`), or reference id
+            /// (`MDC_PULS_OXIM_SAT_O2`).
             #[must_use]
             pub fn from_mdc(code: &str) -> Option<Self> {
                 match code {
                     $( $($mdc | $name_of_mdc => Some(Self::$name),)* )*
-                    _ => Self::from_mdc(&context_free(code)?),
+                    _ => Self::from_mdc(&to_context_free_code(code)?),
                 }
             }
 
@@ -256,13 +258,13 @@ pub enum MeasureError {
     /// The value is outside the plausible range.
     #[error("value is outside the plausible range")]
     Implausible,
-    /// No unit was sent, and the value can be read in more than one.
+    /// No unit was sent, and the value fits more than one unit.
     #[error("no unit was sent, and more than one is possible")]
     Unstated,
 }
 
 impl Measure {
-    /// The measure of a coded observation.
+    /// Returns the measure for an observation's code system and code.
     #[must_use]
     pub fn from_code(system: &str, code: &str) -> Option<Self> {
         match system {
@@ -283,8 +285,8 @@ impl Measure {
         }
     }
 
-    /// Codes that were used here by mistake: what holds them can still be read. They are no LOINC
-    /// codes, as their check digits are wrong.
+    /// Maps codes that earlier releases used by mistake, so that data containing them remains
+    /// readable. They are not valid LOINC codes: their check digits are wrong.
     fn from_old_code(code: &str) -> Option<Self> {
         match code {
             "3150-6" => Some(Self::InspiredOxygen),
@@ -293,25 +295,27 @@ impl Measure {
         }
     }
 
-    /// The value in the measure's own unit, rounded as far as the digits sent allow and checked for
-    /// plausibility. An empty unit is taken as the measure's own; [`Measure::read`] takes none for
-    /// granted. A saturation or fraction of at most 1 with unit `1` counts as a ratio.
+    /// Converts a value to the measure's canonical unit, rounds it to the precision that was sent
+    /// and checks its plausibility. An empty unit means the canonical unit, whereas
+    /// [`Measure::read`] makes no such assumption. A saturation or fraction of at most 1 with unit
+    /// `1` is treated as a ratio.
     ///
     /// # Errors
-    /// [`MeasureError`] when the unit does not convert or the value is implausible.
+    /// Returns [`MeasureError`] if the unit cannot be converted or the value is implausible.
     pub fn normalise(self, value: Decimal, unit: &str) -> Result<Decimal, MeasureError> {
         let unit = if unit.is_empty() { self.unit() } else { unit };
         let converted = rounding::convert(value, unit, self)?;
         if self.is_plausible(converted) { Ok(converted) } else { Err(MeasureError::Implausible) }
     }
 
-    /// Whether a value in the measure's own unit can come from a living person. A body has no zero
-    /// weight and no zero laboratory value; zero flow and codes are real.
+    /// Returns whether a value in the canonical unit is possible in a living person. Zero is
+    /// implausible for weights and most laboratory values, but valid for flows and codes.
     #[must_use]
     pub const fn is_plausible(self, value: Decimal) -> bool {
         let (low, high) = self.plausible();
         let mantissa = value.mantissa();
-        // Bounds times a power of ten of at most 28 digits stay within 128 bits.
+        // A decimal's scale is at most 28, so a bound multiplied by this power of ten fits in 128
+        // bits.
         let one = 10_i128.pow(value.scale());
         let is_inside = low as i128 * one <= mantissa && mantissa <= high as i128 * one;
         is_inside && (mantissa != 0 || self.may_be_zero())
@@ -322,8 +326,8 @@ impl Measure {
     }
 }
 
-/// The context-free code of a hexadecimal one: `0002-4bb8` is `150456`.
-fn context_free(code: &str) -> Option<String> {
+/// Converts a hexadecimal code to its context-free form: `0002-4bb8` becomes `150456`.
+fn to_context_free_code(code: &str) -> Option<String> {
     let (partition, term) = code.split_once('-').filter(|_| code.len() == 9)?;
     let partition = u32::from(u16::from_str_radix(partition, 16).ok()?);
     let term = u32::from(u16::from_str_radix(term, 16).ok()?);

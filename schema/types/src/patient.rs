@@ -1,23 +1,24 @@
-//! The patient in words: events, state and the notices other entities send to a patient.
+//! Patient domain types: events, state and the notices that other entities send to a patient.
 
 mod alert;
 mod correction;
+pub mod history;
 mod identity;
 mod monitoring;
 mod notice;
+mod reference_range;
 mod trend;
-mod usual;
 mod value;
 
 use std::collections::BTreeMap;
 
+use history::{Measures, Series};
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
 use crate::clinical::{
     EncounterClass, Location, Movement, Observation, Provenance, ResourceKey, ResourceMeta,
 };
-use crate::history::{Measures, Series};
 use crate::ids::{EncounterId, EntityId, PrincipalId};
 use crate::measure::Measure;
 use crate::phi::Phi;
@@ -38,23 +39,23 @@ pub use monitoring::{
     PersonalLimit, ResultKind, Rhythm,
 };
 pub use notice::PatientNotice;
+pub use reference_range::{RangeStanding, ReferenceStanding};
 pub use trend::{TREND_HOURS, Trend};
-pub use usual::{RangeStanding, ReferenceStanding};
 pub use value::{MeasuredValue, Statement};
 
-/// How a patient came to be known.
+/// The registration status of a patient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub enum Registration {
     /// Unknown.
     #[default]
     Unknown,
-    /// Named by a reference or a result, never registered.
+    /// Mentioned in a reference or a result, but never registered.
     Provisional,
     /// Registered by an ADT message or a FHIR Patient resource.
     Registered,
 }
 
-/// An identifier with its assigner.
+/// An identifier with its assigning authority.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Identifier {
     /// Assigning authority (CX.4) or FHIR system URI; may be empty.
@@ -65,23 +66,26 @@ pub struct Identifier {
     pub type_code: String,
 }
 
-/// HL7 table 0203: numbers of accounts, visits, insurances, specimens and cards. One person has
-/// many, and several persons can share one.
-const NUMBERS_OF_NO_PERSON: [&str; 34] = [
+/// HL7 table 0203 types that do not identify a person: account, visit, insurance, specimen and card
+/// numbers. One person has many of them, and several people can share one.
+const NON_PERSON_IDENTIFIER_TYPES: [&str; 34] = [
     "ACSN", "AM", "AN", "ANC", "AND", "ANT", "BA", "BC", "BCFN", "BCT", "BSNR", "CONM", "DI",
     "FDR", "FDRFN", "FI", "FILL", "GN", "LACSN", "MB", "MCN", "MS", "OD", "PLAC", "PNT", "RI",
     "SID", "SN", "SNO", "VN", "VP", "VS", "WC", "WCN",
 ];
 
 impl Identifier {
-    /// Whether the number is a person's own, by its type: it leads to the record.
+    /// Returns whether the identifier's type identifies a person, so that it can be used to look up
+    /// the record.
     #[must_use]
     pub fn is_of_person(&self) -> bool {
-        !NUMBERS_OF_NO_PERSON.iter().any(|code| code.eq_ignore_ascii_case(self.type_code.trim()))
+        !NON_PERSON_IDENTIFIER_TYPES
+            .iter()
+            .any(|code| code.eq_ignore_ascii_case(self.type_code.trim()))
     }
 }
 
-/// When a person died who is known to be dead and nobody says since when.
+/// The time of death recorded for a deceased person whose time of death is unknown.
 pub const DECEASED_AT_UNKNOWN: Timestamp = Timestamp::MIN;
 
 /// A person's name.
@@ -91,10 +95,10 @@ pub struct PersonName {
     pub family: String,
     /// Given names in order.
     pub given: Vec<String>,
-    /// What stands before the name, such as a title; may be empty.
+    /// Name prefix, such as a title; may be empty.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub prefix: String,
-    /// What stands behind the name, such as `JR`; may be empty.
+    /// Name suffix, such as `JR`; may be empty.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub suffix: String,
 }
@@ -108,16 +112,16 @@ pub enum AdministrativeSex {
     Male,
     /// Other or ambiguous.
     Other,
-    /// Stated as unknown.
+    /// Explicitly reported as unknown.
     Unknown,
 }
 
-/// A field's value and when it was stated; older statements do not overwrite newer ones.
+/// A field value with its source timestamp. Older updates do not overwrite newer ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stated<T> {
     /// The value; `None` when unknown or deleted.
     pub value: Option<T>,
-    /// When the source stated it.
+    /// The source timestamp of the value.
     pub stated_at: Timestamp,
 }
 
@@ -127,10 +131,10 @@ impl<T> Default for Stated<T> {
     }
 }
 
-/// What a message says about a field: HL7 keeps what is empty and deletes what is `""`.
+/// An update to a field. In HL7, an empty field keeps the current value and `""` deletes it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum FieldUpdate<T> {
-    /// Nothing said: keep.
+    /// Not specified: the current value is kept.
     #[default]
     Keep,
     /// Explicitly deleted.
@@ -139,7 +143,7 @@ pub enum FieldUpdate<T> {
     Set(T),
 }
 
-/// What a message says about a person.
+/// The demographic updates in a message.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct DemographicsPatch {
     /// Identifiers to add.
@@ -156,12 +160,12 @@ pub struct DemographicsPatch {
     pub phone: FieldUpdate<Phi<String>>,
     /// When the person died.
     pub deceased_at: FieldUpdate<Timestamp>,
-    /// Former names and other details for the identity decision.
+    /// Former names and other details used for patient matching.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub details: IdentityDetails,
 }
 
-/// Who the person is.
+/// A patient's demographics.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Demographics {
     /// All identifiers seen, sorted.
@@ -178,12 +182,12 @@ pub struct Demographics {
     pub phone: Stated<Phi<String>>,
     /// When the person died.
     pub deceased_at: Stated<Timestamp>,
-    /// Former names and other details for the identity decision.
+    /// Former names and other details used for patient matching.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub details: IdentityDetails,
 }
 
-/// Where a stay is in its life.
+/// The lifecycle status of an encounter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EncounterStatus {
     /// Planned (pre-admission).
@@ -196,41 +200,41 @@ pub enum EncounterStatus {
     Cancelled,
 }
 
-/// One stay: its movements in canonical order and what they fold to.
+/// An encounter: its ADT events in canonical order and the state derived from them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Encounter {
-    /// Movements sorted by `(at, kind, message id)`.
+    /// ADT events sorted by `(at, kind, message id)`.
     pub movements: Vec<Movement>,
-    /// Folded status.
+    /// The derived status.
     pub status: EncounterStatus,
-    /// Folded class.
+    /// The derived class.
     pub class: EncounterClass,
-    /// Folded location while open.
+    /// The derived location, while the encounter is open.
     pub location: Option<Location>,
-    /// Folded begin.
+    /// The derived start time.
     pub started_at: Option<Timestamp>,
-    /// Folded end.
+    /// The derived end time.
     pub ended_at: Option<Timestamp>,
-    /// Whether the patient is on leave: the stay goes on, the bed is kept.
+    /// Whether the patient is on leave. The encounter remains open and the bed stays assigned.
     pub on_leave: bool,
 }
 
-/// A patient record joined to this one.
+/// A patient record merged into this one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// When the records were joined.
+    /// When the records were merged.
     pub since: Timestamp,
-    /// Where the statement came from.
+    /// The origin of the merge request.
     pub provenance: Provenance,
-    /// Values that the other record contributes while joined, oldest first, per measure.
+    /// Values that the other record contributes while merged, per measure, oldest first.
     pub contributions: BTreeMap<Measure, Series>,
-    /// Stays of the other record.
+    /// Encounters of the other record.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub stays: BTreeMap<EncounterId, Vec<Movement>>,
-    /// Devices that measure the patient under the other record, since when.
+    /// Devices associated with the other record, and when each was associated.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub devices: BTreeMap<EntityId, Timestamp>,
-    /// What resources of the other record say of monitoring at home.
+    /// Remote monitoring plans defined by resources of the other record.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub plans: BTreeMap<ResourceKey, KeptPlan>,
 }
@@ -238,213 +242,217 @@ pub struct Link {
 /// Which side of a link this record is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LinkRole {
-    /// This record stays in use; the other was retired into it.
+    /// This record remains in use; the other was merged into it.
     Survivor,
-    /// This record was retired into the other.
+    /// This record was merged into the other.
     Retired,
 }
 
-/// What happened to a patient. Past tense, never changed, folded by `evolve` (DET-1).
+/// A patient event. Events are named in the past tense, are immutable and are applied by `evolve`
+/// (DET-1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PatientEvent {
-    /// The patient became known, or something about the person was stated.
+    /// The patient was created, or demographics were updated.
     DemographicsStated {
-        /// How the patient is known from now on, at least.
+        /// The minimum registration status after this event.
         registration: Registration,
-        /// What was said.
+        /// The demographic updates.
         patch: DemographicsPatch,
-        /// When the source said it.
+        /// The source timestamp of the updates.
         stated_at: Timestamp,
     },
-    /// A movement of a stay was reported.
+    /// An ADT event was recorded for an encounter.
     MovementRecorded {
-        /// The stay.
+        /// The encounter.
         encounter: EncounterId,
-        /// The movement.
+        /// The ADT event.
         movement: Movement,
     },
-    /// Something was observed.
+    /// An observation was recorded.
     ObservationRecorded {
         /// The observation.
         observation: Box<Observation>,
-        /// When it was recorded here.
+        /// When Medulla recorded it.
         recorded_at: Timestamp,
         /// Whether it is dated after its arrival by more than the tolerance.
         future_dated: bool,
-        /// Whether the event is also a version of a FHIR resource: the one that the observation's
-        /// id names, with the event's place in the journal as its number.
+        /// Whether the event is also a version of the FHIR resource identified by the observation's
+        /// id. The version number is the event's position in the journal.
         as_resource: bool,
     },
-    /// A model ran on changed inputs. Recorded by earlier versions; now [`Self::ScoresRecorded`].
+    /// A model ran on changed inputs. Written by earlier releases; superseded by
+    /// [`Self::ScoresRecorded`].
     ScoreRecorded {
-        /// The result with its parts.
+        /// The score with its components.
         score: Score,
     },
     /// Models ran on changed inputs.
     ScoresRecorded {
-        /// The results, in the order in which they were found.
+        /// The results, in the order in which they were computed.
         results: Vec<ScoreResult>,
     },
-    /// A condition began to need attention.
+    /// An alert was raised for a condition.
     AlertRaised {
         /// The alert.
         alert: Alert,
     },
-    /// A further trigger of an open condition was folded into its alert.
+    /// A condition that already has an open alert triggered again, and the trigger was added to
+    /// that alert.
     AlertSuppressed {
         /// The condition.
         condition: AlertCondition,
-        /// When.
+        /// The time of the trigger.
         at: Timestamp,
-        /// The triggering number.
+        /// The triggering value.
         trigger: Decimal,
     },
     /// An open alert became more or less urgent.
     AlertSeverityChanged {
         /// The condition.
         condition: AlertCondition,
-        /// From now on.
+        /// The new severity.
         severity: Severity,
-        /// When.
+        /// The time of the change.
         at: Timestamp,
-        /// The triggering number.
+        /// The triggering value.
         trigger: Decimal,
     },
-    /// A result below the threshold was seen; enough of them in a row resolve the alert.
+    /// A result was below the threshold. Enough consecutive such results resolve the alert.
     AlertCalmed {
         /// The condition.
         condition: AlertCondition,
-        /// When.
+        /// The time of the event.
         at: Timestamp,
     },
-    /// Somebody acknowledged the alert.
+    /// A user acknowledged the alert.
     AlertAcknowledged {
         /// The condition.
         condition: AlertCondition,
-        /// Who.
+        /// The acknowledging user.
         by: PrincipalId,
-        /// When.
+        /// The time of acknowledgement.
         at: Timestamp,
     },
-    /// Nobody acknowledged the alert in time.
+    /// The alert was not acknowledged in time.
     AlertEscalated {
         /// The condition.
         condition: AlertCondition,
-        /// When.
+        /// The time of escalation.
         at: Timestamp,
     },
-    /// Somebody or something handled the alert, and it stays open.
+    /// A user or a timer acted on the alert, which remains open.
     AlertHandled {
         /// The condition.
         condition: AlertCondition,
-        /// Who; `None` if it was done by a timer.
+        /// The acting user, or `None` for a timer.
         by: Option<PrincipalId>,
-        /// When.
+        /// The time of the action.
         at: Timestamp,
-        /// What was done.
+        /// The action.
         how: AlertHandling,
     },
-    /// The alert is over.
+    /// The alert was resolved.
     AlertResolved {
         /// The condition.
         condition: AlertCondition,
-        /// When.
+        /// The time of resolution.
         at: Timestamp,
     },
     /// A version of a FHIR resource was stored or deleted.
     ResourceStored {
-        /// What is known of it.
+        /// The resource's metadata.
         meta: ResourceMeta,
     },
-    /// A device began to measure this patient.
+    /// A device was associated with this patient.
     DeviceAssociated {
         /// The device.
         device: EntityId,
-        /// Since when.
+        /// The start of the association.
         at: Timestamp,
     },
-    /// A device no longer measures this patient.
+    /// A device was dissociated from this patient.
     DeviceDissociated {
         /// The device.
         device: EntityId,
-        /// Since when.
+        /// The end of the association.
         at: Timestamp,
     },
-    /// Two records were joined.
+    /// Two records were merged.
     LinkAdded {
         /// The other record.
         other: EntityId,
-        /// This record's side.
+        /// This record's role in the merge.
         role: LinkRole,
-        /// When.
+        /// The time of the merge.
         at: Timestamp,
-        /// Where the statement came from.
+        /// The origin of the merge request.
         provenance: Provenance,
     },
-    /// Two records were separated again; everything is as if they had never been joined.
+    /// Two records were unmerged, restoring the state as if they had never been merged.
     LinkRemoved {
         /// The other record.
         other: EntityId,
-        /// When.
+        /// The time of the unmerge.
         at: Timestamp,
     },
-    /// A value of a record that was retired into this one.
+    /// A value was received from a record merged into this one.
     ContributionReceived {
         /// The retired record.
         from: EntityId,
-        /// What was measured.
+        /// The measure.
         measure: Measure,
         /// The value.
         value: MeasuredValue,
     },
-    /// Stays and devices of a record that was retired into this one.
+    /// Encounters and devices were received from a record merged into this one.
     PartsReceived {
         /// The retired record.
         from: EntityId,
-        /// Stays that changed, whole.
+        /// The encounters that changed, each with all its ADT events.
         stays: Vec<(EncounterId, Vec<Movement>)>,
-        /// All its devices, when they changed.
+        /// All devices of the retired record, if they changed.
         devices: Option<BTreeMap<EntityId, Timestamp>>,
-        /// All its plans for monitoring at home, when they changed.
+        /// All remote monitoring plans of the retired record, if they changed.
         plans: Option<BTreeMap<ResourceKey, KeptPlan>>,
     },
-    /// A resource says something else about who may see the record.
+    /// A resource's effect on access to the record changed.
     ResourceMarked {
         /// The resource.
         resource: ResourceKey,
-        /// What it says from now on; nothing: it is like any other.
+        /// The new access marks. Empty if the resource no longer affects access.
         marks: AccessMarks,
     },
-    /// A resource says something else about monitoring at home.
+    /// The remote monitoring plan defined by a resource changed.
     MonitoringStated {
         /// The resource.
         resource: ResourceKey,
-        /// What it says from now on; nothing: it expects nothing.
+        /// The new plan. Empty if the resource no longer expects any results.
         plan: MonitoringPlan,
-        /// When.
+        /// The time of the change.
         at: Timestamp,
     },
     /// Misfiled data was moved, retracted or split off, or such a correction was reverted.
     CorrectionRecorded {
-        /// This record's part.
+        /// The part of the correction that applies to this record.
         correction: Box<Correction>,
         /// Replaces the demographics and identifiers.
         identity: Option<Box<RecordIdentity>>,
     },
 }
 
-/// The live state of a patient: the fold of the events (DET-1).
+/// The live state of a patient, derived by applying its events in order (DET-1).
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PatientState {
-    /// How the patient is known.
+    /// The registration status.
     pub registration: Registration,
-    /// Who the person is.
+    /// The patient's demographics.
     pub demographics: Demographics,
-    /// Stays by id. Boxed: most patients have one, and a map keeps room for eleven.
+    /// Encounters by id. They are boxed because most patients have only one, while a map node
+    /// allocates space for eleven.
     pub encounters: BTreeMap<EncounterId, Box<Encounter>>,
-    /// Recent values per measure, oldest first; the newest of all is the last one.
+    /// Recent values per measure, ordered from oldest to latest.
     pub measures: Measures,
-    /// How many observations were ever recorded.
+    /// The total number of observations recorded.
     pub observations_total: u64,
     /// The current result of each model.
     pub scores: Scores,
@@ -452,28 +460,28 @@ pub struct PatientState {
     pub alerts: BTreeMap<AlertCondition, Alert>,
     /// Recently resolved alerts, oldest first.
     pub resolved_alerts: Vec<Alert>,
-    /// How many alerts were ever raised.
+    /// The total number of alerts raised.
     pub alerts_total: u64,
     /// Current versions of stored FHIR resources.
     pub resources: BTreeMap<ResourceKey, ResourceMeta>,
-    /// Devices that measure this patient, since when.
+    /// Associated devices, and when each was associated.
     pub devices: BTreeMap<EntityId, Timestamp>,
-    /// Records retired into this one.
+    /// Records merged into this one.
     pub links: BTreeMap<EntityId, Link>,
-    /// The record that this one was retired into, and since when.
+    /// The record that this one was merged into, and the time of the merge.
     pub merged_into: Option<(EntityId, Timestamp)>,
-    /// What resources say about who may see the record; those that say nothing are not here.
+    /// Access marks by resource. Resources that do not affect access are omitted.
     pub marks: BTreeMap<ResourceKey, AccessMarks>,
-    /// NEWS2 of the last hours.
+    /// The hourly NEWS2 trend.
     #[serde(default, skip_serializing_if = "Trend::is_empty")]
     pub trend: Trend,
-    /// What resources say of monitoring at home; those that say nothing are not here.
+    /// Remote monitoring plans by resource. Resources that define no plan are omitted.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub plans: BTreeMap<ResourceKey, KeptPlan>,
     /// Corrections that affected this record, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub corrections: Vec<Correction>,
-    /// What the other records of a merge say about access. Not part of the fold.
+    /// The access marks of the other records in a merge. Not derived from this record's events.
     #[serde(skip)]
     pub merge_marks: AttachedMarks,
 }

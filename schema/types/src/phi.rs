@@ -1,5 +1,5 @@
-//! `Phi<T>`: a wrapper around patient data that cannot be printed, nor written by a serializer, by
-//! accident (PHI-1).
+//! `Phi<T>`: a wrapper that prevents patient data from being printed or serialised by accident
+//! (PHI-1).
 
 use std::cell::Cell;
 use std::fmt;
@@ -7,11 +7,9 @@ use std::fmt;
 use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::serial::{OctetBuffer, Octets};
-
-/// Patient data. `Debug` prints only that something is there; there is no `Display`.
+/// Patient data. `Debug` prints a placeholder, and `Display` is not implemented.
 ///
-/// The content is reached by naming the intent: [`Phi::expose`].
+/// The content must be accessed explicitly, with [`Phi::expose`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Phi<T>(T);
 
@@ -21,7 +19,7 @@ impl<T> Phi<T> {
         Self(value)
     }
 
-    /// The patient data itself, for a reader who is allowed to see it.
+    /// Returns the patient data. Use it only for a recipient who is authorised to see it.
     pub const fn expose(&self) -> &T {
         &self.0
     }
@@ -49,7 +47,7 @@ thread_local! {
     static EXPOSED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Sets the mark back when the scope is left, by a panic too.
+/// A guard that restores `EXPOSED` when the scope ends, including on panic.
 struct SerialScope {
     before: bool,
 }
@@ -60,23 +58,24 @@ impl Drop for SerialScope {
     }
 }
 
-/// Serialises patient data for another node of this cluster: inside of `write`, and on its thread
-/// only, a [`Phi`] can be serialised. Everywhere else that is an error (PHI-1), so that no log
-/// line, JSON answer or cache file gets patient data because a derive made it possible.
+/// Allows patient data to be serialised for another node of this cluster. A [`Phi`] can be
+/// serialised only inside `write`, on the current thread. Anywhere else serialisation fails
+/// (PHI-1), so that a derived `Serialize` cannot leak patient data into a log line, JSON response
+/// or cache file.
 ///
-/// `write` must not hand what it makes to anything but a connection to a peer.
+/// `write` must send its output only to a peer connection.
 pub fn expose_to_peer<R>(write: impl FnOnce() -> R) -> R {
     let _scope = SerialScope { before: EXPOSED.replace(true) };
     write()
 }
 
 /// # Errors
-/// Outside of [`expose_to_peer`].
+/// Fails if called outside [`expose_to_peer`].
 fn check_scope<S: Serializer>() -> Result<(), S::Error> {
     if EXPOSED.get() {
         return Ok(());
     }
-    Err(S::Error::custom("patient data are serialised for a peer only (PHI-1)"))
+    Err(S::Error::custom("patient data may only be serialised for a peer (PHI-1)"))
 }
 
 impl<T: Serialize> Serialize for Phi<T> {
@@ -92,19 +91,20 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Phi<T> {
     }
 }
 
-/// Patient data that are raw bytes, as a byte string: for `#[serde(with = ..)]`.
+/// Serialises raw patient data as a byte string. For use with `#[serde(with = ..)]`.
 pub mod raw {
-    use super::{Deserialize, Deserializer, OctetBuffer, Octets, Phi, Serialize, Serializer};
+    use super::{Deserialize, Deserializer, Phi, Serialize, Serializer};
+    use crate::octets::{OctetBuffer, Octets};
 
     /// # Errors
-    /// Outside of [`super::expose_to_peer`], and what the serializer fails with.
+    /// Fails if called outside [`super::expose_to_peer`], or if the serializer fails.
     pub fn serialize<S: Serializer>(body: &Phi<Vec<u8>>, serializer: S) -> Result<S::Ok, S::Error> {
         super::check_scope::<S>()?;
         Octets(body.expose()).serialize(serializer)
     }
 
     /// # Errors
-    /// What the deserializer fails with.
+    /// Fails if the deserializer fails.
     pub fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Phi<Vec<u8>>, D::Error> {

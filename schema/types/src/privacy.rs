@@ -1,5 +1,5 @@
-//! What a resource says about who may see the record: security labels and the patient's consent,
-//! in the words of FHIR R4 (`Resource.meta.security`, `Consent`).
+//! Access restrictions that a resource places on a record: security labels and patient consent, as
+//! in FHIR R4 (`Resource.meta.security`, `Consent`).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::clinical::ResourceKey;
 use crate::time::Timestamp;
 
-/// HL7 v3 codes that say how data must be handled or how reliable it is, not who may see it.
+/// HL7 v3 codes that describe the handling or reliability of data and do not restrict access.
 const HANDLING_CODES: [&str; 3] = [
     // ActCode: obligation, refrain and trust policies, and consent directives that grant access.
     "ACCESSCONSCHEME ANONY AOD AUDIT AUDTR AUTHPOL CPLYCC CPLYCD CPLYJPP CPLYOPP CPLYOSP \
@@ -37,40 +37,40 @@ pub fn is_handling_code(code: &str) -> bool {
     HANDLING_CODES.iter().flat_map(|codes| codes.split(' ')).any(|known| known == code)
 }
 
-/// What a resource says about access. Most say nothing.
+/// The security labels and consent rules of a resource. Empty for most resources.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct AccessMarks {
-    /// Codes of labels that make it more than normally confidential, sorted, each once.
+    /// The codes of labels that raise confidentiality above normal, sorted and deduplicated.
     pub labels: Vec<String>,
     /// The rules of a consent in force.
     pub consent: Option<Provision>,
 }
 
 impl AccessMarks {
-    /// Whether nothing is said.
+    /// Returns whether there are no labels and no consent.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.labels.is_empty() && self.consent.is_none()
     }
 }
 
-/// The consents and labels of the other records of a merge.
+/// The consents and security labels of the other patient records that are merged with this one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MergeMarks {
     /// The keys of the other records.
     pub records: BTreeSet<String>,
     /// Their consents.
     pub consents: Vec<Provision>,
-    /// Those of them that have labels.
+    /// The records that have security labels.
     pub labelled: Vec<LabelledRecord>,
 }
 
-/// A record of a merge that has labels.
+/// A merged patient record that has security labels.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LabelledRecord {
     /// Its labelled resources, with the labels.
     pub resources: Vec<(ResourceKey, Vec<String>)>,
-    /// Its own consents. No other consent can open these labels.
+    /// The record's own consents. No other consent can grant access to data with these labels.
     pub consents: Vec<Provision>,
 }
 
@@ -87,35 +87,35 @@ impl PartialEq for AttachedMarks {
 
 impl Eq for AttachedMarks {}
 
-/// What a rule of a consent decides.
+/// The decision of a consent rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ConsentDecision {
-    /// Nothing; only its exceptions do.
+    /// No decision; only the rule's exceptions apply.
     Unstated,
-    /// Access is refused.
+    /// Access is denied.
     Deny,
-    /// Access is agreed to.
+    /// Access is permitted.
     Permit,
 }
 
-/// A rule of a consent: it holds where all of its lists hold, an empty list holds everywhere.
+/// A consent rule. It applies if all its lists match; an empty list matches everything.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Provision {
-    /// What it decides.
+    /// The decision.
     pub stance: ConsentDecision,
-    /// From when on.
+    /// The start of the validity period.
     pub from: Timestamp,
-    /// Until when, exclusive.
+    /// The end of the validity period, exclusive.
     pub until: Timestamp,
     /// People, roles and organisations.
     pub actors: Vec<String>,
     /// Purposes of use (HL7 v3 PurposeOfUse codes).
     pub purposes: Vec<String>,
-    /// Labels of what it is about.
+    /// The security labels of the data that the rule covers.
     pub labels: Vec<String>,
-    /// FHIR types of what it is about.
+    /// The FHIR resource types that the rule covers.
     pub resource_types: Vec<String>,
-    /// Rules within this one that decide otherwise.
+    /// Nested rules that override this one.
     pub exceptions: Vec<Provision>,
 }
 

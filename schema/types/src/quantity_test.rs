@@ -75,7 +75,7 @@ fn exact_conversions_show_no_rounding() {
 }
 
 #[test]
-fn a_mole_is_no_count_and_an_equivalent_no_mole() {
+fn moles_counts_and_equivalents_are_incommensurable() {
     let cases = [
         ("mmol/L", "10*9/L", Analyte::None),
         ("meq/L", "mmol/L", Analyte::None),
@@ -92,7 +92,7 @@ fn a_mole_is_no_count_and_an_equivalent_no_mole() {
 }
 
 #[test]
-fn refuses_what_makes_no_sense() {
+fn rejects_invalid_conversions() {
     let one = Decimal::ONE;
     assert_eq!(
         convert(one, "mg/dL", "mmol/L", Analyte::None),

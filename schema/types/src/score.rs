@@ -1,4 +1,5 @@
-//! Scores as data: what a risk model said, from exactly which inputs, and what was missing.
+//! Risk score types: the result of a model, the exact inputs that it used and the inputs that were
+//! missing.
 
 use std::borrow::Cow;
 
@@ -32,10 +33,11 @@ impl ScoreModel {
     pub const ALL: &'static [Self] =
         &[Self::News2, Self::Mews, Self::Qsofa, Self::Sirs, Self::ShockIndex, Self::KdigoAki];
 
-    /// How many models there are.
+    /// The number of models.
     pub const COUNT: usize = Self::ALL.len();
 
-    /// The place in [`ScoreModel::ALL`]; not stable, for tables in memory only.
+    /// Returns the index in [`ScoreModel::ALL`]. It is not stable, so use it only for in-memory
+    /// tables.
     #[must_use]
     pub const fn index(self) -> usize {
         self as usize
@@ -54,7 +56,7 @@ impl ScoreModel {
         }
     }
 
-    /// The model of a stable number.
+    /// Returns the model with the given stable number.
     #[must_use]
     pub fn from_number(number: u16) -> Option<Self> {
         Self::ALL.iter().copied().find(|model| model.number() == number)
@@ -74,7 +76,7 @@ impl ScoreModel {
     }
 }
 
-/// How serious a result is, in the words of its model.
+/// The risk band of a result, as defined by its model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Band {
     /// Nothing notable.
@@ -102,7 +104,7 @@ impl Band {
         }
     }
 
-    /// The band of a stable number.
+    /// Returns the band with the given stable number.
     #[must_use]
     pub fn from_number(number: u8) -> Option<Self> {
         [Self::Normal, Self::Low, Self::LowMedium, Self::Medium, Self::High]
@@ -126,13 +128,13 @@ impl Band {
 /// One value that a model used, with its provenance.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScoreInput {
-    /// What was measured.
+    /// The measure.
     pub measure: Measure,
     /// The value as observed, in the measure's unit (before the table's rounding).
     pub value: Decimal,
     /// When it was observed.
     pub observed_at: Timestamp,
-    /// Which observation it came from.
+    /// The source observation.
     pub observation: ObservationId,
 }
 
@@ -141,26 +143,27 @@ pub struct ScoreInput {
 pub enum Missing {
     /// No value was ever observed.
     Absent,
-    /// The newest value is older than its validity.
+    /// The latest value is older than its validity period.
     Stale,
 }
 
 /// The name of a parameter: one of [`PARAMETERS`].
 pub type Parameter = &'static str;
 
-/// The name in [`PARAMETERS`] that is meant: for `#[serde(deserialize_with = ..)]`.
+/// Deserialises a name to the matching entry of [`PARAMETERS`]. For use with
+/// `#[serde(deserialize_with = ..)]`.
 ///
 /// # Errors
-/// For a name that is not in the list.
+/// Fails if the name is not in the list.
 pub fn parameter_from_name<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Parameter, D::Error> {
     let name = Cow::<str>::deserialize(deserializer)?;
     let known = PARAMETERS.iter().copied().find(|known| *known == name);
-    known.ok_or_else(|| D::Error::custom("unknown parameter of a score"))
+    known.ok_or_else(|| D::Error::custom("unknown score parameter"))
 }
 
-/// What one parameter contributed. Either points or a reason for their absence.
+/// The contribution of one parameter: either its points or the reason why it has none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScorePart {
     /// The parameter's name in the model, for example `respiratory-rate`.
@@ -172,20 +175,22 @@ pub struct ScorePart {
     pub inputs: Vec<ScoreInput>,
 }
 
-/// The result of a model at one instant. Missing is not zero: an incomplete result has a range.
+/// The result of a model at one instant. Missing inputs are not treated as zero, so an incomplete
+/// result is a range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Score {
-    /// Which model.
+    /// The model.
     pub model: ScoreModel,
     /// The version of the model's tables and rules.
     pub model_version: u16,
-    /// The instant for which the score holds: the newest observation that triggered it.
+    /// The time at which the score applies: that of the latest observation that triggered it.
     pub as_of: Timestamp,
-    /// The lowest total that the missing parts allow.
+    /// The lowest possible total, given the missing parts.
     pub minimum: Decimal,
-    /// The highest total that the missing parts allow; equal to `minimum` when complete.
+    /// The highest possible total, given the missing parts. Equal to `minimum` if the score is
+    /// complete.
     pub maximum: Decimal,
-    /// The band of `minimum`: alarms use what is certain.
+    /// The band of `minimum`, so that alarms depend only on points that are certain.
     pub band: Band,
     /// Every parameter in table order.
     pub parts: Vec<ScorePart>,
@@ -198,7 +203,8 @@ impl Score {
         self.parts.iter().all(|part| part.points.is_ok())
     }
 
-    /// What is kept of the result; `future_dated`: whether its inputs are dated in the future.
+    /// Returns the summary that is stored. `future_dated` indicates that the inputs are dated in
+    /// the future.
     #[must_use]
     pub fn result(&self, future_dated: bool) -> ScoreResult {
         ScoreResult {
@@ -214,19 +220,19 @@ impl Score {
     }
 }
 
-/// The result of a model without its parts: what states and events keep. The parts follow from the
-/// values held, by the model's version, and are found again when somebody asks.
+/// The result of a model without its parts, as stored in states and events. The parts are
+/// recomputed on request from the stored values and the model version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScoreResult {
-    /// Which model.
+    /// The model.
     pub model: ScoreModel,
     /// The version of the model's tables and rules.
     pub model_version: u16,
-    /// The instant for which the result holds.
+    /// The time at which the result applies.
     pub as_of: Timestamp,
-    /// The lowest total that the missing parts allow.
+    /// The lowest possible total, given the missing parts.
     pub minimum: Decimal,
-    /// The highest total that the missing parts allow.
+    /// The highest possible total, given the missing parts.
     pub maximum: Decimal,
     /// The band of `minimum`.
     pub band: Band,
@@ -237,7 +243,8 @@ pub struct ScoreResult {
 }
 
 impl ScoreResult {
-    /// Whether the result can stand in a list of results: totals are small numbers.
+    /// Returns whether the result can be stored in a list of results: the mantissas of its totals
+    /// must fit in an `i32`.
     #[must_use]
     pub fn is_storable(&self) -> bool {
         [self.minimum, self.maximum].iter().all(|total| i32::try_from(total.mantissa()).is_ok())
@@ -261,17 +268,17 @@ impl Scores {
         self.0[model.index()].is_some()
     }
 
-    /// Keeps a result in place of the one of its model; answers that one.
+    /// Inserts a result and returns the previous result of the same model.
     pub const fn insert(&mut self, result: ScoreResult) -> Option<ScoreResult> {
         self.0[result.model.index()].replace(result)
     }
 
-    /// Lets go of the result of a model.
+    /// Removes and returns the result of a model.
     pub const fn remove(&mut self, model: ScoreModel) -> Option<ScoreResult> {
         self.0[model.index()].take()
     }
 
-    /// Lets go of every result.
+    /// Removes all results.
     pub fn clear(&mut self) {
         *self = Self::default();
     }
@@ -286,20 +293,20 @@ impl Scores {
         self.0.iter().filter_map(|result| result.as_ref().map(|result| (&result.model, result)))
     }
 
-    /// How many results there are.
+    /// Returns the number of results.
     #[must_use]
     pub fn len(&self) -> usize {
         self.values().count()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no results.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(Option::is_none)
     }
 }
 
-/// Goes over [`Scores`] like over a map.
+/// A map-style iterator over [`Scores`].
 pub type ScoresIter<'a> = std::iter::FilterMap<
     std::slice::Iter<'a, Option<ScoreResult>>,
     fn(&'a Option<ScoreResult>) -> Option<(&'a ScoreModel, &'a ScoreResult)>,
@@ -318,9 +325,9 @@ impl std::ops::Index<&ScoreModel> for Scores {
     type Output = ScoreResult;
 
     /// # Panics
-    /// When there is no result of the model.
+    /// Panics if there is no result for the model.
     fn index(&self, model: &ScoreModel) -> &ScoreResult {
-        self.get(model).expect("a result of the model")
+        self.get(model).expect("the model should have a result")
     }
 }
 
@@ -346,7 +353,7 @@ impl<'de> Deserialize<'de> for Scores {
         let mut scores = Self::default();
         for result in results {
             if scores.insert(result).is_some() {
-                return Err(D::Error::custom("two results of one model"));
+                return Err(D::Error::custom("duplicate result for a score model"));
             }
         }
         Ok(scores)

@@ -1,11 +1,11 @@
-//! The profile of a sending system: how its times, numbers and names are to be read. Data only;
-//! storing profiles and who may change them is not defined here.
+//! The profile of a source system: how to interpret its times, numbers and names. This module
+//! defines only the data, not its storage or access control.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The profile of a source. What is empty follows the site's own settings.
+/// The profile of a source system. Empty fields fall back to the site's settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SourceProfile {
@@ -13,15 +13,16 @@ pub struct SourceProfile {
     pub time_zone: String,
     /// The character set of messages that declare none, by its HL7 or common name.
     pub character_set: String,
-    /// Names that the source has for assigning authorities, and the names by which they are known
-    /// here: a namespace, an OID or a URI.
+    /// Maps the source's names for assigning authorities to the names used in Medulla: a namespace,
+    /// an OID or a URI.
     pub authorities: BTreeMap<String, String>,
-    /// What numbers without a type are, by authority (HL7 table 0203): `MR`, `VN`, `AN` and so on.
+    /// The default identifier type (HL7 table 0203) by assigning authority: `MR`, `VN`, `AN` and so
+    /// on.
     pub numbers: BTreeMap<String, String>,
-    /// Units of results that state none, by code.
+    /// Default units for results sent without a unit, by code.
     pub units: BTreeMap<String, String>,
-    /// Whether the source only reports results: it neither registers nor moves patients.
+    /// Whether the source only reports results, and neither registers nor transfers patients.
     pub reports_only: bool,
-    /// Whether all its messages are for testing, whatever MSH-11 says.
+    /// Whether all its messages are test messages, regardless of MSH-11.
     pub is_test: bool,
 }

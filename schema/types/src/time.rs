@@ -1,5 +1,5 @@
-//! Time as data: instants in microseconds since the Unix epoch, UTC. Nothing here reads a clock
-//! (TIME-1); `now` travels inside commands.
+//! Timestamps in microseconds since the Unix epoch, UTC. This module never reads a clock (TIME-1);
+//! the current time is passed in commands.
 
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +55,7 @@ impl Timestamp {
     }
 }
 
-/// How exactly a source stated a time.
+/// The precision with which a source specified a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Precision {
     /// Only the year is known.
@@ -74,15 +74,15 @@ pub enum Precision {
     Fraction,
 }
 
-/// A time as a source stated it: the instant where it begins, how exact it is, and the offset from
-/// UTC in minutes if the source gave one (absent: the facility's zone was assumed).
+/// A time as specified by a source: its start, its precision and its UTC offset in minutes. If the
+/// source gave no offset, the facility's time zone was assumed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StatedTime {
-    /// The start of the stated interval.
+    /// The start of the interval that the time denotes.
     pub at: Timestamp,
-    /// How exact the statement is.
+    /// The precision.
     pub precision: Precision,
-    /// Minutes east of UTC, if stated.
+    /// Minutes east of UTC, if specified.
     pub offset_minutes: Option<i16>,
 }
 

@@ -1,6 +1,6 @@
-//! Rows of tables from FHIR resources.
+//! Converts FHIR resources to table rows.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
 //! | `view` | `ViewDefinition`s of SQL on FHIR |
 //! | `omop` | the OMOP common data model |

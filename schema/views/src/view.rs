@@ -1,13 +1,13 @@
-//! `ViewDefinition`s of SQL on FHIR (<https://sql-on-fhir.org>): columns by `FHIRPath` over one
-//! type of resource.
+//! SQL on FHIR `ViewDefinition`s (<https://sql-on-fhir.org>): columns defined by `FHIRPath`
+//! expressions over one resource type.
 //!
-//! [`View::read`] checks a definition and reads its paths once; [`View::rows`] then gives the rows
-//! of one resource after the other. Where rows are kept, and how a column is typed there, is
-//! somebody else's.
+//! [`View::read`] validates a definition and parses its paths once; [`View::rows`] then produces
+//! the rows of each resource. Storing the rows and choosing storage types for the columns are left
+//! to the caller.
 //!
-//! Keys (`getResourceKey()`, `getReferenceKey()`) are ids: `subject.getReferenceKey(Patient)` of
-//! one view is `getResourceKey()` of another. A reference that can lead to several types should be
-//! asked for the one that is meant.
+//! Keys (`getResourceKey()`, `getReferenceKey()`) are resource ids:
+//! `subject.getReferenceKey(Patient)` in one view equals `getResourceKey()` in another. For a
+//! reference that can target several types, specify the intended type.
 
 mod built_in;
 mod cell;
@@ -21,9 +21,9 @@ mod read;
 mod run;
 mod select;
 mod shape;
-mod words;
+mod tokens;
 
-use schema_r4::fhirpath::{Item, Path};
+use schema_fhir_r4::fhirpath::{Item, Path};
 use serde_json::Value;
 
 pub use built_in::built_in;
@@ -36,15 +36,15 @@ pub type Row = Vec<Value>;
 /// A column of the rows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Column {
-    /// Its name, which is one in SQL too.
+    /// The name, which is also a valid SQL identifier.
     pub name: Box<str>,
-    /// What its values are.
+    /// The type of the values.
     pub kind: ColumnKind,
     /// Whether each value is an array of such values.
     pub is_collection: bool,
 }
 
-/// A definition that was read; cheap to run over many resources.
+/// A parsed view definition, which is cheap to run over many resources.
 #[derive(Debug, Clone)]
 pub struct View {
     name: Option<Box<str>>,
@@ -57,10 +57,10 @@ pub struct View {
 }
 
 impl View {
-    /// Reads a definition.
+    /// Parses and validates a definition.
     ///
     /// # Errors
-    /// When it is none, with the place where it is wrong.
+    /// Fails if the definition is invalid. The error gives the location of the fault.
     pub fn read(definition: &Value) -> Result<Self, ViewError> {
         read::view(definition)
     }
@@ -71,7 +71,7 @@ impl View {
         self.name.as_deref()
     }
 
-    /// The type of the resources that it has rows of.
+    /// The resource type that the view applies to.
     #[must_use]
     pub fn resource(&self) -> &'static str {
         self.resource
@@ -83,18 +83,19 @@ impl View {
         &self.columns
     }
 
-    /// Paths to elements that FHIR R4 does not have. The specification allows them; they give
-    /// nothing, which is seldom what was meant.
+    /// Warnings about paths to elements that do not exist in FHIR R4. The specification allows such
+    /// paths, but they yield nothing, which is rarely intended.
     #[must_use]
     pub fn warnings(&self) -> &[ViewError] {
         &self.warnings
     }
 
-    /// The rows of one resource: none when it is of another type or left out by `where`.
+    /// Returns the rows of one resource. The result is empty if the resource has another type or
+    /// `where` excludes it.
     ///
     /// # Errors
-    /// When a value does not fit its column, a path fails, or there are too many rows; with the
-    /// place in the definition, never a value.
+    /// Fails if a value does not fit its column, a path fails or there are too many rows. The error
+    /// gives the location in the definition and never includes a value.
     pub fn rows(&self, resource: &Value) -> Result<Vec<Row>, ViewError> {
         run::rows(self, resource)
     }
@@ -104,10 +105,10 @@ impl View {
 #[derive(Debug, Clone)]
 struct Expression {
     path: Path,
-    /// Where it stands in the definition.
+    /// The location in the definition.
     place: Box<str>,
-    /// Whether it asks for `%rowIndex`.
+    /// Whether the path uses `%rowIndex`.
     has_index: bool,
-    /// Where the path has how many bytes more than what was written.
+    /// The offset and length, in bytes, of each insertion made when the path was rewritten.
     added: Vec<(usize, usize)>,
 }

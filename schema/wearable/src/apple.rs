@@ -1,14 +1,14 @@
-//! The export of Apple Health: `export.xml`. Its rules (`DOCTYPE`) are skipped, not followed, and
-//! no entity beyond those of XML is known.
+//! Reader for the Apple Health export, `export.xml`. Its DTD (`DOCTYPE`) is skipped, and only the
+//! predefined XML entities are recognised.
 //!
-//! Values of a day by one device are one Observation (see `day`): a phone and a watch count the
-//! same steps, so they are never added to each other. Records within a `Correlation` stand outside
-//! of it too, and are read there.
+//! The values from one device on one day form one Observation (see `day`). Values from different
+//! devices are never summed, because a phone and a watch count the same steps. Records inside a
+//! `Correlation` also appear at the top level and are read from there.
 
-mod cut;
 mod element;
 mod record;
 mod sleep;
+mod split;
 mod types;
 mod workout;
 
@@ -16,28 +16,29 @@ use std::collections::BTreeMap;
 
 use element::Element;
 use schema_budget::Budget;
-use schema_drafts::{Part, Reading, Refusal};
+use schema_conversion::{ConversionContext, Part, Refusal};
 use schema_types::error_code::ErrorCode;
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
-use crate::left::Problem;
 use crate::limits::POINT_MEMORY_BYTES;
-use crate::parts::PartsOf;
+use crate::parts::PersonPartsBuilder;
 use crate::person::{Owner, Person};
+use crate::skipped::Problem;
 use crate::text::decoded;
 
-pub use cut::AppleHealthParts;
+pub use split::AppleHealthParts;
 
-/// The parts of an export, or of one of its pieces.
+/// Converts an export, or one chunk of it, to `Part`s: groups of resources that are stored
+/// together.
 pub(crate) fn read(
     bytes: &[u8],
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
     person: Option<&Person>,
 ) -> Result<Vec<Part>, Refusal> {
     let text = decoded(bytes);
     let Some(person) = person else {
-        let reason = "an export of Apple Health does not say whose it is: name the patient";
+        let reason = "an Apple Health export does not identify its patient: name the patient";
         return Err(Refusal::new(ErrorCode::FilePerson, "HealthData", reason));
     };
     let mut elements = element::Elements::new(&text)?;
@@ -62,27 +63,27 @@ pub(crate) fn read(
         match element.name.as_str() {
             "ExportDate" => exported_at = record::time(element.attribute("value")),
             "Me" => known = person_of(&element),
-            "Record" => records.take(&element, place),
+            "Record" => records.add_record(&element, place),
             "Correlation" => {}
             _ => others.push((element, place)),
         }
     }
-    let owner = Owner::described(Some(person), "", reading, known);
+    let owner = Owner::with_demographics(Some(person), "", reading, known);
     let stated_at = exported_at.map(|at| Timestamp::from_unix_micros(at.timestamp_micros()));
-    let mut parts = PartsOf::new(owner, "HealthData", stated_at);
+    let mut parts = PersonPartsBuilder::new(owner, "HealthData", stated_at);
     records.add(&mut parts);
     for (element, place) in others {
         if let Err(problem) = workout::add(&element, &place, &mut parts) {
-            parts.leave(problem.within(&place));
+            parts.record_skipped(problem.within(&place));
         }
     }
     if let Some(Problem { code, place, reason }) = cut {
-        parts.leave(schema_drafts::LeftOut::new(code, place, reason));
+        parts.record_skipped(schema_conversion::SkippedItem::new(code, place, reason));
     }
     Ok(parts.finish())
 }
 
-/// Category and code of a quantity that another program took out of Apple Health.
+/// Returns the category and code of a quantity that another program extracted from Apple Health.
 pub(crate) fn quantity_code(name: &str, unit: &str) -> (&'static str, Value) {
     let (kind, code) = types::quantity(name, unit);
     (kind.category, code)
@@ -90,10 +91,10 @@ pub(crate) fn quantity_code(name: &str, unit: &str) -> (&'static str, Value) {
 
 /// The code of a category type.
 pub(crate) fn category_code(name: &str) -> Value {
-    types::own(name, None)
+    types::healthkit_concept(name, None)
 }
 
-/// What `Me` says, as members of a Patient.
+/// Converts the `Me` element to Patient members.
 fn person_of(me: &Element) -> Value {
     let of = |name| me.attribute(&format!("HKCharacteristicTypeIdentifier{name}"));
     let gender = match of("BiologicalSex") {

@@ -1,21 +1,21 @@
-//! Many values of a day as one Observation. Clinicians ask how much somebody walked, or between
-//! which bounds a heart rate stayed; each value is there for those who need it, as `SampledData`
-//! where the times allow it.
+//! Aggregates a day's values into one Observation. Clinicians usually want a total, such as the
+//! distance walked, or a range, such as that of the heart rate. The individual values remain
+//! available as `SampledData` if their times allow it.
 
 use chrono::{DateTime, FixedOffset, TimeDelta};
 use schema_types::Decimal;
 use serde_json::{Value, json};
 
-use crate::limits::{CURVE_PLACES_MAX, SINGLE_VALUES_A_DAY_MAX};
-use crate::observation::{About, When, instant, observation, quantity, statistic};
-use crate::parts::PartsOf;
+use crate::limits::{SERIES_POINTS_MAX, SINGLE_VALUES_A_DAY_MAX};
+use crate::observation::{MeasurementContext, When, instant, observation, quantity, statistic};
+use crate::parts::PersonPartsBuilder;
 
-/// How values of a kind go together.
+/// How values of a kind are aggregated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Amount {
-    /// They add up: steps, energy, distance.
+    /// Cumulative values, which are summed: steps, energy, distance.
     Sum,
-    /// Each is a level: a heart rate, a speed.
+    /// Point-in-time values, such as heart rate or speed.
     Level,
 }
 
@@ -31,30 +31,31 @@ pub(crate) struct Sample {
 /// The values of one kind, device and day.
 #[derive(Debug)]
 pub(crate) struct Day<'a> {
-    /// Tells kind and device apart from others of the same person.
+    /// A name that distinguishes this combination of kind and device from the person's other
+    /// measurements.
     pub(crate) name: &'a str,
     /// The `CodeableConcept`.
     pub(crate) code: &'a Value,
     pub(crate) category: &'a str,
-    /// In UCUM, or in words after `=`.
+    /// A UCUM code, or free text prefixed with `=`.
     pub(crate) unit: &'a str,
     pub(crate) amount: Amount,
-    /// Whether a few sums of a day are added up too.
+    /// Whether cumulative values are summed for the day even if there are only a few.
     pub(crate) is_whole_day: bool,
     pub(crate) samples: Vec<Sample>,
 }
 
 impl Day<'_> {
-    /// Adds the day to what is known of the person.
-    pub(crate) fn add(mut self, parts: &mut PartsOf, about: &About) {
-        // What was saved twice is there once.
+    /// Adds the day's Observations to the `Part`s that are being built for the person.
+    pub(crate) fn add(mut self, parts: &mut PersonPartsBuilder, about: &MeasurementContext) {
+        // Remove duplicate samples.
         let facts = |sample: &Sample| (sample.start, sample.end, sample.value);
         self.samples.sort_by_key(facts);
         self.samples.dedup_by_key(|sample| facts(sample));
         let count = self.samples.len();
         let is_sum = self.amount == Amount::Sum && self.is_whole_day && count > 1;
         if is_sum || count > SINGLE_VALUES_A_DAY_MAX {
-            return self.add_whole(parts, about);
+            return self.add_aggregate(parts, about);
         }
         let mut before = None;
         for sample in &self.samples {
@@ -68,7 +69,7 @@ impl Day<'_> {
         }
     }
 
-    fn add_whole(&self, parts: &mut PartsOf, about: &About) {
+    fn add_aggregate(&self, parts: &mut PersonPartsBuilder, about: &MeasurementContext) {
         let (Some(first), Some(last)) = (self.samples.first(), self.samples.last()) else { return };
         let end = self.samples.iter().map(|sample| sample.end).max().unwrap_or(last.end);
         let when = When::During(first.start, end);
@@ -82,19 +83,22 @@ impl Day<'_> {
         parts.push(&name, place, resource);
     }
 
-    /// The sum, and what it was made of where one value follows the other without a gap in time.
+    /// Returns the total and, if all samples have the same duration, the series of individual
+    /// values.
     fn sum(&self) -> Value {
         let total = self.total().map(|total| quantity(total, self.unit));
         let length = self.samples.first().map(|first| first.end - first.start);
         let length = length.filter(|length| *length > TimeDelta::zero());
         let is_regular =
             self.samples.iter().all(|sample| Some(sample.end - sample.start) == length);
-        let curve = length.filter(|_| is_regular).and_then(|length| self.curve(length));
+        let curve =
+            length.filter(|_| is_regular).and_then(|length| self.sampled_data_component(length));
         let components: Vec<Value> = curve.into_iter().collect();
         json!({ "valueQuantity": total, "component": components })
     }
 
-    /// Mean and bounds, and the curve; no value, since a mean is none that was measured.
+    /// Returns the mean, minimum, maximum, count and series as components. There is no main value,
+    /// because a mean is not a measurement.
     fn level(&self) -> Value {
         let values = || self.samples.iter().map(|sample| sample.value);
         let scale = values().map(|value| value.scale()).max().unwrap_or_default();
@@ -115,7 +119,7 @@ impl Day<'_> {
             one("maximum", values().max()),
             Some(counted),
         ];
-        components.push(self.curve(self.step()));
+        components.push(self.sampled_data_component(self.step()));
         json!({ "component": components.into_iter().flatten().collect::<Vec<_>>() })
     }
 
@@ -124,13 +128,13 @@ impl Day<'_> {
         values.try_fold(Decimal::ZERO, Decimal::checked_add)
     }
 
-    /// The time between two places of the curve at which every value has its place; a minute where
-    /// that would need too many.
+    /// Returns the largest sampling period on which every value falls, or one minute if that would
+    /// need too many points.
     fn step(&self) -> TimeDelta {
         let offsets = self.offsets();
         let step = offsets.iter().fold(0, |step, offset| common_divisor(step, *offset));
         let last = offsets.last().copied().unwrap_or_default();
-        let is_short = step > 0 && last / step < CURVE_PLACES_MAX;
+        let is_short = step > 0 && last / step < SERIES_POINTS_MAX;
         if is_short { TimeDelta::milliseconds(step) } else { TimeDelta::minutes(1) }
     }
 
@@ -140,9 +144,9 @@ impl Day<'_> {
         self.samples.iter().map(|sample| (sample.start - first).num_milliseconds()).collect()
     }
 
-    /// The values in their places; `E` stands where nothing was measured. Of several values at one
-    /// place the last stays. `None`: they do not fit.
-    fn curve(&self, step: TimeDelta) -> Option<Value> {
+    /// Builds the `SampledData` series, with `E` where nothing was measured. If several values fall
+    /// on one point, the last is kept. Returns `None` if the values do not fit.
+    fn sampled_data_component(&self, step: TimeDelta) -> Option<Value> {
         let step = step.num_milliseconds();
         let offsets = self.offsets();
         let last = offsets.last()?.checked_div(step)?;
@@ -151,7 +155,7 @@ impl Day<'_> {
             [one, next] => is_sum && (next == one || next % step != 0),
             _ => false,
         });
-        if is_odd || last >= CURVE_PLACES_MAX {
+        if is_odd || last >= SERIES_POINTS_MAX {
             return None;
         }
         let mut places: Vec<Option<Decimal>> = vec![None; usize::try_from(last).ok()? + 1];
@@ -163,7 +167,8 @@ impl Day<'_> {
             places.map(|value| value.map_or_else(|| "E".to_owned(), |value| value.to_string()));
         let mut origin = quantity(Decimal::ZERO, self.unit);
         origin["value"] = json!(0);
-        // A component with the code of its Observation may not stand beside a value.
+        // A component must not have the code of its Observation if the Observation also has a
+        // value.
         let code = if is_sum { &json!({ "text": "over time" }) } else { self.code };
         Some(json!({
             "code": code,

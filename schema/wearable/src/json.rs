@@ -1,5 +1,5 @@
-//! The JSON values of a text: one, a list, one a line, or several after each other. Where one is
-//! broken, reading goes on at the next line.
+//! Iterates over the JSON values in a text: a single value, an array, one value per line, or
+//! concatenated values. After a malformed value, parsing resumes at the next line.
 
 use schema_budget::OverBudget;
 use schema_budget::json::{self, ParseError};
@@ -7,9 +7,9 @@ use schema_types::error_code::ErrorCode;
 use serde::de::IgnoredAny;
 use serde_json::{Deserializer, Value};
 
-use crate::left::Problem;
+use crate::skipped::Problem;
 
-/// Values with their places, `item 3`.
+/// An iterator over JSON values and their positions, such as `item 3`.
 pub(crate) struct Values<'a> {
     text: &'a str,
     at: usize,
@@ -22,7 +22,7 @@ impl<'a> Values<'a> {
     }
 }
 
-/// A value or what is wrong with it, its place, and its text.
+/// An item's position, its value or parse error, and its text.
 pub(crate) type Found<'a> = (String, Result<Value, Problem>, &'a str);
 
 impl<'a> Iterator for Values<'a> {
@@ -30,7 +30,7 @@ impl<'a> Iterator for Values<'a> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let rest = self.text.get(self.at..)?;
-        // The list around the values says nothing.
+        // Skip the brackets and commas of an enclosing array.
         let between = |letter: char| letter.is_whitespace() || matches!(letter, '[' | ']' | ',');
         let begin = self.at + (rest.len() - rest.trim_start_matches(between).len());
         let rest = self.text.get(begin..).filter(|rest| !rest.is_empty())?;
@@ -71,8 +71,8 @@ fn first_value(text: &str) -> Option<(usize, Result<Value, Problem>)> {
     Some((
         line,
         Err(match error.is_eof() {
-            true => problem(ErrorCode::FileCut, "ends in the middle"),
-            false => problem(ErrorCode::FileUnreadable, "is no JSON"),
+            true => problem(ErrorCode::FileCut, "is truncated"),
+            false => problem(ErrorCode::FileUnreadable, "is not valid JSON"),
         }),
     ))
 }

@@ -1,44 +1,47 @@
 //! Limits (LIM-1).
 
-/// Resources of one part: what a transaction stores without making others wait.
+/// The maximum number of resources per part, small enough for one transaction to store without
+/// delaying others.
 pub(crate) const PART_DRAFTS_MAX: usize = 400;
-/// What is left out of a part is named one by one up to here; then it is counted.
+/// The maximum number of skipped items listed per part. Further items are only counted.
 pub(crate) const LEFT_MAX: usize = 100;
-/// Users of one file.
+/// The maximum number of users per file.
 pub(crate) const USERS_MAX: usize = 10_000;
-/// Values of one kind that a device measures in a day and that stand alone. More are a curve.
+/// The maximum number of values per kind, device and day that are stored individually. More are
+/// aggregated into a series.
 pub(crate) const SINGLE_VALUES_A_DAY_MAX: usize = 6;
-/// Places of a curve, one a minute for a day and an hour.
-pub(crate) const CURVE_PLACES_MAX: i64 = 25 * 60;
-/// Members and items within each other in an export of Apple Health.
+/// The maximum number of points in a series: one per minute for 25 hours.
+pub(crate) const SERIES_POINTS_MAX: i64 = 25 * 60;
+/// The maximum element nesting depth in an Apple Health export.
 pub(crate) const XML_DEPTH_MAX: usize = 16;
-/// What stands before the content of an export: its rules, which are skipped.
+/// The maximum size of an export's prolog, which contains the skipped DTD.
 pub(crate) const PROLOG_BYTES_MAX: usize = 1 << 20;
-/// One record of an export with what belongs to it.
+/// The maximum size of one record in an export, including its children.
 pub(crate) const RECORD_BYTES_MAX: usize = 8 << 20;
-/// From this size on a part of an export ends with the day.
+/// The size from which a part of an export ends at the next day boundary.
 pub(crate) const EXPORT_PART_BYTES: usize = 2 << 20;
-/// At this size a part of an export ends.
+/// The size at which a part of an export ends unconditionally.
 pub(crate) const EXPORT_PART_BYTES_MAX: usize = 16 << 20;
-/// Columns of a table.
+/// The maximum number of columns in a table.
 pub(crate) const COLUMNS_MAX: usize = 512;
-/// Levels of readings within readings in one message.
+/// The maximum nesting depth of readings in one message.
 pub(crate) const READING_DEPTH_MAX: usize = 4;
-/// Observations of the readings that are stored together.
+/// The maximum number of observations in a batch of readings that are stored together.
 pub(crate) const BATCH_OBSERVATIONS_MAX: usize = 256;
-/// Measurements of one reading.
+/// The maximum number of measurements per reading.
 pub(crate) const MEASUREMENTS_MAX: usize = 256;
-/// Rows of a Fitbit table of days that are converted at once.
+/// The maximum number of rows of a daily Fitbit table that are converted at once.
 pub(crate) const DAY_ROWS_MAX: usize = 200;
 /// Estimated bytes of a row of a table in memory.
 pub(crate) const ROW_MEMORY_BYTES: usize = 192;
-/// Estimated bytes of one value of a curve.
+/// Estimated bytes of one value in a series.
 pub(crate) const SAMPLE_MEMORY_BYTES: usize = 112;
-/// Estimated bytes of a record or data point, most of which become a value of a curve.
+/// Estimated bytes of a record or data point, most of which become a value in a series.
 pub(crate) const POINT_MEMORY_BYTES: usize = 1_536;
-/// Estimated bytes of an attribute of an export; an element counts as two.
+/// Estimated memory in bytes for one XML attribute of an Apple Health export. An element counts as
+/// two attributes.
 pub(crate) const ELEMENT_MEMORY_BYTES: usize = 96;
 /// Estimated bytes of a measurement of a device message as an Observation.
 pub(crate) const MEASUREMENT_MEMORY_BYTES: usize = 2_048;
-/// Bytes of the name of a device or patient in a message; every reading has a copy.
+/// The maximum length in bytes of a device or patient name in a message. Every reading has a copy.
 pub(crate) const NAME_BYTES_MAX: usize = 512;

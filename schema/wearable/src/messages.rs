@@ -1,8 +1,8 @@
-//! JSON messages of device gateways, as they come over MQTT or lie in a file. A message names a
-//! device, whose association decides the patient. It may contain several readings.
+//! JSON messages from device gateways, received over MQTT or read from a file. A message names a
+//! device, whose association determines the patient. It may contain several readings.
 //!
-//! Members have the names that gateways commonly give them (`hr`, `spo2`, `nibp`, ...). A sensor
-//! that is off says so in its own way (`null`, `--`, -1, 65535): that is no measurement.
+//! Members use the names that are common among gateways (`hr`, `spo2`, `nibp`, ...). The sentinel
+//! values of a sensor that is off (`null`, `--`, -1, 65535) are not treated as measurements.
 
 mod measurement;
 mod names;
@@ -13,7 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::DateTime;
 use schema_budget::{Budget, OverBudget};
-use schema_drafts::{Draft, DraftName, LeftOut, Part, Reading, Refusal, identifier, link};
+use schema_conversion::{
+    ConversionContext, Draft, DraftName, Part, Refusal, SkippedItem, identifier, link,
+};
 use schema_types::error_code::ErrorCode;
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
@@ -21,39 +23,39 @@ use serde_json::{Value, json};
 
 use self::readings::{Header, Readings};
 use crate::json::Values;
-use crate::left::{Left, Problem};
 use crate::limits::{BATCH_OBSERVATIONS_MAX, MEASUREMENT_MEMORY_BYTES, PART_DRAFTS_MAX};
 use crate::person::user_system;
+use crate::skipped::{Problem, SkippedItems};
 use crate::text::decoded;
 
 /// A message, or a batch of its readings that are stored together.
 #[derive(Debug, Clone)]
 pub struct DeviceMessage {
-    /// Which device sent it.
+    /// The sending device.
     pub device: String,
-    /// The device's own number of the message.
+    /// The device's sequence number for the message.
     pub sequence: Option<u64>,
-    /// The time of its latest reading, by the device's clock. `None`: it has no timestamp.
+    /// The time of the latest reading, by the device's clock. `None` if there is no timestamp.
     pub device_time: Option<Timestamp>,
-    /// Charge of its battery.
+    /// The device's battery charge.
     pub battery_percent: Option<u8>,
     /// Observations without id, subject and device.
     pub observations: Vec<Phi<Value>>,
-    /// What of it could not be read.
-    pub left: Vec<LeftOut>,
+    /// The contents of the message that could not be read.
+    pub left: Vec<SkippedItem>,
     /// The patient that the device names, by record number or id.
     pub patient: Option<Phi<String>>,
     /// The position of this batch among those of its message, from 0.
     pub part: usize,
-    /// Whether the message has a later reading of the device. Then this one waited for it, and its
-    /// time shows nothing of the device clock.
+    /// Whether the message has a later reading from the same device. If so, this batch was
+    /// buffered, and its time cannot be used to estimate the device's clock offset.
     pub is_buffered: bool,
 }
 
 impl DeviceMessage {
-    /// The first part that could not be read. A sensor that was off is not one.
+    /// Returns the first item that could not be read, ignoring sensors that were off.
     #[must_use]
-    pub fn first_unread(&self) -> Option<&LeftOut> {
+    pub fn first_unread(&self) -> Option<&SkippedItem> {
         self.left.iter().find(|left| left.reason != measurement::SENSOR_OFF)
     }
 
@@ -68,18 +70,18 @@ impl DeviceMessage {
 /// Reads a message that is a single batch; see [`batches`].
 ///
 /// # Errors
-/// Why nothing of it can be used, or that it has several batches.
+/// Fails if nothing in the message is usable, or if it has several batches.
 pub fn message(payload: &[u8], device: Option<&str>) -> Result<DeviceMessage, Refusal> {
     let only = <[DeviceMessage; 1]>::try_from(batches(payload, device)?);
     let several = |_| Refusal::new(ErrorCode::FileKind, "", "the message has several batches");
     only.map(|[only]| only).map_err(several)
 }
 
-/// Reads all readings of a message, as one or more batches. `device` is the one that its topic
-/// names: it applies where the message names none.
+/// Reads all readings of a message as one or more batches. `device` is the device named by the MQTT
+/// topic, and is used if the message names none.
 ///
 /// # Errors
-/// Why nothing of it can be used.
+/// Fails if nothing in the message is usable.
 pub fn batches(payload: &[u8], device: Option<&str>) -> Result<Vec<DeviceMessage>, Refusal> {
     of_text(&decoded(payload), device).map_err(|problem| {
         let Problem { code, place, reason } = problem;
@@ -156,37 +158,38 @@ fn mark_buffered(batches: &mut [DeviceMessage]) {
     }
 }
 
-/// A message of a file.
+/// A message read from a file.
 #[derive(Debug, Clone)]
 pub struct RecordedMessage {
-    /// Where it stands.
+    /// The position in the file.
     pub place: String,
-    /// Its own bytes; only the first batch of a message has them.
+    /// The raw bytes of the message. Only the first batch of a message has them.
     pub text: Phi<Vec<u8>>,
-    /// What it says, or why it cannot be used.
-    pub message: Result<DeviceMessage, LeftOut>,
+    /// The parsed message, or the reason why it is unusable.
+    pub message: Result<DeviceMessage, SkippedItem>,
 }
 
-/// A message as a recorder writes it: with its topic, and with the device that the topic names.
+/// Encodes a message in the recorder format, which includes its topic and the device that the topic
+/// names.
 #[must_use]
 pub fn record(topic: &str, device: Option<&str>, payload: &[u8]) -> Vec<u8> {
     let text = decoded(payload);
     let payload = serde_json::from_str(&text).unwrap_or_else(|_| Value::from(text.as_ref()));
     let recorded = json!({ "topic": topic, "device": device, "payload": payload });
-    schema_drafts::json_without_gaps(recorded).to_string().into_bytes()
+    schema_conversion::strip_empty_json(recorded).to_string().into_bytes()
 }
 
-/// The same with the payload verbatim, so that its readings get the ids that they got when the
+/// Like `record`, but keeps the payload verbatim, so that its readings get the same ids as when the
 /// message was received.
 #[must_use]
 pub fn record_verbatim(topic: &str, device: Option<&str>, payload: &[u8]) -> Vec<u8> {
     let recorded = json!({ "topic": topic, "device": device, "text": decoded(payload) });
-    schema_drafts::json_without_gaps(recorded).to_string().into_bytes()
+    schema_conversion::strip_empty_json(recorded).to_string().into_bytes()
 }
 
-/// The bytes that name a message of a file, its text, and the device of its topic. It stands alone,
-/// or as a recorder wrote it.
-fn unwrapped<'a>(value: &'a Value, text: &str) -> (String, Option<String>, Option<&'a str>) {
+/// Unwraps a bare or recorder-format message from a file. Returns the text that identifies the
+/// message, the text to parse if that differs, and the device from its topic.
+fn unwrap_recorded<'a>(value: &'a Value, text: &str) -> (String, Option<String>, Option<&'a str>) {
     let is_recorded = value.get("topic").is_some();
     let device = value.get("device").and_then(Value::as_str);
     match (value.get("payload"), value.get("text").and_then(Value::as_str)) {
@@ -199,7 +202,8 @@ fn unwrapped<'a>(value: &'a Value, text: &str) -> (String, Option<String>, Optio
     }
 }
 
-/// The batches of the messages of a file with their places; exact repeats come once.
+/// Returns the batches of all messages in a file, with their positions. Exact duplicates are
+/// skipped.
 #[must_use]
 pub fn messages(bytes: &[u8]) -> Vec<RecordedMessage> {
     MessageFile::new(bytes).messages().collect()
@@ -215,12 +219,12 @@ impl<'a> MessageFile<'a> {
         Self(decoded(bytes))
     }
 
-    /// The same as [`messages`].
+    /// Iterates lazily over the same items as [`messages`].
     pub fn messages(&self) -> Box<dyn Iterator<Item = RecordedMessage> + Send + '_> {
         let mut seen = BTreeSet::new();
         Box::new(Values::new(&self.0).flat_map(move |(place, value, text)| {
             let (own, content, device) = match &value {
-                Ok(value) => unwrapped(value, text),
+                Ok(value) => unwrap_recorded(value, text),
                 Err(_) => (text.to_owned(), None, None),
             };
             // The same payload under the topics of two devices is two messages.
@@ -242,10 +246,10 @@ impl<'a> MessageFile<'a> {
     }
 }
 
-/// The messages of a file as parts, one for each device, or several.
-pub(crate) fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
+/// Converts the messages in a file to parts, one or more per device.
+pub(crate) fn read(bytes: &[u8], reading: &ConversionContext<'_>) -> Result<Vec<Part>, Refusal> {
     let mut by_device = BTreeMap::<String, Vec<Draft>>::new();
-    let mut left = Left::default();
+    let mut left = SkippedItems::default();
     for RecordedMessage { place, message, .. } in messages(bytes) {
         let message = match message {
             Ok(message) => message,
@@ -288,8 +292,8 @@ pub(crate) fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Ref
         }
     }
     if parts.is_empty() {
-        let nothing = LeftOut::new(ErrorCode::FileMissing, "", "there is no message");
-        let LeftOut { place, code, reason } = left.into_iter().next().unwrap_or(nothing);
+        let nothing = SkippedItem::new(ErrorCode::FileMissing, "", "there is no message");
+        let SkippedItem { place, code, reason } = left.into_iter().next().unwrap_or(nothing);
         return Err(Refusal { place, code, reason });
     }
     Ok(parts)

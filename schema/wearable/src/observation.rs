@@ -1,36 +1,36 @@
-//! Observations as all formats of this crate write them.
+//! Observation builders shared by all formats in this crate.
 
 use chrono::{DateTime, FixedOffset, SecondsFormat};
-use schema_drafts::{coding, json_without_gaps};
+use schema_conversion::{coding, strip_empty_json};
 use schema_types::Decimal;
 use serde_json::{Value, json};
 
-/// System and code of the tag of what patients measure themselves. Nobody saw how: it is shown, but
-/// no score and no alert of a ward is calculated from it.
+/// The system and code of the tag for patient-generated measurements. They are taken unsupervised,
+/// so they are displayed but not used for ward scores or alerts.
 pub const MEASURED_BY_PATIENT: (&str, &str) = ("urn:medulla:measured-by", "patient");
 
 pub(crate) const LOINC: &str = "http://loinc.org";
 const CATEGORIES: &str = "http://terminology.hl7.org/CodeSystem/observation-category";
 const STATISTICS: &str = "http://terminology.hl7.org/CodeSystem/observation-statistics";
 
-/// When something was measured.
+/// The effective time of a measurement.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum When {
-    /// Nobody says.
+    /// The time is not specified.
     Unknown,
-    /// At an instant or on a day, as FHIR writes it.
+    /// An instant or a date, in FHIR format.
     At(String),
-    /// From one to the other.
+    /// A period, with its start and end.
     During(DateTime<FixedOffset>, DateTime<FixedOffset>),
 }
 
-/// Who measured whom, with what.
+/// The subject, device and method of a measurement.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct About {
+pub(crate) struct MeasurementContext {
     /// The patient.
     pub(crate) subject: String,
     pub(crate) device: Option<String>,
-    /// In words, where it was no sensor.
+    /// A text description of the method, if the value did not come from a sensor.
     pub(crate) method: &'static str,
 }
 
@@ -38,12 +38,12 @@ pub(crate) fn instant(at: DateTime<FixedOffset>) -> String {
     at.to_rfc3339_opts(SecondsFormat::AutoSi, true)
 }
 
-/// An Observation without a value; `more` has its value and what else there is to say.
+/// Builds an Observation. `more` supplies its value and any additional members.
 pub(crate) fn observation(
     code: Value,
     category: &str,
     when: &When,
-    about: &About,
+    about: &MeasurementContext,
     more: Value,
 ) -> Value {
     let (at, period) = match when {
@@ -70,12 +70,12 @@ pub(crate) fn observation(
     if let (Value::Object(resource), Value::Object(more)) = (&mut resource, more) {
         resource.extend(more);
     }
-    json_without_gaps(resource)
+    strip_empty_json(resource)
 }
 
-/// A `Quantity` with the digits of the number; without a code when the unit is none of UCUM.
+/// Builds a `Quantity`, preserving the number's digits. It has no code if the unit is not UCUM.
 pub(crate) fn quantity(value: Decimal, unit: &str) -> Value {
-    // A decimal is written as JSON writes numbers.
+    // The text form of a decimal is a valid JSON number.
     let value: Option<serde_json::Number> = serde_json::from_str(&value.to_string()).ok();
     match unit.strip_prefix('=') {
         Some(words) => json!({ "value": value, "unit": words }),

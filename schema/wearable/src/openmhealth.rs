@@ -1,35 +1,35 @@
-//! Data points of Open mHealth and IEEE 1752.1: one, a list, one a line, or what a Shimmer answers.
-//! A header says whose and which it is, a body what was measured. A body alone is read for a person
-//! who is named.
+//! Reader for Open mHealth and IEEE 1752.1 data points: a single point, an array, one point per
+//! line, or a Shimmer response. The header identifies the point and its user; the body contains the
+//! measurement. A body without a header is accepted if the caller names the person.
 
 mod body;
 mod medication;
 mod schema;
 mod time;
-mod words;
+mod vocabulary;
 
 use std::collections::BTreeMap;
 
 use body::Fact;
 use chrono::NaiveDate;
 use schema_budget::Budget;
-use schema_drafts::{PartList, Parts, Reading, Refusal};
+use schema_conversion::{ConversionContext, PartList, Parts, Refusal};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Map, Value, json};
 
 use crate::day::{Amount, Day, Sample};
 use crate::json::Values;
-use crate::left::{Left, Problem};
 use crate::limits::{POINT_MEMORY_BYTES, SINGLE_VALUES_A_DAY_MAX, USERS_MAX};
-use crate::observation::{About, When, instant, observation};
-use crate::parts::{Maker, PartsOf};
+use crate::observation::{MeasurementContext, When, instant, observation};
+use crate::parts::{DeviceInfo, PersonPartsBuilder};
 use crate::person::{Owner, Person};
+use crate::skipped::{Problem, SkippedItems};
 use crate::text::decoded;
 
 /// The system of the schemas, with codes such as `omh:heart-rate:2.0`.
 const SCHEMAS: &str = "https://w3id.org/openmhealth";
 
-/// The name of a schema.
+/// The identifier of a schema.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SchemaId {
     namespace: String,
@@ -38,7 +38,7 @@ pub(crate) struct SchemaId {
 }
 
 impl SchemaId {
-    /// The number before the point.
+    /// Returns the major version.
     fn major(&self) -> u32 {
         self.version.split('.').next().and_then(|major| major.parse().ok()).unwrap_or(u32::MAX)
     }
@@ -48,53 +48,55 @@ impl SchemaId {
     }
 }
 
-/// What a header says.
+/// The fields of a data point header.
 #[derive(Debug, Default)]
 struct Header {
     id: String,
     user: String,
-    maker: Maker,
+    maker: DeviceInfo,
     is_reported: bool,
     created: Option<String>,
 }
 
-/// One measured thing of a user, until it is known how many there are.
-struct Measured {
+/// A parsed data point, buffered until the number of points in its series is known.
+struct ParsedDataPoint {
     header: Header,
     schema: SchemaId,
     fact: Fact,
     place: String,
 }
 
-/// What one user measured.
+/// The data points of one user.
 #[derive(Default)]
-struct OfUser {
-    measured: Vec<Measured>,
+struct UserDataPoints {
+    measured: Vec<ParsedDataPoint>,
     text: String,
 }
 
-/// The parts of a text with data points.
+/// Converts text containing data points to `Part`s, which are groups of resources that are stored
+/// together.
 pub(crate) fn read(
     bytes: &[u8],
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
     person: Option<&Person>,
 ) -> Result<Parts, Refusal> {
     let text = decoded(bytes);
-    let mut users = BTreeMap::<String, OfUser>::new();
-    let (mut left, mut skipped) = (Left::default(), String::new());
+    let mut users = BTreeMap::<String, UserDataPoints>::new();
+    let (mut left, mut skipped) = (SkippedItems::default(), String::new());
     let mut budget = Budget::for_input(bytes.len());
     for (place, value, text) in Values::new(&text) {
         let is_list = value.as_ref().is_ok_and(|value| value["body"].is_array());
         for (place, point) in points(value, place) {
             budget.charge(POINT_MEMORY_BYTES)?;
-            // A point of a list is kept by itself: the others may be of other users.
+            // Keep the text of each point in a list separately, because the others may belong to
+            // other users.
             let own = point.as_ref().ok().filter(|_| is_list).map(Value::to_string);
             budget.charge(own.as_ref().map_or(0, String::len))?;
             let kept = match point.and_then(|point| self::point(&point, reading, person.is_some()))
             {
                 Ok((header, schema, fact)) => {
                     let of_user = users.entry(header.user.clone()).or_default();
-                    of_user.measured.push(Measured { header, schema, fact, place });
+                    of_user.measured.push(ParsedDataPoint { header, schema, fact, place });
                     &mut of_user.text
                 }
                 Err(problem) => {
@@ -116,14 +118,14 @@ pub(crate) fn read(
     }
     let named = users.keys().filter(|user| !user.is_empty()).count();
     if person.is_some() && named > 1 {
-        let reason = "there are data of several users, and one patient was named";
+        let reason = "the file contains data of several users, but a single patient was named";
         return Err(Refusal::new(ErrorCode::FilePerson, "", reason));
     }
     let is_shared = users.len() > 1;
     let mut parts = PartList::for_input(bytes.len());
     for (number, (user, of_user)) in users.into_iter().enumerate() {
         let owner = Owner::new(person, &user, reading);
-        let mut of = PartsOf::new(owner, &format!("user {}", number + 1), None);
+        let mut of = PersonPartsBuilder::new(owner, &format!("user {}", number + 1), None);
         if is_shared {
             of.bytes = of_user.text.into_bytes();
         } else {
@@ -132,12 +134,13 @@ pub(crate) fn read(
         add(of_user.measured, &mut of);
         parts.extend(of.finish());
     }
-    // The text of one user does not contain what was skipped.
+    // Skipped points are not in any user's text, so they get a `Part` of their own.
     parts.extend(left.into_part(skipped.into_bytes()));
     parts.finish()
 }
 
-/// A value is a data point, or has a list of them, or one header for several bodies.
+/// Expands a JSON value into data points. It can be a single point, a list of points, or one header
+/// with several bodies.
 fn points(
     mut value: Result<Value, Problem>,
     place: String,
@@ -151,7 +154,7 @@ fn points(
         let point = match header.clone() {
             None => one,
             Some(mut header) => {
-                // Each needs a name of its own.
+                // Each body needs a unique id.
                 let name = if header.get("uuid").is_some() { "uuid" } else { "id" };
                 if let Some(id) = header.get(name).and_then(Value::as_str) {
                     header[name] = json!(format!("{id}#{index}"));
@@ -165,33 +168,33 @@ fn points(
 
 fn point(
     point: &Value,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
     is_known: bool,
 ) -> Result<(Header, SchemaId, Fact), Problem> {
     let members = point.as_object();
-    let members = members.ok_or_else(|| Problem::kind("", "is no data point"))?;
+    let members = members.ok_or_else(|| Problem::kind("", "is not a data point"))?;
     let (header, schema, body) = match members.get("header") {
         Some(given) => {
             let body = members.get("body");
-            let body = body.ok_or_else(|| Problem::missing("body", "there is none"))?;
+            let body = body.ok_or_else(|| Problem::missing("body", "is missing"))?;
             (header(given)?, schema_id(given)?, body)
         }
         None if members.contains_key("body") => {
-            return Err(Problem::missing("header", "there is none"));
+            return Err(Problem::missing("header", "is missing"));
         }
         None => {
-            let schema = schema::of_body(members);
-            let schema = schema.ok_or_else(|| Problem::missing("header", "there is none"))?;
+            let schema = schema::infer_schema(members);
+            let schema = schema.ok_or_else(|| Problem::missing("header", "is missing"))?;
             (Header::default(), schema, point)
         }
     };
     if header.user.is_empty() && !is_known {
-        let reason = "the data point does not say whose it is: name the patient";
+        let reason = "the data point does not identify its user: name the patient";
         return Err(Problem::person("header.user_id", reason));
     }
     let members = body.as_object();
-    let members = members.ok_or_else(|| Problem::kind("body", "is a value without a meaning"))?;
-    let fact = body::fact(&schema, members, reading).map_err(|mut problem| {
+    let members = members.ok_or_else(|| Problem::kind("body", "is not a JSON object"))?;
+    let fact = body::convert_body(&schema, members, reading).map_err(|mut problem| {
         problem.place = match problem.place.as_str() {
             "" => "body".to_owned(),
             place => format!("body.{place}"),
@@ -205,7 +208,7 @@ fn text<'a>(members: &'a Value, name: &str) -> &'a str {
     members.get(name).and_then(Value::as_str).unwrap_or_default().trim()
 }
 
-/// A number or a text.
+/// Returns a member that is a number or a string, as text.
 fn number_or_text(members: &Value, name: &str) -> String {
     match members.get(name) {
         Some(Value::Number(number)) => number.to_string(),
@@ -217,7 +220,7 @@ fn schema_id(header: &Value) -> Result<SchemaId, Problem> {
     let given = header.get("schema_id").unwrap_or(&Value::Null);
     let name = text(given, "name").replace('_', "-");
     if name.is_empty() {
-        return Err(Problem::missing("header.schema_id", "does not say what was measured"));
+        return Err(Problem::missing("header.schema_id", "has no schema name"));
     }
     let namespace = text(given, "namespace").to_owned();
     Ok(SchemaId { namespace, name, version: number_or_text(given, "version") })
@@ -230,10 +233,14 @@ fn header(header: &Value) -> Result<Header, Problem> {
     };
     let id = first(&["uuid", "id"]);
     if id.is_empty() {
-        return Err(Problem::missing("header.id", "without it a repeat cannot be told"));
+        return Err(Problem::missing(
+            "header.id",
+            "is missing; it is required to detect duplicates",
+        ));
     }
     let provenance = header.get("acquisition_provenance").unwrap_or(&Value::Null);
-    let mut maker = Maker { name: text(provenance, "source_name").to_owned(), ..Maker::default() };
+    let mut maker =
+        DeviceInfo { name: text(provenance, "source_name").to_owned(), ..DeviceInfo::default() };
     let sheets = header.get("external_datasheets").unwrap_or(&Value::Null);
     let list = sheets.as_array().map_or(std::slice::from_ref(sheets), Vec::as_slice);
     for sheet in list {
@@ -256,10 +263,10 @@ fn header(header: &Value) -> Result<Header, Problem> {
     })
 }
 
-type Series = BTreeMap<(SchemaId, String, Maker, NaiveDate), Vec<Measured>>;
+type Series = BTreeMap<(SchemaId, String, DeviceInfo, NaiveDate), Vec<ParsedDataPoint>>;
 
-/// Adds what was measured; many values of a day together.
-fn add(measured: Vec<Measured>, parts: &mut PartsOf) {
+/// Adds the measurements, aggregating a day's values if there are many.
+fn add(measured: Vec<ParsedDataPoint>, parts: &mut PersonPartsBuilder) {
     let mut series = Series::new();
     for one in measured {
         let key = one.fact.single.as_ref().filter(|_| !one.header.is_reported).map(|single| {
@@ -282,8 +289,11 @@ fn add(measured: Vec<Measured>, parts: &mut PartsOf) {
             let (start, end, value) = (single.start, single.end, single.value);
             Some(Sample { start, end, value, place: one.place })
         });
-        let about =
-            About { subject: parts.owner.link.clone(), device: parts.device(&maker), method: "" };
+        let about = MeasurementContext {
+            subject: parts.owner.link.clone(),
+            device: parts.device(&maker),
+            method: "",
+        };
         let amount = first.single.as_ref().map_or(Amount::Level, |single| single.amount);
         let day = Day {
             name: &format!("{}|{}|{}", schema.name, maker.name, maker.manufacturer),
@@ -298,19 +308,19 @@ fn add(measured: Vec<Measured>, parts: &mut PartsOf) {
     }
 }
 
-fn add_one(one: Measured, parts: &mut PartsOf) {
-    let Measured { header, fact, place, schema } = one;
-    let about = About {
+fn add_one(one: ParsedDataPoint, parts: &mut PersonPartsBuilder) {
+    let ParsedDataPoint { header, fact, place, schema } = one;
+    let about = MeasurementContext {
         subject: parts.owner.link.clone(),
         device: parts.device(&header.maker),
         method: if header.is_reported { "self-reported" } else { "" },
     };
-    // What has no number of its own is told by what it says.
+    // A point without an id is identified by its content.
     let content = format!("{}|{:?}|{}", schema.name, fact.when, fact.members);
     let name = if header.id.is_empty() { content } else { header.id };
     let resource = match fact.resource {
         Some(mut resource) => {
-            medication::refer(&mut resource, &about);
+            medication::set_subject(&mut resource, &about);
             resource
         }
         None => {
@@ -324,5 +334,5 @@ fn add_one(one: Measured, parts: &mut PartsOf) {
     parts.push(&name, place, resource);
 }
 
-/// The members of a body, for those who read them one by one.
+/// The JSON members of a data point's body.
 type Members = Map<String, Value>;

@@ -1,39 +1,39 @@
-//! Drafts of one person to parts of a size that a transaction takes.
+//! Splits one person's converted resources into parts that each fit in a transaction.
 
 use std::collections::BTreeMap;
 
-use schema_drafts::{Draft, DraftName, LeftOut, Part, json_without_gaps, link};
+use schema_conversion::{Draft, DraftName, Part, SkippedItem, link, strip_empty_json};
 use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
-use crate::left::Left;
 use crate::limits::PART_DRAFTS_MAX;
 use crate::person::Owner;
+use crate::skipped::SkippedItems;
 
-/// What is known of a device.
+/// The description of a device.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Maker {
+pub(crate) struct DeviceInfo {
     pub(crate) name: String,
     pub(crate) manufacturer: String,
     pub(crate) model: String,
     pub(crate) version: String,
 }
 
-/// Collects what a file says of one person.
+/// Collects a file's resources for one person.
 #[derive(Debug)]
-pub(crate) struct PartsOf {
+pub(crate) struct PersonPartsBuilder {
     pub(crate) owner: Owner,
     place: String,
     stated_at: Option<Timestamp>,
     devices: BTreeMap<String, Draft>,
     facts: Vec<(Draft, Option<String>)>,
-    pub(crate) left: Left,
-    /// The person's share of the bytes; empty: the whole file is about them.
+    pub(crate) left: SkippedItems,
+    /// The bytes of the file that concern this person. Empty if the entire file does.
     pub(crate) bytes: Vec<u8>,
 }
 
-impl PartsOf {
+impl PersonPartsBuilder {
     pub(crate) fn new(owner: Owner, place: &str, stated_at: Option<Timestamp>) -> Self {
         Self {
             owner,
@@ -41,18 +41,19 @@ impl PartsOf {
             stated_at,
             devices: BTreeMap::new(),
             facts: Vec::new(),
-            left: Left::default(),
+            left: SkippedItems::default(),
             bytes: Vec::new(),
         }
     }
 
-    /// The reference to a device of the person; `None`: nothing is known of it.
-    pub(crate) fn device(&mut self, maker: &Maker) -> Option<String> {
+    /// Returns the reference to one of the person's devices, or `None` if the device is not
+    /// described.
+    pub(crate) fn device(&mut self, maker: &DeviceInfo) -> Option<String> {
         let known = if maker.name.is_empty() { &maker.manufacturer } else { &maker.name };
         if known.is_empty() && maker.model.is_empty() {
             return None;
         }
-        // Its software changes, the device stays.
+        // The key excludes the software version, because an update does not make a new device.
         let key = format!("{}|{known}|{}", self.owner.scope, maker.model);
         let name = DraftName::Sender(key.clone());
         let reference = link("Device", &name);
@@ -66,12 +67,12 @@ impl PartsOf {
                 "version": versions.filter(|_| !maker.version.is_empty()),
                 "patient": { "reference": self.owner.link },
             });
-            Draft::new(name, "device", json_without_gaps(resource))
+            Draft::new(name, "device", strip_empty_json(resource))
         });
         Some(reference)
     }
 
-    /// Adds a resource about the person, measured by a device of theirs.
+    /// Adds a resource about the person and records which device it references.
     pub(crate) fn push(&mut self, name: &str, place: String, resource: Value) {
         let device = resource.pointer("/device/reference").and_then(Value::as_str);
         let device = device.map(str::to_owned);
@@ -79,11 +80,11 @@ impl PartsOf {
         self.facts.push((Draft::new(name, place, resource), device));
     }
 
-    pub(crate) fn leave(&mut self, left: LeftOut) {
+    pub(crate) fn record_skipped(&mut self, left: SkippedItem) {
         self.left.push(left);
     }
 
-    /// The parts; what was left out stands with the first.
+    /// Returns the parts. Skipped items are reported with the first part.
     pub(crate) fn finish(self) -> Vec<Part> {
         let Self { owner, place, stated_at, devices, facts, left, bytes } = self;
         let mut left = left.finish();

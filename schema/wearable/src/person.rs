@@ -1,14 +1,14 @@
-//! Whose measurements they are.
+//! Identifies the person to whom measurements belong.
 
-use schema_drafts::{Draft, DraftName, Reading, identifier, json_without_gaps, link};
+use schema_conversion::{ConversionContext, Draft, DraftName, identifier, link, strip_empty_json};
 use serde_json::{Value, json};
 
-/// A person as a system numbers them.
+/// A person's identifier in some system.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Person {
-    /// Who numbers them; may be empty.
+    /// The identifier system; may be empty.
     pub system: String,
-    /// The number.
+    /// The identifier value.
     pub value: String,
 }
 
@@ -18,7 +18,7 @@ impl std::fmt::Debug for Person {
     }
 }
 
-/// The system of the user numbers that a source gives.
+/// Returns the identifier system for a source's user ids.
 #[must_use]
 pub fn user_system(source: &str) -> String {
     let mut system = "urn:medulla:user:".to_owned();
@@ -32,27 +32,31 @@ pub fn user_system(source: &str) -> String {
     system
 }
 
-/// The person of a part: a draft of their record, and how others refer to it.
+/// The person that a part describes: the converted Patient and the reference to it.
 #[derive(Debug, Clone)]
 pub(crate) struct Owner {
     pub(crate) draft: Draft,
-    /// For `subject`.
+    /// The reference to use in `subject`.
     pub(crate) link: String,
-    /// Tells their things apart from those of others.
+    /// A prefix that distinguishes this person's resources from other people's.
     pub(crate) scope: String,
 }
 
 impl Owner {
-    /// The person who was named, or the user of the source.
-    pub(crate) fn new(person: Option<&Person>, user: &str, reading: &Reading<'_>) -> Self {
-        Self::described(person, user, reading, json!({}))
-    }
-
-    /// The same with what else is known of them, as members of a Patient.
-    pub(crate) fn described(
+    /// Creates the owner from the person that the caller named, or else from the source's user.
+    pub(crate) fn new(
         person: Option<&Person>,
         user: &str,
-        reading: &Reading<'_>,
+        reading: &ConversionContext<'_>,
+    ) -> Self {
+        Self::with_demographics(person, user, reading, json!({}))
+    }
+
+    /// Creates the owner with additional demographics, given as Patient members.
+    pub(crate) fn with_demographics(
+        person: Option<&Person>,
+        user: &str,
+        reading: &ConversionContext<'_>,
         known: Value,
     ) -> Self {
         let user = Some(user)
@@ -61,7 +65,8 @@ impl Owner {
         let first = person.or(user.as_ref());
         let scope = first.map(|first| format!("{}|{}", first.system, first.value));
         let scope = scope.unwrap_or_default();
-        // Who is named keeps the number of the source too: later files may have only that.
+        // If the caller named the person, the source's user id is still added as an identifier,
+        // because later files may contain only that id.
         let all = [person, user.as_ref()].into_iter().flatten();
         let identifiers: Vec<Value> = all.map(|one| identifier(&one.system, &one.value)).collect();
         let mut patient = json!({ "resourceType": "Patient", "identifier": identifiers });
@@ -70,7 +75,7 @@ impl Owner {
         }
         let name = DraftName::Sender(scope.clone());
         let link = link("Patient", &name);
-        Self { draft: Draft::new(name, "user", json_without_gaps(patient)), link, scope }
+        Self { draft: Draft::new(name, "user", strip_empty_json(patient)), link, scope }
     }
 }
 

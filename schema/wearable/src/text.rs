@@ -1,10 +1,11 @@
-//! Texts as people save them: with a mark of their character set, in UTF-16, or as Windows has it.
+//! Text decoding for files saved with a byte order mark, in UTF-16 or in Windows-1252.
 
 use std::borrow::Cow;
 
 use encoding_rs::{Encoding, WINDOWS_1252};
 
-/// The text without its mark; what is no UTF-8 was written by an old Windows program.
+/// Decodes text and removes its byte order mark. Input that is not valid UTF-8 is assumed to be
+/// Windows-1252.
 pub(crate) fn decoded(bytes: &[u8]) -> Cow<'_, str> {
     if let Some((encoding, mark)) = Encoding::for_bom(bytes) {
         return encoding.decode_without_bom_handling(bytes.get(mark..).unwrap_or_default()).0;
@@ -12,7 +13,8 @@ pub(crate) fn decoded(bytes: &[u8]) -> Cow<'_, str> {
     match std::str::from_utf8(bytes) {
         Ok(text) => Cow::Borrowed(text),
         Err(error) => {
-            // A file that was cut within a letter is UTF-8 like the letters before.
+            // A file truncated within a multi-byte character is still UTF-8 if it has earlier
+            // non-ASCII UTF-8 characters.
             let is_cut = error.error_len().is_none();
             let whole = bytes.get(..error.valid_up_to());
             let whole = whole.filter(|whole| is_cut && !whole.is_ascii());
@@ -29,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn letters_are_read_however_they_were_saved() {
+    fn decodes_bom_utf16_and_windows_1252() {
         assert_eq!(decoded("\u{feff}Zoë".as_bytes()), "Zoë");
         assert_eq!(decoded(b"Zo\xEB"), "Zoë");
         assert_eq!(decoded(b"\xFF\xFEZ\0o\0"), "Zo");

@@ -1,6 +1,6 @@
-//! Units as apps write them, in UCUM.
+//! Converts the unit spellings of apps to UCUM.
 
-/// The spelling of an app and that of UCUM.
+/// App spellings and their UCUM codes.
 const UNITS: [(&str, &str); 108] = [
     ("%", "%"),
     ("count/min", "/min"),
@@ -112,13 +112,13 @@ const UNITS: [(&str, &str); 108] = [
     ("Hz", "Hz"),
 ];
 
-/// The unit in UCUM; one that is unknown keeps its spelling after `=`.
+/// Returns the UCUM code of a unit. An unrecognised unit is returned as written, prefixed with `=`.
 pub(crate) fn ucum(unit: &str) -> String {
     let unit = unit.trim();
     let known = UNITS.iter().find(|(spelling, _)| *spelling == unit).map(|(_, ucum)| *ucum);
     match known {
         Some(ucum) => ucum.to_owned(),
-        // Apple writes the molar mass of what is measured: `mmol<180.1558800000541>/L`.
+        // Apple includes the molar mass in the unit: `mmol<180.1558800000541>/L`.
         None => match unit.split_once('<').zip(unit.split_once('>')) {
             Some(((before, _), (_, after))) => ucum(&format!("{before}{after}")),
             None => format!("={unit}"),
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_of_apps_lead_to_ucum() {
+    fn app_spellings_convert_to_ucum() {
         let units = ["count/min", "degF", "mmol<180.1558800000541>/L", "appleEffortScore", "a<b>c"];
         let read = units.map(ucum);
         assert_eq!(read, ["/min", "[degF]", "mmol/L", "=appleEffortScore", "=ac"]);

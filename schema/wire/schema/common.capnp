@@ -1,6 +1,6 @@
-# Words that several owners store: ids, decimals, codes, observations, movements, resources.
-# Rules for every file here: ordinals only grow; a retired field stays as `obsoleteN @N`; number 0
-# of an enum is `unknown`; the first arm of a union is `unset`; a null text is the empty text.
+# Types shared by several entities: ids, decimals, codes, observations, ADT events, resources.
+# Rules for all schemas here: ordinals are only appended; a retired field remains as `obsoleteN @N`;
+# enum value 0 is `unknown`; the first member of a union is `unset`; null text equals empty text.
 @0xcf41600399f5e24b;
 
 enum EntityKind {
@@ -27,19 +27,19 @@ struct Decimal {
 
 struct Provenance {
   source @0 :Text;  # sending system
-  position @1 :Text;  # place within the message, for example OBX-3; may be empty
+  position @1 :Text;  # position in the message, for example OBX-3; may be empty
   message @2 :Data;  # SHA-256 of the archived message, 32 bytes; null: all zero
 }
 
 struct Code {
   code @0 :Text;  # the code
   system @1 :Text;  # URI (FHIR) or name (HL7 v2 table 0396); may be empty
-  display @2 :Text;  # what a person reads; may be empty
+  display @2 :Text;  # display text; may be empty
 }
 
 struct Quantity {
   value @0 :Decimal;  # with the precision of the source
-  unit @1 :Text;  # UCUM code, or what the source sent instead
+  unit @1 :Text;  # UCUM code, or the source's own unit text
 }
 
 # A series of samples: FHIR SampledData, HL7 NA and MA.
@@ -66,24 +66,24 @@ struct Observation {
     unset @3 :Void;
     quantity @4 :Quantity;  # a number with its unit
     coded @5 :Code;  # a code
-    text @6 :Text;  # possibly about the patient
+    text @6 :Text;  # may contain patient data
     samples @7 :Samples;  # a series of samples
     absent @8 :Text;  # reason; may be empty
   }
   measure @9 :UInt16;  # stable number of the measure; 0: not a known measure
   measured @10 :Decimal;  # the value in the unit of the measure; meaningless when measure is 0
-  effectiveAtUnixMicros @11 :Int64;  # when it was true of the patient
+  effectiveAtUnixMicros @11 :Int64;  # clinically effective time
   status @12 :ObservationStatus;  # never unknown
   device @13 :EntityId;  # null: none
-  encounter @14 :Text;  # id of the stay; null: none
-  provenance @15 :Provenance;  # where it came from
+  encounter @14 :Text;  # id of the encounter; null: none
+  provenance @15 :Provenance;  # origin of the data
   issues @16 :List(Text);  # stable error codes, for example MED-CLIN-001
-  statedAtUnixMicros @17 :Int64;  # when the sender said it; 0: not known
-  bound @18 :UInt8;  # place in the list of bounds: 0 exact, 1 <, 2 <=, 3 >=, 4 >
-  unit @19 :Text;  # of a value that is text; may be empty
+  statedAtUnixMicros @17 :Int64;  # source timestamp; 0: unknown
+  bound @18 :UInt8;  # comparator: 0 exact, 1 <, 2 <=, 3 >=, 4 >
+  unit @19 :Text;  # unit of a text value; may be empty
   flags @20 :List(Text);  # abnormal flags as sent
   referenceRange @21 :Text;  # as sent; may be empty
-  note @22 :Text;  # notes, one a line; may be empty
+  note @22 :Text;  # notes, one per line; may be empty
   namedPatient @23 :EntityId;  # as named by a device's message; null: none
 }
 
@@ -115,7 +115,7 @@ enum MovementKind {
 }
 
 enum EncounterClass {
-  unknown @0;  # the source did not state it
+  unknown @0;  # not specified by the source
   inpatient @1;
   outpatient @2;
   emergency @3;
@@ -125,17 +125,17 @@ enum EncounterClass {
 
 struct Movement {
   kind @0 :MovementKind;  # never unknown
-  atUnixMicros @1 :Int64;  # when it happened
-  messageId @2 :Text;  # control id: breaks ties and names repeats
-  class @3 :EncounterClass;  # as the message states it
-  location @4 :Location;  # PV1-3; null: not stated
-  priorLocation @5 :Location;  # PV1-6; null: not stated
-  provenance @6 :Provenance;  # where it came from
-  statedAtUnixMicros @7 :Int64;  # when the sender told it; 0: not known
-  arrival @8 :UInt64;  # counts up as movements of the patient arrive; 0: not counted
+  atUnixMicros @1 :Int64;  # event time
+  messageId @2 :Text;  # message control id: breaks ties and identifies duplicates
+  class @3 :EncounterClass;  # as specified in the message
+  location @4 :Location;  # PV1-3; null: not specified
+  priorLocation @5 :Location;  # PV1-6; null: not specified
+  provenance @6 :Provenance;  # origin of the data
+  statedAtUnixMicros @7 :Int64;  # source timestamp; 0: unknown
+  arrival @8 :UInt64;  # order of arrival among the patient's ADT events; 0: not recorded
 }
 
-# What is known of a stored FHIR resource; type and id name it within its entity.
+# Metadata of a stored FHIR resource. Type and id identify it within its entity.
 struct ResourceMeta {
   resourceType @0 :Text;  # FHIR type, for example Observation
   id @1 :Text;  # logical id

@@ -1,11 +1,11 @@
-# Stored forms of corrections of misfiled data.
+# Stored formats of corrections of misfiled data.
 @0xc9a3e1f47b52d806;
 
 using Common = import "common.capnp";
 using Patient = import "patient.capnp";
 
 enum Kind {
-  unknown @0;  # not understood; never written
+  unknown @0;  # unrecognised value; never written
   move @1;
   retract @2;
   split @3;
@@ -13,7 +13,7 @@ enum Kind {
 }
 
 enum ItemChange {
-  unknown @0;  # not understood; never written
+  unknown @0;  # unrecognised value; never written
   written @1;
   removed @2;  # rejected if it is sent again
   released @3;  # removed; the id can be used again
@@ -33,13 +33,13 @@ struct Correction {
   kind @1 :Kind;  # the operation
   isSource @2 :Bool;  # the data was originally filed in this record
   other @3 :Common.EntityId;  # the other record; null for a retraction
-  reason @4 :Text;  # as the user gave it
+  reason @4 :Text;  # as entered by the user
   by @5 :Text;  # the user
   atUnixMicros @6 :Int64;  # when it was made
   sequence @7 :UInt64;  # journal sequence number of its event
   items @8 :List(Item);  # sorted by type and id
   messages @9 :List(Data);  # SHA-256 of the source messages of a split, sorted
-  encounters @10 :List(Text);  # that lose the movements of these messages, or all movements
+  encounters @10 :List(Text);  # encounters that lose these messages' ADT events, or all of them
 }
 
 struct Recorded {

@@ -1,23 +1,23 @@
-# Stored forms of the device entity: events, state, and the notices sent to it.
+# Stored formats of the device entity: events, state, and the notices sent to it.
 @0xa0978ec96d702a80;
 
 using Common = import "common.capnp";
 
-# What a batch of samples tells about the device itself.
+# The information about the device itself in a batch of samples.
 struct SampleSummary {
   samples @0 :UInt32;  # observations in the batch
-  sequence :union {  # the device's own number of the batch
+  sequence :union {  # the device's sequence number of the batch
     unset @1 :Void;
-    number @2 :UInt64;  # as the device counts
+    number @2 :UInt64;  # as assigned by the device
   }
-  deviceTimeUnixMicros @3 :Int64;  # newest sample on the device's clock
+  deviceTimeUnixMicros @3 :Int64;  # time of the latest sample, by the device's clock
   receivedAtUnixMicros @4 :Int64;  # when the batch arrived
   isStoredAndForwarded @5 :Bool;  # sent late because the device was offline
   battery :union {
     unset @6 :Void;
     percent @7 :UInt8;  # charge, 0 to 100
   }
-  provenance @8 :Common.Provenance;  # where it came from
+  provenance @8 :Common.Provenance;  # origin of the data
 }
 
 struct SamplesReceived {
@@ -32,12 +32,12 @@ struct SamplesOutOfOrder {
 }
 
 struct PatientChange {
-  patient @0 :Common.EntityId;  # whom it measures
-  atUnixMicros @1 :Int64;  # since when
+  patient @0 :Common.EntityId;  # the associated patient
+  atUnixMicros @1 :Int64;  # effective time
 }
 
 struct Instant {
-  atUnixMicros @0 :Int64;  # since when
+  atUnixMicros @0 :Int64;  # effective time
 }
 
 struct IntervalSet {
@@ -47,17 +47,17 @@ struct IntervalSet {
 struct DeviceEvent {
   union {
     unset @0 :Void;
-    samplesReceived @1 :SamplesReceived;  # a batch arrived in its order
-    samplesOutOfOrder @2 :SamplesOutOfOrder;  # a batch was late or a repeat
-    associated @3 :PatientChange;  # measures a patient from now on
-    dissociated @4 :PatientChange;  # measures nobody from now on
-    wentSilent @5 :Instant;  # nothing arrived for too long
-    spokeAgain @6 :Instant;  # it speaks again
+    samplesReceived @1 :SamplesReceived;  # a batch arrived in order
+    samplesOutOfOrder @2 :SamplesOutOfOrder;  # a batch was late or a duplicate
+    associated @3 :PatientChange;  # associated with a patient
+    dissociated @4 :PatientChange;  # the association ended
+    wentSilent @5 :Instant;  # no data arrived within the timeout
+    spokeAgain @6 :Instant;  # data is arriving again
     intervalSet @7 :IntervalSet;  # the expected interval was set
     resourceStored @8 :Common.ResourceMeta;  # a version of a resource was stored
     associationsCorrected @9 :Associations;  # an association was backdated or shortened
-    clockStepNoted @10 :ClockStepNoted;  # a possible step of the clock changed
-    valuesReattributed @11 :ValuesReattributed;  # stored values were attributed again
+    clockStepNoted @10 :ClockStepNoted;  # a suspected clock step was recorded or resolved
+    valuesReattributed @11 :ValuesReattributed;  # stored values were reattributed
   }
 }
 
@@ -69,10 +69,10 @@ struct Associations {
 # Live batches with timestamps behind the estimated device clock.
 struct ClockStep {
   offsetMicros @0 :Int64;  # the clock offset if the clock was set back
-  sinceUnixMicros @1 :Int64;  # arrival of the first of them
+  sinceUnixMicros @1 :Int64;  # arrival time of the first such batch
   earliestUnixMicros @2 :Int64;  # earliest time assigned to their observations
   latestUnixMicros @3 :Int64;  # latest time assigned to their observations
-  isInitial @4 :Bool;  # the device sent nothing before
+  isInitial @4 :Bool;  # the device had sent no earlier batch
 }
 
 struct ClockStepNoted {
@@ -81,13 +81,13 @@ struct ClockStepNoted {
 
 struct ValuesReattributed {
   holder @0 :Common.EntityId;  # the entity that stored them
-  count @1 :UInt32;  # values that were moved or dated again
+  count @1 :UInt32;  # number of values that were moved or given a new time
 }
 
 struct PastAssociation {
-  patient @0 :Common.EntityId;  # whom it measures
-  fromUnixMicros @1 :Int64;  # since when it measured the patient
-  toUnixMicros @2 :Int64;  # until when
+  patient @0 :Common.EntityId;  # the associated patient
+  fromUnixMicros @1 :Int64;  # start of the association
+  toUnixMicros @2 :Int64;  # end of the association
 }
 
 # A gap as an inclusive range of sequence numbers.
@@ -97,16 +97,16 @@ struct Gap {
 }
 
 struct DeviceState {
-  association @0 :PatientChange;  # who is measured, since when; null: nobody
+  association @0 :PatientChange;  # the current patient and start time; null: none
   pastAssociations @1 :List(PastAssociation);  # oldest first
   samplesTotal @2 :UInt64;  # samples that arrived
-  outOfOrderTotal @3 :UInt64;  # batches that arrived late or repeated
+  outOfOrderTotal @3 :UInt64;  # late or duplicate batches
   lastSequence :union {  # highest sequence number seen
     unset @4 :Void;
-    number @5 :UInt64;  # as the device counts
+    number @5 :UInt64;  # as assigned by the device
   }
   gaps @6 :List(Gap);  # open, oldest first
-  missedTotal @7 :UInt64;  # sequence numbers ever missed at first
+  missedTotal @7 :UInt64;  # sequence numbers ever skipped, even if received later
   clockOffsetMicros @8 :Int64;  # device clock minus hospital clock
   lastReceivedAt :union {  # when a batch last arrived
     unset @9 :Void;
@@ -125,9 +125,9 @@ struct DeviceState {
   clockStep @17 :ClockStep;  # not confirmed yet; null: none
 }
 
-# Observations that this device made reached a patient by another way.
+# Observations from this device reached a patient through another interface.
 struct SamplesSeen {
-  patient @0 :Common.EntityId;  # whom they are about
+  patient @0 :Common.EntityId;  # the subject of the observations
   summary @1 :SampleSummary;  # of the batch
 }
 
@@ -137,7 +137,7 @@ struct AssociationEnded {
   atUnixMicros @2 :Int64;  # time of the discharge or death
 }
 
-# Stored values whose attribution has to be decided again.
+# Stored values that must be reattributed.
 struct Reattribution {
   holder @0 :Common.EntityId;  # the entity that stores them
   fromUnixMicros @1 :Int64;  # start of the measurement period, inclusive
@@ -150,7 +150,7 @@ struct Reattribution {
 struct DeviceNotice {
   union {
     unset @0 :Void;
-    samplesSeen @1 :SamplesSeen;  # its samples reached a patient by another way
+    samplesSeen @1 :SamplesSeen;  # its samples reached a patient through another interface
     associationEnded @2 :AssociationEnded;  # its patient was discharged or died
     reattribute @3 :Reattribution;  # from the device to itself
   }

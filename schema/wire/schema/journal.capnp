@@ -1,5 +1,5 @@
-# Records of the store beside the audit log: journal, snapshots, outbox, timers, resources,
-# quarantine and the rows that make repeats harmless.
+# Stored records other than the audit log: journal, snapshots, outbox, timers, resources, quarantine
+# and idempotency records.
 @0xf44985690da0d0bb;
 
 using Common = import "common.capnp";
@@ -10,21 +10,21 @@ using Facility = import "facility.capnp";
 struct JournalRecord {
   sequence @0 :UInt64;  # of the first event, within the entity, from 1
   recordedAtUnixMicros @1 :Int64;  # when it was recorded
-  source @2 :Text;  # where the command came from
-  commandId @3 :Text;  # its name within the source
-  principal @4 :Text;  # who acts
+  source @2 :Text;  # the source of the command
+  commandId @3 :Text;  # unique within the source
+  principal @4 :Text;  # the user or system that acted
   message @5 :Data;  # SHA-256 of the archived message, 32 bytes; null: none
-  eventKind @6 :Common.EntityKind;  # whose event; never unknown
-  # Stored forms of the events in order, each after its length (four bytes, big-endian). Null since
-  # they stand behind the message.
+  eventKind @6 :Common.EntityKind;  # the kind of entity; never unknown
+  # The encoded events in order, each preceded by its length (four bytes, big-endian). Null in the
+  # current format, which appends the events after the Cap'n Proto message.
   event @7 :Data;
 }
 
 struct SnapshotRecord {
-  sequence @0 :UInt64;  # of the last event folded in
+  sequence @0 :UInt64;  # of the last event included
   stateHash @1 :Data;  # SHA-256 of state, 32 bytes; null: all zero
-  kind @2 :Common.EntityKind;  # whose state; never unknown
-  state @3 :Data;  # stored form of the state; null since it stands behind the message
+  kind @2 :Common.EntityKind;  # the kind of entity; never unknown
+  state @3 :Data;  # the encoded state; null in the current format, which appends it to the message
   outboxNext @4 :UInt64;  # next outbox sequence number
 }
 
@@ -33,12 +33,12 @@ struct DedupeRecord {
   outcome :union {
     unset @1 :Void;
     accepted @2 :Void;
-    rejected @3 :Rejection;  # why it was refused
+    rejected @3 :Rejection;  # the reason for the rejection
   }
-  reply @4 :Data;  # what is needed to answer a repeat
+  reply @4 :Data;  # the data needed to respond to a duplicate
   atUnixMicros @5 :Int64;  # when the command was decided
-  # Place in the entity's journal that the command's first event had, or would have had; from 1.
-  # 0: not known, the record is older than this field.
+  # The journal sequence number that the command's first event had, or would have had; from 1.
+  # 0: unknown, because the record predates this field.
   sequence @6 :UInt64;
 }
 
@@ -48,8 +48,8 @@ struct Rejection {
 }
 
 struct OutboxRecord {
-  sender @0 :Common.EntityId;  # who tells
-  receiver @1 :Common.EntityId;  # who is told
+  sender @0 :Common.EntityId;  # the sending entity
+  receiver @1 :Common.EntityId;  # the receiving entity
   sequence @2 :UInt64;  # within the sender
   atUnixMicros @3 :Int64;  # when it was decided
   notice :union {
@@ -61,13 +61,13 @@ struct OutboxRecord {
 }
 
 struct TimerRecord {
-  entity @0 :Common.EntityId;  # whose timer
+  entity @0 :Common.EntityId;  # the owner of the timer
   name @1 :Text;  # unique within the entity
   dueUnixMicros @2 :Int64;  # when it fires
 }
 
 struct StoredResource {
-  meta @0 :Common.ResourceMeta;  # what is known of the resource
+  meta @0 :Common.ResourceMeta;  # the resource's metadata
   body :union {
     unset @1 :Void;
     json @2 :Data;  # FHIR JSON as it was sent
@@ -77,9 +77,9 @@ struct StoredResource {
 }
 
 struct QuarantineRecord {
-  id @0 :Text;  # its name for operators
+  id @0 :Text;  # the id shown to operators
   receivedAtUnixMicros @1 :Int64;  # when it arrived
-  source @2 :Text;  # sending system, as far as it is known
+  source @2 :Text;  # sending system, if known
   channel @3 :Text;  # mllp, fhir or file
   code @4 :Text;  # stable error code
   reason @5 :Text;  # without patient data
@@ -90,24 +90,24 @@ struct QuarantineRecord {
     archived @9 :Archived;  # the bytes are in the archive
   }
   contentType @10 :Text;  # media type
-  attempts @11 :UInt32;  # how often it was tried
+  attempts @11 :UInt32;  # number of processing attempts
   resolvedAt :union {
-    unset @12 :Void;  # still waiting
-    unixMicros @13 :Int64;  # when it was dealt with
+    unset @12 :Void;  # unresolved
+    unixMicros @13 :Int64;  # when it was resolved
   }
-  resolution @14 :Text;  # what was done about it; may be empty
-  tenant @15 :Text;  # the organisation that sent it; null: from before there were several
+  resolution @14 :Text;  # how it was resolved; may be empty
+  tenant @15 :Text;  # the sender's tenant; null: the record predates multi-tenancy
 }
 
-# Bytes that are kept in the archive of raw messages.
+# A reference to bytes in the archive of raw messages.
 struct Archived {
   digest @0 :Data;  # SHA-256 of the bytes, 32 bytes; null: all zero
-  lengthBytes @1 :UInt64;  # how many bytes
+  lengthBytes @1 :UInt64;  # size in bytes
 }
 
 struct MessageRecord {
   content @0 :Data;  # SHA-256 of the message, 32 bytes; null: all zero
   firstSeenAtUnixMicros @1 :Int64;  # when it first arrived
   replyCode @2 :Text;  # for example AA; may be empty
-  entity @3 :Common.EntityId;  # whom it was about; null: not known
+  entity @3 :Common.EntityId;  # the subject of the message; null: unknown
 }

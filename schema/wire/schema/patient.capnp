@@ -1,4 +1,4 @@
-# Stored forms of the patient entity: events, state, and the notices sent to it.
+# Stored formats of the patient entity: events, state, and the notices sent to it.
 @0xd5b74555d180447a;
 
 using Common = import "common.capnp";
@@ -8,13 +8,13 @@ using Monitoring = import "monitoring.capnp";
 using Privacy = import "privacy.capnp";
 
 enum Registration {
-  unknown @0;  # never heard of
+  unknown @0;  # no data has been received for this patient
   provisional @1;
   registered @2;
 }
 
 enum AdministrativeSex {
-  unknown @0;  # not understood; never written
+  unknown @0;  # unrecognised value; never written
   female @1;
   male @2;
   other @3;
@@ -34,7 +34,7 @@ struct PersonName {
   suffix @3 :Text;  # such as JR; may be empty
 }
 
-# What a message says about a field; null and unset: nothing said, keep what is known.
+# An update of one field. Null and unset mean that the stored value is kept.
 struct TextUpdate {
   union {
     unset @0 :Void;  # keep
@@ -81,13 +81,13 @@ struct IdentityDetails {
   isMultipleBirth @2 :Bool;
   birthOrder @3 :UInt8;  # from 1; 0: unknown
   isUnidentified @4 :Bool;  # the name is an alias
-  isIdentified @5 :Bool;  # stated not to be one
+  isIdentified @5 :Bool;  # the source confirmed that the name is not an alias
   removedIdentifiers @6 :List(Identifier);  # only in a patch
 }
 
-# A field's value and when it was stated; a null pointer: never stated.
+# A field's value and its source timestamp. A null pointer means that it was never set.
 struct StatedText {
-  statedAtUnixMicros @0 :Int64;  # when the source said it
+  statedAtUnixMicros @0 :Int64;  # source timestamp
   union {
     unset @1 :Void;  # unknown or deleted
     text @2 :Text;  # the value
@@ -95,7 +95,7 @@ struct StatedText {
 }
 
 struct StatedName {
-  statedAtUnixMicros @0 :Int64;  # when the source said it
+  statedAtUnixMicros @0 :Int64;  # source timestamp
   union {
     unset @1 :Void;  # unknown or deleted
     name @2 :PersonName;  # the value
@@ -103,12 +103,12 @@ struct StatedName {
 }
 
 struct StatedSex {
-  statedAtUnixMicros @0 :Int64;  # when the source said it
+  statedAtUnixMicros @0 :Int64;  # source timestamp
   sex @1 :AdministrativeSex;  # unknown: unknown or deleted
 }
 
 struct StatedTime {
-  statedAtUnixMicros @0 :Int64;  # when the source said it
+  statedAtUnixMicros @0 :Int64;  # source timestamp
   union {
     unset @1 :Void;  # unknown or deleted
     unixMicros @2 :Int64;  # the instant
@@ -138,8 +138,8 @@ struct Encounter {
   id @0 :Text;  # unique within the patient
   movements @1 :List(Common.Movement);  # sorted by time, kind, message id
   status @2 :EncounterStatus;  # never unknown
-  class @3 :Common.EncounterClass;  # of the stay
-  location @4 :Common.Location;  # null: not in a place
+  class @3 :Common.EncounterClass;  # the encounter class
+  location @4 :Common.Location;  # null: no location
   startedAt :union {
     unset @5 :Void;
     unixMicros @6 :Int64;  # the instant
@@ -148,27 +148,27 @@ struct Encounter {
     unset @7 :Void;
     unixMicros @8 :Int64;  # the instant
   }
-  isOnLeave @9 :Bool;  # the stay goes on, the bed is kept
+  isOnLeave @9 :Bool;  # leave of absence: the encounter stays open and the bed is kept
 }
 
 struct MeasuredValue {
   value @0 :Common.Decimal;  # in the unit of the measure
-  effectiveAtUnixMicros @1 :Int64;  # when it was true of the patient
+  effectiveAtUnixMicros @1 :Int64;  # clinically effective time
   recordedAtUnixMicros @2 :Int64;  # when it was recorded here
   observation @3 :Text;  # id of the observation
   isFutureDated @4 :Bool;  # dated after its arrival by more than the tolerance
-  provenance @5 :Common.Provenance;  # where it came from
-  statedAtUnixMicros @6 :Int64;  # when the sender said it; 0: not known
-  bound @7 :UInt8;  # place in the list of bounds: 0 exact, 1 <, 2 <=, 3 >=, 4 >
+  provenance @5 :Common.Provenance;  # origin of the data
+  statedAtUnixMicros @6 :Int64;  # source timestamp; 0: unknown
+  bound @7 :UInt8;  # comparator: 0 exact, 1 <, 2 <=, 3 >=, 4 >
   status @8 :Common.ObservationStatus;  # unknown: final
-  abnormality @9 :UInt8;  # place in the list of abnormalities; 0: not stated
-  usual @10 :Usual;  # the range that came with it; null: none
+  abnormality @9 :UInt8;  # index in the list of abnormalities; 0: not specified
+  usual @10 :Usual;  # the reference range sent with the value; null: none
 }
 
 struct Usual {
   low @0 :Common.Decimal;  # in the unit of the measure; null: no lower bound
   high @1 :Common.Decimal;  # null: no upper bound
-  standing @2 :UInt8;  # of the value: 0 cannot be told, 1 below, 2 within, 3 above
+  standing @2 :UInt8;  # the value relative to the range: 0 unknown, 1 below, 2 within, 3 above
 }
 
 struct MeasureValues {
@@ -209,7 +209,7 @@ struct ScoreInput {
 }
 
 struct ScorePart {
-  parameter @0 :UInt16;  # place in the list of parameter names, counted from 1
+  parameter @0 :UInt16;  # index in the list of parameter names, from 1
   outcome :union {
     unset @1 :Void;
     points @2 :Int32;  # may be negative
@@ -221,16 +221,16 @@ struct ScorePart {
 struct Score {
   model @0 :ScoreModel;  # never unknown
   modelVersion @1 :UInt16;  # of tables and rules
-  asOfUnixMicros @2 :Int64;  # the instant for which it holds
+  asOfUnixMicros @2 :Int64;  # the time to which the score applies
   minimum @3 :Common.Decimal;  # lowest total that the missing parts allow
   maximum @4 :Common.Decimal;  # highest total; equal to minimum when complete
   band @5 :Band;  # of the minimum; never unknown
   parts @6 :List(ScorePart);  # every parameter in table order
 }
 
-# A score without its parts: those follow from the values held, by the version of the model.
+# A score without its parts, which are recalculated from the stored values and the model version.
 struct ScoreResult {
-  asOfUnixMicros @0 :Int64;  # the instant for which it holds
+  asOfUnixMicros @0 :Int64;  # the time to which the score applies
   minimum @1 :Int32;  # lowest total that the missing parts allow, times 10^minimumScale
   maximum @2 :Int32;  # highest total, times 10^maximumScale
   modelVersion @3 :UInt16;  # of tables and rules
@@ -239,11 +239,11 @@ struct ScoreResult {
   minimumScale @6 :UInt8;  # digits after the decimal point
   maximumScale @7 :UInt8;  # digits after the decimal point
   isIncomplete @8 :Bool;  # a part had no usable input
-  isFutureDated @9 :Bool;  # made from values dated in the future
+  isFutureDated @9 :Bool;  # calculated from future-dated values
 }
 
 struct ScoresRecorded {
-  results @0 :List(ScoreResult);  # in the order in which they were found
+  results @0 :List(ScoreResult);  # in the order of calculation
 }
 
 enum Severity {
@@ -259,8 +259,8 @@ struct AlertCondition {
     criticalValue @2 :UInt16;  # stable number of the measure whose value is critical by itself
     deviceSilent @3 :Common.EntityId;  # an associated device went silent
     flaggedResult @4 :Text;  # code of a result that its sender flags as critical
-    overdueResult @5 :Text;  # label of a result that is expected at home and did not come
-    personalLimit @6 :UInt16;  # stable number of the measure beyond a limit of the patient's own
+    overdueResult @5 :Text;  # label of an overdue home monitoring result
+    personalLimit @6 :UInt16;  # stable number of the measure that violates a patient-specific limit
   }
 }
 
@@ -274,25 +274,25 @@ enum AlertStatus {
 
 struct Alert {
   id @0 :Text;  # unique within the patient
-  condition @1 :AlertCondition;  # what it is about
+  condition @1 :AlertCondition;  # the cause of the alert
   severity @2 :Severity;  # never unknown
   status @3 :AlertStatus;  # never unknown
-  observedAtUnixMicros @4 :Int64;  # when the triggering value was true of the patient
+  observedAtUnixMicros @4 :Int64;  # effective time of the triggering value
   raisedAtUnixMicros @5 :Int64;  # when it was raised here
   changedAtUnixMicros @6 :Int64;  # when it last changed
   escalations @7 :UInt32;  # how often it was escalated
-  suppressed @8 :UInt32;  # further triggers folded into it
-  calmResults @9 :UInt32;  # results below the threshold in a row
-  acknowledgedBy @10 :Text;  # principal; null: nobody
+  suppressed @8 :UInt32;  # further triggers counted in this alert
+  calmResults @9 :UInt32;  # consecutive results below the threshold
+  acknowledgedBy @10 :Text;  # principal; null: not acknowledged
   isFutureDated @11 :Bool;  # whether the triggering value was dated in the future
   trigger @12 :Common.Decimal;  # a score's minimum or a value
   observation @13 :Text;  # id of the triggering observation; null: none
-  acknowledgedAtUnixMicros @14 :Int64;  # when the one who has it took it; 0: not known
-  answeredAtUnixMicros @15 :Int64;  # when somebody first answered; 0: nobody did
-  raisedIn @16 :Common.Location;  # where the patient was when it was raised; null: not known
-  muted @17 :Calls.Mute;  # null: it is not
-  callList @18 :List(Calls.CallStep);  # of its ward, by time; empty: there is none
-  calls @19 :List(Calls.Call);  # who was called, oldest first
+  acknowledgedAtUnixMicros @14 :Int64;  # when its current assignee acknowledged it; 0: unknown
+  answeredAtUnixMicros @15 :Int64;  # time of the first response; 0: none
+  raisedIn @16 :Common.Location;  # the patient's location when it was raised; null: unknown
+  muted @17 :Calls.Mute;  # null: not muted
+  callList @18 :List(Calls.CallStep);  # the ward's call list, sorted by time; empty: none
+  calls @19 :List(Calls.Call);  # the calls made, oldest first
 }
 
 enum LinkRole {
@@ -303,8 +303,8 @@ enum LinkRole {
 
 struct Link {
   other @0 :Common.EntityId;  # the record retired into this one
-  sinceUnixMicros @1 :Int64;  # when the records were joined
-  provenance @2 :Common.Provenance;  # where the statement came from
+  sinceUnixMicros @1 :Int64;  # when the records were merged
+  provenance @2 :Common.Provenance;  # origin of the merge
   contributions @3 :List(MeasureValues);  # sorted by measure in the order of its declaration
   stays @4 :List(JoinedStay);  # of the other record, sorted by id
   devices @5 :List(DeviceChange);  # of the other record, sorted by id
@@ -316,10 +316,10 @@ struct JoinedStay {
   movements @1 :List(Common.Movement);  # in canonical order
 }
 
-# Stays and devices of a retired record.
+# Encounters and devices of a retired record.
 struct Parts {
   from @0 :Common.EntityId;  # the retired record
-  stays @1 :List(JoinedStay);  # those that changed, whole
+  stays @1 :List(JoinedStay);  # the changed encounters, each complete
   devices @2 :List(DeviceChange);  # all, when hasDevices
   hasDevices @3 :Bool;  # whether the devices changed
   plans @4 :List(Monitoring.KeptPlan);  # all, when hasPlans
@@ -327,65 +327,65 @@ struct Parts {
 }
 
 struct DemographicsStated {
-  registration @0 :Registration;  # at least this from now on
-  patch @1 :DemographicsPatch;  # what was said
-  statedAtUnixMicros @2 :Int64;  # when the source said it
+  registration @0 :Registration;  # the new minimum registration level
+  patch @1 :DemographicsPatch;  # the changed fields
+  statedAtUnixMicros @2 :Int64;  # source timestamp
 }
 
 struct MovementRecorded {
-  encounter @0 :Text;  # id of the stay
-  movement @1 :Common.Movement;  # what was reported
+  encounter @0 :Text;  # id of the encounter
+  movement @1 :Common.Movement;  # the ADT event
 }
 
 struct ObservationRecorded {
   observation @0 :Common.Observation;  # what was observed
   recordedAtUnixMicros @1 :Int64;  # when it was recorded here
   isFutureDated @2 :Bool;  # dated after its arrival by more than the tolerance
-  # The event is also a version of the FHIR resource that the observation's id names; its number is
-  # the event's place in the journal.
+  # The event is also a version of the FHIR resource with the observation's id. The version number
+  # is the event's journal sequence number.
   isResource @3 :Bool;
 }
 
-# Something about the open alert of a condition. Which fields count depends on the event.
+# A change to the open alert of a condition. The event type determines which fields are used.
 struct AlertChange {
-  condition @0 :AlertCondition;  # what it is about
-  atUnixMicros @1 :Int64;  # when
-  trigger @2 :Common.Decimal;  # suppressed, severityChanged: the triggering number
-  severity @3 :Severity;  # severityChanged: from now on
+  condition @0 :AlertCondition;  # identifies the alert
+  atUnixMicros @1 :Int64;  # time of the change
+  trigger @2 :Common.Decimal;  # suppressed, severityChanged: the triggering score or value
+  severity @3 :Severity;  # severityChanged: the new severity
   by @4 :Text;  # acknowledged: the principal
 }
 
-# An open alert was handled and stays open.
+# An action on an open alert that leaves it open.
 struct AlertHandled {
-  condition @0 :AlertCondition;  # what it is about
-  atUnixMicros @1 :Int64;  # when
-  by @2 :Text;  # principal; null: nobody, its time had come
+  condition @0 :AlertCondition;  # identifies the alert
+  atUnixMicros @1 :Int64;  # time of the action
+  by @2 :Text;  # principal; null: triggered by a timer
   union {
     unset @3 :Void;
-    muted @4 :Calls.Mute;  # nobody is called for a while; by and since are those of the event
-    unmuted @5 :Void;  # it waits for an answer again
-    called @6 :Void;  # the next step of escalation at once
-    listed @7 :List(Calls.CallStep);  # the call list of its ward holds for it
-    told @8 :Calls.Call;  # what became of a call; only number and outcome count
+    muted @4 :Calls.Mute;  # calls are suspended; `by` and `since` come from the event
+    unmuted @5 :Void;  # the alert is active again
+    called @6 :Void;  # the next escalation step is called immediately
+    listed @7 :List(Calls.CallStep);  # the ward's call list was assigned to the alert
+    told @8 :Calls.Call;  # the outcome of a call; only number and outcome are used
   }
 }
 
 struct DeviceChange {
-  device @0 :Common.EntityId;  # which device
-  atUnixMicros @1 :Int64;  # since when
+  device @0 :Common.EntityId;  # the device
+  atUnixMicros @1 :Int64;  # effective time
 }
 
 struct LinkAdded {
   other @0 :Common.EntityId;  # the other record
   role @1 :LinkRole;  # this record's side; never unknown
-  atUnixMicros @2 :Int64;  # when
-  provenance @3 :Common.Provenance;  # where the statement came from
+  atUnixMicros @2 :Int64;  # time of the merge
+  provenance @3 :Common.Provenance;  # origin of the merge
 }
 
-# Another record and an instant.
+# A reference to another record, with a time.
 struct RecordAndTime {
   other @0 :Common.EntityId;  # the other record
-  atUnixMicros @1 :Int64;  # when
+  atUnixMicros @1 :Int64;  # effective time
 }
 
 struct Contribution {
@@ -397,35 +397,35 @@ struct Contribution {
 struct PatientEvent {
   union {
     unset @0 :Void;
-    demographicsStated @1 :DemographicsStated;  # something about the person was stated
-    movementRecorded @2 :MovementRecorded;  # a movement of a stay was reported
-    observationRecorded @3 :ObservationRecorded;  # something was observed
-    scoreRecorded @4 :Score;  # a model ran on changed inputs; earlier versions only
-    alertRaised @5 :Alert;  # a condition began to need attention
-    alertSuppressed @6 :AlertChange;  # a further trigger was folded in
-    alertSeverityChanged @7 :AlertChange;  # more or less urgent from now on
+    demographicsStated @1 :DemographicsStated;  # demographics were received
+    movementRecorded @2 :MovementRecorded;  # an ADT event was received
+    observationRecorded @3 :ObservationRecorded;  # an observation was received
+    scoreRecorded @4 :Score;  # a score was recalculated; written only by earlier releases
+    alertRaised @5 :Alert;  # an alert was raised
+    alertSuppressed @6 :AlertChange;  # a further trigger was counted
+    alertSeverityChanged @7 :AlertChange;  # the severity changed
     alertCalmed @8 :AlertChange;  # a result below the threshold was seen
-    alertAcknowledged @9 :AlertChange;  # somebody took it
-    alertEscalated @10 :AlertChange;  # nobody took it in time
-    alertResolved @11 :AlertChange;  # it is over
+    alertAcknowledged @9 :AlertChange;  # a user acknowledged the alert
+    alertEscalated @10 :AlertChange;  # the alert was not acknowledged in time
+    alertResolved @11 :AlertChange;  # the alert ended
     resourceStored @12 :Common.ResourceMeta;  # a version of a resource was stored
-    deviceAssociated @13 :DeviceChange;  # a device measures this patient from now on
-    deviceDissociated @14 :DeviceChange;  # a device no longer measures this patient
-    linkAdded @15 :LinkAdded;  # two records were joined
-    linkRemoved @16 :RecordAndTime;  # two records were separated again
+    deviceAssociated @13 :DeviceChange;  # a device was associated with this patient
+    deviceDissociated @14 :DeviceChange;  # a device association ended
+    linkAdded @15 :LinkAdded;  # two records were merged
+    linkRemoved @16 :RecordAndTime;  # two records were unmerged
     contributionReceived @17 :Contribution;  # a value of a record retired into this one
-    scoresRecorded @18 :ScoresRecorded;  # models ran on changed inputs
-    resourceMarked @19 :Privacy.Marks;  # a resource says something else about access
-    partsReceived @20 :Parts;  # stays and devices of a record retired into this one
-    alertHandled @21 :AlertHandled;  # somebody or something handled it, and it stays open
-    monitoringStated @22 :Monitoring.Stated;  # a resource says something else about monitoring
+    scoresRecorded @18 :ScoresRecorded;  # scores were recalculated
+    resourceMarked @19 :Privacy.Marks;  # a resource's security labels or consent changed
+    partsReceived @20 :Parts;  # encounters and devices of a record retired into this one
+    alertHandled @21 :AlertHandled;  # an action on an alert that stays open
+    monitoringStated @22 :Monitoring.Stated;  # a home monitoring plan changed
     correctionRecorded @23 :Corrections.Recorded;  # misfiled data was corrected
   }
 }
 
 struct PatientState {
-  registration @0 :Registration;  # how the patient is known
-  demographics @1 :Demographics;  # who the person is
+  registration @0 :Registration;  # registration status
+  demographics @1 :Demographics;  # name, identifiers and other demographics
   encounters @2 :List(Encounter);  # sorted by id
   measures @3 :List(MeasureValues);  # sorted by measure in the order of its declaration
   observationsTotal @4 :UInt64;  # ever recorded
@@ -434,14 +434,14 @@ struct PatientState {
   resolvedAlerts @7 :List(Alert);  # recent, oldest first
   alertsTotal @8 :UInt64;  # ever raised
   resources @9 :List(Common.ResourceMeta);  # current versions, sorted by type and id
-  devices @10 :List(DeviceChange);  # that measure this patient, sorted by id
+  devices @10 :List(DeviceChange);  # associated devices, sorted by id
   links @11 :List(Link);  # records retired into this one, sorted by id
-  mergedInto @12 :RecordAndTime;  # the record this one was retired into, since when; null: none
+  mergedInto @12 :RecordAndTime;  # the surviving record and the merge time; null: not retired
   results @13 :List(ScoreResult);  # the current one of each model, in the order of declaration
-  marks @14 :List(Privacy.Marks);  # of resources that have any, sorted by type and id
+  marks @14 :List(Privacy.Marks);  # labels and consents of resources, sorted by type and id
   newestHour @15 :UInt32;  # hours since 1970 of the last of news2Hours
   news2Hours @16 :List(UInt16);  # last result of each hour: minute * 256 + points + 1; 0: none
-  plans @17 :List(Monitoring.KeptPlan);  # of monitoring at home, sorted by type and id
+  plans @17 :List(Monitoring.KeptPlan);  # home monitoring plans, sorted by type and id
   corrections @18 :List(Corrections.Correction);  # oldest first
 }
 
@@ -456,22 +456,22 @@ struct ContributedValue {
 }
 struct Retired {
   into @0 :Common.EntityId;  # the surviving record
-  atUnixMicros @1 :Int64;  # when
-  provenance @2 :Common.Provenance;  # where the statement came from
+  atUnixMicros @1 :Int64;  # time of the merge
+  provenance @2 :Common.Provenance;  # origin of the merge
 }
 struct DeviceObservations {
-  device @0 :Common.EntityId;  # which device
+  device @0 :Common.EntityId;  # the device
   observations @1 :List(Common.Observation);  # what it measured
 }
 struct DeviceAssociation {
-  device @0 :Common.EntityId;  # which device
-  isAssociated @1 :Bool;  # measures this patient from now on
-  atUnixMicros @2 :Int64;  # since when
+  device @0 :Common.EntityId;  # the device
+  isAssociated @1 :Bool;  # whether it is associated with this patient
+  atUnixMicros @2 :Int64;  # effective time
 }
 struct DeviceSilence {
-  device @0 :Common.EntityId;  # which device
-  isSilent @1 :Bool;  # silent now
-  atUnixMicros @2 :Int64;  # since when
+  device @0 :Common.EntityId;  # the device
+  isSilent @1 :Bool;  # whether it has stopped sending
+  atUnixMicros @2 :Int64;  # effective time
 }
 
 struct PatientNotice {
@@ -479,11 +479,11 @@ struct PatientNotice {
     unset @0 :Void;
     contribution @1 :Contributions;  # values of a record retired into this one
     retired @2 :Retired;  # this record was retired into another
-    separated @3 :RecordAndTime;  # this record was separated again
+    separated @3 :RecordAndTime;  # this record was unmerged
     deviceObservations @4 :DeviceObservations;  # a device measured this patient
-    deviceAssociation @5 :DeviceAssociation;  # a device began or ceased to measure
-    deviceSilence @6 :DeviceSilence;  # a device went silent or spoke again
-    parts @7 :Parts;  # stays and devices of a record retired into this one
-    movement @8 :MovementRecorded;  # of a stay that this retired record keeps
+    deviceAssociation @5 :DeviceAssociation;  # a device association started or ended
+    deviceSilence @6 :DeviceSilence;  # a device stopped or resumed sending
+    parts @7 :Parts;  # encounters and devices of a record retired into this one
+    movement @8 :MovementRecorded;  # an ADT event for an encounter of this retired record
   }
 }

@@ -1,26 +1,26 @@
-# Stored forms of consents and security labels.
+# Stored formats of consents and security labels.
 @0xe47c0b9a61f3d258;
 
 enum Stance {
   unknown @0;
-  unstated @1;  # only exceptions decide
+  unstated @1;  # only the exceptions apply
   deny @2;
   permit @3;
 }
 
-# A rule of a consent; an empty list holds everywhere.
+# A provision of a consent. An empty list matches everything.
 struct Provision {
   stance @0 :Stance;  # never unknown
-  fromUnixMicros @1 :Int64;  # from when on
-  untilUnixMicros @2 :Int64;  # until when, exclusive
+  fromUnixMicros @1 :Int64;  # start of validity
+  untilUnixMicros @2 :Int64;  # end of validity, exclusive
   actors @3 :List(Text);  # people, roles and organisations
   purposes @4 :List(Text);  # HL7 v3 PurposeOfUse codes
-  labels @5 :List(Text);  # of what it is about
-  resourceTypes @6 :List(Text);  # of what it is about
-  exceptions @7 :List(Provision);  # rules that decide otherwise
+  labels @5 :List(Text);  # security labels of the data that it covers
+  resourceTypes @6 :List(Text);  # resource types that it covers
+  exceptions @7 :List(Provision);  # nested provisions that override this one
 }
 
-# What a resource says about who may see the record.
+# The access restrictions that a resource defines: security labels and consent.
 struct Marks {
   resourceType @0 :Text;  # FHIR type of the resource
   id @1 :Text;  # its id

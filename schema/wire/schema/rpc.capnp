@@ -1,24 +1,23 @@
-# The actor RPC API: what applications call. Patients, devices and facilities are objects; a session
-# hands them out as capabilities that can be weakened, expire and be revoked. None of it is stored.
-# Growth: ordinals are only appended; a retired field stays as `obsoleteN @N`; number 0 of an enum
-# is `unknown`; an absent field means what it meant before it existed. A client compiled from any
-# earlier version of this file works against every later server.
-# Failures: a call that fails as a whole ends in an exception whose reason holds, after whatever the
-# RPC layer puts before it, `<code> retryAfterMs=<n>: <text>`, for example `MED-NODE-001
-# retryAfterMs=50: no room for more work`. Codes are stable and explained in deploy/runbooks/errors;
-# the text is for people and carries no patient data. Items of a batch fail one by one (Failure).
-# Patients: a key, or a record number, also behind its authority (NORTH.700001). MED-PAT-002: the
-# number of several people. Who is not known yet begins with the first observation, under this name.
-# Time: microseconds since the Unix epoch, UTC. Refused (MED-NODE-013) within 48 days of 1970-01-01
-# and outside of 1800 to 2199, where other units lead. Texts that are absent are empty. deadlineMs
-# is how long the caller waits, in milliseconds from arrival; 0: the node's default. After
-# MED-NODE-012 (deadline) a write may still take effect: repeat it with the same command id to know.
-# Durability: whatever is answered or pushed was durable before (ACK-1), and audited (AUD-1).
+# The actor RPC API for applications. A session returns patients, devices and facilities as
+# capabilities, which can be restricted and revoked, and can expire. These types are never stored.
+# Evolution: ordinals are only appended; a retired field remains as `obsoleteN @N`; enum value 0 is
+# `unknown`; an absent field keeps the earlier behaviour. Old clients work with every later server.
+# Errors: a failed call raises an exception whose reason contains, after any RPC layer prefix,
+# `<code> retryAfterMs=<n>: <text>`, for example `MED-NODE-001 retryAfterMs=50: no room for more
+# work`. Codes are stable and documented in deploy/runbooks/errors. The text is for display and
+# contains no patient data. Items of a batch fail individually (Failure).
+# Patients: a key, or a record number with an optional assigning authority (NORTH.700001). An
+# ambiguous number gives MED-PAT-002. The first observation for an unknown name creates the patient.
+# Times: microseconds since the Unix epoch, UTC. To catch wrong units, times within 48 days of
+# 1970-01-01 or outside 1800 to 2199 are rejected (MED-NODE-013). Absent text is empty.
+# deadlineMs: the timeout in milliseconds from arrival; 0: the node's default. After MED-NODE-012
+# (deadline exceeded) a write may still take effect. Retry with the same command id to find out.
+# Durability: all returned or pushed data is already durable (ACK-1) and audited (AUD-1).
 @0xfe1c4b35471c5340;
 
 struct Failure {
   code @0 :Text;  # stable, for example MED-NODE-001
-  message @1 :Text;  # for people; no patient data
+  message @1 :Text;  # for display; no patient data
   retryAfterMs @2 :UInt64;  # 0: no hint
 }
 
@@ -33,15 +32,15 @@ struct Decimal {
 
 struct Coded {
   code @0 :Text;
-  system @1 :Text;  # URI or HL7 name; empty: LOINC where a code of an observation is meant
-  display @2 :Text;  # what a person reads; may be empty
+  system @1 :Text;  # URI or HL7 name; empty: LOINC, if this is an observation code
+  display @2 :Text;  # display text; may be empty
 }
 
-# What a capability may show or a call asks for.
+# The parts of a record that a capability allows or a call requests.
 enum Field {
   unknown @0;
   demographics @1;  # name, birth date, sex
-  vitals @2;  # newest value of each measure
+  vitals @2;  # latest value of each measure
   scores @3;
   alerts @4;  # open alerts
   stays @5;
@@ -50,27 +49,27 @@ enum Field {
   explanations @8;
 }
 
-# Narrows what a capability allows; an absent part narrows nothing. The result never allows more.
+# Restricts a capability. An absent field adds no restriction. Permissions can never be widened.
 struct Restrictions {
   readOnly @0 :Bool;  # true: no writes
-  fields @1 :List(Field);  # empty: as before
-  purpose @2 :Text;  # one of the purposes granted; empty: as before
-  expiresInMs @3 :UInt64;  # from now; 0: as before
+  fields @1 :List(Field);  # empty: unchanged
+  purpose @2 :Text;  # one of the granted purposes; empty: unchanged
+  expiresInMs @3 :UInt64;  # from now; 0: unchanged
 }
 
-# Where a subscription begins.
+# The starting point of a subscription.
 struct StartAt {
   union {
-    now @0 :Void;  # what happens from now on
-    beginning @1 :Void;  # everything that is stored
-    after @2 :Data;  # a position that was given out by this data directory, also before a restart
+    now @0 :Void;  # only future events
+    beginning @1 :Void;  # all stored events
+    after @2 :Data;  # a position issued from this data directory; remains valid after a restart
   }
 }
 
 # The bootstrap capability of a connection. A connection that does not log in is closed.
 interface Gateway {
   info @0 () -> (node :Text, version :Text, apiVersion :UInt32);
-  # MED-AUTH-002: the credentials are not accepted. MED-AUTH-001: no such purpose of use.
+  # MED-AUTH-002: the credentials are rejected. MED-AUTH-001: unknown purpose of use.
   login @1 (credentials :Credentials, client :ClientInfo) -> (session :Session);
 }
 
@@ -78,10 +77,10 @@ struct Credentials {
   union {
     unset @0 :Void;
     development :group {  # accepted by nodes started with --insecure-dev only
-      principal @1 :Text;  # who acts, as the audit log names them
+      principal @1 :Text;  # the caller's name in the audit log
       purpose @2 :Text;  # HL7 v3 PurposeOfUse code, for example TREAT
     }
-    # The token that HTTP takes too; MED-AUTH-007 when it is not accepted.
+    # The same bearer token as for HTTP; MED-AUTH-007 if it is rejected.
     bearer :group { token @3 :Text; purpose @4 :Text; }
   }
 }
@@ -91,8 +90,8 @@ struct ClientInfo {
   version @1 :Text;
 }
 
-# What a principal may do. Every call is checked: MED-AUTH-003 revoked or closed, MED-AUTH-004
-# expired, MED-AUTH-005 not allowed. MED-NODE-001: too many calls in flight.
+# The operations available to a principal. Every call is authorised: MED-AUTH-003 revoked or closed,
+# MED-AUTH-004 expired, MED-AUTH-005 denied. MED-NODE-001: too many calls in flight.
 interface Session {
   patient @0 (key :Text) -> (patient :Patient);
   device @1 (key :Text) -> (device :Device);
@@ -105,40 +104,40 @@ interface Session {
       -> (results :List(ObserveResult));
   # For loads of any size: see ObservationStream.
   observeStream @7 () -> (stream :ObservationStream);
-  # Short live states, each an audited read; at most 1,024. No fields: vitals, scores, alerts.
+  # Summaries of at most 1,024 patients, each audited. Default fields: vitals, scores, alerts.
   readMany @8 (patients :List(Text), fields :List(Field), deadlineMs :UInt32)
       -> (results :List(StateResult));
   restrict @9 (restrictions :Restrictions) -> (session :Session, revoker :Revoker);
-  # Starts the session's time anew; cannot bring back one that ended or outlive a restriction.
+  # Restarts the session's lifetime. Cannot revive an ended session or extend a restriction.
   renew @10 () -> (expiresInMs :UInt64);
-  # Revokes the session and everything that came from it.
+  # Revokes the session and all capabilities derived from it.
   close @11 () -> ();
 }
 
 interface Revoker {
-  # The capability that came with this and everything derived from it refuse from now on.
+  # Revokes the capability returned with this revoker, and all capabilities derived from it.
   revoke @0 () -> ();
 }
 
 struct NewObservation {
-  id @0 :Text;  # unique within the patient, FHIR id alphabet; empty: made from the command id.
-                # A known id with other content corrects the earlier observation.
+  id @0 :Text;  # unique per patient, FHIR id alphabet; empty: derived from the command id.
+                # An existing id with different content corrects the earlier observation.
   code @1 :Coded;  # what was observed
   category @2 :Text;  # FHIR category code, for example vital-signs; may be empty
   value :union {
-    unset @3 :Void;  # refused
+    unset @3 :Void;  # rejected
     quantity @4 :Quantity;
     coded @5 :Coded;
     text @6 :Text;
   }
-  effectiveAtUnixMicros @7 :Int64;  # when it was true of the patient; 0: refused
+  effectiveAtUnixMicros @7 :Int64;  # clinically effective time; 0 is rejected
   device @8 :Text;  # key of the device that measured it; may be empty
-  encounter @9 :Text;  # id or number of the stay; may be empty
+  encounter @9 :Text;  # id or visit number of the encounter; may be empty
 }
 
 struct Quantity {
   value @0 :Decimal;  # must be set, also for 0
-  unit @1 :Text;  # UCUM; MED-CLIN-003 when it cannot be that of the code
+  unit @1 :Text;  # UCUM; MED-CLIN-003 if it is incompatible with the code
 }
 
 struct PatientObservation {
@@ -148,12 +147,12 @@ struct PatientObservation {
 }
 
 struct Receipt {
-  sequence @0 :UInt64;  # journal sequence of the patient afterwards; 0: a repeat, no longer known
-  repeated @1 :Bool;  # an earlier call with this command id had the effect (ONCE-1)
-  recorded @2 :Bool;  # false: the same observation was known already
+  sequence @0 :UInt64;  # the patient's new journal sequence; 0: unknown, for a duplicate
+  repeated @1 :Bool;  # an earlier call with this command id already took effect (ONCE-1)
+  recorded @2 :Bool;  # false: the same observation was already stored
   scores @3 :List(Score);  # results that changed
   alerts @4 :List(Alert);  # alerts that were raised, changed or resolved
-  issues @5 :List(Text);  # codes of what is doubtful: MED-CLIN-002 is kept but never scored
+  issues @5 :List(Text);  # data quality codes; with MED-CLIN-002 it is stored but not scored
 }
 
 struct ObserveResult {
@@ -164,19 +163,19 @@ struct ObserveResult {
 }
 
 interface Patient {
-  # commandId names the command within the principal: a repeat has no second effect; the same id
-  # with other content is refused with MED-NODE-011. Empty: never remembered.
+  # commandId is an idempotency key, unique per principal: a retry has no second effect. The same id
+  # with different content is rejected with MED-NODE-011. Empty: no deduplication.
   observe @0 (observation :NewObservation, commandId :Text, deadlineMs :UInt32)
       -> (receipt :Receipt);
   # MED-PAT-001: there is no such patient.
   state @1 (fields :List(Field), deadlineMs :UInt32) -> (state :LiveState);
-  # Newest first, by the time when it was true. cursor: what the last page gave as next.
+  # Sorted by effective time, latest first. cursor: the `next` value of the previous page.
   timeline @2 (window :TimeWindow, limit :UInt32, cursor :Data, deadlineMs :UInt32)
       -> (items :List(TimelineItem), next :Data);
   # model: its label; empty: all. asOfUnixMicros 0: the current results.
   explain @3 (model :Text, asOfUnixMicros :Int64, deadlineMs :UInt32)
       -> (explanations :List(Explanation));
-  # Everything that happens to this patient, in journal order.
+  # All events of this patient, in journal order.
   subscribe @4 (start :StartAt, subscriber :PatientSubscriber) -> (subscription :Subscription);
   restrict @5 (restrictions :Restrictions) -> (patient :Patient, revoker :Revoker);
 }
@@ -186,24 +185,24 @@ struct TimeWindow {
   toUnixMicros @1 :Int64;  # exclusive; 0: no end
 }
 
-# Flow control by the return of push: it returns when the items are in the server's window, not when
-# they are durable; keep at most windowItems pushed and unreturned. Outcomes are counted; those that
-# failed are given out by finish, at most 1,024 of them.
+# push provides flow control: it returns when the items are in the server's window, before they are
+# durable. Keep at most windowItems items in outstanding pushes. finish returns the counts of the
+# outcomes and at most 1,024 failures.
 interface ObservationStream {
   push @0 (items :List(PatientObservation)) -> ();
-  # Returns when everything pushed has its outcome. The stream takes no more afterwards.
+  # Returns when every pushed item has an outcome. The stream accepts no further items.
   finish @1 () -> (summary :StreamSummary);
 }
 
 struct StreamSummary {
-  recorded @0 :UInt64;  # durable, first time
-  repeated @1 :UInt64;  # durable before
+  recorded @0 :UInt64;  # newly stored and durable
+  repeated @1 :UInt64;  # duplicates of stored items
   failed @2 :UInt64;
-  failures @3 :List(StreamFailure);  # the first ones
+  failures @3 :List(StreamFailure);  # the first failures
 }
 
 struct StreamFailure {
-  index @0 :UInt64;  # place of the item in the stream, from 0
+  index @0 :UInt64;  # position of the item in the stream, from 0
   failure @1 :Failure;
 }
 
@@ -212,12 +211,12 @@ struct LiveState {
   registration @1 :Text;  # unknown, provisional, registered
   answeredAtUnixMicros @2 :Int64;  # the node's time
   observationsTotal @3 :UInt64;
-  demographics @4 :Demographics;  # null: not asked for
+  demographics @4 :Demographics;  # null: not requested
   vitals @5 :List(Vital);
   scores @6 :List(Score);
   alerts @7 :List(Alert);
   stays @8 :List(Stay);
-  devices @9 :List(Text);  # keys of devices that measure this patient
+  devices @9 :List(Text);  # keys of the associated devices
 }
 
 struct StateResult {
@@ -231,7 +230,7 @@ struct Demographics {
   family @0 :Text;
   given @1 :List(Text);
   birthDate @2 :Text;  # YYYY, YYYY-MM or YYYY-MM-DD
-  sex @3 :Text;  # female, male, other, unknown; empty: never stated
+  sex @3 :Text;  # female, male, other, unknown; empty: never specified
 }
 
 struct Vital {
@@ -262,11 +261,11 @@ struct Alert {
   observedAtUnixMicros @4 :Int64;
   raisedAtUnixMicros @5 :Int64;
   changedAtUnixMicros @6 :Int64;
-  trigger @7 :Decimal;  # the number that triggered it
+  trigger @7 :Decimal;  # the triggering score or value
   observation @8 :Text;  # id; may be empty
   acknowledgedBy @9 :Text;  # may be empty
   escalations @10 :UInt32;
-  suppressed @11 :UInt32;  # further triggers folded into it
+  suppressed @11 :UInt32;  # further triggers counted in this alert
   device @12 :Text;  # key of the silent device; may be empty
 }
 
@@ -274,8 +273,8 @@ struct Stay {
   id @0 :Text;
   status @1 :Text;  # planned, open, discharged, cancelled
   class @2 :Text;  # inpatient, outpatient, emergency, pre-admission, virtual, unknown
-  location @3 :Location;  # null: not in a place
-  startedAtUnixMicros @4 :Int64;  # 0: not known
+  location @3 :Location;  # null: no location
+  startedAtUnixMicros @4 :Int64;  # 0: unknown
   endedAtUnixMicros @5 :Int64;  # 0: not ended
 }
 
@@ -287,11 +286,11 @@ struct Location {
 }
 
 struct TimelineItem {
-  atUnixMicros @0 :Int64;  # when it was true of the patient
-  sequence @1 :UInt64;  # journal sequence; results of one run of the models share it
+  atUnixMicros @0 :Int64;  # clinically effective time
+  sequence @1 :UInt64;  # journal sequence; scores that were calculated together share it
   recordedAtUnixMicros @2 :Int64;
   kind @3 :Text;  # observation, movement, score, alert, resource, device, link, person
-  text @4 :Text;  # one line for people
+  text @4 :Text;  # a one-line summary for display
   detail :union {
     none @5 :Void;
     observation @6 :ObservationView;
@@ -314,7 +313,7 @@ struct ObservationView {
 struct MovementView {
   encounter @0 :Text;
   kind @1 :Text;  # admit, transfer, discharge, ...
-  location @2 :Location;  # null: not stated
+  location @2 :Location;  # null: not specified
 }
 
 struct Explanation {
@@ -340,9 +339,9 @@ struct ScoreInput {
   source @5 :Text;  # sending system; may be empty
 }
 
-# Pushes carry durable facts only, each once and in order. A push is acknowledged by its return; at
-# most 4 are outstanding. A subscriber that acknowledges none for 10 s is told by end
-# (MED-RPC-001) and cut; nothing is lost: subscribe again after the last position.
+# Pushes deliver only durable events, each once and in order. Returning from push acknowledges it,
+# and at most 4 are outstanding. After 10 s without an acknowledgement, the server calls end
+# (MED-RPC-001) and drops the subscriber. Nothing is lost: resubscribe after the last position.
 interface PatientSubscriber {
   push @0 (items :List(TimelineItem), position :Data) -> ();
   end @1 (failure :Failure) -> ();
@@ -354,9 +353,9 @@ interface AlertSubscriber {
 }
 
 interface Subscription {
-  # After everything that was acknowledged.
+  # The position after the last acknowledged push.
   position @0 () -> (position :Data);
-  cancel @1 () -> ();  # also: dropping the capability
+  cancel @1 () -> ();  # dropping the capability also cancels
 }
 
 struct AlertItem {
@@ -365,7 +364,7 @@ struct AlertItem {
   atUnixMicros @2 :Int64;
   change @3 :AlertChange;
   condition @4 :Text;
-  alert @5 :Alert;  # as it was when it was pushed; may have changed since. Null: gone by then
+  alert @5 :Alert;  # its state at the time of the push; null: the alert no longer existed
 }
 
 enum AlertChange {
@@ -378,8 +377,8 @@ enum AlertChange {
 }
 
 interface Alerts {
-  # Open alerts of at most limit patients (0: 100, at most 1,000). position: subscribe after it to
-  # miss nothing that happens behind this page.
+  # Open alerts of at most `limit` patients (0: 100, maximum 1,000). Subscribe after `position` to
+  # receive every change made after this page was read.
   list @0 (limit :UInt32, cursor :Data) -> (alerts :List(PatientAlert), next :Data, position :Data);
   acknowledge @1 (patient :Text, alert :Text, commandId :Text)
       -> (alert :Alert, repeated :Bool);  # MED-PAT-004: no such open alert
@@ -393,11 +392,11 @@ struct PatientAlert {
   alert @1 :Alert;
 }
 
-# All that is set must hold; nothing set: all patients.
+# All fields that are set must match. An empty filter matches all patients.
 struct AlertFilter {
   patient @0 :Text;  # key
-  facility @1 :Text;  # the patient's open stay is there when the item is pushed
-  ward @2 :Text;  # likewise
+  facility @1 :Text;  # the facility of the patient's open encounter at the time of the push
+  ward @2 :Text;  # the ward of that encounter
 }
 
 interface Device {
@@ -408,15 +407,15 @@ interface Device {
 
 struct DeviceState {
   key @0 :Text;
-  patient @1 :Text;  # key of whom it measures; empty: nobody
+  patient @1 :Text;  # key of the associated patient; empty: none
   sinceUnixMicros @2 :Int64;  # of the association; 0: none
   isSilent @3 :Bool;
-  batteryPercent @4 :Int16;  # -1: not known
+  batteryPercent @4 :Int16;  # -1: unknown
   clockOffsetMicros @5 :Int64;  # device clock minus hospital clock
 }
 
 interface Facility {
-  # MED-FAC-001: there is no such facility. atUnixMicros 0: after everything known.
+  # MED-FAC-001: there is no such facility. atUnixMicros 0: after all recorded events.
   census @0 (atUnixMicros :Int64, deadlineMs :UInt32) -> (wards :List(WardCensus));
   beds @1 (deadlineMs :UInt32) -> (beds :List(Bed));
   restrict @2 (restrictions :Restrictions) -> (facility :Facility, revoker :Revoker);
@@ -432,10 +431,10 @@ struct Bed {
   room @1 :Text;
   bed @2 :Text;
   status @3 :Text;  # ready, reserved, dirty, cleaning, blocked, closed, occupied, conflict
-  patients @4 :List(Text);  # keys of who is in it, empty of whom you may not know
+  patients @4 :List(Text);  # keys of the occupants; empty for those hidden from the caller
 }
 
-# A question over all entities: a query text, as for `medulla query`. MED-QRY-001: wrong text.
+# A query over all entities, in the syntax of `medulla query`. MED-QRY-001: invalid query.
 interface Cohort {
   run @0 (rowsMax :UInt32, deadlineMs :UInt32) -> (result :CohortResult);
   cancel @1 () -> ();  # runs in progress end with MED-RPC-002
@@ -445,10 +444,10 @@ struct CohortResult {
   columns @0 :List(CohortColumn);
   rows @1 :List(CohortRow);
   isTruncated @2 :Bool;  # there are more rows than these
-  isComplete @3 :Bool;  # false: entities from before live queries are still being added
-  entitiesRead @4 :UInt64;  # how many were looked at
-  entitiesMatched @5 :UInt64;  # how many the filter let through
-  storeVersion @6 :UInt64;  # all of it is of this one version
+  isComplete @3 :Bool;  # false: entities that predate live queries are still being indexed
+  entitiesRead @4 :UInt64;  # number of entities scanned
+  entitiesMatched @5 :UInt64;  # number of entities that matched the filter
+  storeVersion @6 :UInt64;  # the store version at which all rows were read
 }
 
 struct CohortColumn {
@@ -463,7 +462,7 @@ struct CohortRow {
 
 struct CohortValue {
   union {
-    missing @0 :Void;  # not known: never zero, never an empty text
+    missing @0 :Void;  # no value; distinct from zero and from empty text
     text @1 :Text;
     number @2 :Float64;  # in the unit of the column
     timeUnixMicros @3 :Int64;
@@ -471,11 +470,11 @@ struct CohortValue {
   }
 }
 
-# The node for operators: no patient data.
+# Node administration for operators. Returns no patient data.
 interface Admin {
   nodes @0 () -> (nodes :List(NodeInfo));
   shards @1 () -> (shards :List(ShardInfo));
-  health @2 () -> (isReady :Bool, reason :Text);  # reason: why not
+  health @2 () -> (isReady :Bool, reason :Text);  # reason: why the node is not ready
   metrics @3 () -> (metrics :List(Metric));
 }
 

@@ -1,5 +1,5 @@
-//! The stored form of audit records (AUD-1). The audit log hashes these bytes (AUD-2), so they are
-//! canonical; the record's place in the log is not part of it.
+//! The storage encoding of audit records (AUD-1). The audit log hashes these bytes (AUD-2), so the
+//! encoding is canonical. It does not include the record's position in the log.
 
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
 use schema_types::ids::{CommandId, PrincipalId, SourceId};
@@ -16,22 +16,22 @@ use crate::patient_set::PatientSet;
 mirrored_enum!(strict action, read_action, AuditAction, wire::Action, "audit action",
     [Create, Read, Update, Delete, Execute]);
 
-/// The canonical stored form of an audit record.
+/// Encodes an audit record in its canonical storage format.
 #[must_use]
 pub fn encode_record(record: &AuditDraft) -> Vec<u8> {
     encode::<wire::audit_record::Owned>(|builder| write_record(builder, record))
 }
 
-/// An audit record from its stored form.
+/// Decodes a stored audit record.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_record(bytes: &[u8]) -> Result<AuditDraft, WireError> {
     decode::<wire::audit_record::Owned, _>(bytes, read_record)
 }
 
-/// The canonical stored form of an audit record that lists the patients whose data was disclosed.
-/// Earlier releases read it as a record without the list.
+/// Canonically encodes an audit record with the list of patients whose data was disclosed. Earlier
+/// releases read it as a record without the list.
 #[must_use]
 pub fn encode_disclosure(record: &AuditDraft, patients: &PatientSet) -> Vec<u8> {
     encode::<wire::audit_record::Owned>(|mut builder| {
@@ -40,10 +40,10 @@ pub fn encode_disclosure(record: &AuditDraft, patients: &PatientSet) -> Vec<u8> 
     })
 }
 
-/// An audit record from its stored form, with its set of patients if it has one.
+/// Decodes a stored audit record and its set of patients, if it has one.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_disclosure(bytes: &[u8]) -> Result<(AuditDraft, Option<PatientSet>), WireError> {
     decode::<wire::audit_record::Owned, _>(bytes, |reader| {
         let patients = reader.has_patients().then(|| reader.get_patients()).transpose()?;
@@ -92,7 +92,8 @@ fn read_record(reader: wire::audit_record::Reader<'_>) -> Result<AuditDraft, Wir
         message: message.transpose()?,
         sequence: reader.get_sequence(),
         events: reader.get_events(),
-        // What this version does not take for an address is none to it; the log keeps the bytes.
+        // An address that this release cannot parse is treated as absent. The log retains the
+        // original bytes.
         client: read_text(reader.get_client())?.parse().ok(),
     })
 }

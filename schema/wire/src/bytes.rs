@@ -1,5 +1,5 @@
-//! From a Cap'n Proto message to bytes and back: one format byte, then the canonical message,
-//! packed. Equal messages give equal bytes. The fields are none of this module's business.
+//! Serialisation of Cap'n Proto messages: one format byte, followed by the packed canonical
+//! message. Equal messages produce equal bytes. This module does not interpret the fields.
 
 use std::cell::Cell;
 
@@ -17,21 +17,22 @@ use crate::limits::{
     NESTING_MAX, RECORD_WORDS_MAX, TRAVERSAL_SLACK_WORDS_MAX, WORD_BYTES, WORDS_PER_PACKED_BYTE_MAX,
 };
 
-/// A canonical message of one segment with its segment table, packed.
+/// The format for a packed, canonical, single-segment message with its segment table.
 const FORMAT_PACKED: u8 = 1;
-/// The length of the tail (four bytes, little-endian), a message as in [`FORMAT_PACKED`], then the
-/// tail: bytes that are stored forms already and gain nothing by being packed again.
+/// The format with a tail: the tail length (four bytes, little-endian), a message as in
+/// [`FORMAT_PACKED`], then the tail. The tail contains already encoded bytes, which would not
+/// benefit from being packed again.
 const FORMAT_TAILED: u8 = 2;
 const TAILED_HEAD_BYTES: usize = 5;
 
-/// Words in which most messages are written without an allocation.
+/// The size of the scratch segment in words, enough to build most messages without allocating.
 const DRAFT_WORDS: usize = 256;
 
-/// Bytes of [`Scratch::packed`] that a thread keeps after a large message.
+/// The maximum size of [`Scratch::packed`] that a thread retains after a large message.
 const PACKED_KEPT_BYTES: usize = 1 << 20;
 
-/// What a message goes through on its way to its bytes. Each thread uses its own again and again:
-/// such memory is near, and only the result is allocated, as large as it is.
+/// Per-thread encoding buffers. Reusing them keeps the memory in the CPU cache, and only the result
+/// is allocated, at its exact size.
 struct Scratch {
     draft: Vec<Word>,
     canonical: Vec<u64>,
@@ -43,8 +44,9 @@ thread_local! {
 }
 
 impl Scratch {
-    /// Lends the thread's scratch; what is written meanwhile by the same thread gets another one.
-    fn lend<R>(with: impl FnOnce(&mut Self) -> R) -> R {
+    /// Runs a closure with the thread's scratch buffers. A nested call on the same thread gets new
+    /// buffers.
+    fn with_thread_local<R>(with: impl FnOnce(&mut Self) -> R) -> R {
         let mut scratch = SCRATCH.take().unwrap_or_else(|| {
             let draft = Word::allocate_zeroed_vec(DRAFT_WORDS);
             Box::new(Self { draft, canonical: Vec::new(), packed: Vec::new() })
@@ -57,30 +59,31 @@ impl Scratch {
     }
 }
 
-/// The stored form of the message that `write` fills.
+/// Encodes the message that `write` builds.
 pub(crate) fn encode<T: Owned>(write: impl for<'a> FnOnce(T::Builder<'a>)) -> Vec<u8> {
-    Scratch::lend(|Scratch { draft, canonical, packed }| {
+    Scratch::with_thread_local(|Scratch { draft, canonical, packed }| {
         let allocator = ScratchSpaceHeapAllocator::new(Word::words_to_bytes_mut(draft));
-        encode_draft::<T, _>(Builder::new(allocator), write, (canonical, packed))
+        encode_draft::<T, _>(Builder::new(allocator), write, canonical, packed)
     })
 }
 
-/// [`encode`] of a message that is mostly below `draft_words` before it is canonical; a larger one
-/// costs more.
+/// Like [`encode`], for a message that is usually smaller than `draft_words` before
+/// canonicalisation. A larger message is slower to encode.
 pub(crate) fn encode_sized<T: Owned>(
     draft_words: u32,
     write: impl for<'a> FnOnce(T::Builder<'a>),
 ) -> Vec<u8> {
     let draft = Builder::new(HeapAllocator::new().first_segment_words(draft_words));
-    Scratch::lend(|Scratch { canonical, packed, .. }| {
-        encode_draft::<T, _>(draft, write, (canonical, packed))
+    Scratch::with_thread_local(|Scratch { canonical, packed, .. }| {
+        encode_draft::<T, _>(draft, write, canonical, packed)
     })
 }
 
 fn encode_draft<T: Owned, A: Allocator>(
     mut draft: Builder<A>,
     write: impl for<'a> FnOnce(T::Builder<'a>),
-    (canonical, packed): (&mut Vec<u64>, &mut Vec<u8>),
+    canonical: &mut Vec<u64>,
+    packed: &mut Vec<u8>,
 ) -> Vec<u8> {
     write(draft.init_root::<T::Builder<'_>>());
     let words = draft.size_in_words() + 1;
@@ -104,7 +107,7 @@ fn packed_canonical(segment: &[u8], words: &mut Vec<u64>, packed: &mut Vec<u8>) 
     Some(packed[..=length].to_vec())
 }
 
-/// The stored form of the message that `write` fills, with `tail` behind it.
+/// Encodes the message that `write` builds, followed by `tail`.
 pub(crate) fn encode_tailed<T: Owned>(
     tail: &[u8],
     write: impl for<'a> FnOnce(T::Builder<'a>),
@@ -119,8 +122,9 @@ pub(crate) fn encode_tailed<T: Owned>(
     bytes
 }
 
-/// What `read` makes of a message and of the bytes behind it. There are none where the message was
-/// written before there was such a form: what they are now is in a field of it.
+/// Decodes a message and passes it to `read` with its tail. The tail is `None` for a message
+/// written before the tailed format existed, in which case those bytes are in a field of the
+/// message.
 pub(crate) fn decode_tailed<T: Owned, V>(
     bytes: &[u8],
     read: impl for<'a> FnOnce(T::Reader<'a>, Option<&[u8]>) -> Result<V, WireError>,
@@ -135,7 +139,7 @@ pub(crate) fn decode_tailed<T: Owned, V>(
     decode_message::<T, V>(message, |reader| read(reader, Some(tail)))
 }
 
-/// The stored form of any message, also of several segments.
+/// Encodes any message, including one with several segments. This is the slow path.
 fn encode_in_general<T: Owned, A: Allocator>(draft: &Builder<A>) -> Vec<u8> {
     let words = u32::try_from(draft.size_in_words() + 1).expect("RECORD_WORDS_MAX fits 32 bits");
     let mut canonical = Builder::new(HeapAllocator::new().first_segment_words(words));
@@ -148,7 +152,7 @@ fn encode_in_general<T: Owned, A: Allocator>(draft: &Builder<A>) -> Vec<u8> {
     bytes
 }
 
-/// What `read` makes of the message that `bytes` hold.
+/// Decodes the message in `bytes` and converts it with `read`.
 pub(crate) fn decode<T: Owned, V>(
     bytes: &[u8],
     read: impl for<'a> FnOnce(T::Reader<'a>) -> Result<V, WireError>,
@@ -160,7 +164,7 @@ pub(crate) fn decode<T: Owned, V>(
     }
 }
 
-/// What `read` makes of a packed message and nothing else.
+/// Decodes a packed message, rejecting trailing bytes, and converts it with `read`.
 fn decode_message<T: Owned, V>(
     mut rest: &[u8],
     read: impl for<'a> FnOnce(T::Reader<'a>) -> Result<V, WireError>,
@@ -192,7 +196,7 @@ mod tests {
     use crate::common_capnp::code;
 
     #[test]
-    fn short_way_and_general_way_give_the_same_bytes() {
+    fn fast_path_and_general_path_give_the_same_bytes() {
         let texts = ["", "a", "12345678", "\u{1f600} with some more text behind it", "x"];
         for system in texts {
             for display in [String::new(), "long ".repeat(2_000), "\0".repeat(4_000)] {

@@ -1,19 +1,21 @@
-//! Canonical form and packing of a message in one segment, each in one pass over words. Cap'n
-//! Proto's own functions do the same for any message through its arenas, at several times the
-//! cost; the tests hold both to the same bytes. Nothing here knows what a message means.
+//! Canonicalisation and packing of single-segment Cap'n Proto messages, each in one pass over the
+//! words. Cap'n Proto's own functions do the same for any message through its arenas, at several
+//! times the cost; tests check that both produce the same bytes. This module does not depend on any
+//! schema.
 
 use crate::limits::WORD_BYTES;
 
-/// The pointer to a struct without any content: one word before itself, so that it is not null.
+/// The pointer to an empty struct. Its offset is -1, which distinguishes it from a null pointer.
 const EMPTY_STRUCT: u64 = 0xffff_fffc;
 
-/// Longest run of words that one count byte names.
+/// The longest run of words that one count byte can represent.
 const RUN_WORDS_MAX: usize = 255;
 
 /// The highest bit of each byte of a word.
 const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
 
-/// How many bytes follow a tag: not every processor counts bits in one step.
+/// The number of bytes that follow each tag. A lookup table is used because not every CPU has a
+/// population count instruction.
 const BYTES_OF_TAG: [u8; 256] = {
     let (mut counts, mut tag) = ([0; 256], 1);
     while tag < counts.len() {
@@ -23,9 +25,9 @@ const BYTES_OF_TAG: [u8; 256] = {
     counts
 };
 
-/// Fills `out` with the canonical words of the message in `segment`, its root pointer first:
-/// objects in the order of the pointers to them, without trailing nothing. `None` when the message
-/// needs the general way: it has pointers to other segments or to capabilities.
+/// Fills `out` with the canonical words of the message in `segment`: the root pointer, then the
+/// objects in pointer order, with trailing zero words removed. Returns `None` if the message needs
+/// the general path because it has far pointers or capabilities.
 pub(crate) fn canonical(segment: &[u8], out: &mut Vec<u64>) -> Option<()> {
     out.clear();
     out.push(0);
@@ -45,14 +47,14 @@ impl<'a> WordSource<'a> {
         self.0.get(begin..)?.get(..count)
     }
 
-    /// How many of `count` words from `begin` are left without trailing zero words.
+    /// Returns how many of the `count` words at `begin` remain after removing trailing zero words.
     fn significant(self, begin: usize, count: usize) -> Option<usize> {
         let last = self.words(begin, count)?.iter().rposition(|word| *word != [0; WORD_BYTES]);
         Some(last.map_or(0, |last| last + 1))
     }
 
-    /// Copies what the pointer at `at` points to behind the end of `out`, and a pointer to it to
-    /// `place` in `out`.
+    /// Appends the target of the pointer at `at` to `out`, and writes a pointer to the copy at
+    /// index `place` of `out`.
     fn copy(self, at: usize, out: &mut Vec<u64>, place: usize) -> Option<()> {
         let pointer = self.word(at)?;
         if pointer == 0 {
@@ -71,7 +73,7 @@ impl<'a> WordSource<'a> {
                 let to = out.len();
                 out[place] = struct_pointer(offset(place, to)?, (data_kept, pointers_kept))?;
                 out.resize(to + data_kept + pointers_kept, 0);
-                self.copy_struct((begin, data), out, to, (data_kept, pointers_kept))
+                self.copy_struct(begin, data, out, to, (data_kept, pointers_kept))
             }
             1 => self.copy_list(pointer, begin, out, place),
             _ => None,
@@ -80,7 +82,8 @@ impl<'a> WordSource<'a> {
 
     fn copy_struct(
         self,
-        (begin, data): (usize, usize),
+        begin: usize,
+        data: usize,
         out: &mut Vec<u64>,
         to: usize,
         (data_kept, pointers_kept): (usize, usize),
@@ -120,7 +123,7 @@ impl<'a> WordSource<'a> {
         Some(())
     }
 
-    /// A list of structs: all elements get the size of the largest.
+    /// Copies a list of structs. All elements get the size of the largest.
     fn copy_structs(self, begin: usize, out: &mut Vec<u64>, place: usize) -> Option<()> {
         let tag = self.word(begin)?;
         let count = usize::try_from((tag & 0xffff_ffff) >> 2).ok()?;
@@ -138,19 +141,20 @@ impl<'a> WordSource<'a> {
         out.push(struct_pointer(u64::try_from(count).ok()? << 2, kept)?);
         out.resize(to + 1 + count * size, 0);
         for index in 0..count {
-            self.copy_struct((element(index), data), out, to + 1 + index * size, kept)?;
+            self.copy_struct(element(index), data, out, to + 1 + index * size, kept)?;
         }
         Some(())
     }
 }
 
-/// Where the pointer at `at` points to. Its offset is signed and counts from behind it.
+/// Returns the target of the pointer at `at`. The offset is signed and relative to the word after
+/// the pointer.
 fn target(pointer: u64, at: usize) -> Option<usize> {
     let low = u32::try_from(pointer & 0xffff_ffff).ok()?.cast_signed();
     at.checked_add(1)?.checked_add_signed(isize::try_from(low >> 2).ok()?)
 }
 
-/// Words of data and of pointers that a struct pointer or tag names.
+/// Returns the data and pointer section sizes, in words, of a struct pointer or tag.
 fn struct_size(pointer: u64) -> Option<(usize, usize)> {
     Some((usize::try_from((pointer >> 32) & 0xffff).ok()?, usize::try_from(pointer >> 48).ok()?))
 }
@@ -159,19 +163,19 @@ fn struct_pointer(low: u64, (data, pointers): (usize, usize)) -> Option<u64> {
     Some(low | (u64::try_from(data).ok()? << 32) | (u64::try_from(pointers).ok()? << 48))
 }
 
-/// The offset bits of a pointer at `place` to something behind it.
+/// Returns the offset bits for a pointer at `place` to the later position `to`.
 fn offset(place: usize, to: usize) -> Option<u64> {
     Some(u64::try_from(to - place - 1).ok()? << 2)
 }
 
-/// Bytes that the packed form of a message of so many words has at most: a tag and a count beside
-/// each word, for the segment table too.
+/// Returns the maximum packed size in bytes of a message with the given number of words. Each word,
+/// including the segment table, may need a tag and a count.
 pub(crate) const fn packed_bytes_max(words: usize) -> usize {
     (words + 1) * (WORD_BYTES + 2)
 }
 
-/// Packs a message of one segment into `out`: its segment table, then its words. Gives the length;
-/// `None` when `out` is shorter than [`packed_bytes_max`].
+/// Packs a single-segment message into `out`: the segment table, then the words. Returns the
+/// length, or `None` if `out` is shorter than [`packed_bytes_max`].
 pub(crate) fn pack(words: &[u64], out: &mut [u8]) -> Option<usize> {
     let table = u64::from(u32::try_from(words.len()).ok()?) << 32;
     let begin = pack_words(&[table], out, 0)?;
@@ -182,13 +186,14 @@ fn pack_words(words: &[u64], out: &mut [u8], begin: usize) -> Option<usize> {
     let (mut rest, mut at) = (words, begin);
     while let Some((word, behind)) = rest.split_first() {
         rest = behind;
-        // All nine bytes are written and the next word takes over from the last one that counts.
+        // Write the tag and all eight bytes. The next word overwrites the bytes that are not
+        // significant.
         let (first, place) = out.get_mut(at..)?.split_first_mut()?;
         let place = place.first_chunk_mut::<WORD_BYTES>()?;
         let (tag, bytes) = (tag_of(*word), word.to_le_bytes());
         (*first, *place) = (tag, bytes);
         at += 1 + usize::from(BYTES_OF_TAG[usize::from(tag)]);
-        // Texts and small numbers have their zeros at the end.
+        // Text and small numbers have zeros only at the end, so they need no compaction.
         if tag & tag.wrapping_add(1) != 0 {
             let mut length = 0;
             for byte in bytes {
@@ -224,12 +229,12 @@ fn has_one_zero_byte_at_most(word: u64) -> bool {
     zeros & zeros.wrapping_sub(1) == 0
 }
 
-/// The highest bit of each byte that is not zero.
+/// Returns a mask with the highest bit set in each non-zero byte.
 const fn set_bytes(word: u64) -> u64 {
     (((word & !HIGH_BITS) + !HIGH_BITS) | word) & HIGH_BITS
 }
 
-/// One bit for each byte that is not zero: the product gathers them in its highest byte.
+/// Returns one bit for each non-zero byte. The multiplication gathers the bits in the highest byte.
 const fn tag_of(word: u64) -> u8 {
     (set_bytes(word) >> 7).wrapping_mul(0x0102_0408_1020_4080).to_be_bytes()[0]
 }

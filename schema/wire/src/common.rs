@@ -1,4 +1,5 @@
-//! Conversions that every owner needs: texts, digests, decimals, ids, provenance, lists, enums.
+//! Conversions shared by all record types: text, digests, decimals, ids, provenance, lists and
+//! enums.
 
 pub(crate) mod clinical;
 
@@ -15,8 +16,8 @@ use schema_types::measure::Measure;
 use crate::common_capnp as wire;
 use crate::error::WireError;
 
-/// Two functions between an enum and its mirror in the schema. With `strict`, the mirror's
-/// `unknown` is an error; without, it is a variant like the others.
+/// Defines the two conversions between a domain enum and its counterpart in the schema. With
+/// `strict`, the schema's `unknown` value is an error; otherwise it is an ordinary variant.
 macro_rules! mirrored_enum {
     (strict $to:ident, $from:ident, $domain:ty, $mirror:ty, $what:literal,
         [$($name:ident),* $(,)?]) => {
@@ -50,7 +51,7 @@ macro_rules! mirrored_enum {
 }
 pub(crate) use mirrored_enum;
 
-/// Sets a text or bytes unless empty: null stands for empty.
+/// Sets a text or data field unless the value is empty. A null field represents an empty value.
 macro_rules! put_text {
     ($builder:ident.$set:ident, $text:expr) => {
         if !$text.is_empty() {
@@ -60,7 +61,7 @@ macro_rules! put_text {
 }
 pub(crate) use put_text;
 
-/// Sets a digest unless all its bytes are zero: null stands for that.
+/// Sets a digest field unless the digest is all zeros, which a null field represents.
 macro_rules! put_digest {
     ($builder:ident.$set:ident, $digest:expr) => {
         if *$digest != schema_types::ids::MessageDigest::default() {
@@ -70,7 +71,8 @@ macro_rules! put_digest {
 }
 pub(crate) use put_digest;
 
-/// Fills a list with `write(element, item)` unless it is empty: null stands for empty.
+/// Fills a list field with `write(element, item)` unless there are no items. A null field
+/// represents an empty list.
 macro_rules! put_list {
     ($builder:ident.$init:ident, $items:expr, $write:expr) => {
         if !$items.is_empty() {
@@ -108,7 +110,7 @@ macro_rules! optional_instant {
 }
 pub(crate) use optional_instant;
 
-/// The length of a list as the wire counts it.
+/// Converts a list length to the `u32` that Cap'n Proto uses.
 pub(crate) fn list_length(length: usize) -> u32 {
     u32::try_from(length).expect("a list of a record that fits RECORD_BYTES_MAX fits 32 bits")
 }
@@ -142,7 +144,7 @@ where
     list?.iter().map(read).collect()
 }
 
-/// Reads the entries of a map; `what` names a key in the error about a repeat.
+/// Reads the entries of a map. `what` describes the key in the error for a duplicate.
 pub(crate) fn read_map<'a, T, K, V>(
     list: capnp::Result<struct_list::Reader<'a, T>>,
     read: impl Fn(T::Reader<'a>) -> Result<(K, V), WireError>,
@@ -163,7 +165,7 @@ where
     Ok(map)
 }
 
-/// A digest that always exists; null stands for the one with all bytes zero.
+/// Reads a required digest. A null field represents the all-zero digest.
 pub(crate) fn read_digest(bytes: capnp::Result<&[u8]>) -> Result<MessageDigest, WireError> {
     let bytes = bytes?;
     if bytes.is_empty() {
@@ -244,7 +246,8 @@ pub(crate) fn read_provenance(
     })
 }
 
-/// The code itself is set even when it is empty: an element of a list must take space.
+/// Writes a code. The `code` field is set even if it is empty, because a list element must occupy
+/// space.
 pub(crate) fn write_code(mut builder: wire::code::Builder<'_>, code: &Code) {
     builder.set_code(code.code.as_str());
     put_text!(builder.set_system, code.system.as_str());

@@ -1,5 +1,5 @@
-//! Stored forms of the device entity: events, state, and the notices sent to it. What they mean is
-//! said in `schema_types::device`.
+//! The storage encoding of the device entity's events, state and incoming notices. The types are
+//! documented in `schema_types::device`.
 
 mod event;
 mod state;
@@ -12,44 +12,44 @@ use crate::common::{read_entity, write_entity};
 use crate::device_capnp as wire;
 use crate::error::WireError;
 
-/// The stored form of an event.
+/// Encodes an event for storage.
 #[must_use]
 pub fn encode_event(event: &DeviceEvent) -> Vec<u8> {
     encode::<wire::device_event::Owned>(|builder| event::write_event(builder, event))
 }
 
-/// An event from its stored form.
+/// Decodes a stored event.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_event(bytes: &[u8]) -> Result<DeviceEvent, WireError> {
     decode::<wire::device_event::Owned, _>(bytes, event::read_event)
 }
 
-/// The canonical stored form of a state: equal states have equal bytes (DET-1).
+/// Encodes a state canonically: equal states produce equal bytes (DET-1).
 #[must_use]
 pub fn encode_state(state: &DeviceState) -> Vec<u8> {
     encode::<wire::device_state::Owned>(|builder| state::write_state(builder, state))
 }
 
-/// A state from its stored form.
+/// Decodes a stored state.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_state(bytes: &[u8]) -> Result<DeviceState, WireError> {
     decode::<wire::device_state::Owned, _>(bytes, state::read_state)
 }
 
-/// The stored form of a notice to a device.
+/// Encodes a `DeviceNotice`, a message from another entity to a device, for storage.
 #[must_use]
 pub fn encode_notice(notice: &DeviceNotice) -> Vec<u8> {
     encode::<wire::device_notice::Owned>(|builder| write_notice(builder, notice))
 }
 
-/// A notice to a device from its stored form.
+/// Decodes a stored notice to a device.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_notice(bytes: &[u8]) -> Result<DeviceNotice, WireError> {
     decode::<wire::device_notice::Owned, _>(bytes, read_notice)
 }

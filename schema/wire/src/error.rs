@@ -1,23 +1,23 @@
-//! Why stored bytes do not decode. No text here carries a stored value (PHI-1).
+//! Decoding errors. Their messages never include a stored value (PHI-1).
 
 use thiserror::Error;
 
-/// Stored bytes do not decode: they are damaged, or a newer version wrote them.
+/// An error in decoding stored bytes, which are either corrupt or were written by a newer release.
 #[derive(Debug, Clone, Error)]
 pub enum WireError {
-    /// There are no bytes.
+    /// The input is empty.
     #[error("no bytes")]
     Empty,
-    /// The first byte names no known format.
+    /// The first byte is not a recognised format.
     #[error("format {0} is not known")]
     Format(u8),
-    /// The Cap'n Proto structure is damaged or exceeds a limit.
+    /// The Cap'n Proto structure is corrupt or exceeds a limit.
     #[error("structure: {0}")]
     Structure(#[from] capnp::Error),
     /// The record is followed by more bytes.
     #[error("{0} bytes follow the record")]
     Trailing(usize),
-    /// The record is split, which this crate never writes.
+    /// The record has several segments, which this crate never writes.
     #[error("{0} segments instead of one")]
     Segments(usize),
     /// A text is not UTF-8.
@@ -26,10 +26,10 @@ pub enum WireError {
     /// A union or an enum that must have a value has none.
     #[error("{0} is not set")]
     Unset(&'static str),
-    /// A number stands for nothing here: a newer version may know it.
+    /// An unrecognised number, possibly written by a newer release.
     #[error("{what} {number} is not known")]
     Unknown {
-        /// What the number is of, for example `measure`.
+        /// The kind of number, for example `measure`.
         what: &'static str,
         /// The number.
         number: u32,
@@ -40,10 +40,10 @@ pub enum WireError {
     /// A digest is not 32 bytes long.
     #[error("a digest has {0} bytes")]
     Digest(usize),
-    /// A decimal has more digits after the point than a decimal can have.
+    /// A decimal's scale exceeds the maximum.
     #[error("a decimal has scale {0}")]
     Scale(u8),
-    /// An entity's key is not in the form in which keys are stored.
+    /// An entity key is not in its normalised storage format.
     #[error("an entity key is not in stored form")]
     EntityKey,
     /// A name that must be unique occurs twice.
@@ -52,7 +52,7 @@ pub enum WireError {
 }
 
 impl WireError {
-    /// The error of a number that the schema does not have.
+    /// Returns a function that builds the error for a number that is not in the schema.
     pub(crate) fn not_in_schema(what: &'static str) -> impl FnOnce(capnp::NotInSchema) -> Self {
         move |error| Self::Unknown { what, number: u32::from(error.0) }
     }

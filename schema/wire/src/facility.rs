@@ -1,5 +1,5 @@
-//! Stored forms of the facility entity: events, state, and the notices sent to it. What they mean
-//! is said in `schema_types::facility`.
+//! The storage encoding of the facility entity's events, state and incoming notices. The types are
+//! documented in `schema_types::facility`.
 
 use schema_types::facility::{
     BedKey, BedStatus, FacilityEvent, FacilityNotice, FacilityState, Stay,
@@ -18,44 +18,44 @@ use crate::common::{
 use crate::error::WireError;
 use crate::facility_capnp as wire;
 
-/// The stored form of an event.
+/// Encodes an event for storage.
 #[must_use]
 pub fn encode_event(event: &FacilityEvent) -> Vec<u8> {
     encode::<wire::facility_event::Owned>(|builder| write_event(builder, event))
 }
 
-/// An event from its stored form.
+/// Decodes a stored event.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_event(bytes: &[u8]) -> Result<FacilityEvent, WireError> {
     decode::<wire::facility_event::Owned, _>(bytes, read_event)
 }
 
-/// The canonical stored form of a state: equal states have equal bytes (DET-1).
+/// Encodes a state canonically: equal states produce equal bytes (DET-1).
 #[must_use]
 pub fn encode_state(state: &FacilityState) -> Vec<u8> {
     encode::<wire::facility_state::Owned>(|builder| write_state(builder, state))
 }
 
-/// A state from its stored form.
+/// Decodes a stored state.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_state(bytes: &[u8]) -> Result<FacilityState, WireError> {
     decode::<wire::facility_state::Owned, _>(bytes, read_state)
 }
 
-/// The stored form of a notice to a facility.
+/// Encodes a `FacilityNotice`, a message from another entity to a facility, for storage.
 #[must_use]
 pub fn encode_notice(notice: &FacilityNotice) -> Vec<u8> {
     encode::<wire::facility_notice::Owned>(|builder| write_notice(builder, notice))
 }
 
-/// A notice to a facility from its stored form.
+/// Decodes a stored notice to a facility.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_notice(bytes: &[u8]) -> Result<FacilityNotice, WireError> {
     decode::<wire::facility_notice::Owned, _>(bytes, read_notice)
 }
@@ -183,12 +183,13 @@ fn read_state(reader: wire::facility_state::Reader<'_>) -> Result<FacilityState,
     })
 }
 
-/// An entry of the map of stays; the key is part of the value.
+/// Writes an entry of the encounter map. The key is not written separately, because the stored
+/// value contains it.
 fn write_stay_entry(
     builder: wire::stay::Builder<'_>,
     ((patient, encounter), stay): (&(EntityId, EncounterId), &Stay),
 ) {
-    assert!(*patient == stay.patient, "a stay is kept under another patient");
+    assert!(*patient == stay.patient, "an encounter's map key names a different patient");
     write_stay(builder, encounter, stay);
 }
 

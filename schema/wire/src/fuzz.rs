@@ -1,10 +1,10 @@
-//! The entry point of the fuzz target and of its smoke test: arbitrary bytes through every decoder.
-//! Whatever decodes must encode to a stable form.
+//! The entry point of the fuzz target and its smoke test, which pass arbitrary bytes to every
+//! decoder. Anything that decodes must re-encode to stable bytes.
 
 use crate::error::WireError;
 use crate::{audit, device, facility, journal, patient};
 
-/// One pair of functions: bytes in, canonical bytes out.
+/// A function that decodes bytes and re-encodes them canonically.
 type Recode = fn(&[u8]) -> Result<Vec<u8>, WireError>;
 
 /// Every decoder of the crate. Append only, so that saved inputs keep their decoder.
@@ -29,17 +29,17 @@ const DECODERS: &[Recode] = &[
     |bytes| journal::decode_message(bytes).map(|record| journal::encode_message(&record)),
 ];
 
-/// Feeds `bytes` to one decoder: the first byte chooses it, the rest is its input. Returns how
-/// many decoders there are.
+/// Passes `bytes` to one decoder: the first byte selects the decoder and the rest is its input.
+/// Returns the number of decoders.
 ///
 /// # Panics
-/// When a decoder panics, or when what it read does not come back from its own stored form.
+/// Panics if a decoder panics, or if a decoded value does not survive a round trip.
 #[doc(hidden)]
 pub fn fuzz_entry(bytes: &[u8]) -> usize {
     if let Some((choice, input)) = bytes.split_first() {
         let recode = DECODERS[usize::from(*choice) % DECODERS.len()];
         if let Ok(canonical) = recode(input) {
-            let again = recode(&canonical).expect("what was encoded decodes");
+            let again = recode(&canonical).expect("encoded bytes should decode");
             assert!(again == canonical, "the canonical form is not stable");
         }
     }

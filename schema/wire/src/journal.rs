@@ -1,11 +1,11 @@
-//! Records of the store beside the audit log: journal and snapshots, the rows that make repeats
-//! harmless (ONCE-1), outbox, timers, resources, quarantine. Keys are the store's business; a
-//! record repeats of its key only what its reader needs.
+//! Stored records other than the audit log: journal records and snapshots, idempotency records
+//! (ONCE-1), outbox, timers, resources and quarantine. The store defines the keys; a record
+//! duplicates only the parts of its key that readers need.
 
 mod delivery;
 mod entry;
+mod idempotency;
 mod quarantine;
-mod repeats;
 mod resource;
 
 pub use delivery::{
@@ -15,9 +15,9 @@ pub use delivery::{
 pub use entry::{
     JournalRecord, SnapshotRecord, decode_record, decode_snapshot, encode_record, encode_snapshot,
 };
-pub use quarantine::{QuarantineRecord, RawMessage, decode_quarantine, encode_quarantine};
-pub use repeats::{
+pub use idempotency::{
     DedupeOutcome, DedupeRecord, MessageRecord, decode_dedupe, decode_message, encode_dedupe,
     encode_message,
 };
+pub use quarantine::{QuarantineRecord, RawMessage, decode_quarantine, encode_quarantine};
 pub use resource::{StoredBody, StoredResource, decode_resource, encode_resource};

@@ -1,14 +1,14 @@
-//! Stored forms: Cap'n Proto schemas and the conversions between them and `schema-types`.
+//! The storage encoding: Cap'n Proto schemas, and conversions between them and `schema-types`.
 //!
-//! One module per owner, each with plain `encode_*` and `decode_*` functions. Encoding is
-//! canonical, so that hashes can be taken over the bytes (DET-1); decoding never panics, whatever
-//! the bytes, and takes memory in proportion to them (LIM-1). Nothing here reads, writes or
-//! encrypts; no other crate of the stored path knows Cap'n Proto.
+//! Each kind of data has a module with plain `encode_*` and `decode_*` functions. Encoding is
+//! canonical, so the bytes can be hashed (DET-1). Decoding never panics on any input and uses
+//! memory in proportion to the input size (LIM-1). This crate performs no I/O or encryption, and is
+//! the only crate on the storage path that depends on Cap'n Proto.
 //!
 //! # Panics
-//! Encoding panics when a value cannot be stored without loss: larger than
-//! [`limits::RECORD_BYTES_MAX`], a score part whose name is not in the registry, or a map whose
-//! key contradicts its value. These are broken invariants of the caller; nothing is stored then.
+//! Encoding panics if a value cannot be stored without loss: it is larger than
+//! [`limits::RECORD_BYTES_MAX`], a score part has an unregistered name, or a map key contradicts
+//! its value. These are invariant violations by the caller, and nothing is stored.
 
 pub mod audit;
 mod bytes;

@@ -1,19 +1,21 @@
-//! The bytes of a live row: fixed slots of two or four bytes, of which one can be read without
-//! decoding the others. Which slot means what is in `schema_types::live`.
+//! The encoding of a live row: fixed slots of two or four bytes, each of which can be read without
+//! decoding the others. The slots are defined in `schema_types::live`.
 //!
-//! All little-endian: version (1), present slots (16, one bit each), wide slots (16), base instant
-//! in seconds since 1970 (8); then the present slots in order, two bytes each or four when wide;
-//! then the texts. A row is derived data: it is made again from the state when the layout changes.
+//! The layout is little-endian, with sizes in bytes: version (1), bitmap of present slots (16),
+//! bitmap of wide slots (16), base time in seconds since 1970 (8); then the present slots in order,
+//! two bytes each or four if wide; then the strings. Rows are derived data and are rebuilt from
+//! entity state when the layout changes.
 
 use schema_types::Decimal;
 use schema_types::live::{ROW_VERSION, SLOTS};
 use schema_types::time::{MICROS_PER_SECOND, Timestamp};
 
-/// Texts of one row, at most.
+/// The maximum number of strings in a row.
 pub const TEXTS_MAX: usize = 8;
-/// Bytes of one text; a longer one is cut at the end of a character.
+/// The maximum length of a string, in bytes. A longer string is truncated at a character boundary.
 pub const TEXT_BYTES_MAX: usize = 255;
-/// Bytes of a row at most: every slot wide, every text as long as it can be.
+/// The maximum size of a row, in bytes, with every slot wide and every string at its maximum
+/// length.
 pub const ROW_BYTES_MAX: usize = HEADER_BYTES + 4 * SLOT_COUNT + TEXTS_MAX * TEXT_BYTES_MAX;
 
 const SLOT_COUNT: usize = SLOTS as usize;
@@ -28,7 +30,7 @@ const WIDE_MANTISSA_MAX: u32 = WIDE_NEGATIVE - 1;
 const NARROW_MAX: u32 = u16::MAX as u32;
 const POWERS_OF_TEN: [f64; 8] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7];
 
-/// Collects the slots of a row; slots that are never put are missing. Each text slot is put once.
+/// Builds a row. Slots that are never set are missing. Each text slot must be set at most once.
 #[derive(Debug)]
 pub struct RowWriter<'a> {
     base_seconds: i64,
@@ -40,7 +42,7 @@ pub struct RowWriter<'a> {
 }
 
 impl<'a> RowWriter<'a> {
-    /// An empty row. Instants up to 18 hours before `base` take the least space.
+    /// Creates an empty row. Times up to 18 hours before `base` use the least space.
     #[must_use]
     pub const fn new(base: Timestamp) -> Self {
         Self {
@@ -62,24 +64,24 @@ impl<'a> RowWriter<'a> {
         }
     }
 
-    /// A whole number, or bits.
+    /// Sets a slot to an integer or a bit field.
     pub fn count(&mut self, slot: u8, count: u32) {
         self.put(slot, count, count > NARROW_MAX);
     }
 
-    /// A whole number; above 32 bits the largest one there is.
+    /// Sets a slot to an integer, saturating at `u32::MAX`.
     pub fn count_u64(&mut self, slot: u8, count: u64) {
         self.count(slot, u32::try_from(count).unwrap_or(u32::MAX));
     }
 
-    /// A number, exact up to 8 significant digits of which at most 7 are decimals; beyond that
-    /// rounded to them, half to even. Past 268,435,455 it stays there.
+    /// Sets a slot to a decimal. It is exact up to 8 significant digits, of which at most 7 are
+    /// fractional; further digits are rounded half to even. The magnitude saturates at 268,435,455.
     pub fn decimal(&mut self, slot: u8, value: Decimal) {
         let (bits, wide) = pack_decimal(value);
         self.put(slot, bits, wide);
     }
 
-    /// An instant, cut to the second; more than 68 years from the base it stays there.
+    /// Sets a slot to a time, truncated to the second. It saturates at 68 years from the base time.
     pub fn time(&mut self, slot: u8, at: Timestamp) {
         let before_base = self.base_seconds.saturating_sub(seconds(at));
         match u16::try_from(before_base) {
@@ -92,7 +94,8 @@ impl<'a> RowWriter<'a> {
         }
     }
 
-    /// A text; an empty one is missing, as is one beyond [`TEXTS_MAX`].
+    /// Sets a slot to a string. The slot remains missing if the string is empty or the row already
+    /// has [`TEXTS_MAX`] strings.
     pub fn text(&mut self, slot: u8, text: &'a str) {
         let Some(place) = self.texts.get_mut(self.text_count).filter(|_| !text.is_empty()) else {
             return;
@@ -101,7 +104,7 @@ impl<'a> RowWriter<'a> {
         self.text_count += 1;
     }
 
-    /// The row. One allocation.
+    /// Returns the encoded row, using a single allocation.
     #[must_use]
     pub fn finish(mut self) -> Vec<u8> {
         let mut tail_bytes: u32 = 0;
@@ -164,7 +167,8 @@ fn pack_exact(value: Decimal) -> Option<(u32, bool)> {
     None
 }
 
-/// A row to read from. Reading never panics: what does not fit the bytes is missing.
+/// A reader for an encoded row. It never panics: a slot that extends beyond the bytes is treated as
+/// missing.
 #[derive(Debug, Clone, Copy)]
 pub struct LiveRow<'a> {
     bytes: &'a [u8],
@@ -173,7 +177,7 @@ pub struct LiveRow<'a> {
 }
 
 impl<'a> LiveRow<'a> {
-    /// Opens a row; `None` when it is too short or of another version.
+    /// Opens a row. Returns `None` if it is too short or has a different version.
     #[must_use]
     pub fn open(bytes: &'a [u8]) -> Option<Self> {
         let (version, rest) = bytes.split_first()?;
@@ -203,15 +207,15 @@ impl<'a> LiveRow<'a> {
         }
     }
 
-    /// A whole number, or bits.
+    /// Reads an integer or a bit field.
     #[inline]
     #[must_use]
     pub fn count(&self, slot: u8) -> Option<u32> {
         self.slot(slot).map(|(bits, _)| bits)
     }
 
-    /// A number: the `f64` nearest to the stored decimal, so that it equals the `f64` of the same
-    /// decimal read from text.
+    /// Reads a decimal as the nearest `f64`, which equals the `f64` parsed from the same decimal as
+    /// text.
     #[inline]
     #[must_use]
     pub fn decimal(&self, slot: u8) -> Option<f64> {
@@ -227,7 +231,7 @@ impl<'a> LiveRow<'a> {
         Some(if is_negative { -magnitude } else { magnitude })
     }
 
-    /// An instant, in seconds since 1970.
+    /// Reads a time, in seconds since 1970.
     #[inline]
     #[must_use]
     pub fn time_seconds(&self, slot: u8) -> Option<i64> {
@@ -241,7 +245,7 @@ impl<'a> LiveRow<'a> {
         Some(i64::from_le_bytes(*base).saturating_sub(before_base))
     }
 
-    /// A text, in UTF-8.
+    /// Reads a string as UTF-8 bytes.
     #[inline]
     #[must_use]
     pub fn text(&self, slot: u8) -> Option<&'a [u8]> {

@@ -1,4 +1,4 @@
-//! Rows: layout, exactness of numbers, and that no bytes make reading panic.
+//! Tests of live rows: layout, numeric exactness and panic-free reading of arbitrary bytes.
 
 use proptest::prelude::*;
 
@@ -32,7 +32,7 @@ fn layout_is_pinned() {
 }
 
 #[test]
-fn numbers_are_as_entered() {
+fn decimals_round_trip_exactly() {
     let cases = ["0", "120", "37.1", "98.60", "0.9", "-1.5", "16383", "16384", "1.234", "0.0001"];
     for text in cases {
         assert_eq!(one_decimal(text), text.parse::<f64>().ok(), "{text}");
@@ -113,7 +113,7 @@ proptest! {
     }
 
     #[test]
-    fn slots_come_back(
+    fn slots_round_trip(
         counts in prop::collection::btree_map(0_u8..64, any::<u32>(), 0..40),
         decimals in prop::collection::btree_map(64_u8..128, (0_i64..268_435_455, 0_u32..8), 0..40),
     ) {

@@ -1,5 +1,5 @@
-//! Stored forms of the patient entity: events, state, and the notices sent to it. What they mean
-//! is said in `schema_types::patient`.
+//! The storage encoding of the patient entity's events, state and incoming notices. The types are
+//! documented in `schema_types::patient`.
 
 mod alert;
 mod calls;
@@ -23,30 +23,30 @@ use crate::patient_capnp as wire;
 
 pub(crate) use notice::{read_notice, write_notice};
 
-/// The stored form of an event.
+/// Encodes an event for storage.
 #[must_use]
 pub fn encode_event(event: &PatientEvent) -> Vec<u8> {
     encode::<wire::patient_event::Owned>(|builder| event::write_event(builder, event))
 }
 
-/// An event from its stored form.
+/// Decodes a stored event.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_event(bytes: &[u8]) -> Result<PatientEvent, WireError> {
     decode::<wire::patient_event::Owned, _>(bytes, event::read_event)
 }
 
-/// The observation of an event that is also a version of a FHIR resource, and when it was recorded;
-/// `None` for any other event, without reading it.
+/// Decodes the observation and recording time of an event that is also a version of a FHIR
+/// resource. Returns `None` for any other event, without decoding its content.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_resource_event(bytes: &[u8]) -> Result<Option<(Observation, Timestamp)>, WireError> {
     decode::<wire::patient_event::Owned, _>(bytes, event::read_resource_event)
 }
 
-/// The canonical stored form of a state: equal states have equal bytes (DET-1).
+/// Encodes a state canonically: equal states produce equal bytes (DET-1).
 #[must_use]
 pub fn encode_state(state: &PatientState) -> Vec<u8> {
     encode_sized::<wire::patient_state::Owned>(state::draft_words(state), |builder| {
@@ -54,24 +54,24 @@ pub fn encode_state(state: &PatientState) -> Vec<u8> {
     })
 }
 
-/// A state from its stored form.
+/// Decodes a stored state.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_state(bytes: &[u8]) -> Result<PatientState, WireError> {
     decode::<wire::patient_state::Owned, _>(bytes, state::read_state)
 }
 
-/// The stored form of a notice to a patient.
+/// Encodes a `PatientNotice`, a message from another entity to a patient, for storage.
 #[must_use]
 pub fn encode_notice(notice: &PatientNotice) -> Vec<u8> {
     encode::<wire::patient_notice::Owned>(|builder| write_notice(builder, notice))
 }
 
-/// A notice to a patient from its stored form.
+/// Decodes a stored notice to a patient.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_notice(bytes: &[u8]) -> Result<PatientNotice, WireError> {
     decode::<wire::patient_notice::Owned, _>(bytes, read_notice)
 }

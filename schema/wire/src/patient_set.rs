@@ -1,8 +1,8 @@
 //! The set of patients that one audit record lists (AUD-1).
 //!
-//! The stored form is a format byte followed by the keys in ascending order, front-coded: each key
-//! is the length of the prefix that it shares with its predecessor, the length of the rest, and the
-//! rest. Sequential record numbers take about four bytes each.
+//! The encoding is a format byte followed by the keys in ascending order, front-coded: each key is
+//! stored as the length of the prefix that it shares with its predecessor, the length of the rest,
+//! and the rest. Sequential record numbers use about four bytes each.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -10,18 +10,19 @@ use std::ops::ControlFlow;
 use crate::error::WireError;
 
 const FORMAT_FRONT_CODED: u8 = 1;
-/// Bytes that an entry takes in addition to its key, at most.
+/// The maximum number of bytes that an entry uses in addition to its key.
 pub const ENTRY_OVERHEAD_BYTES: usize = 2;
 
-/// Keys of patients of one tenant.
+/// A set of patient keys from one tenant.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PatientSet(Vec<u8>);
 
 impl PatientSet {
-    /// The set of some entity keys.
+    /// Builds a set from entity keys.
     ///
     /// # Errors
-    /// [`WireError::EntityKey`] if a key is longer than 255 bytes, which no entity key is.
+    /// Returns [`WireError::EntityKey`] if a key is longer than 255 bytes, which a valid entity key
+    /// never is.
     pub fn of<'a>(keys: impl IntoIterator<Item = &'a str>) -> Result<Self, WireError> {
         let mut keys: Vec<&[u8]> = keys.into_iter().map(str::as_bytes).collect();
         keys.sort_unstable();
@@ -38,7 +39,7 @@ impl PatientSet {
         Ok(Self(bytes))
     }
 
-    /// A set from its stored form. The entries are validated when they are read.
+    /// Wraps an encoded set. The entries are validated when they are read.
     pub(crate) fn from_bytes(bytes: &[u8]) -> Self {
         Self(bytes.to_vec())
     }
@@ -50,7 +51,7 @@ impl PatientSet {
     /// Whether a key is in the set.
     ///
     /// # Errors
-    /// [`WireError`] if the stored form is invalid.
+    /// Returns [`WireError`] if the encoding is invalid.
     pub fn contains(&self, wanted: &str) -> Result<bool, WireError> {
         let mut is_found = false;
         self.walk(|key| {
@@ -63,7 +64,7 @@ impl PatientSet {
     /// Calls `take` with each key, in ascending order.
     ///
     /// # Errors
-    /// [`WireError`] if the stored form is invalid.
+    /// Returns [`WireError`] if the encoding is invalid.
     pub fn for_each(&self, mut take: impl FnMut(&str)) -> Result<(), WireError> {
         self.walk(|key| {
             take(key);

@@ -1,5 +1,5 @@
-//! The answers that a receiver owes: TA1 for an interchange, 999 for each group of 5010 and 997 for
-//! older ones.
+//! X12 acknowledgements: a TA1 for an interchange, a 999 for each version 5010 group and a 997 for
+//! groups of older versions.
 
 mod envelope;
 mod fault;
@@ -8,7 +8,7 @@ mod write;
 
 use chrono::{DateTime, NaiveDateTime, TimeDelta};
 use fault::Fault;
-use schema_drafts::{PartList, Reading, Refusal};
+use schema_conversion::{ConversionContext, PartList, Refusal};
 use schema_types::phi::Phi;
 
 use crate::envelope::{Group, Interchange, Set, interchanges};
@@ -17,61 +17,62 @@ use crate::read::read_set;
 use crate::segment::segments;
 use crate::text::decode;
 
-/// The answer to one interchange.
+/// The acknowledgement of one interchange.
 #[derive(Debug, Clone)]
-pub struct Answer {
-    /// The control number of the interchange that is answered (ISA13).
+pub struct X12Acknowledgement {
+    /// The control number of the acknowledged interchange (ISA13).
     pub interchange: String,
-    /// What became of it.
+    /// The overall outcome.
     pub verdict: Verdict,
-    /// An interchange for its sender. It repeats wrong values, so it is patient data.
+    /// The response interchange for the sender. It quotes invalid values, so it is patient data.
     pub text: Phi<String>,
 }
 
-/// What a receiver says of a transaction, group or interchange.
+/// The acknowledgement status of a transaction, group or interchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// All of it was taken (A).
+    /// Everything was accepted (A).
     Accepted,
-    /// It was taken, but has faults; whatever was left out is named (E).
+    /// Accepted with errors; anything that was skipped is reported (E).
     AcceptedWithErrors,
-    /// Some transactions were taken, others not (P).
+    /// Some transactions were accepted and others rejected (P).
     PartlyAccepted,
-    /// It has to be sent again (R).
+    /// Rejected; it must be sent again (R).
     Rejected,
 }
 
-/// The control numbers and time of an answer.
+/// The control number and time of an acknowledgement.
 #[derive(Debug, Clone, Copy)]
 struct Stamp {
     at: NaiveDateTime,
     control: u32,
 }
 
-/// A transaction with what is wrong with it.
-struct Judged<'a> {
+/// A transaction with its validation result.
+struct ValidatedSet<'a> {
     set: &'a Set<'a>,
     verdict: Verdict,
-    /// Codes of the transaction as a whole (IK502 and on).
+    /// Transaction-level error codes (IK502 onwards).
     codes: Vec<&'static str>,
     faults: Vec<Fault>,
 }
 
-/// Writes the answers that the interchanges of a file ask for: none to what is an answer itself.
-/// The first has `control` as its number, each further one the next; a sender must not see a number
-/// twice.
+/// Builds the acknowledgements that the interchanges in a file require. Acknowledgements are not
+/// themselves acknowledged. The first gets the control number `control` and the rest are numbered
+/// consecutively; a sender must never receive the same number twice.
 ///
-/// A transaction of which something is stored is accepted, with errors where it has any. One whose
-/// trailer is missing or counts other segments is rejected, as something may have been lost; sent
-/// again, it changes nothing of what is stored.
+/// A transaction from which anything is stored is accepted, with errors if it has any. A
+/// transaction whose trailer is missing or has the wrong segment count is rejected, because data
+/// may have been lost; resending it does not change what is already stored.
 ///
 /// # Errors
-/// When the file is no X12 or too large: then nobody is known to whom an answer could go.
+/// Fails if the file is not X12 or is too large. There is then no identifiable sender to
+/// acknowledge.
 pub fn acknowledge(
     bytes: &[u8],
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
     control: u32,
-) -> Result<Vec<Answer>, Refusal> {
+) -> Result<Vec<X12Acknowledgement>, Refusal> {
     let text = decode(bytes)?;
     let segments = segments(&text)?;
     let at = DateTime::from_timestamp_micros(reading.received_at.unix_micros());
@@ -81,35 +82,47 @@ pub fn acknowledge(
     for interchange in &interchanges(&segments) {
         let number = u32::try_from(answers.len()).unwrap_or(u32::MAX);
         let stamp = Stamp { at, control: control.saturating_add(number) % 1_000_000_000 };
-        answers.extend(answer(interchange, reading, stamp));
+        answers.extend(acknowledge_interchange(interchange, reading, stamp));
     }
     Ok(answers)
 }
 
-fn answer(interchange: &Interchange<'_>, reading: &Reading<'_>, stamp: Stamp) -> Option<Answer> {
+fn acknowledge_interchange(
+    interchange: &Interchange<'_>,
+    reading: &ConversionContext<'_>,
+    stamp: Stamp,
+) -> Option<X12Acknowledgement> {
     let faults = envelope::interchange(interchange);
-    let owed = interchange.groups.iter().filter(|group| !is_answer(group));
-    let groups: Vec<(&Group<'_>, Vec<Judged<'_>>)> =
-        owed.map(|group| (group, judge(group, reading))).collect();
+    let owed = interchange.groups.iter().filter(|group| !is_acknowledgement(group));
+    let groups: Vec<(&Group<'_>, Vec<ValidatedSet<'_>>)> =
+        owed.map(|group| (group, validate_sets(group, reading))).collect();
     let has_ta1 = interchange.isa.at(14) == "1" || !faults.is_empty();
     if groups.is_empty() && !has_ta1 {
         return None;
     }
     let verdicts = groups.iter().map(|(group, sets)| envelope::group(group, sets).verdict);
-    let worst = envelope::joined(verdicts);
+    let worst = envelope::combine_verdicts(verdicts);
     let verdict = if faults.is_empty() { worst } else { worst.max(Verdict::AcceptedWithErrors) };
     let ta1 = has_ta1.then_some(faults.first().copied().unwrap_or("000"));
     let text = write::interchange(interchange, ta1, &groups, stamp);
-    Some(Answer { interchange: interchange.isa.at(13).to_owned(), verdict, text: Phi::new(text) })
+    Some(X12Acknowledgement {
+        interchange: interchange.isa.at(13).to_owned(),
+        verdict,
+        text: Phi::new(text),
+    })
 }
 
-/// Answers are not answered: two systems would go on for ever.
-fn is_answer(group: &Group<'_>) -> bool {
+/// Returns whether a group is itself an acknowledgement. These are not acknowledged, to prevent an
+/// endless exchange.
+fn is_acknowledgement(group: &Group<'_>) -> bool {
     let is_one = |set: &Set<'_>| matches!(set.kind(), "997" | "999");
     group.gs.is_some_and(|gs| gs.at(1) == "FA") || group.sets.iter().any(is_one)
 }
 
-fn judge<'a>(group: &'a Group<'a>, reading: &Reading<'_>) -> Vec<Judged<'a>> {
+fn validate_sets<'a>(
+    group: &'a Group<'a>,
+    reading: &ConversionContext<'_>,
+) -> Vec<ValidatedSet<'a>> {
     let mut numbers = std::collections::BTreeSet::new();
     let judged = group.sets.iter().map(|set| {
         let mut codes = envelope::set(set);
@@ -125,7 +138,7 @@ fn judge<'a>(group: &'a Group<'a>, reading: &Reading<'_>) -> Vec<Judged<'a>> {
                 is_taken = false;
                 break;
             };
-            fault::add_left_out(&mut faults, std::slice::from_ref(&part), set);
+            fault::add_skipped_segments(&mut faults, std::slice::from_ref(&part), set);
             is_taken |= !part.drafts.is_empty();
         }
         let verdict = match () {
@@ -136,7 +149,7 @@ fn judge<'a>(group: &'a Group<'a>, reading: &Reading<'_>) -> Vec<Judged<'a>> {
         if !faults.is_empty() {
             codes.push("5");
         }
-        Judged { set, verdict, codes, faults }
+        ValidatedSet { set, verdict, codes, faults }
     });
     judged.collect()
 }

@@ -1,4 +1,5 @@
-//! 837: claims of doctors, hospitals and dentists. Each CLM loop is a part of its own.
+//! X12 837: professional, institutional and dental claims. Each CLM loop becomes a separate `Part`,
+//! a group of resources that are stored together.
 
 mod diagnoses;
 mod information;
@@ -7,25 +8,25 @@ mod policies;
 mod team;
 
 use rust_decimal::Decimal;
-use schema_drafts::{DraftName, LeftOut, PartList, concept, identifier};
+use schema_conversion::{DraftName, PartList, SkippedItem, concept, identifier};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use crate::context::{Context, Span, amount};
 use crate::envelope::Unit;
-use crate::find::{loops, reference};
+use crate::find::{reference, split_loops};
 use crate::hierarchy::{Hierarchy, Level};
 use crate::insured::{Insured, policy_of};
+use crate::part_builder::{PartBuilder, refer, skipped_part};
 use crate::party::{Party, party};
 use crate::segment::Segment;
-use crate::shelf::{Shelf, part_left, refer};
 use crate::systems;
 
 pub(crate) use diagnoses::diagnoses;
 pub(crate) use lines::{revenue, service};
 pub(crate) use team::Team;
 
-/// Everything that a claim is made of.
+/// The loops and segments that make up a claim.
 struct Parts<'a> {
     context: &'a Context<'a>,
     /// The billing provider's loop.
@@ -35,7 +36,7 @@ struct Parts<'a> {
     /// The patient's loop, when the patient is not the subscriber.
     patient: Option<&'a [Segment<'a>]>,
     clm: &'a Segment<'a>,
-    /// The claim before its other policies and lines.
+    /// The claim's segments before its other policies and service lines.
     head: &'a [Segment<'a>],
     /// A loop for each other policy.
     others: Vec<&'a [Segment<'a>]>,
@@ -46,32 +47,33 @@ struct Parts<'a> {
 pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let hierarchy = Hierarchy::new(context.set.segments);
     for level in &hierarchy.levels {
-        let (own, claims) = loops(level.segments, |segment| segment.name() == "CLM");
-        let above = hierarchy.above(level);
+        let (own, claims) = split_loops(level.segments, |segment| segment.name() == "CLM");
+        let above = hierarchy.ancestors(level);
         for claim in claims {
             let mut shared = vec![hierarchy.head];
             shared.extend(above.iter().map(|level| before_claims(level)));
             shared.push(own);
             let unit = Unit { set: context.set, above: shared, own: claim };
-            let mut shelf = Shelf::default();
+            let mut shelf = PartBuilder::default();
             let read = unit.check_size().and_then(|()| {
-                let parts = Parts::new(context, &unit, (&above, level))?;
+                let parts = Parts::new(context, &unit, &above, level)?;
                 parts.put(&mut shelf)
             });
             parts.push(match read {
                 Ok(()) => shelf.into_part(context, &unit),
-                Err(left) => part_left(context, &unit, left),
+                Err(left) => skipped_part(context, &unit, left),
             });
         }
     }
 }
 
-/// A level without the claims that stand in it.
+/// Returns the segments of a hierarchical level that precede its claims.
 fn before_claims<'a>(level: &Level<'a>) -> &'a [Segment<'a>] {
     split(level.segments, |segment| segment.name() == "CLM").0
 }
 
-/// The draft name of a claim: its number is the provider's own, so both make it.
+/// Returns the `DraftName` that identifies a converted claim. A claim number is unique only per
+/// provider, so the name combines both.
 pub(crate) fn claim_name(provider: &[Option<Party<'_>>], number: &str) -> DraftName {
     let provider = provider.iter().flatten().find_map(|party| match party.draft_name()? {
         DraftName::World(name) => Some(name),
@@ -94,14 +96,16 @@ pub(crate) fn claim_number(system: &str, number: &str) -> Value {
     found
 }
 
-/// Refers to a claim that may have come, or come later, in a message of its own.
+/// Returns a reference to a claim that may have been received earlier, or may be received later, in
+/// a separate message.
 pub(crate) fn claim_reference(name: &DraftName, number: &str) -> Value {
     let mut reference = refer("Claim", name);
     reference["identifier"] = identifier(systems::CLAIM, number);
     reference
 }
 
-/// Institutional, oral or professional, by the guide; where that is silent by the lines.
+/// Returns the claim type (institutional, oral or professional) from the implementation guide or,
+/// failing that, from the service lines.
 fn claim_type(guide: &str, lines: &[&[Segment<'_>]]) -> &'static str {
     let has = |name: &str| lines.iter().any(|line| line.iter().any(|one| one.name() == name));
     match () {
@@ -118,37 +122,38 @@ impl<'a> Parts<'a> {
     fn new(
         context: &'a Context<'a>,
         unit: &Unit<'a>,
-        (above, level): (&[&Level<'a>], &Level<'a>),
-    ) -> Result<Self, LeftOut> {
+        above: &[&Level<'a>],
+        level: &Level<'a>,
+    ) -> Result<Self, SkippedItem> {
         let levels = above.iter().copied().chain([level]);
         let at = |code: &str| {
             let found = levels.clone().find(|level| level.code == code);
             found.map(|level| before_claims(level))
         };
-        let missing = |reason: &str| Err(unit.left(ErrorCode::FileMissing, reason));
+        let missing = |reason: &str| Err(unit.skip_report(ErrorCode::FileMissing, reason));
         let Some(billing) = at("20") else { return missing("no billing provider above the claim") };
         let Some(subscriber) = at("22") else { return missing("no subscriber above the claim") };
         let (head, rest) = split(unit.own, |segment| matches!(segment.name(), "SBR" | "LX"));
-        let (_, others) = loops(split(rest, |segment| segment.name() == "LX").0, |segment| {
+        let (_, others) = split_loops(split(rest, |segment| segment.name() == "LX").0, |segment| {
             segment.name() == "SBR"
         });
-        let (_, lines) = loops(rest, |segment| segment.name() == "LX");
+        let (_, lines) = split_loops(rest, |segment| segment.name() == "LX");
         let Some(clm) = unit.own.first() else { return missing("no CLM") };
         Ok(Self { context, billing, subscriber, patient: at("23"), clm, head, others, lines })
     }
 
-    /// Adds the claim and all that it refers to.
-    fn put(&self, shelf: &mut Shelf) -> Result<(), LeftOut> {
+    /// Adds the claim and all resources that it references.
+    fn put(&self, shelf: &mut PartBuilder) -> Result<(), SkippedItem> {
         let context = self.context;
         let left = |segment, code, reason: &str| {
-            Err(LeftOut::new(code, context.set.place(segment), reason))
+            Err(SkippedItem::new(code, context.set.segment_path(segment), reason))
         };
         let number = self.clm.at(1);
         if number.is_empty() {
             return left(self.clm, ErrorCode::FileMissing, "the claim has no number (CLM01)");
         }
         let Some(total) = amount(self.clm.at(2)) else {
-            return left(self.clm, ErrorCode::FileValue, "the amount (CLM02) is no number");
+            return left(self.clm, ErrorCode::FileValue, "the amount (CLM02) is not a number");
         };
         let Some(insured) = self.insured() else {
             return left(self.clm, ErrorCode::FilePerson, "no patient is named above the claim");
@@ -158,25 +163,25 @@ impl<'a> Parts<'a> {
             let holder = party(own, &["IL"]);
             let policy = policy_of(holder);
             let payer = party(own, &["PR"]);
-            Insured { policy, payer, holder, is_subscriber, ..insured }.known_by_policy()
+            Insured { policy, payer, holder, is_subscriber, ..insured }.policy_identifiers()
         });
-        let others = others.chain(insured.known_by_claim(number)).collect();
-        let Some(patient) = insured.put_known(shelf, context, others) else {
-            let reason = "neither member number nor name tell who the patient is";
+        let others = others.chain(insured.claim_based_identifier(number)).collect();
+        let Some(patient) = insured.put_with_identifiers(shelf, context, others) else {
+            let reason = "the patient has neither a member number nor a name";
             return left(insured.party.segment, ErrorCode::FilePerson, reason);
         };
         let billing = party(self.billing, &["85"]);
         let provider = billing.map(|party| shelf.provider(context, party)).unwrap_or_default();
         if provider.is_null() {
-            return left(self.clm, ErrorCode::FileMissing, "nobody is named who sends the bill");
+            return left(self.clm, ErrorCode::FileMissing, "no billing provider is named");
         }
         let name = claim_name(&[billing], number);
-        let claim = self.claim(shelf, (&insured, &patient), (provider, total))?;
-        shelf.put(name, &context.set.place(self.clm), claim);
+        let claim = self.claim(shelf, &insured, &patient, provider, total)?;
+        shelf.put(name, &context.set.segment_path(self.clm), claim);
         Ok(())
     }
 
-    /// The patient: a dependent in a loop of their own, or the subscriber.
+    /// Returns the patient: a dependent with a separate loop, or else the subscriber.
     fn insured(&self) -> Option<Insured<'a>> {
         let holder = party(self.subscriber, &["IL"]);
         let (policy, payer) = (policy_of(holder), party(self.subscriber, &["PR"]));
@@ -197,10 +202,12 @@ impl<'a> Parts<'a> {
 
     fn claim(
         &self,
-        shelf: &mut Shelf,
-        (insured, patient): (&Insured<'a>, &Value),
-        (provider, total): (Value, Decimal),
-    ) -> Result<Value, LeftOut> {
+        shelf: &mut PartBuilder,
+        insured: &Insured<'a>,
+        patient: &Value,
+        provider: Value,
+        total: Decimal,
+    ) -> Result<Value, SkippedItem> {
         let context = self.context;
         let kind = claim_type(context.set.guide(), &self.lines);
         let policies = policies::policies(self, shelf, insured, patient);
@@ -239,7 +246,7 @@ impl<'a> Parts<'a> {
         }))
     }
 
-    /// The claim's own number, and those that payers and clearing houses gave it.
+    /// Returns the claim's own number and those assigned by payers and clearing houses.
     fn numbers(&self) -> Vec<Value> {
         let mut found = vec![claim_number(systems::CLAIM, self.clm.at(1))];
         for (qualifier, words) in [
@@ -260,20 +267,25 @@ impl<'a> Parts<'a> {
         found
     }
 
-    /// When care was given: as the claim says, or from its first to its last line.
+    /// Returns the service period: as specified in the claim, or else from its earliest to its
+    /// latest line.
     fn billed_span(&self) -> Option<Span> {
         let context = self.context;
-        if let Some(span) = context.dated(self.head, &["434", "472"]) {
+        if let Some(span) = context.span_by_qualifier(self.head, &["434", "472"]) {
             return Some(span);
         }
-        let spans: Vec<Span> =
-            self.lines.iter().filter_map(|line| context.dated(line, &["472"])).collect();
+        let spans: Vec<Span> = self
+            .lines
+            .iter()
+            .filter_map(|line| context.span_by_qualifier(line, &["472"]))
+            .collect();
         let first = spans.iter().min_by_key(|span| span.start.to_fhir_date())?;
         let last = spans.iter().max_by_key(|span| span.last())?;
         Some(Span { start: first.start, end: Some(last.end.unwrap_or(last.start)) })
     }
 
-    /// What a replacement or a void takes the place of: the number that the payer gave it.
+    /// Returns the prior claim that a correction, replacement or void supersedes, identified by the
+    /// payer's claim number.
     fn related(&self, frequency: &str) -> Value {
         let words = match frequency {
             "6" => "Corrects a prior claim",
@@ -287,8 +299,8 @@ impl<'a> Parts<'a> {
         json!([{ "relationship": relationship, "reference": prior }])
     }
 
-    fn payee(&self, shelf: &mut Shelf) -> Value {
-        // Whoever does not assign the benefits is paid in person.
+    fn payee(&self, shelf: &mut PartBuilder) -> Value {
+        // If the benefits are not assigned to the provider, the subscriber is paid directly.
         if self.clm.at(8) == "N" {
             let kind = concept(systems::PAYEE, "subscriber", "Subscriber");
             return json!({ "type": kind });
@@ -302,12 +314,12 @@ impl<'a> Parts<'a> {
     fn referral(&self) -> Value {
         match reference(self.head, "9F") {
             "" => Value::Null,
-            number => json!({ "identifier": identifier(systems::PERMISSION, number) }),
+            number => json!({ "identifier": identifier(systems::PRIOR_AUTHORIZATION, number) }),
         }
     }
 }
 
-/// Segments before the first that fits, and from it on.
+/// Splits segments before the first one that satisfies `begins`.
 fn split<'a>(
     segments: &'a [Segment<'a>],
     begins: impl Fn(&Segment<'a>) -> bool,

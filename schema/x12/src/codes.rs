@@ -1,12 +1,13 @@
-//! Codes of diagnoses and procedures as FHIR has them.
+//! Converts diagnosis and procedure codes to FHIR.
 
-use schema_drafts::{coding, concept};
+use schema_conversion::{coding, concept};
 use serde_json::{Value, json};
 
 use crate::segment::Segment;
 use crate::systems;
 
-/// A procedure, drug or supply from a composite such as `HC:99213:25`. Null when it names none.
+/// Converts a composite such as `HC:99213:25` to a procedure, drug or supply. Returns null if it
+/// has no code.
 pub(crate) fn product(segment: &Segment<'_>, position: usize) -> Value {
     let parts: Vec<&str> = segment.parts(position).collect();
     let at = |place: usize| parts.get(place).copied().unwrap_or_default();
@@ -21,7 +22,7 @@ pub(crate) fn product(segment: &Segment<'_>, position: usize) -> Value {
     product
 }
 
-/// What stands for a procedure where a line has only a revenue code.
+/// Returns the placeholder procedure for a line that has only a revenue code.
 pub(crate) fn no_product() -> Value {
     concept(systems::ABSENT, "not-applicable", "Not Applicable")
 }
@@ -33,12 +34,12 @@ pub(crate) fn modifiers(segment: &Segment<'_>, position: usize) -> Vec<Value> {
     modifiers.map(|code| concept(modifier_system(&kind, code), code, "")).collect()
 }
 
-/// Modifiers of two digits are of the CPT, others of the HCPCS.
+/// Returns the code system of a modifier. Numeric modifiers are CPT; most others are HCPCS.
 fn modifier_system(kind: &str, code: &str) -> &'static str {
     match kind {
         "AD" => systems::CDT,
         _ if code.bytes().all(|byte| byte.is_ascii_digit()) => systems::CPT,
-        // How well the patient was before an anaesthesia.
+        // The anaesthesia physical status modifiers are also CPT.
         _ if matches!(code, "P1" | "P2" | "P3" | "P4" | "P5" | "P6") => systems::CPT,
         _ => systems::HCPCS,
     }
@@ -46,7 +47,7 @@ fn modifier_system(kind: &str, code: &str) -> &'static str {
 
 fn product_system(kind: &str, code: &str) -> &'static str {
     match kind {
-        // Level I of the HCPCS is the CPT: its codes begin with a digit.
+        // HCPCS Level I is CPT, whose codes start with a digit.
         "HC" | "CJ" if code.starts_with(|letter: char| letter.is_ascii_digit()) => systems::CPT,
         "HC" | "CJ" => systems::HCPCS,
         "AD" => systems::CDT,
@@ -59,24 +60,24 @@ fn product_system(kind: &str, code: &str) -> &'static str {
     }
 }
 
-/// A diagnosis; X12 leaves out the dot.
+/// Converts a diagnosis code, restoring the dot that X12 omits.
 pub(crate) fn diagnosis(qualifier: &str, code: &str) -> Value {
     let is_tenth = qualifier.starts_with('A') && qualifier.len() == 3;
     let system = if is_tenth { systems::ICD_10_CM } else { systems::ICD_9_CM };
     let head = if !is_tenth && code.starts_with('E') { 4 } else { 3 };
-    concept(system, &dotted(code, head), "")
+    concept(system, &insert_dot(code, head), "")
 }
 
-/// A procedure of a stay; ICD-10 has no dots there.
+/// Converts an inpatient procedure code. ICD-10-PCS codes have no dots.
 pub(crate) fn procedure(qualifier: &str, code: &str) -> Value {
     match qualifier {
         "BBR" | "BBQ" => concept(systems::ICD_10_PCS, code, ""),
         "BP" | "BO" => concept(product_system("HC", code), code, ""),
-        _ => concept(systems::ICD_9_CM, &dotted(code, 2), ""),
+        _ => concept(systems::ICD_9_CM, &insert_dot(code, 2), ""),
     }
 }
 
-fn dotted(code: &str, head: usize) -> String {
+fn insert_dot(code: &str, head: usize) -> String {
     match code.split_at_checked(head) {
         Some((head, rest)) if !rest.is_empty() && !code.contains('.') => format!("{head}.{rest}"),
         _ => code.to_owned(),
@@ -97,10 +98,10 @@ pub(crate) fn quantity(count: &str, unit: &str) -> Value {
         "MO" => "mo",
         _ => "",
     };
-    schema_drafts::quantity(&plain_number(count), unit).unwrap_or_default()
+    schema_conversion::quantity(&plain_number(count), unit).unwrap_or_default()
 }
 
-/// `.5` is no number in JSON, and neither is `05`.
+/// Normalises a number for JSON, in which `.5` and `05` are invalid.
 fn plain_number(text: &str) -> String {
     crate::context::amount(text).map_or_else(|| text.to_owned(), |amount| amount.to_string())
 }

@@ -1,28 +1,28 @@
-//! Policies: who is insured where, by whose policy.
+//! Insurance coverage: the insured person, the payer and the policyholder.
 
-use schema_drafts::{DraftName, concept, identifier};
+use schema_conversion::{DraftName, concept, identifier};
 use serde_json::{Value, json};
 
 use crate::context::Context;
 use crate::insured::{Insured, member_number, relationship, subscriber};
+use crate::part_builder::{PartBuilder, referenced_draft_name};
 use crate::party::Party;
-use crate::shelf::{Shelf, drafted};
 use crate::systems;
 
-/// A policy as a transaction tells of it.
+/// A policy as described by a transaction.
 pub(crate) struct Policy<'a> {
-    /// What kind of message tells it. Each kind says other things, so each has a Coverage of its
-    /// own: a claim must not make an enrolment forget its periods.
+    /// The kind of message that describes the policy. Each kind carries different data and so gets
+    /// its own Coverage; otherwise a claim would erase the periods from an enrolment.
     pub(crate) told_by: &'static str,
     pub(crate) patient: &'a Value,
     pub(crate) insured: Insured<'a>,
-    /// The holder, when the patient is insured with somebody.
+    /// The policyholder, if the patient is a dependent.
     pub(crate) holder: Option<Party<'a>>,
     pub(crate) payer: Value,
-    /// Who made the contract for many, such as an employer.
+    /// The sponsor of a group contract, such as an employer.
     pub(crate) sponsor: Value,
     pub(crate) relationship: &'a str,
-    /// What tells this policy from others of the same person, such as the line of insurance.
+    /// A value that distinguishes this policy from the person's others, such as the insurance line.
     pub(crate) line: &'a str,
     pub(crate) classes: Vec<(&'static str, &'a str, &'a str)>,
     pub(crate) kind: Value,
@@ -33,7 +33,7 @@ pub(crate) struct Policy<'a> {
 }
 
 impl<'a> Policy<'a> {
-    /// A policy of which only the persons are known.
+    /// Creates a policy with only the patient, the insured person and the payer set.
     pub(crate) fn new(
         told_by: &'static str,
         patient: &'a Value,
@@ -58,9 +58,15 @@ impl<'a> Policy<'a> {
     }
 
     /// Adds the Coverage.
-    pub(crate) fn put(self, shelf: &mut Shelf, context: &Context<'_>) -> Value {
+    pub(crate) fn put(self, shelf: &mut PartBuilder, context: &Context<'_>) -> Value {
         let Insured { policy, party, payer, is_subscriber, .. } = self.insured;
-        let name = [self.told_by, drafted(&self.payer), policy, drafted(self.patient), self.line];
+        let name = [
+            self.told_by,
+            referenced_draft_name(&self.payer),
+            policy,
+            referenced_draft_name(self.patient),
+            self.line,
+        ];
         let relation = relationship(self.relationship)
             .map(|(code, display)| concept(systems::RELATIONSHIP, code, display));
         let holder = match is_subscriber {
@@ -94,11 +100,15 @@ impl<'a> Policy<'a> {
             "period": self.period,
             "order": self.order,
         });
-        shelf.put(DraftName::Sender(name.join("|")), &context.set.place(party.segment), resource)
+        shelf.put(
+            DraftName::Sender(name.join("|")),
+            &context.set.segment_path(party.segment),
+            resource,
+        )
     }
 }
 
-/// Refers to a policy by its number, where a message only names it.
+/// Returns a reference to a policy by its number, for messages that only identify it.
 pub(crate) fn named_policy(policy: &str, payer: Option<Party<'_>>) -> Value {
     let name = payer.map(|payer| payer.full_name()).unwrap_or_default();
     let number = if policy.is_empty() {

@@ -1,10 +1,10 @@
-//! The segments of the health-care transactions and their elements, as X12 5010 defines them; 4010
-//! has the same or shorter ones.
+//! The segments and elements of the healthcare transactions, as defined in X12 5010. Those of 4010
+//! are the same or shorter.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// What an element may hold.
+/// The data type of an element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Any text.
@@ -13,18 +13,18 @@ pub(crate) enum Kind {
     Code,
     /// A number.
     Number,
-    /// A day: `YYYYMMDD` or `YYMMDD`.
+    /// A date: `YYYYMMDD` or `YYMMDD`.
     Date,
-    /// A time: `HHMM` and more.
+    /// A time: `HHMM`, optionally with seconds.
     Time,
-    /// Several values.
+    /// A composite of several values.
     Composite,
 }
 
 /// An element of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Element {
-    /// Its number in the dictionary of X12; empty for composites.
+    /// The element's number in the X12 data element dictionary. Empty for composites.
     pub(crate) number: &'static str,
     pub(crate) kind: Kind,
     pub(crate) shortest: usize,
@@ -32,33 +32,34 @@ pub(crate) struct Element {
     pub(crate) is_required: bool,
 }
 
-/// Every segment with its elements: number, kind, shortest and longest length, and `!` where it
-/// must be there.
+/// The definition of every segment's elements: number, type, minimum and maximum length, and `!` if
+/// required.
 const SEGMENTS: &str = include_str!("segments.txt");
 
 /// Every transaction with its segments.
 const TRANSACTIONS: &str = include_str!("transactions.txt");
 
-/// The first elements that segments of a transaction can have, where the guides list them.
+/// The allowed qualifiers (first elements) of each transaction's segments, where the implementation
+/// guides list them.
 const QUALIFIERS: &str = include_str!("qualifiers.txt");
 
-static KNOWN: LazyLock<BTreeMap<&str, Vec<Element>>> = LazyLock::new(|| {
+static SEGMENT_DEFINITIONS: LazyLock<BTreeMap<&str, Vec<Element>>> = LazyLock::new(|| {
     let lines = SEGMENTS.lines().filter_map(|line| line.split_once(' '));
     lines.map(|(name, rest)| (name, rest.split(' ').filter_map(element).collect())).collect()
 });
 
-/// The elements of a segment; `None`: no transaction here has such a segment.
+/// Returns the elements of a segment, or `None` if no supported transaction has the segment.
 pub(crate) fn elements(name: &str) -> Option<&'static [Element]> {
-    KNOWN.get(name).map(Vec::as_slice)
+    SEGMENT_DEFINITIONS.get(name).map(Vec::as_slice)
 }
 
-/// The number of an element in the dictionary; empty when it has none.
+/// Returns the dictionary number of an element, or an empty string if it has none.
 pub(crate) fn number(segment: &str, position: usize) -> &'static str {
     let found = elements(segment).and_then(|known| known.get(position.checked_sub(1)?));
     found.map_or("", |element| element.number)
 }
 
-/// Reads `1028:AN1-38!`.
+/// Parses an element definition such as `1028:AN1-38!`.
 fn element(text: &'static str) -> Option<Element> {
     let (number, plain) = text.split_once(':').unwrap_or(("", text));
     let plain = plain.trim_end_matches('!');
@@ -77,7 +78,7 @@ fn element(text: &'static str) -> Option<Element> {
     Some(Element { number, kind, shortest, longest, is_required: text.ends_with('!') })
 }
 
-/// Whether a segment of a transaction can begin with a qualifier.
+/// Returns whether a qualifier is allowed as the first element of a segment in a transaction.
 pub(crate) fn has_qualifier(transaction: &str, segment: &str, qualifier: &str) -> bool {
     let listed = QUALIFIERS.lines().find_map(|line| {
         line.strip_prefix(transaction)?.trim_start().strip_prefix(segment)?.strip_prefix(' ')
@@ -85,7 +86,7 @@ pub(crate) fn has_qualifier(transaction: &str, segment: &str, qualifier: &str) -
     listed.is_none_or(|listed| listed.split(' ').any(|one| one == qualifier))
 }
 
-/// Which segments a transaction has; `None`: it is none that is read here.
+/// Returns the segment names of a transaction, or `None` if the transaction is not supported.
 pub(crate) fn segments_of(transaction: &str) -> Option<impl Iterator<Item = &'static str>> {
     let mut lines = TRANSACTIONS.lines().filter_map(|line| line.split_once(' '));
     let (_, names) = lines.find(|(name, _)| *name == transaction)?;

@@ -1,9 +1,9 @@
-//! 270 and 271: whether somebody is insured, and for what.
+//! X12 270 and 271: eligibility and benefit inquiries and responses.
 
 mod benefits;
-mod words;
+mod descriptions;
 
-use schema_drafts::{DraftName, LeftOut, PartList, concept, identifier, period};
+use schema_conversion::{DraftName, PartList, SkippedItem, concept, identifier, period};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -11,17 +11,17 @@ use crate::codes::{modifiers, product};
 use crate::context::Context;
 use crate::coverage::{Policy, named_policy};
 use crate::envelope::Unit;
-use crate::find::{find, named};
+use crate::find::{find, find_by_name};
 use crate::hierarchy::{Hierarchy, Level};
 use crate::insured::{Insured, policy_of};
+use crate::part_builder::{PartBuilder, refer, skipped_part};
 use crate::party::{Party, party};
 use crate::segment::Segment;
-use crate::shelf::{Shelf, part_left, refer};
 use crate::systems;
 
 pub(crate) use benefits::errors;
 
-/// Somebody about whom is asked or answered.
+/// The subject of an inquiry or response.
 struct Subject<'a> {
     context: &'a Context<'a>,
     head: &'a [Segment<'a>],
@@ -32,30 +32,30 @@ struct Subject<'a> {
     is_subscriber: bool,
 }
 
-/// Reads every question or answer of a transaction.
+/// Reads every inquiry or response in a transaction.
 pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let hierarchy = Hierarchy::new(context.set.segments);
     for level in &hierarchy.levels {
-        let says = |name: &str| named(level.segments, name).is_some();
+        let says = |name: &str| find_by_name(level.segments, name).is_some();
         let is_person = matches!(level.code, "22" | "23");
         let is_asked = says("EQ") || says("EB") || says("AAA") || !level.has_children;
         if !(is_asked && (is_person || says("AAA"))) {
             continue;
         }
-        let above = hierarchy.above(level);
+        let above = hierarchy.ancestors(level);
         let mut shared = vec![hierarchy.head];
         shared.extend(above.iter().map(|level| level.segments));
         let unit = Unit { set: context.set, above: shared, own: level.segments };
-        let subject = Subject::new(context, hierarchy.head, (&above, level));
-        let mut shelf = Shelf::default();
+        let subject = Subject::new(context, hierarchy.head, &above, level);
+        let mut shelf = PartBuilder::default();
         let read = unit.check_size().and_then(|()| match (is_person, context.set.kind()) {
-            (false, _) => subject.refused(&mut shelf),
-            (true, "270") => subject.question(&mut shelf),
-            (true, _) => subject.answer(&mut shelf),
+            (false, _) => subject.add_rejection(&mut shelf),
+            (true, "270") => subject.add_inquiry(&mut shelf),
+            (true, _) => subject.add_response(&mut shelf),
         });
         parts.push(match read {
             Ok(()) => shelf.into_part(context, &unit),
-            Err(left) => part_left(context, &unit, left),
+            Err(left) => skipped_part(context, &unit, left),
         });
     }
 }
@@ -64,7 +64,8 @@ impl<'a> Subject<'a> {
     fn new(
         context: &'a Context<'a>,
         head: &'a [Segment<'a>],
-        (above, level): (&[&Level<'a>], &Level<'a>),
+        above: &[&Level<'a>],
+        level: &Level<'a>,
     ) -> Self {
         let levels = above.iter().copied().chain([level]);
         let at = |code: &str, roles: &[&str]| {
@@ -82,20 +83,22 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// The trace number of the question, which the answer repeats, and who gave it.
+    /// Returns the inquiry's trace number, which the response repeats, and its originator.
     fn trace(&self) -> (&'a str, &'a str) {
         let question = if self.context.set.kind() == "270" { "1" } else { "2" };
-        let found = find(self.own, "TRN", question).or_else(|| named(self.own, "TRN"));
+        let found = find(self.own, "TRN", question).or_else(|| find_by_name(self.own, "TRN"));
         match found {
             Some(trace) => (trace.at(2), trace.at(3)),
-            None => (named(self.head, "BHT").map_or("", |bht| bht.at(3)), ""),
+            None => (find_by_name(self.head, "BHT").map_or("", |bht| bht.at(3)), ""),
         }
     }
 
-    /// The draft names of a question and its answer: one asks about one person at a time.
+    /// Returns the `DraftName` that identifies both an inquiry and its response. Each inquiry
+    /// concerns one person.
     fn name(&self) -> DraftName {
         let (number, giver) = self.trace();
-        let person = if named(self.own, "TRN").is_some() { "" } else { policy_of(self.holder) };
+        let person =
+            if find_by_name(self.own, "TRN").is_some() { "" } else { policy_of(self.holder) };
         let name = format!("eligibility|{number}|{person}");
         if giver.is_empty() {
             return DraftName::Sender(name);
@@ -109,14 +112,15 @@ impl<'a> Subject<'a> {
     }
 
     fn place(&self) -> String {
-        self.own.first().map_or_else(String::new, |segment| self.context.set.place(segment))
+        self.own.first().map_or_else(String::new, |segment| self.context.set.segment_path(segment))
     }
 
-    /// The person, once known; else why not.
-    fn person(&self, shelf: &mut Shelf) -> Result<(Value, Insured<'a>), LeftOut> {
+    /// Adds the patient and returns it with its insurance details. Fails if the person cannot be
+    /// identified.
+    fn person(&self, shelf: &mut PartBuilder) -> Result<(Value, Insured<'a>), SkippedItem> {
         let roles = ["IL", "03", "QC"];
-        let missing = |reason: &str| LeftOut::new(ErrorCode::FilePerson, self.place(), reason);
-        let party = party(self.own, &roles).ok_or_else(|| missing("nobody is named here (NM1)"))?;
+        let missing = |reason: &str| SkippedItem::new(ErrorCode::FilePerson, self.place(), reason);
+        let party = party(self.own, &roles).ok_or_else(|| missing("no person is named (NM1)"))?;
         let insured = Insured {
             party,
             segments: self.own,
@@ -126,22 +130,23 @@ impl<'a> Subject<'a> {
             is_subscriber: self.is_subscriber,
         };
         let patient = insured.put(shelf, self.context);
-        let patient = patient.ok_or_else(|| missing("neither number nor name tell who it is"))?;
+        let patient =
+            patient.ok_or_else(|| missing("the person has neither a member number nor a name"))?;
         Ok((patient, insured))
     }
 
-    fn organization(&self, shelf: &mut Shelf, party: Option<Party<'_>>) -> Value {
+    fn organization(&self, shelf: &mut PartBuilder, party: Option<Party<'_>>) -> Value {
         let found = party.map(|party| shelf.organization(self.context, party));
         found.filter(|one| !one.is_null()).unwrap_or_else(|| json!({ "display": "not named" }))
     }
 
-    fn question(&self, shelf: &mut Shelf) -> Result<(), LeftOut> {
+    fn add_inquiry(&self, shelf: &mut PartBuilder) -> Result<(), SkippedItem> {
         let context = self.context;
         let (patient, insured) = self.person(shelf)?;
         let insurer = self.organization(shelf, self.payer);
         let provider = self.provider.map(|party| shelf.provider(context, party));
         let asked = self.own.iter().filter(|segment| segment.name() == "EQ");
-        let items: Vec<Value> = asked.flat_map(asked_items).collect();
+        let items: Vec<Value> = asked.flat_map(inquiry_items).collect();
         let mut resource = json!({
             "resourceType": "CoverageEligibilityRequest",
             "identifier": self.numbers(),
@@ -154,23 +159,23 @@ impl<'a> Subject<'a> {
             "insurance": [{ "focal": true, "coverage": named_policy(insured.policy, self.payer) }],
             "item": items,
         });
-        if let Some(span) = context.dated(self.own, &["291", "472", "307", "435"]) {
+        if let Some(span) = context.span_by_qualifier(self.own, &["291", "472", "307", "435"]) {
             span.put("serviced", &mut resource);
         }
         shelf.put(self.name(), &self.place(), resource);
         Ok(())
     }
 
-    fn answer(&self, shelf: &mut Shelf) -> Result<(), LeftOut> {
+    fn add_response(&self, shelf: &mut PartBuilder) -> Result<(), SkippedItem> {
         let context = self.context;
         let (patient, insured) = self.person(shelf)?;
         let insurer = self.organization(shelf, self.payer);
         let provider = self.provider.map(|party| shelf.provider(context, party));
         let told = benefits::benefits(context, shelf, self.own);
         let errors = errors(self.own);
-        let span = context.dated(self.own, &["291", "346", "356", "307"]);
-        let end = context.dated(self.own, &["347", "357"]).map(|end| end.start);
-        let days = |moment: schema_drafts::Moment| moment.to_fhir_date();
+        let span = context.span_by_qualifier(self.own, &["291", "346", "356", "307"]);
+        let end = context.span_by_qualifier(self.own, &["347", "357"]).map(|end| end.start);
+        let days = |moment: schema_conversion::Moment| moment.to_fhir_date();
         let start = span.map(|span| days(span.start));
         let end = end
             .or(span.and_then(|span| span.end))
@@ -218,8 +223,9 @@ impl<'a> Subject<'a> {
         Ok(())
     }
 
-    /// An answer that refuses before anybody was looked up: a task that failed.
-    fn refused(&self, shelf: &mut Shelf) -> Result<(), LeftOut> {
+    /// Adds a rejected Task for a response that rejects the inquiry before any person was looked
+    /// up.
+    fn add_rejection(&self, shelf: &mut PartBuilder) -> Result<(), SkippedItem> {
         let context = self.context;
         let owner = self.payer.map(|party| shelf.organization(context, party));
         let requester = self.provider.map(|party| shelf.provider(context, party));
@@ -242,8 +248,8 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// The services of a question: one item for each kind, or one procedure.
-fn asked_items(eq: &Segment<'_>) -> Vec<Value> {
+/// Returns the items of an inquiry: one per service type, or a single procedure.
+fn inquiry_items(eq: &Segment<'_>) -> Vec<Value> {
     let procedure = product(eq, 2);
     if !procedure.is_null() {
         return vec![json!({ "productOrService": procedure, "modifier": modifiers(eq, 2) })];

@@ -1,41 +1,46 @@
-//! 834: who is insured, since when and until when. Each INS loop is a part of its own.
+//! X12 834 benefit enrolment: members and their coverage periods. Each INS loop becomes a separate
+//! `Part`, a group of resources that are stored together.
 
-use schema_drafts::{LeftOut, PartList, concept, period};
+use schema_conversion::{PartList, SkippedItem, concept, period};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use crate::context::Context;
 use crate::coverage::Policy;
 use crate::envelope::Unit;
-use crate::find::{loops, named, reference};
+use crate::find::{find_by_name, reference, split_loops};
 use crate::insured::Insured;
+use crate::part_builder::{PartBuilder, skipped_part};
 use crate::party::party;
 use crate::segment::Segment;
-use crate::shelf::{Shelf, part_left};
 use crate::systems;
 
 /// Reads every member of a transaction.
 pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let segments = context.set.segments.get(1..).unwrap_or_default();
-    let (head, members) = loops(segments, |segment| segment.name() == "INS");
+    let (head, members) = split_loops(segments, |segment| segment.name() == "INS");
     for own in members {
         let unit = Unit { set: context.set, above: vec![head], own };
-        let mut shelf = Shelf::default();
-        let read = unit.check_size().and_then(|()| put(context, &unit, &mut shelf));
+        let mut shelf = PartBuilder::default();
+        let read = unit.check_size().and_then(|()| convert_member(context, &unit, &mut shelf));
         parts.push(match read {
             Ok(()) => shelf.into_part(context, &unit),
-            Err(left) => part_left(context, &unit, left),
+            Err(left) => skipped_part(context, &unit, left),
         });
     }
 }
 
-fn put(context: &Context<'_>, unit: &Unit<'_>, shelf: &mut Shelf) -> Result<(), LeftOut> {
+fn convert_member(
+    context: &Context<'_>,
+    unit: &Unit<'_>,
+    shelf: &mut PartBuilder,
+) -> Result<(), SkippedItem> {
     let head = unit.above.first().copied().unwrap_or_default();
-    let (member, plans) = loops(unit.own, |segment| segment.name() == "HD");
-    let Some(ins) = named(member, "INS") else { return Ok(()) };
-    // 74 corrects what 70 repeats as it was.
+    let (member, plans) = split_loops(unit.own, |segment| segment.name() == "HD");
+    let Some(ins) = find_by_name(member, "INS") else { return Ok(()) };
+    // NM1*74 is the corrected name; NM1*70 repeats the previous, incorrect one.
     let Some(party) = party(member, &["IL", "74"]) else {
-        return Err(unit.left(ErrorCode::FilePerson, "the member has no name (NM1*IL)"));
+        return Err(unit.skip_report(ErrorCode::FilePerson, "the member has no name (NM1*IL)"));
     };
     let insured = Insured {
         party,
@@ -46,10 +51,10 @@ fn put(context: &Context<'_>, unit: &Unit<'_>, shelf: &mut Shelf) -> Result<(), 
         is_subscriber: ins.at(1) == "Y",
     };
     let Some(patient) = insured.put(shelf, context) else {
-        let reason = "neither member number nor name tell who the member is";
-        return Err(unit.left(ErrorCode::FilePerson, reason));
+        let reason = "the member cannot be identified by member number or name";
+        return Err(unit.skip_report(ErrorCode::FilePerson, reason));
     };
-    let organization = |shelf: &mut Shelf, role: &str| {
+    let organization = |shelf: &mut PartBuilder, role: &str| {
         let found = crate::party::party(head, &[role]);
         found.map(|party| shelf.organization(context, party)).unwrap_or_default()
     };
@@ -66,14 +71,14 @@ fn put(context: &Context<'_>, unit: &Unit<'_>, shelf: &mut Shelf) -> Result<(), 
     Ok(())
 }
 
-/// The subscriber's number, or whatever else numbers the member.
+/// Returns the subscriber number or, failing that, another identifier of the member.
 fn policy_number<'a>(member: &'a [Segment<'a>], own: &'a str) -> &'a str {
     let known = ["0F", "23", "17", "1L"].map(|qualifier| reference(member, qualifier));
     let number = known.into_iter().take(3).find(|number| !number.is_empty());
     number.unwrap_or(own)
 }
 
-/// A member while their plans are read.
+/// The member data shared by all of the member's plans.
 struct Member<'a> {
     context: &'a Context<'a>,
     ins: &'a Segment<'a>,
@@ -85,12 +90,13 @@ struct Member<'a> {
 }
 
 impl<'a> Member<'a> {
-    /// The policy of one HD loop. Without one, the member as a whole begins, changes or ends.
+    /// Builds the policy of one HD loop. Without an HD loop, the addition, change or termination
+    /// applies to the member's entire coverage.
     fn policy(&self, plan: &'a [Segment<'a>]) -> Policy<'a> {
         let hd = plan.first();
         let at = |position| hd.map_or("", |hd| hd.at(position));
         let change = if at(1).is_empty() { self.ins.at(3) } else { at(1) };
-        let (start, end) = self.days(plan);
+        let (start, end) = self.coverage_dates(plan);
         Policy {
             sponsor: self.sponsor.clone(),
             relationship: if self.insured.is_subscriber { "18" } else { self.ins.at(2) },
@@ -107,20 +113,22 @@ impl<'a> Member<'a> {
         }
     }
 
-    /// First and last day: from the plan, else from the member.
-    fn days(&self, plan: &[Segment<'_>]) -> (Option<String>, Option<String>) {
+    /// Returns the first and last day of coverage, from the plan or else from the member.
+    fn coverage_dates(&self, plan: &[Segment<'_>]) -> (Option<String>, Option<String>) {
         let day = |segments: &[Segment<'_>], qualifiers: &[&str]| {
-            let found = self.context.dated(segments, qualifiers)?;
+            let found = self.context.span_by_qualifier(segments, qualifiers)?;
             Some(found.start.to_fhir_date())
         };
         let start = day(plan, &["348"]).or_else(|| day(self.member, &["356", "303"]));
         let end = day(plan, &["349"]).or_else(|| day(self.member, &["357"]));
-        // What is cancelled from its first day on can end before it.
+        // Coverage cancelled from its first day can have an end date before its start date. The
+        // start date is then dropped.
         let is_backwards = end.is_some() && start > end;
         (start.filter(|_| !is_backwards), end)
     }
 
-    /// Whether the insurance is over: cancelled, and not only from some later day on.
+    /// Returns whether the coverage is cancelled with immediate effect. A cancellation with a
+    /// future end date does not count.
     fn has_ended(&self, change: &str, last: Option<&String>) -> bool {
         let is_later = last.is_some_and(|last| *last > self.context.received_day());
         matches!(change, "024" | "002") && !is_later
@@ -147,7 +155,7 @@ fn coverage_level(code: &str) -> &'static str {
     }
 }
 
-/// The line of insurance (HD03).
+/// Converts the insurance line code (HD03) to a `CodeableConcept`.
 fn line_kind(code: &str) -> Value {
     let words = match code {
         "" => return Value::Null,

@@ -1,21 +1,22 @@
-//! Interchanges, groups and transactions, as they come: trailers may be missing or count wrongly.
+//! X12 envelopes: interchanges, functional groups and transaction sets. Missing trailers and
+//! incorrect trailer counts are tolerated.
 
-use schema_drafts::LeftOut;
+use schema_conversion::SkippedItem;
 use schema_types::error_code::ErrorCode;
 
 use crate::limits::{OWN_SEGMENTS_MAX, SERVICE_LINES_MAX, SHARED_SEGMENTS_MAX};
 use crate::segment::Segment;
 
-/// From ISA to IEA.
+/// An interchange, from ISA to IEA.
 pub(crate) struct Interchange<'a> {
     pub(crate) isa: &'a Segment<'a>,
     pub(crate) iea: Option<&'a Segment<'a>>,
-    /// TA1 segments: answers to interchanges of ours.
+    /// TA1 segments, which acknowledge interchanges that we sent.
     pub(crate) answers: Vec<&'a Segment<'a>>,
     pub(crate) groups: Vec<Group<'a>>,
 }
 
-/// From GS to GE.
+/// A functional group, from GS to GE.
 pub(crate) struct Group<'a> {
     pub(crate) gs: Option<&'a Segment<'a>>,
     pub(crate) ge: Option<&'a Segment<'a>>,
@@ -28,16 +29,16 @@ pub(crate) struct Group<'a> {
 pub(crate) struct Set<'a> {
     pub(crate) isa: &'a Segment<'a>,
     pub(crate) gs: Option<&'a Segment<'a>>,
-    /// Which one of the file it is, from 1.
+    /// The 1-based index of the transaction set in the file.
     pub(crate) index: usize,
-    /// From ST on, without SE.
+    /// The segments from ST up to, but not including, SE.
     pub(crate) segments: &'a [Segment<'a>],
     pub(crate) se: Option<&'a Segment<'a>>,
-    /// Whether the file ends within it.
+    /// Whether the file ends inside this transaction set.
     pub(crate) is_cut: bool,
 }
 
-/// The interchanges of a file.
+/// Groups the segments of a file into interchanges.
 pub(crate) fn interchanges<'a>(segments: &'a [Segment<'a>]) -> Vec<Interchange<'a>> {
     let mut found: Vec<Interchange<'a>> = Vec::new();
     let (mut at, mut index) = (0, 0);
@@ -93,7 +94,7 @@ impl<'a> Group<'a> {
 }
 
 impl<'a> Interchange<'a> {
-    /// The group that is open.
+    /// Returns the open functional group, starting one if necessary.
     fn group(&mut self) -> &mut Group<'a> {
         if self.groups.last().is_none_or(|group| group.ge.is_some()) {
             self.groups.push(Group::new(None));
@@ -104,19 +105,19 @@ impl<'a> Interchange<'a> {
 }
 
 impl Set<'_> {
-    /// `837`, `835` and so on.
+    /// Returns the transaction set identifier, such as `837` or `835`.
     pub(crate) fn kind(&self) -> &str {
         self.segments.first().map_or("", |st| st.at(1))
     }
 
-    /// The guide that it follows, for example `005010X222A1`.
+    /// Returns the implementation guide, for example `005010X222A1`.
     pub(crate) fn guide(&self) -> &str {
         let own = self.segments.first().map_or("", |st| st.at(3));
         if own.is_empty() { self.gs.map_or("", |gs| gs.at(8)) } else { own }
     }
 
-    /// Where a segment of it stands.
-    pub(crate) fn place(&self, segment: &Segment<'_>) -> String {
+    /// Returns the path of a segment in this transaction set.
+    pub(crate) fn segment_path(&self, segment: &Segment<'_>) -> String {
         format!("ST[{}].{}[{}]", self.index, segment.name(), segment.number)
     }
 }
@@ -124,45 +125,45 @@ impl Set<'_> {
 /// A claim, member or payment with everything that it depends on.
 pub(crate) struct Unit<'a> {
     pub(crate) set: &'a Set<'a>,
-    /// What stands above it: sender, provider, subscriber.
+    /// The enclosing loops: sender, provider and subscriber.
     pub(crate) above: Vec<&'a [Segment<'a>]>,
     pub(crate) own: &'a [Segment<'a>],
 }
 
 impl Unit<'_> {
-    /// Where it begins.
-    pub(crate) fn place(&self) -> String {
+    /// Returns the path of the unit's first segment.
+    pub(crate) fn start_path(&self) -> String {
         self.own
             .first()
-            .map_or_else(|| format!("ST[{}]", self.set.index), |one| self.set.place(one))
+            .map_or_else(|| format!("ST[{}]", self.set.index), |one| self.set.segment_path(one))
     }
 
-    /// What is left out when the unit as a whole cannot be read.
-    pub(crate) fn left(&self, code: ErrorCode, reason: &str) -> LeftOut {
-        LeftOut::new(code, self.place(), reason)
+    /// Builds the report for a unit that is skipped entirely because it cannot be read.
+    pub(crate) fn skip_report(&self, code: ErrorCode, reason: &str) -> SkippedItem {
+        SkippedItem::new(code, self.start_path(), reason)
     }
 
     /// # Errors
-    /// When it has more segments or service lines than one unit may have.
-    pub(crate) fn check_size(&self) -> Result<(), LeftOut> {
+    /// Fails if the unit exceeds the limit on segments or service lines.
+    pub(crate) fn check_size(&self) -> Result<(), SkippedItem> {
         let shared: usize = self.above.iter().map(|segments| segments.len()).sum();
         if shared > SHARED_SEGMENTS_MAX || self.own.len() > OWN_SEGMENTS_MAX {
             let reason = format!(
-                "it has more than {OWN_SEGMENTS_MAX} segments, or more than {SHARED_SEGMENTS_MAX} \
-                 above it"
+                "the loop has more than {OWN_SEGMENTS_MAX} segments, or its enclosing loops have \
+                 more than {SHARED_SEGMENTS_MAX}"
             );
-            return Err(self.left(ErrorCode::FileTooLarge, &reason));
+            return Err(self.skip_report(ErrorCode::FileTooLarge, &reason));
         }
         let is_line =
             |segment: &&Segment<'_>| matches!(segment.name(), "SV1" | "SV2" | "SV3" | "SVC");
         if self.own.iter().filter(is_line).count() > SERVICE_LINES_MAX {
-            let reason = format!("it has more than {SERVICE_LINES_MAX} service lines");
-            return Err(self.left(ErrorCode::FileTooLarge, &reason));
+            let reason = format!("the claim has more than {SERVICE_LINES_MAX} service lines");
+            return Err(self.skip_report(ErrorCode::FileTooLarge, &reason));
         }
         Ok(())
     }
 
-    /// An interchange that has only this unit, in UTF-8.
+    /// Serialises a UTF-8 interchange that contains only this unit.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let Set { isa, gs, segments, .. } = self.set;
         let Some(st) = segments.first() else { return Vec::new() };

@@ -1,13 +1,13 @@
-//! Segments by name and qualifier, and the loops that they begin.
+//! Segment lookup by name and qualifier, and splitting of segments into loops.
 
 use crate::segment::Segment;
 
-/// The first segment with a name.
-pub(crate) fn named<'a>(segments: &'a [Segment<'a>], name: &str) -> Option<&'a Segment<'a>> {
+/// Returns the first segment with the given name.
+pub(crate) fn find_by_name<'a>(segments: &'a [Segment<'a>], name: &str) -> Option<&'a Segment<'a>> {
     segments.iter().find(|segment| segment.name() == name)
 }
 
-/// The first segment with a name and a first element.
+/// Returns the first segment with the given name and qualifier (first element).
 pub(crate) fn find<'a>(
     segments: &'a [Segment<'a>],
     name: &str,
@@ -16,13 +16,14 @@ pub(crate) fn find<'a>(
     segments.iter().find(|segment| segment.is(name, qualifier))
 }
 
-/// What a REF of a kind says; empty when there is none.
+/// Returns the value of the REF segment with the given qualifier, or an empty string if there is
+/// none.
 pub(crate) fn reference<'a>(segments: &'a [Segment<'a>], qualifier: &str) -> &'a str {
     find(segments, "REF", qualifier).map_or("", |segment| segment.at(2))
 }
 
-/// What comes before the first segment that begins a loop, and the loops.
-pub(crate) fn loops<'a>(
+/// Splits segments into loops. Returns the segments before the first loop, and the loops.
+pub(crate) fn split_loops<'a>(
     segments: &'a [Segment<'a>],
     begins: impl Fn(&Segment<'a>) -> bool,
 ) -> (&'a [Segment<'a>], Vec<&'a [Segment<'a>]>) {

@@ -1,33 +1,33 @@
-//! HL loops: who stands below whom.
+//! Parent-child relationships of HL (hierarchical level) loops.
 
 use std::collections::BTreeMap;
 
-use crate::find::loops;
+use crate::find::split_loops;
 use crate::segment::Segment;
 
-/// One level: an insurer, provider, subscriber, patient, event or service.
+/// One hierarchical level: a payer, provider, subscriber, patient, event or service.
 pub(crate) struct Level<'a> {
-    /// `20`, `22` and so on.
+    /// The hierarchical level code, such as `20` or `22`.
     pub(crate) code: &'a str,
-    /// From HL to the next one.
+    /// The segments from this HL up to the next HL.
     pub(crate) segments: &'a [Segment<'a>],
     parent: Option<usize>,
-    /// Whether others are below it.
+    /// Whether the level has child levels.
     pub(crate) has_children: bool,
 }
 
 /// The levels of a transaction.
 pub(crate) struct Hierarchy<'a> {
-    /// What stands before the first level, without ST.
+    /// The segments before the first level, excluding ST.
     pub(crate) head: &'a [Segment<'a>],
     pub(crate) levels: Vec<Level<'a>>,
 }
 
 impl<'a> Hierarchy<'a> {
-    /// A level belongs to the one that it names. Where that is missing, it belongs to the last one
-    /// that can be above it.
+    /// Builds the hierarchy. A level's parent is the level named in HL02 or, if that is missing,
+    /// the most recent level that can be its parent.
     pub(crate) fn new(segments: &'a [Segment<'a>]) -> Self {
-        let (head, found) = loops(segments, |segment| segment.name() == "HL");
+        let (head, found) = split_loops(segments, |segment| segment.name() == "HL");
         let mut levels: Vec<Level<'a>> = Vec::with_capacity(found.len());
         let mut numbers: BTreeMap<&str, usize> = BTreeMap::new();
         let mut last: BTreeMap<u8, usize> = BTreeMap::new();
@@ -50,11 +50,11 @@ impl<'a> Hierarchy<'a> {
         Self { head: head.get(1..).unwrap_or_default(), levels }
     }
 
-    /// The levels above one, the highest first.
-    pub(crate) fn above(&self, level: &Level<'a>) -> Vec<&Level<'a>> {
+    /// Returns the ancestors of a level, starting at the root.
+    pub(crate) fn ancestors(&self, level: &Level<'a>) -> Vec<&Level<'a>> {
         let mut found = Vec::new();
         let mut parent = level.parent;
-        // A parent stands before its child, so this ends.
+        // A parent always precedes its child, so the loop terminates.
         while let Some(above) = parent.and_then(|at| self.levels.get(at)) {
             found.push(above);
             parent = above.parent;
@@ -64,7 +64,8 @@ impl<'a> Hierarchy<'a> {
     }
 }
 
-/// How far down a level stands: insurer, receiver or provider, subscriber, patient, event, service.
+/// Returns the nesting depth of a level code, in the order payer, receiver or provider, subscriber,
+/// patient, event, service.
 fn depth(code: &str) -> u8 {
     match code {
         "20" => 0,

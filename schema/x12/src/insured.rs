@@ -1,42 +1,42 @@
-//! The persons of a policy. Insurers number the policy, not always the person: whoever is insured
-//! with somebody else is told by the number of the policy and the name.
+//! Subscribers and dependents. Payers number the policy but not always the person, so a dependent
+//! is identified by policy number and name.
 
-use schema_drafts::{DraftName, identifier};
+use schema_conversion::{DraftName, identifier};
 use serde_json::{Value, json};
 
 use crate::context::Context;
-use crate::find::{named, reference};
+use crate::find::{find_by_name, reference};
+use crate::part_builder::PartBuilder;
 use crate::party::{Party, parties};
 use crate::segment::Segment;
-use crate::shelf::Shelf;
 use crate::systems;
 
-/// A person as a transaction of an insurer describes them.
+/// An insured person as described in a payer transaction.
 #[derive(Clone, Copy)]
 pub(crate) struct Insured<'a> {
     pub(crate) party: Party<'a>,
-    /// Their whole loop: birth date and numbers stand anywhere in it.
+    /// The person's entire loop, since the birth date and identifiers can appear anywhere in it.
     pub(crate) segments: &'a [Segment<'a>],
-    /// The number of the policy.
+    /// The policy number.
     pub(crate) policy: &'a str,
-    /// Who gave the number.
+    /// The payer that assigned the policy number.
     pub(crate) payer: Option<Party<'a>>,
-    /// Who holds it, where that is told.
+    /// The policy holder, if specified.
     pub(crate) holder: Option<Party<'a>>,
-    /// Whether the policy is their own; otherwise they are insured with somebody.
+    /// Whether the person is the subscriber rather than a dependent.
     pub(crate) is_subscriber: bool,
 }
 
 impl<'a> Insured<'a> {
-    /// Adds the person; `None`: nothing tells who it is.
-    pub(crate) fn put(&self, shelf: &mut Shelf, context: &Context<'_>) -> Option<Value> {
-        self.put_known(shelf, context, vec![])
+    /// Adds the person as a `Patient`. Returns `None` if the person has no identifier.
+    pub(crate) fn put(&self, shelf: &mut PartBuilder, context: &Context<'_>) -> Option<Value> {
+        self.put_with_identifiers(shelf, context, vec![])
     }
 
-    /// The same for somebody who is known by other identifiers too.
-    pub(crate) fn put_known(
+    /// Adds the person as a `Patient`, with additional identifiers.
+    pub(crate) fn put_with_identifiers(
         &self,
-        shelf: &mut Shelf,
+        shelf: &mut PartBuilder,
         context: &Context<'_>,
         others: Vec<Value>,
     ) -> Option<Value> {
@@ -61,38 +61,39 @@ impl<'a> Insured<'a> {
         if let Some(born) = born {
             resource["birthDate"] = json!(born.start.to_fhir_date());
         }
-        if let Some(died) = self.died(context) {
+        if let Some(died) = self.death_date(context) {
             resource["deceasedDateTime"] = json!(died);
         }
-        Some(shelf.put(name, &context.set.place(self.party.segment), resource))
+        Some(shelf.put(name, &context.set.segment_path(self.party.segment), resource))
     }
 
-    /// By what the person is known where nobody has a number: the claim and the first name.
-    pub(crate) fn known_by_claim(&self, claim: &str) -> Option<Value> {
+    /// Returns a fallback identifier, built from the claim number and the name, if the person has
+    /// no other identifier.
+    pub(crate) fn claim_based_identifier(&self, claim: &str) -> Option<Value> {
         let has_number = !self.identifiers().is_empty();
         let other = Self { is_subscriber: true, ..*self };
-        if has_number { None } else { other.insured_person(&format!("claim {claim}")) }
+        if has_number { None } else { other.policy_name_identifier(&format!("claim {claim}")) }
     }
 
     fn demographics(&self) -> Option<&'a Segment<'a>> {
-        named(self.party.details, "DMG").or_else(|| named(self.segments, "DMG"))
+        find_by_name(self.party.details, "DMG").or_else(|| find_by_name(self.segments, "DMG"))
     }
 
-    fn died(&self, context: &Context<'_>) -> Option<String> {
+    fn death_date(&self, context: &Context<'_>) -> Option<String> {
         let day = |name: &str, format: usize| {
-            let segment = named(self.segments, name)?;
+            let segment = find_by_name(self.segments, name)?;
             context.span_of(segment.at(format), segment.at(format + 1))
         };
         let found = day("PAT", 5).or_else(|| day("INS", 11))?;
         Some(found.start.to_fhir_date())
     }
 
-    /// By what a record of the person is found: the surest first.
+    /// Returns the identifiers used for patient matching, most reliable first.
     fn identifiers(&self) -> Vec<Value> {
         let (kind, number) = self.party.number();
         let (social, own) = if is_social(kind) { (number, "") } else { ("", number) };
-        let mut found: Vec<Value> = self.dependent_in_full().into_iter().collect();
-        found.extend(self.known_by_policy());
+        let mut found: Vec<Value> = self.full_name_identifier().into_iter().collect();
+        found.extend(self.policy_identifiers());
         if !self.is_subscriber && !own.is_empty() && own != self.policy {
             found.insert(0, member_number(own, self.payer));
         }
@@ -101,40 +102,42 @@ impl<'a> Insured<'a> {
         found
     }
 
-    /// By what the insurer of the policy knows the person.
-    pub(crate) fn known_by_policy(&self) -> Vec<Value> {
+    /// Returns the identifiers by which the policy's payer identifies the person.
+    pub(crate) fn policy_identifiers(&self) -> Vec<Value> {
         let mut found = Vec::new();
         if self.is_subscriber && !self.policy.is_empty() {
             found.push(member_number(self.policy, self.payer));
         }
-        found.extend(self.insured_person(self.policy));
-        // Payments often do not tell a dependent from the holder: they are taken for the same only
-        // when the first name cannot be the holder's.
+        found.extend(self.policy_name_identifier(self.policy));
+        // Payments often do not distinguish a dependent from the subscriber. Add the subscriber
+        // form of the identifier only if the first name differs from the subscriber's.
         let first = |party: Party<'_>| party.segment.at(4).to_uppercase();
         let holder = self.holder.map(first).unwrap_or_default();
         if !self.is_subscriber && !holder.is_empty() && holder != first(self.party) {
-            found.extend(Self { is_subscriber: true, ..*self }.insured_person(self.policy));
+            found.extend(Self { is_subscriber: true, ..*self }.policy_name_identifier(self.policy));
         }
         found
     }
 
-    /// Policy and all given names of a dependent who has several: siblings may share the first.
-    fn dependent_in_full(&self) -> Option<Value> {
+    /// Returns an identifier built from the policy and all given names, for a dependent who has
+    /// several. Siblings may share the first given name.
+    fn full_name_identifier(&self) -> Option<Value> {
         let segment = self.party.segment;
         let given = [segment.at(4), segment.at(5)].join(" ");
         let has_several = given.split_whitespace().nth(1).is_some();
-        let (policy, family) = (self.policy.to_uppercase(), plain(segment.at(3)));
-        let value = format!("{policy}/{family}/{}/dependent-in-full", plain(&given));
+        let (policy, family) = (self.policy.to_uppercase(), normalise_name(segment.at(3)));
+        let value = format!("{policy}/{family}/{}/dependent-in-full", normalise_name(&given));
         (!self.is_subscriber && !policy.is_empty() && has_several)
             .then(|| identifier(systems::INSURED, &value))
     }
 
-    /// Policy and name, as claims and payments repeat them. A father and his son of the same name
-    /// are two persons.
-    fn insured_person(&self, policy: &str) -> Option<Value> {
+    /// Returns an identifier built from the policy and name, which claims and payments both
+    /// contain. A subscriber and a dependent with the same name, such as father and son, get
+    /// different identifiers.
+    fn policy_name_identifier(&self, policy: &str) -> Option<Value> {
         let segment = self.party.segment;
-        let family = plain(segment.at(3));
-        let given = plain(segment.at(4).split(' ').next().unwrap_or_default());
+        let family = normalise_name(segment.at(3));
+        let given = normalise_name(segment.at(4).split(' ').next().unwrap_or_default());
         let relation = if self.is_subscriber { "" } else { "/dependent" };
         let has_name = !family.is_empty() || !given.is_empty();
         let is_named = !policy.is_empty() && has_name;
@@ -143,23 +146,26 @@ impl<'a> Insured<'a> {
     }
 }
 
-/// Somebody of whom a payment tells only number and name: the number alone could be another's.
-pub(crate) fn paid_for(
-    shelf: &mut Shelf,
+/// Adds a patient for whom a payment gives only a number and a name. Both form the identifier,
+/// because the number alone could belong to another person.
+pub(crate) fn put_payment_patient(
+    shelf: &mut PartBuilder,
     context: &Context<'_>,
-    (one, claim): (Insured<'_>, &str),
+    one: Insured<'_>,
+    claim: &str,
 ) -> Option<Value> {
-    let known = one.insured_person(one.policy).or_else(|| one.known_by_claim(claim))?;
+    let known =
+        one.policy_name_identifier(one.policy).or_else(|| one.claim_based_identifier(claim))?;
     let resource = json!({
         "resourceType": "Patient",
         "identifier": [known],
         "name": [one.party.human_name()],
     });
     let name = DraftName::Sender(format!("{}|{}", text(&known, "system"), text(&known, "value")));
-    Some(shelf.put(name, &context.set.place(one.party.segment), resource))
+    Some(shelf.put(name, &context.set.segment_path(one.party.segment), resource))
 }
 
-/// Parents, guardians and others who answer for the person.
+/// Returns the person's parents, guardians and other responsible parties.
 fn contacts(segments: &[Segment<'_>]) -> Vec<Value> {
     let found = parties(segments).filter_map(|party| {
         let words = match party.segment.at(1) {
@@ -183,13 +189,14 @@ fn contacts(segments: &[Segment<'_>]) -> Vec<Value> {
     found.collect()
 }
 
-/// Whether a number is of the state and not of an insurer.
+/// Returns whether a qualifier denotes a social security number rather than a payer-assigned
+/// number.
 fn is_social(kind: &str) -> bool {
     matches!(kind, "34" | "SY")
 }
 
-/// A member number as an identifier. Each payer counts for itself; numbers of Medicare are the same
-/// everywhere.
+/// Converts a member number to an `Identifier`. Each payer has its own identifier system, except
+/// that Medicare numbers are shared by all payers.
 pub(crate) fn member_number(value: &str, payer: Option<Party<'_>>) -> Value {
     let value = value.to_uppercase();
     let system = if is_medicare(&value) {
@@ -198,7 +205,7 @@ pub(crate) fn member_number(value: &str, payer: Option<Party<'_>>) -> Value {
         let known = payer.map(|payer| payer.identifiers());
         let known = known.and_then(|all| Some(text(all.first()?, "value").to_owned()));
         let giver = known.or_else(|| payer.map(|payer| payer.full_name())).unwrap_or_default();
-        let giver = plain(&giver);
+        let giver = normalise_name(&giver);
         if giver.is_empty() {
             systems::MEMBER.to_owned()
         } else {
@@ -210,12 +217,13 @@ pub(crate) fn member_number(value: &str, payer: Option<Party<'_>>) -> Value {
     number
 }
 
-/// A name as it is compared: letters and digits only.
-fn plain(text: &str) -> String {
+/// Normalises a name for comparison: upper-case letters and digits only.
+fn normalise_name(text: &str) -> String {
     text.chars().filter(|letter| letter.is_alphanumeric()).collect::<String>().to_uppercase()
 }
 
-/// Who holds a policy, for `Coverage.subscriber`: a person whom this part does not describe.
+/// Builds the reference for `Coverage.subscriber`. It uses an identifier, because no resource is
+/// created for the policy holder.
 pub(crate) fn subscriber(
     policy: &str,
     payer: Option<Party<'_>>,
@@ -225,7 +233,8 @@ pub(crate) fn subscriber(
     json!({ "type": "Patient", "identifier": member_number(policy, payer), "display": display })
 }
 
-/// Medicare's number has 11 places, each either a digit or one of 20 letters.
+/// Returns whether `value` has the format of a Medicare number: 11 characters, each a digit or one
+/// of 20 letters.
 fn is_medicare(value: &str) -> bool {
     const PATTERN: &[u8; 11] = b"1AX9AX9AA99";
     let is_letter = |byte: u8| byte.is_ascii_uppercase() && !b"SLOIBZ".contains(&byte);
@@ -238,7 +247,7 @@ fn is_medicare(value: &str) -> bool {
         })
 }
 
-/// A social security number; fillers such as 999999999 are none.
+/// Converts a social security number to an `Identifier`, rejecting placeholders such as 999999999.
 fn social_number(text: &str) -> Option<Value> {
     let digits: String = text.chars().filter(|letter| *letter != '-').collect();
     let is_number = digits.len() == 9 && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -265,7 +274,8 @@ fn text<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default()
 }
 
-/// The relation of a patient to who holds the policy, from SBR02, PAT01 or INS02.
+/// Maps the patient's relationship to the subscriber (SBR02, PAT01 or INS02) to a FHIR code and
+/// display text.
 pub(crate) fn relationship(code: &str) -> Option<(&'static str, &'static str)> {
     Some(match code {
         "18" => ("self", "Self"),
@@ -279,7 +289,7 @@ pub(crate) fn relationship(code: &str) -> Option<(&'static str, &'static str)> {
     })
 }
 
-/// The number of the policy in a subscriber's loop.
+/// Returns the policy number in a subscriber's loop.
 pub(crate) fn policy_of<'a>(party: Option<Party<'a>>) -> &'a str {
     party.map_or("", |party| party.number().1)
 }
@@ -289,7 +299,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_of_medicare_are_known_by_their_form() {
+    fn medicare_numbers_are_recognised_by_format() {
         assert_eq!(member_number("1eg4te5mk73", None)["system"], systems::MEDICARE);
         for other in ["030005074A", "1EG4TE5MK7B", "0EG4TE5MK73", "1SG4TE5MK73", "11122333301"] {
             assert_eq!(member_number(other, None)["system"], systems::MEMBER, "{other}");
@@ -297,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn fillers_are_no_social_security_numbers() {
+    fn placeholder_social_security_numbers_are_rejected() {
         assert!(social_number("103-22-9876").is_some());
         assert!(
             ["999999999", "", "12345678", "A03229876"]

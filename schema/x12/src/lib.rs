@@ -1,12 +1,12 @@
-//! X12: claims, payments, enrolment and the questions about them, as FHIR resources; and the
-//! answers that a receiver owes.
+//! Converts X12 claims, payments, enrolments and related inquiries to FHIR resources, and generates
+//! the acknowledgements that a receiver must send.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `text`, `segment`, `envelope`, `hierarchy`, `find` | bytes to segments and loops |
-//! | `dictionary` | which segments and elements there are |
-//! | `context`, `shelf` | a transaction, and the drafts of one part, while they are read |
-//! | `party`, `insured`, `coverage`, `codes`, `money`, `payment` | what all transactions have |
+//! | `text`, `segment`, `envelope`, `hierarchy`, `find` | parsing bytes into segments and loops |
+//! | `dictionary` | segment and element definitions |
+//! | `context`, `part_builder` | the current transaction and the resources of one `Part` |
+//! | `party`, `insured`, `coverage`, `codes`, `money`, `payment` | shared structures |
 //! | `claim` | 837 |
 //! | `remittance` | 835 |
 //! | `enrolment` | 834 |
@@ -14,13 +14,12 @@
 //! | `status` | 276, 277 |
 //! | `review` | 278 |
 //! | `premium` | 820 |
-//! | `answered` | TA1, 997 and 999 that came |
-//! | `acknowledge` | TA1, 997 and 999 that are owed |
-//! | `identity` | which stored claim a claim or a response is about |
-//! | `unpaid` | what of the claims is not paid, since when and why |
+//! | `received_acks` | received TA1, 997 and 999 |
+//! | `acknowledge` | outgoing TA1, 997 and 999 |
+//! | `identity` | matching claims and responses to stored claims |
+//! | `unpaid` | unpaid claim amounts, with their age and reasons |
 
 mod acknowledge;
-mod answered;
 mod claim;
 mod codes;
 mod context;
@@ -35,21 +34,23 @@ mod identity;
 mod insured;
 pub mod limits;
 mod money;
+mod part_builder;
 mod party;
 mod payment;
 mod premium;
 mod read;
 mod reasons;
+mod received_acks;
 mod remittance;
 mod review;
 mod segment;
-mod shelf;
+mod segment_values;
 mod status;
 mod systems;
 mod text;
 mod unpaid;
 
-pub use acknowledge::{Answer, Verdict, acknowledge};
-pub use identity::{ClaimMatch, answered_claim, payer_numbers, same_claim};
+pub use acknowledge::{Verdict, X12Acknowledgement, acknowledge};
+pub use identity::{ClaimMatch, match_claim, match_response_to_claim, payer_numbers};
 pub use read::{read, read_parts, test_interchanges};
-pub use unpaid::{Unpaid, Why, unpaid};
+pub use unpaid::{Unpaid, UnpaidReason, unpaid};

@@ -1,7 +1,7 @@
-//! What became of an amount: CAS segments, and the categories in which FHIR counts money.
+//! Claim adjustments (CAS segments) and FHIR adjudication categories.
 
 use rust_decimal::Decimal;
-use schema_drafts::coding;
+use schema_conversion::coding;
 use serde_json::{Value, json};
 
 use crate::context::{Context, amount};
@@ -9,7 +9,7 @@ use crate::reasons;
 use crate::segment::Segment;
 use crate::systems;
 
-/// One adjustment: who bears it, why, and how much.
+/// A claim adjustment: the responsible party (group code), the reason and the amount.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Adjustment {
     pub(crate) group: String,
@@ -18,8 +18,8 @@ pub(crate) struct Adjustment {
     pub(crate) units: String,
 }
 
-/// The adjustments of a CAS, up to six; none for other segments.
-pub(crate) fn adjusted(segment: &Segment<'_>) -> Vec<Adjustment> {
+/// Parses the up to six adjustments of a CAS segment. Returns an empty list for other segments.
+pub(crate) fn parse_adjustments(segment: &Segment<'_>) -> Vec<Adjustment> {
     if segment.name() != "CAS" {
         return Vec::new();
     }
@@ -32,9 +32,9 @@ pub(crate) fn adjusted(segment: &Segment<'_>) -> Vec<Adjustment> {
     found.collect()
 }
 
-/// The same as `adjudication` elements.
+/// Converts the adjustments of a CAS segment to `adjudication` elements.
 pub(crate) fn adjustments(context: &Context<'_>, segment: &Segment<'_>) -> Vec<Value> {
-    adjusted(segment).iter().map(|one| adjudication(context, one)).collect()
+    parse_adjustments(segment).iter().map(|one| adjudication(context, one)).collect()
 }
 
 fn adjudication(context: &Context<'_>, one: &Adjustment) -> Value {
@@ -57,7 +57,8 @@ fn adjudication(context: &Context<'_>, one: &Adjustment) -> Value {
     })
 }
 
-/// The category of an adjustment: what the patient bears, what was agreed, what is not covered.
+/// Returns the adjudication category of an adjustment, such as patient liability, agreed discount
+/// or non-covered amount.
 fn category(group: &str, reason: &str) -> (&'static str, &'static str, &'static str) {
     let carin = systems::CARIN_ADJUDICATION;
     match (group, reason) {
@@ -71,7 +72,7 @@ fn category(group: &str, reason: &str) -> (&'static str, &'static str, &'static 
     }
 }
 
-/// A remark to a payment: a reason without an amount.
+/// Converts a remittance remark code to an adjudication with a reason but no amount.
 pub(crate) fn remark(code: &str) -> Value {
     json!({
         "category": { "coding": [
@@ -84,7 +85,7 @@ pub(crate) fn remark(code: &str) -> Value {
     })
 }
 
-/// An amount of a category, for `adjudication` and `total`.
+/// Builds an `adjudication` or `total` element from a category and an amount.
 pub(crate) fn sum(context: &Context<'_>, category: Sum, amount: Decimal) -> Value {
     let (system, code, display) = match category {
         Sum::Billed => (systems::ADJUDICATION, "submitted", "Submitted Amount"),
@@ -96,15 +97,15 @@ pub(crate) fn sum(context: &Context<'_>, category: Sum, amount: Decimal) -> Valu
     json!({ "category": category, "amount": context.money(amount) })
 }
 
-/// The sums that every payment tells.
+/// The categories of amount that every payment reports.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Sum {
-    /// What the provider asked for.
+    /// The amount billed by the provider.
     Billed,
-    /// What the insurer holds the service to be worth.
+    /// The amount that the payer allows for the service.
     Allowed,
-    /// What it paid.
+    /// The amount paid by the payer.
     Paid,
-    /// What it leaves to the patient.
+    /// The amount owed by the patient.
     OfPatient,
 }

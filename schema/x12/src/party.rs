@@ -1,22 +1,23 @@
-//! NM1 and N1 loops: persons and organisations with their numbers, addresses and telephones.
+//! NM1 and N1 loops: persons and organisations with their identifiers, addresses and contact
+//! details.
 
-use schema_drafts::{DraftName, identifier, json_without_gaps};
+use schema_conversion::{DraftName, identifier, strip_empty_json};
 use serde_json::{Value, json};
 
 use crate::segment::Segment;
 use crate::systems;
 
-/// Segments that say more of the party before them.
+/// Segments that add details to the preceding party.
 const DETAILS: [&str; 8] = ["N2", "N3", "N4", "PER", "REF", "DMG", "PRV", "RDM"];
 
-/// Somebody whom a transaction names.
+/// A person or organisation named in a transaction.
 #[derive(Clone, Copy)]
 pub(crate) struct Party<'a> {
     pub(crate) segment: &'a Segment<'a>,
     pub(crate) details: &'a [Segment<'a>],
 }
 
-/// Everybody whom segments name, in order.
+/// Returns all parties named in `segments`, in order.
 pub(crate) fn parties<'a>(segments: &'a [Segment<'a>]) -> impl Iterator<Item = Party<'a>> {
     let is_party = |segment: &Segment<'_>| matches!(segment.name(), "NM1" | "N1");
     segments.iter().enumerate().filter(move |(_, segment)| is_party(segment)).map(
@@ -28,7 +29,7 @@ pub(crate) fn parties<'a>(segments: &'a [Segment<'a>]) -> impl Iterator<Item = P
     )
 }
 
-/// The first party in one of these roles, in the order of the roles.
+/// Returns the first party with one of `roles`, trying the roles in order.
 pub(crate) fn party<'a>(segments: &'a [Segment<'a>], roles: &[&str]) -> Option<Party<'a>> {
     roles.iter().find_map(|role| parties(segments).find(|party| party.segment.at(1) == *role))
 }
@@ -42,18 +43,18 @@ impl<'a> Party<'a> {
         self.is_nm1() && self.segment.at(2) != "2"
     }
 
-    /// Last name, or name of the organisation.
+    /// Returns the last name or the organisation name.
     pub(crate) fn name(&self) -> &'a str {
         self.segment.at(if self.is_nm1() { 3 } else { 2 })
     }
 
-    /// Kind and value of its number.
+    /// Returns the qualifier and value of the party's identification code.
     pub(crate) fn number(&self) -> (&'a str, &'a str) {
         let at = if self.is_nm1() { 8 } else { 3 };
         (self.segment.at(at), self.segment.at(at + 1))
     }
 
-    /// The name as people write it.
+    /// Returns the full name for display.
     pub(crate) fn full_name(&self) -> String {
         if !self.is_person() {
             return self.name().to_owned();
@@ -62,10 +63,10 @@ impl<'a> Party<'a> {
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     }
 
-    /// A `HumanName`; null when there is none.
+    /// Returns the name as a `HumanName`, or null if there is none.
     pub(crate) fn human_name(&self) -> Value {
         let at = |position| self.segment.at(position);
-        let name = json_without_gaps(json!({
+        let name = strip_empty_json(json!({
             "family": at(3),
             "given": [at(4), at(5)],
             "prefix": [at(6)],
@@ -74,18 +75,18 @@ impl<'a> Party<'a> {
         if name.as_object().is_none_or(serde_json::Map::is_empty) { Value::Null } else { name }
     }
 
-    /// An `Address`; null when there is none.
+    /// Returns the `Address`, or null if there is none.
     pub(crate) fn address(&self) -> Value {
         address(self.details)
     }
 
-    /// `ContactPoint`s.
+    /// Returns the contact details as `ContactPoint`s.
     pub(crate) fn telecom(&self) -> Vec<Value> {
         let contacts = self.details.iter().filter(|segment| segment.name() == "PER");
         contacts.flat_map(contact_points).collect()
     }
 
-    /// Its numbers as identifiers: first the one by which it is known.
+    /// Returns the party's identifiers, with the primary identifier first.
     pub(crate) fn identifiers(&self) -> Vec<Value> {
         let mut found = Vec::new();
         let mut add = |kind: &str, value: &str| {
@@ -97,15 +98,16 @@ impl<'a> Party<'a> {
         };
         let (kind, value) = self.number();
         add(kind, value);
-        // What stands as "number with the payer" below a payer is the provider's.
+        // A payer-assigned provider number in a payer's loop identifies the provider, not the
+        // payer.
         let is_payer = self.segment.at(1) == "PR";
         for segment in self.details.iter().filter(|segment| segment.name() == "REF") {
             if !(is_payer && is_given_by_payer(segment.at(1))) {
                 add(segment.at(1), segment.at(2));
             }
         }
-        // Units of one owner share a tax number: where they have a number of their own, it must not
-        // lead to another unit.
+        // Facilities with the same owner share a tax number. If the party has an NPI, remove the
+        // tax number's system so that it cannot match another facility.
         if found.iter().any(|one| one["system"] == systems::NPI) {
             for one in found.iter_mut().filter(|one| one["system"] == systems::TAX) {
                 if let Some(members) = one.as_object_mut() {
@@ -116,7 +118,8 @@ impl<'a> Party<'a> {
         found
     }
 
-    /// By what it is the same party when it is named again; `None`: nothing tells.
+    /// Returns the key that identifies the party across mentions, or `None` if it has no usable
+    /// identifier or name.
     pub(crate) fn draft_name(&self) -> Option<DraftName> {
         let known = self.identifiers().into_iter().find_map(|one| {
             let (system, value) = (one["system"].as_str()?, one["value"].as_str()?);
@@ -128,24 +131,24 @@ impl<'a> Party<'a> {
         known.or_else(|| (!plain.is_empty()).then(|| DraftName::Sender(format!("name|{plain}"))))
     }
 
-    /// The kind of provider, from a PRV.
+    /// Returns the provider taxonomy code from the party's PRV segment.
     pub(crate) fn taxonomy(&self) -> &'a str {
         taxonomy(self.details)
     }
 }
 
-/// The kind of provider that a PRV names.
+/// Returns the provider taxonomy code from the first PRV segment.
 pub(crate) fn taxonomy<'a>(segments: &'a [Segment<'a>]) -> &'a str {
     let found = segments.iter().find(|segment| segment.name() == "PRV");
     found.map_or("", |segment| segment.at(3))
 }
 
-/// The address in N3 and N4; null when there is none.
+/// Converts N3 and N4 to an `Address`, or null if there is none.
 pub(crate) fn address(segments: &[Segment<'_>]) -> Value {
     let segment = |name: &str| segments.iter().find(|segment| segment.name() == name);
     let at = |name: &str, position| segment(name).map_or("", |segment| segment.at(position));
     let county = if at("N4", 5) == "CY" { at("N4", 6) } else { "" };
-    let address = json_without_gaps(json!({
+    let address = strip_empty_json(json!({
         "line": [at("N3", 1), at("N3", 2)],
         "city": at("N4", 1),
         "district": county,
@@ -156,7 +159,7 @@ pub(crate) fn address(segments: &[Segment<'_>]) -> Value {
     if address.as_object().is_none_or(serde_json::Map::is_empty) { Value::Null } else { address }
 }
 
-/// `462540000` is written `46254`, `171110123` is `17111-0123`.
+/// Formats a ZIP code: `462540000` becomes `46254`, and `171110123` becomes `17111-0123`.
 fn postal_code(text: &str) -> String {
     let is_long = text.len() == 9 && text.bytes().all(|byte| byte.is_ascii_digit());
     match text.split_at_checked(5).filter(|_| is_long) {
@@ -188,8 +191,7 @@ fn contact_points(segment: &Segment<'_>) -> Vec<Value> {
             _ => continue,
         };
         if !value.is_empty() {
-            found
-                .push(json_without_gaps(json!({ "system": system, "value": value, "use": usage })));
+            found.push(strip_empty_json(json!({ "system": system, "value": value, "use": usage })));
         }
     }
     found
@@ -199,7 +201,7 @@ fn is_given_by_payer(kind: &str) -> bool {
     ["G2", "SV", "1A", "1B", "1C", "1D", "1H", "1J", "MC", "PQ", "N5"].contains(&kind)
 }
 
-/// A number of an insurer or provider, by its qualifier.
+/// Converts a payer or provider number to an `Identifier` according to its qualifier.
 fn provider_number(kind: &str, value: &str) -> Option<Value> {
     if value.is_empty() {
         return None;

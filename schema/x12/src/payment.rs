@@ -1,28 +1,28 @@
-//! A payment of an insurer or employer as a whole: BPR and TRN, and whether it adds up.
+//! The overall payment from a payer or employer: its BPR and TRN segments, and the balance check.
 
 use rust_decimal::Decimal;
-use schema_drafts::{DraftName, LeftOut, identifier};
+use schema_conversion::{DraftName, SkippedItem, identifier};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use crate::context::{Context, amount};
-use crate::find::named;
+use crate::find::find_by_name;
+use crate::part_builder::{PartBuilder, refer};
 use crate::party::{Party, party};
 use crate::segment::Segment;
-use crate::shelf::{Shelf, refer};
 use crate::systems;
 
-/// What all claims or members of a payment share.
+/// The data shared by all claims or members of a payment.
 pub(crate) struct Payment<'a> {
     context: &'a Context<'a>,
-    /// From BPR to the payee.
+    /// The segments from BPR up to and including the payee.
     pub(crate) head: &'a [Segment<'a>],
     pub(crate) payer: Option<Party<'a>>,
     pub(crate) payee: Option<Party<'a>>,
     trace: Option<&'a Segment<'a>>,
 }
 
-/// What a payment consists of.
+/// The detail lines of a payment and their total.
 #[derive(Default)]
 pub(crate) struct Details {
     pub(crate) elements: Vec<Value>,
@@ -39,16 +39,16 @@ impl Details {
 impl<'a> Payment<'a> {
     pub(crate) fn new(context: &'a Context<'a>, head: &'a [Segment<'a>]) -> Self {
         let (payer, payee) = (party(head, &["PR"]), party(head, &["PE"]));
-        Self { context, head, payer, payee, trace: named(head, "TRN") }
+        Self { context, head, payer, payee, trace: find_by_name(head, "TRN") }
     }
 
-    /// The number of the cheque or transfer.
+    /// Returns the cheque or transfer number.
     pub(crate) fn number(&self) -> &'a str {
         self.trace.map_or("", |trace| trace.at(2))
     }
 
-    /// The draft name of something within the payment. Its number and payer are the same, whoever
-    /// passes the file on.
+    /// Returns the `DraftName` that identifies an item in the payment. It is based on the payment
+    /// number and payer, so it does not depend on which sender forwards the file.
     pub(crate) fn name(&self, what: &str) -> DraftName {
         let name = format!("{}|{what}", self.number());
         match self.trace.map_or("", |trace| trace.at(3)) {
@@ -61,35 +61,39 @@ impl<'a> Payment<'a> {
         self.name(&format!("whole|{}", self.day()))
     }
 
-    /// Refers to the payment as a whole.
+    /// Returns a reference to the overall payment.
     pub(crate) fn reference(&self) -> Value {
         refer("PaymentReconciliation", &self.own_name())
     }
 
-    /// The day of the payment; some payers write one that does not exist.
+    /// Returns the payment date, with fallbacks because some payers send an invalid date.
     pub(crate) fn day(&self) -> String {
-        let bpr = named(self.head, "BPR");
+        let bpr = find_by_name(self.head, "BPR");
         let day = bpr.and_then(|bpr| self.context.span_of("D8", bpr.at(16)));
-        let day = day.or_else(|| self.context.dated(self.head, &["405"]));
+        let day = day.or_else(|| self.context.span_by_qualifier(self.head, &["405"]));
         day.map_or_else(|| self.context.created_day(), |day| day.start.to_fhir_date())
     }
 
-    /// Adds the payment, and says whether its details add up to it.
+    /// Adds the `PaymentReconciliation`, recording whether the details add up to the total.
     ///
     /// # Errors
-    /// When it has no amount.
-    pub(crate) fn put(&self, shelf: &mut Shelf, details: Details) -> Result<(), LeftOut> {
+    /// Fails if the payment has no valid amount.
+    pub(crate) fn put(&self, shelf: &mut PartBuilder, details: Details) -> Result<(), SkippedItem> {
         let context = self.context;
-        let Some(bpr) = named(self.head, "BPR") else {
+        let Some(bpr) = find_by_name(self.head, "BPR") else {
             let place = format!("ST[{}]", context.set.index);
             let reason = "the payment has no amount (BPR)";
-            return Err(LeftOut::new(ErrorCode::FileMissing, place, reason));
+            return Err(SkippedItem::new(ErrorCode::FileMissing, place, reason));
         };
         let Some(total) = amount(bpr.at(2)) else {
-            let reason = "the amount of the payment (BPR02) is no number";
-            return Err(LeftOut::new(ErrorCode::FileValue, context.set.place(bpr), reason));
+            let reason = "the payment amount (BPR02) is not a number";
+            return Err(SkippedItem::new(
+                ErrorCode::FileValue,
+                context.set.segment_path(bpr),
+                reason,
+            ));
         };
-        // A debit takes money back.
+        // A debit recovers money, so its total is negative.
         let total = if bpr.at(3) == "D" { -total.abs() } else { total };
         let issuer = self.payer.map(|party| shelf.organization(context, party));
         let payee = self.payee.map(|party| shelf.organization(context, party));
@@ -115,7 +119,7 @@ impl<'a> Payment<'a> {
             "paymentIdentifier": number,
             "detail": details.elements,
         });
-        shelf.put(self.own_name(), &context.set.place(bpr), resource);
+        shelf.put(self.own_name(), &context.set.segment_path(bpr), resource);
         Ok(())
     }
 }

@@ -1,33 +1,32 @@
-//! A whole file: every transaction to the reader of its kind.
+//! Reads an X12 file and dispatches each transaction to the reader for its type.
 
-use schema_drafts::{LeftOut, Part, PartList, Parts, Reading, Refusal};
+use schema_conversion::{ConversionContext, Part, PartList, Parts, Refusal, SkippedItem};
 use schema_types::error_code::ErrorCode;
-use schema_types::phi::Phi;
 
-use crate::answered;
 use crate::context::Context;
 use crate::envelope::{Set, interchanges};
 use crate::segment::segments;
+use crate::segment_values::{set_path, skipped_set_part};
 use crate::text::decode;
-use crate::{claim, eligibility, enrolment, premium, remittance, review, status};
+use crate::{claim, eligibility, enrolment, premium, received_acks, remittance, review, status};
 
-/// Reads a file: each claim, member or payment is a part of its own. What cannot be read is left
-/// out with the number of its segment, and the rest counts.
+/// Reads a file into one `Part` per claim, member or payment. Unreadable content is skipped and
+/// reported with its segment number; the rest is still converted.
 ///
-/// A part refers to claims, questions and payments that come in other files by the same draft names
-/// that these have, and by their identifiers.
+/// A `Part` refers to claims, inquiries and payments from other files by their `DraftName`s and
+/// identifiers.
 ///
 /// # Errors
-/// When the file is no X12, is too large, or has no transaction.
-pub fn read(bytes: &[u8], reading: &Reading<'_>) -> Result<Vec<Part>, Refusal> {
+/// Fails if the file is not X12, is too large, or contains no transaction.
+pub fn read(bytes: &[u8], reading: &ConversionContext<'_>) -> Result<Vec<Part>, Refusal> {
     read_parts(bytes, reading)?.collect()
 }
 
-/// [`read`] without holding all drafts in memory at once.
+/// Like [`read`], but does not hold all converted resources in memory at once.
 ///
 /// # Errors
-/// As [`read`].
-pub fn read_parts(bytes: &[u8], reading: &Reading<'_>) -> Result<Parts, Refusal> {
+/// Same as [`read`].
+pub fn read_parts(bytes: &[u8], reading: &ConversionContext<'_>) -> Result<Parts, Refusal> {
     let text = decode(bytes)?;
     let segments = segments(&text)?;
     let interchanges = interchanges(&segments);
@@ -35,7 +34,7 @@ pub fn read_parts(bytes: &[u8], reading: &Reading<'_>) -> Result<Parts, Refusal>
     for interchange in &interchanges {
         for ta1 in &interchange.answers {
             count += 1;
-            parts.extend(answered::interchange(ta1));
+            parts.extend(received_acks::interchange(ta1));
         }
         for set in interchange.groups.iter().flat_map(|group| &group.sets) {
             count += 1;
@@ -51,16 +50,16 @@ pub fn read_parts(bytes: &[u8], reading: &Reading<'_>) -> Result<Parts, Refusal>
     if let Some(stray) = groups.find_map(|group| group.stray) {
         let place = format!("{}[{}]", stray.name(), stray.number);
         let reason = "the segment is outside any transaction set; expected ST before it";
-        let left = vec![LeftOut::new(ErrorCode::FileMissing, &place, reason)];
+        let left = vec![SkippedItem::new(ErrorCode::FileMissing, &place, reason)];
         parts.extend([Part { place, left, ..Part::default() }]);
     }
     parts.finish()
 }
 
-/// For each interchange of a file, whether its usage indicator (ISA15) is `T`, test data.
+/// Returns, for each interchange of a file, whether its usage indicator (ISA15) is `T` (test data).
 ///
 /// # Errors
-/// As [`read`].
+/// Same as [`read`].
 pub fn test_interchanges(bytes: &[u8]) -> Result<Vec<bool>, Refusal> {
     let text = decode(bytes)?;
     let segments = segments(&text)?;
@@ -69,7 +68,7 @@ pub fn test_interchanges(bytes: &[u8]) -> Result<Vec<bool>, Refusal> {
 }
 
 /// Reads one transaction.
-pub(crate) fn read_set(reading: &Reading<'_>, set: &Set<'_>, parts: &mut PartList) {
+pub(crate) fn read_set(reading: &ConversionContext<'_>, set: &Set<'_>, parts: &mut PartList) {
     let context = Context::new(reading, set);
     let begin = parts.len();
     match set.kind() {
@@ -81,41 +80,38 @@ pub(crate) fn read_set(reading: &Reading<'_>, set: &Set<'_>, parts: &mut PartLis
         "835" => remittance::read(&context, parts),
         "837" => claim::read(&context, parts),
         "997" | "999" => {
-            parts.extend(answered::group(set));
+            parts.extend(received_acks::group(set));
             return;
         }
         _ => {
-            let reason = "a transaction of this kind has no place here";
-            parts.push(whole(set, LeftOut::new(ErrorCode::FileKind, place(set), reason)));
+            let reason = "this transaction set type is not supported";
+            parts.push(skipped_set_part(
+                set,
+                SkippedItem::new(ErrorCode::FileKind, set_path(set), reason),
+            ));
             return;
         }
     }
     if parts.len() == begin {
-        let reason = "the transaction names no claim, member or payment";
-        parts.push(whole(set, LeftOut::new(ErrorCode::FileMissing, place(set), reason)));
+        let reason = "the transaction contains no claim, member or payment";
+        parts.push(skipped_set_part(
+            set,
+            SkippedItem::new(ErrorCode::FileMissing, set_path(set), reason),
+        ));
     } else if set.is_cut {
-        leave_last(set, parts);
+        skip_truncated_parts(set, parts);
     }
 }
 
-/// The file ends within the transaction: what it ends with may lack anything.
-fn leave_last(set: &Set<'_>, parts: &mut PartList) {
-    // The payment as a whole comes last, and is as incomplete.
+/// Skips the last `Part` (claim, member or payment) of a truncated transaction, because any of its
+/// data may be missing.
+fn skip_truncated_parts(set: &Set<'_>, parts: &mut PartList) {
+    // In an 835 or 820, the last `Part` is the overall payment. It is incomplete too, so two are
+    // skipped.
     let count = if matches!(set.kind(), "835" | "820") { 2 } else { 1 };
     for part in parts.last_mut(count) {
         part.drafts.clear();
         let reason = "the file ends here, before the end of the transaction";
-        part.left = vec![LeftOut::new(ErrorCode::FileCut, part.place.clone(), reason)];
+        part.left = vec![SkippedItem::new(ErrorCode::FileCut, part.place.clone(), reason)];
     }
-}
-
-fn place(set: &Set<'_>) -> String {
-    format!("ST[{}]", set.index)
-}
-
-/// A transaction of which nothing is kept but its bytes.
-pub(crate) fn whole(set: &Set<'_>, left: LeftOut) -> Part {
-    let own = set.segments.get(1..).unwrap_or_default();
-    let unit = crate::envelope::Unit { set, above: vec![], own };
-    Part { place: place(set), left: vec![left], bytes: Phi::new(unit.bytes()), ..Part::default() }
 }

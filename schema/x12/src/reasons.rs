@@ -1,6 +1,7 @@
-//! Codes of insurers in plain words: why less was paid than asked for, and how a claim stands.
+//! Display text for payer codes: adjustment reasons, remarks and claim statuses.
 
-/// Who bears an adjustment.
+/// Returns the display text of a claim adjustment group code, which identifies the responsible
+/// party.
 pub(crate) fn group(code: &str) -> &'static str {
     match code {
         "CO" => "Borne by the provider by contract",
@@ -12,18 +13,18 @@ pub(crate) fn group(code: &str) -> &'static str {
     }
 }
 
-/// Reductions on which provider and insurer agreed: nobody owes them.
+/// Reason codes for reductions agreed between provider and payer, which no party owes.
 const AGREED: [&str; 20] = [
     "24", "42", "43", "44", "45", "59", "70", "90", "91", "94", "101", "104", "105", "131", "161",
     "237", "253", "A2", "P24", "P25",
 ];
 
-/// Whether a reason is a reduction that was agreed on beforehand.
+/// Returns whether a reason code denotes a reduction agreed in advance.
 pub(crate) fn is_agreed(reason: &str) -> bool {
     AGREED.contains(&reason)
 }
 
-/// Reasons of adjustments (CARC), the frequent ones.
+/// Common claim adjustment reason codes (CARC).
 const ADJUSTMENTS: [(&str, &str); 112] = [
     ("1", "Deductible"),
     ("2", "Co-insurance"),
@@ -139,7 +140,8 @@ const ADJUSTMENTS: [(&str, &str); 112] = [
     ("A1", "Denied; the remark codes say why"),
 ];
 
-/// The reason of an adjustment in words; for rare ones its code.
+/// Returns the display text of an adjustment reason, or a generic text with the code if it is not
+/// listed.
 pub(crate) fn adjustment(code: &str) -> String {
     let known = ADJUSTMENTS.iter().find(|(known, _)| *known == code);
     let other = match code {
@@ -161,7 +163,8 @@ pub(crate) fn adjustment(code: &str) -> String {
     }
 }
 
-/// Remarks to a payment (RARC), the frequent ones.
+/// Returns the display text of a remittance advice remark code (RARC). Only common codes are
+/// listed.
 pub(crate) fn remark(code: &str) -> String {
     let words = match code {
         "M15" => "Separate services were bundled",
@@ -197,7 +200,7 @@ pub(crate) fn remark(code: &str) -> String {
     words.to_owned()
 }
 
-/// How a claim stands (CLP02).
+/// Returns the display text of a claim status code (CLP02).
 pub(crate) fn claim_status(code: &str) -> &'static str {
     match code {
         "1" => "Processed by the first insurer",
@@ -215,7 +218,7 @@ pub(crate) fn claim_status(code: &str) -> &'static str {
     }
 }
 
-/// Why an insurer changes a payment as a whole (PLB03).
+/// Returns the display text of a provider-level adjustment reason (PLB03).
 pub(crate) fn provider_adjustment(code: &str) -> &'static str {
     match code {
         "50" => "Late charge",

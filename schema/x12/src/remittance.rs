@@ -1,43 +1,45 @@
-//! 835: what an insurer paid. Each CLP loop is a part of its own, and so is the payment as a whole.
+//! X12 835 remittance advice. Each CLP loop becomes a separate `Part` (a group of resources that
+//! are stored together), as does the overall payment.
 
 mod balance;
 mod benefit;
 
-use schema_drafts::{DraftName, PartList};
+use schema_conversion::{DraftName, PartList};
 
 use crate::context::Context;
 use crate::envelope::Unit;
-use crate::find::{find, loops};
+use crate::find::{find, split_loops};
+use crate::part_builder::{PartBuilder, skipped_part};
 use crate::payment::Payment;
 use crate::segment::Segment;
-use crate::shelf::{Shelf, part_left};
 
-/// What all claims of a payment share.
+/// The data shared by all claims of a payment.
 struct Remittance<'a> {
     context: &'a Context<'a>,
     payment: Payment<'a>,
-    /// The claims of each LX loop, with what stands before them.
+    /// For each LX loop, its header segments and its claims.
     groups: Vec<(&'a [Segment<'a>], Vec<&'a [Segment<'a>]>)>,
-    /// Changes to the payment that concern no claim.
+    /// Provider-level adjustments, which do not belong to any claim.
     adjustments: &'a [Segment<'a>],
 }
 
-/// Reads every claim of a payment, and the payment.
+/// Reads each claim of a payment, then the overall payment.
 pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let remittance = Remittance::new(context);
-    // The payment alone keeps no person: only numbers and amounts of its claims.
+    // The bytes stored for an overall payment contain only claim numbers and amounts, and no
+    // patient data. If the input is such a summary, its claims are not converted individually.
     let is_summary = find(context.set.segments, "NM1", "QC").is_none()
         && context.set.segments.iter().all(|segment| segment.name() != "SVC");
     if !is_summary {
         for (lx, claims) in &remittance.groups {
             for own in claims {
                 let unit = Unit { set: context.set, above: vec![remittance.payment.head, lx], own };
-                let mut shelf = Shelf::default();
+                let mut shelf = PartBuilder::default();
                 let read =
                     unit.check_size().and_then(|()| benefit::put(&remittance, &unit, &mut shelf));
                 parts.push(match read {
                     Ok(()) => shelf.into_part(context, &unit),
-                    Err(left) => part_left(context, &unit, left),
+                    Err(left) => skipped_part(context, &unit, left),
                 });
             }
         }
@@ -54,9 +56,9 @@ impl<'a> Remittance<'a> {
         };
         let (head, rest) = at(&["LX", "CLP", "PLB"], segments);
         let (body, adjustments) = at(&["PLB"], rest);
-        let (first, others) = loops(body, |segment| segment.name() == "LX");
+        let (first, others) = split_loops(body, |segment| segment.name() == "LX");
         let groups = [first].into_iter().chain(others).filter(|group| !group.is_empty());
-        let groups = groups.map(|group| loops(group, |segment| segment.name() == "CLP"));
+        let groups = groups.map(|group| split_loops(group, |segment| segment.name() == "CLP"));
         Self {
             context,
             payment: Payment::new(context, head),
@@ -65,7 +67,8 @@ impl<'a> Remittance<'a> {
         }
     }
 
-    /// The draft name of what was decided about a claim. A reversal is a decision of its own.
+    /// Returns the `DraftName` that identifies a claim's adjudication. A reversal is a separate
+    /// adjudication.
     fn benefit_name(&self, clp: &Segment<'_>) -> DraftName {
         let decided = [1, 7, 2, 3, 4].map(|position| clp.at(position)).join("|");
         self.payment.name(&format!("payment|{decided}"))

@@ -1,7 +1,7 @@
-//! 278: whether an insurer agrees to care beforehand: the question as a `Claim` for
-//! preauthorization, the answer as a `ClaimResponse`.
+//! X12 278 prior authorisation. A request becomes a `Claim` with use `preauthorization`, and a
+//! response becomes a `ClaimResponse`.
 
-use schema_drafts::{DraftName, LeftOut, PartList, coding, concept, identifier};
+use schema_conversion::{DraftName, PartList, SkippedItem, coding, concept, identifier};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -11,32 +11,32 @@ use crate::context::{Context, Span};
 use crate::coverage::Policy;
 use crate::eligibility::errors;
 use crate::envelope::Unit;
-use crate::find::{loops, named};
+use crate::find::{find_by_name, split_loops};
 use crate::insured::{Insured, policy_of};
+use crate::part_builder::{PartBuilder, refer, skipped_part};
 use crate::party::{Party, party};
 use crate::segment::Segment;
-use crate::shelf::{Shelf, part_left, refer};
 use crate::systems;
 
-/// A person for whom care is asked or granted.
+/// A prior authorisation request or response for one patient.
 struct Review<'a> {
     context: &'a Context<'a>,
     head: &'a [Segment<'a>],
     payer: Option<Party<'a>>,
     requester: Option<Party<'a>>,
     holder: Option<Party<'a>>,
-    /// The person's level, with the events and services below it.
+    /// The patient's HL level, with its event and service levels.
     own: &'a [Segment<'a>],
     is_subscriber: bool,
 }
 
-/// Reads every question or answer of a transaction.
+/// Reads every request or response in a transaction.
 pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let segments = context.set.segments.get(1..).unwrap_or_default();
     let level = |segment: &Segment<'_>| {
         segment.name() == "HL" && matches!(segment.at(3), "20" | "21" | "22" | "23")
     };
-    let (head, levels) = loops(segments, level);
+    let (head, levels) = split_loops(segments, level);
     let mut above: [&[Segment<'_>]; 3] = [&[]; 3];
     for (at, own) in levels.iter().copied().enumerate() {
         let code = own.first().map_or("", |hl| hl.at(3));
@@ -60,11 +60,11 @@ pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
                     own,
                     is_subscriber: code == "22",
                 };
-                let mut shelf = Shelf::default();
+                let mut shelf = PartBuilder::default();
                 let read = unit.check_size().and_then(|()| review.put(&mut shelf));
                 parts.push(match read {
                     Ok(()) => shelf.into_part(context, &unit),
-                    Err(left) => part_left(context, &unit, left),
+                    Err(left) => skipped_part(context, &unit, left),
                 });
             }
         }
@@ -73,20 +73,24 @@ pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
 
 impl Review<'_> {
     fn place(&self) -> String {
-        self.own.first().map_or_else(String::new, |segment| self.context.set.place(segment))
+        self.own.first().map_or_else(String::new, |segment| self.context.set.segment_path(segment))
     }
 
-    /// The number that question and answer share.
+    /// Returns the trace number shared by the request and its response.
     fn number(&self) -> &str {
-        let trace = named(self.own, "TRN").map_or("", |trn| trn.at(2));
-        if trace.is_empty() { named(self.head, "BHT").map_or("", |bht| bht.at(3)) } else { trace }
+        let trace = find_by_name(self.own, "TRN").map_or("", |trn| trn.at(2));
+        if trace.is_empty() {
+            find_by_name(self.head, "BHT").map_or("", |bht| bht.at(3))
+        } else {
+            trace
+        }
     }
 
     fn name(&self) -> DraftName {
         DraftName::Sender(format!("review|{}|{}", self.number(), policy_of(self.holder)))
     }
 
-    fn put(&self, shelf: &mut Shelf) -> Result<(), LeftOut> {
+    fn put(&self, shelf: &mut PartBuilder) -> Result<(), SkippedItem> {
         let context = self.context;
         let party = party(self.own, &["QC", "IL"]);
         let insured = party.map(|party| Insured {
@@ -99,24 +103,24 @@ impl Review<'_> {
         });
         let patient = insured.and_then(|insured| Some((insured, insured.put(shelf, context)?)));
         let Some((insured, patient)) = patient else {
-            let reason = "neither number nor name tell for whom care is asked";
-            return Err(LeftOut::new(ErrorCode::FilePerson, self.place(), reason));
+            let reason = "the patient of the authorisation cannot be identified by number or name";
+            return Err(SkippedItem::new(ErrorCode::FilePerson, self.place(), reason));
         };
         let insurer = self.payer.map(|party| shelf.organization(context, party));
         let insurer = insurer.unwrap_or_else(|| json!({ "display": "not named" }));
         let provider = self.requester.map(|party| shelf.provider(context, party));
         let provider = provider.unwrap_or_else(|| json!({ "display": "not named" }));
-        let is_answer = named(self.own, "HCR").is_some()
-            || named(self.own, "AAA").is_some()
-            || named(self.head, "BHT").is_some_and(|bht| bht.at(2) == "11");
+        let is_answer = find_by_name(self.own, "HCR").is_some()
+            || find_by_name(self.own, "AAA").is_some()
+            || find_by_name(self.head, "BHT").is_some_and(|bht| bht.at(2) == "11");
         let (kind, resource) = if is_answer {
-            ("ClaimResponse", self.answer((&patient, insurer, provider)))
+            ("ClaimResponse", self.build_claim_response(&patient, insurer, provider))
         } else {
             let holder = self.holder;
             let policy =
                 Policy { holder, ..Policy::new("review", &patient, insured, insurer.clone()) };
             let coverage = policy.put(shelf, context);
-            ("Claim", self.question(shelf, (&patient, insurer, provider), coverage))
+            ("Claim", self.build_claim(shelf, &patient, insurer, provider, coverage))
         };
         let mut resource = resource;
         resource["resourceType"] = json!(kind);
@@ -124,9 +128,9 @@ impl Review<'_> {
         Ok(())
     }
 
-    /// Doctors' or hospitals' care.
+    /// Returns the claim type: oral, institutional or professional.
     fn kind(&self) -> &'static str {
-        let has = |name: &str| named(self.own, name).is_some();
+        let has = |name: &str| find_by_name(self.own, name).is_some();
         match () {
             () if has("SV3") => "oral",
             () if has("SV2") || has("CL1") => "institutional",
@@ -134,19 +138,21 @@ impl Review<'_> {
         }
     }
 
-    fn question(
+    fn build_claim(
         &self,
-        shelf: &mut Shelf,
-        (patient, insurer, provider): (&Value, Value, Value),
+        shelf: &mut PartBuilder,
+        patient: &Value,
+        insurer: Value,
+        provider: Value,
         coverage: Value,
     ) -> Value {
         let context = self.context;
         let mut team = Team::default();
         team.add_all(shelf, context, self.own);
         let (diagnoses, procedures) = diagnoses(context, self.own, self.kind());
-        let um = named(self.own, "UM");
+        let um = find_by_name(self.own, "UM");
         let at = |position| um.map_or("", |um| um.at(position));
-        // 3: the question is taken back. 03: an emergency, U: urgent.
+        // UM02 = 3 cancels the request. In UM06, 03 means emergency and U means urgent.
         let is_urgent = matches!(at(6), "03" | "U");
         let priority = if is_urgent { ("stat", "Immediate") } else { ("normal", "Normal") };
         json!({
@@ -167,12 +173,13 @@ impl Review<'_> {
         })
     }
 
-    /// An item for each service, or for the event when it names none.
+    /// Returns one item per service, or per event if no services are listed.
     fn items(&self) -> Vec<Value> {
         let context = self.context;
-        let (_, levels) = loops(self.own, |segment| segment.name() == "HL");
-        let says =
-            |level: &&[Segment<'_>]| named(level, "UM").is_some() || service(level).is_some();
+        let (_, levels) = split_loops(self.own, |segment| segment.name() == "HL");
+        let says = |level: &&[Segment<'_>]| {
+            find_by_name(level, "UM").is_some() || service(level).is_some()
+        };
         let services: Vec<&[Segment<'_>]> =
             levels.iter().copied().filter(|level| service(level).is_some()).collect();
         let events = levels.iter().copied().filter(says);
@@ -184,12 +191,12 @@ impl Review<'_> {
                 |line| line.item(context, level),
             );
             item["sequence"] = json!(items.len() + 1);
-            let um = named(level, "UM").or_else(|| named(self.own, "UM"));
+            let um = find_by_name(level, "UM").or_else(|| find_by_name(self.own, "UM"));
             let kind = um.map_or("", |um| um.at(3));
             if !kind.is_empty() {
                 item["category"] = concept(systems::SERVICE_TYPE, kind, "");
             }
-            if let Some(hsd) = named(level, "HSD").filter(|_| item["quantity"].is_null()) {
+            if let Some(hsd) = find_by_name(level, "HSD").filter(|_| item["quantity"].is_null()) {
                 item["quantity"] = quantity(hsd.at(2), hsd.at(1));
             }
             items.push(item);
@@ -197,9 +204,9 @@ impl Review<'_> {
         items
     }
 
-    fn answer(&self, (patient, insurer, provider): (&Value, Value, Value)) -> Value {
+    fn build_claim_response(&self, patient: &Value, insurer: Value, provider: Value) -> Value {
         let context = self.context;
-        let hcr = named(self.own, "HCR");
+        let hcr = find_by_name(self.own, "HCR");
         let at = |position| hcr.map_or("", |hcr| hcr.at(position));
         let errors = errors(self.own);
         let outcome = match at(1) {
@@ -220,7 +227,7 @@ impl Review<'_> {
             "text": action(at(1)),
         });
         let decided = hcr.map(|_| json!({ "category": kind, "reason": reason }));
-        let valid = context.dated(self.own, &["472", "435", "007", "AAH"]);
+        let valid = context.span_by_qualifier(self.own, &["472", "435", "007", "AAH"]);
         json!({
             "identifier": [identifier(systems::TRACE, self.number())],
             "status": "active",
@@ -241,7 +248,7 @@ impl Review<'_> {
     }
 }
 
-/// What an insurer decides (HCR01).
+/// Returns the display text of the payer's decision (HCR01).
 fn action(code: &str) -> &'static str {
     match code {
         "A1" => "Granted",

@@ -1,23 +1,23 @@
-//! Segments and their elements, with whatever characters an interchange parts them by.
+//! Splits X12 text into segments and elements, using the delimiters that each interchange declares.
 
 use std::borrow::Cow;
 
 use schema_budget::Budget;
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::dictionary;
 use crate::limits::SEGMENT_BYTES_MAX;
 
-/// How many elements an ISA has.
+/// The number of elements in an ISA segment.
 const ISA_ELEMENTS: usize = 16;
 
-/// Estimated bytes of a segment in the list of all segments and in its loops.
+/// Estimated memory use of one segment, in bytes, in the segment list and in its loops.
 const SEGMENT_MEMORY_BYTES: usize = 128;
 
-/// The characters that part an interchange.
+/// The delimiters of an interchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Marks {
+pub(crate) struct Delimiters {
     pub(crate) element: char,
     pub(crate) component: char,
     pub(crate) repetition: Option<char>,
@@ -28,64 +28,66 @@ pub(crate) struct Marks {
 #[derive(Clone)]
 pub(crate) struct Segment<'a> {
     text: Cow<'a, str>,
-    pub(crate) marks: Marks,
-    /// Which one of its transaction it is; ST is 1. In a file's envelope it counts from the start.
+    pub(crate) marks: Delimiters,
+    /// The position in the transaction, where ST is 1. Envelope segments are counted from the start
+    /// of the file.
     pub(crate) number: usize,
 }
 
 impl Segment<'_> {
-    /// What it is called.
+    /// Returns the segment identifier.
     pub(crate) fn name(&self) -> &str {
         self.at(0)
     }
 
-    /// The segment as it stands, without its terminator.
+    /// Returns the raw segment text, without its terminator.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }
 
-    /// An element without blanks around it; empty when it is not there.
+    /// Returns an element with surrounding whitespace trimmed, or an empty string if it is absent.
     pub(crate) fn at(&self, position: usize) -> &str {
         self.raw(position).unwrap_or_default().trim()
     }
 
-    /// An element as it stands.
+    /// Returns an element without trimming it.
     pub(crate) fn raw(&self, position: usize) -> Option<&str> {
         self.text.split(self.marks.element).nth(position)
     }
 
-    /// How many elements it has.
+    /// Returns the number of elements.
     pub(crate) fn length(&self) -> usize {
         self.text.split(self.marks.element).count().saturating_sub(1)
     }
 
-    /// A component of an element, counted from 1.
+    /// Returns a component of an element, by 1-based index.
     pub(crate) fn part(&self, position: usize, component: usize) -> &str {
         self.parts(position).nth(component.saturating_sub(1)).unwrap_or_default()
     }
 
-    /// The components of an element.
+    /// Returns the components of an element.
     pub(crate) fn parts(&self, position: usize) -> impl Iterator<Item = &str> {
         self.at(position).split(self.marks.component).map(str::trim)
     }
 
-    /// The repetitions of an element.
+    /// Returns the repetitions of an element.
     pub(crate) fn repeats(&self, position: usize) -> impl Iterator<Item = &str> {
         let repetition = self.marks.repetition;
         let values = self.at(position).split(move |letter| Some(letter) == repetition);
         values.map(str::trim).filter(|value| !value.is_empty())
     }
 
-    /// Whether it is called so and its first element says so.
+    /// Returns whether the segment has the given name and qualifier (first element).
     pub(crate) fn is(&self, name: &str, qualifier: &str) -> bool {
         self.name() == name && self.at(1) == qualifier
     }
 }
 
-/// The segments of a file, in order.
+/// Splits a file into its segments, in order.
 ///
 /// # Errors
-/// When it has no readable ISA, a segment is too long, or there are too many for its size.
+/// Fails if the file has no readable ISA, a segment is too long, or there are too many segments for
+/// the file's size.
 pub(crate) fn segments(text: &str) -> Result<Vec<Segment<'_>>, Refusal> {
     let mut rest = skip_gaps(text);
     let mut found: Vec<Segment<'_>> = Vec::new();
@@ -93,15 +95,15 @@ pub(crate) fn segments(text: &str) -> Result<Vec<Segment<'_>>, Refusal> {
     let mut budget = Budget::for_input(text.len());
     while !rest.is_empty() {
         if is_isa(rest) {
-            settle_components(found.get_mut(begin..).unwrap_or_default());
+            fix_component_separator(found.get_mut(begin..).unwrap_or_default());
             begin = found.len();
-            layout = Some((Marks::of(rest)?, is_wrapped(rest)));
+            layout = Some((Delimiters::from_isa(rest)?, is_wrapped(rest)));
         }
         let Some((marks, is_wrapped)) = layout else {
             let reason = "the file does not begin with an ISA segment";
             return Err(Refusal::new(ErrorCode::FileUnreadable, "ISA", reason));
         };
-        let (segment, after) = cut(rest, marks, is_wrapped);
+        let (segment, after) = split_first_segment(rest, marks, is_wrapped);
         if segment.len() > SEGMENT_BYTES_MAX {
             let reason = format!("the segment has more than {SEGMENT_BYTES_MAX} bytes");
             let place = format!("segment[{}]", found.len() + 1);
@@ -116,11 +118,12 @@ pub(crate) fn segments(text: &str) -> Result<Vec<Segment<'_>>, Refusal> {
         budget.charge(SEGMENT_MEMORY_BYTES)?;
         found.push(Segment { number, ..segment });
     }
-    settle_components(found.get_mut(begin..).unwrap_or_default());
+    fix_component_separator(found.get_mut(begin..).unwrap_or_default());
     Ok(found)
 }
 
-/// Leaves out what editors, mail and old systems put between segments.
+/// Skips the whitespace, control characters and byte order marks that editors, email and legacy
+/// systems insert between segments.
 fn skip_gaps(text: &str) -> &str {
     text.trim_start_matches(|letter: char| {
         letter.is_whitespace() || letter.is_control() || letter == '\u{FEFF}'
@@ -132,16 +135,16 @@ fn is_isa(rest: &str) -> bool {
     next.is_some_and(|mark| !mark.is_alphanumeric() && !mark.is_whitespace())
 }
 
-/// Whether lines break anywhere, after a fixed number of letters.
+/// Returns whether the text is hard-wrapped at a fixed line length.
 fn is_wrapped(isa: &str) -> bool {
     const SHORTEST: usize = 60;
     let mut lines = isa.lines().map(|line| line.trim_end_matches('\r').len());
     matches!((lines.next(), lines.next()), (Some(one), Some(two)) if one == two && one >= SHORTEST)
 }
 
-/// The first segment, and what comes after it. Where a terminator is missing, a line that begins
-/// like a segment is one.
-fn cut(rest: &str, marks: Marks, is_wrapped: bool) -> (&str, &str) {
+/// Returns the first segment and the remaining text. If a terminator is missing, a line that starts
+/// with a segment identifier starts a new segment.
+fn split_first_segment(rest: &str, marks: Delimiters, is_wrapped: bool) -> (&str, &str) {
     let is_mark = |letter: char| letter == marks.terminator || (letter == '\n' && !is_wrapped);
     for (at, mark) in rest.match_indices(is_mark) {
         let (segment, after) = (rest.get(..at), rest.get(at + mark.len()..));
@@ -153,7 +156,7 @@ fn cut(rest: &str, marks: Marks, is_wrapped: bool) -> (&str, &str) {
     (rest, "")
 }
 
-fn begins_segment(text: &str, marks: Marks) -> bool {
+fn begins_segment(text: &str, marks: Delimiters) -> bool {
     let name = skip_gaps(text).split(marks.element).next().unwrap_or_default();
     dictionary::elements(name).is_some()
 }
@@ -165,22 +168,25 @@ fn without_breaks(segment: &str) -> Cow<'_, str> {
     Cow::Borrowed(segment)
 }
 
-impl Marks {
-    /// The marks that an ISA names: by counting its elements, as editors cut its blanks.
-    fn of(isa: &str) -> Result<Self, Refusal> {
+impl Delimiters {
+    /// Detects the delimiters of an ISA. Counts elements instead of using fixed offsets, because
+    /// editors trim the padding.
+    fn from_isa(isa: &str) -> Result<Self, Refusal> {
         let refuse =
             |reason: &str| Err(Refusal::new(ErrorCode::FileUnreadable, "ISA", reason.to_owned()));
-        let Some(element) = isa.chars().nth(3) else { return refuse("it ends too early") };
+        let Some(element) = isa.chars().nth(3) else {
+            return refuse("the ISA segment is truncated");
+        };
         let last = isa.match_indices(element).nth(ISA_ELEMENTS - 1);
         let (head, tail) = match last {
             Some((at, mark)) => (isa.get(..at), isa.get(at + mark.len()..)),
             None => (None, None),
         };
         let (Some(head), Some(tail)) = (head, tail) else {
-            return refuse("it has fewer than 16 elements");
+            return refuse("the ISA segment has fewer than 16 elements");
         };
         if head.contains(&format!("GS{element}")) {
-            return refuse("it has fewer than 16 elements");
+            return refuse("the ISA segment has fewer than 16 elements");
         }
         let mut letters = tail.chars();
         let first = letters.next().unwrap_or('\n');
@@ -195,23 +201,24 @@ impl Marks {
         let repetition = repetition.next().filter(|mark| !mark.is_alphanumeric());
         let repetition = repetition.filter(|mark| ![element, component].contains(mark));
         if component.is_alphanumeric() || terminator.is_alphanumeric() {
-            return refuse("the characters that part the file are missing or letters");
+            return refuse("the delimiters are missing or alphanumeric");
         }
         Ok(Self { element, component, repetition, terminator })
     }
 }
 
-/// Some senders part components by another character than ISA16 says. The first code with its
-/// qualifier shows it.
-fn settle_components(interchange: &mut [Segment<'_>]) {
-    const PARTED: [(&str, usize); 5] = [("HI", 1), ("SV1", 1), ("SV2", 2), ("SV3", 1), ("SVC", 1)];
-    const USUAL: [char; 5] = [':', '>', '<', '|', '^'];
+/// Corrects the component separator, because some senders do not use the one declared in ISA16. The
+/// actual separator is taken from the first composite of qualifier and code.
+fn fix_component_separator(interchange: &mut [Segment<'_>]) {
+    const COMPOSITE_ELEMENTS: [(&str, usize); 5] =
+        [("HI", 1), ("SV1", 1), ("SV2", 2), ("SV3", 1), ("SVC", 1)];
+    const COMMON_SEPARATORS: [char; 5] = [':', '>', '<', '|', '^'];
     let used = interchange.iter().find_map(|segment| {
-        let (_, position) = PARTED.iter().find(|(name, _)| *name == segment.name())?;
+        let (_, position) = COMPOSITE_ELEMENTS.iter().find(|(name, _)| *name == segment.name())?;
         let mark = segment.at(*position).chars().find(|letter| !letter.is_alphanumeric())?;
         Some(mark)
     });
-    let Some(used) = used.filter(|mark| USUAL.contains(mark)) else { return };
+    let Some(used) = used.filter(|mark| COMMON_SEPARATORS.contains(mark)) else { return };
     for segment in interchange {
         if segment.marks.component != used && segment.marks.repetition != Some(used) {
             segment.marks.component = used;
@@ -279,13 +286,13 @@ mod tests {
     }
 
     #[test]
-    fn components_are_parted_by_what_the_codes_show() {
+    fn component_separator_is_detected_from_codes() {
         let text = format!("{ISA}ST*837*1~CLM*1*5***11>B>1~HI*BK>0340~");
         assert_eq!(segments(&text).unwrap()[2].part(5, 3), "1");
     }
 
     #[test]
-    fn what_is_no_x12_is_refused() {
+    fn non_x12_input_is_rejected() {
         for text in
             ["", "GS*HC~", "ISA*00*~", "ISABELLA", "ISA*1*2~GS*1*2*3*4*5*6*7*8*9*0*1*2*3*4*5~"]
         {

@@ -1,34 +1,34 @@
-//! 276 and 277: how a claim stands. The question is a `Task`, as FHIR has a code for it; the answer
-//! is a `ClaimResponse`, as an insurer's word on a claim is one, whether decided or not.
+//! X12 276 and 277 claim status. A request becomes a `Task`, for which FHIR defines a status check
+//! code. A response becomes a `ClaimResponse`, whether or not the claim has been adjudicated.
 
-mod answer;
-mod words;
+mod display_text;
+mod response;
 
-use schema_drafts::{DraftName, LeftOut, PartList, concept, identifier};
+use schema_conversion::{DraftName, PartList, SkippedItem, concept, identifier};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use crate::claim::{claim_name, claim_reference};
 use crate::context::{Context, amount};
 use crate::envelope::Unit;
-use crate::find::{find, loops, named, reference};
+use crate::find::{find, find_by_name, reference, split_loops};
 use crate::hierarchy::{Hierarchy, Level};
-use crate::insured::{Insured, paid_for, policy_of};
+use crate::insured::{Insured, policy_of, put_payment_patient};
+use crate::part_builder::{PartBuilder, skipped_part};
 use crate::party::{Party, party};
 use crate::segment::Segment;
-use crate::shelf::{Shelf, part_left};
 use crate::systems;
 
-/// A claim that is asked for or answered.
-struct Asked<'a> {
+/// The status request or response for one claim.
+struct ClaimStatusLoop<'a> {
     context: &'a Context<'a>,
     payer: Option<Party<'a>>,
     provider: Option<Party<'a>>,
     holder: Option<Party<'a>>,
-    /// The person's level before its first claim.
+    /// The segments of the patient's level before its first claim.
     person: &'a [Segment<'a>],
     is_subscriber: bool,
-    /// From TRN to the next one.
+    /// The segments from this TRN up to the next TRN.
     own: &'a [Segment<'a>],
 }
 
@@ -37,27 +37,28 @@ pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let hierarchy = Hierarchy::new(context.set.segments);
     for level in &hierarchy.levels {
         let is_person = matches!(level.code, "22" | "23" | "PT");
-        let (person, claims) = loops(level.segments, |segment| segment.name() == "TRN");
-        // What is said of a whole batch is repeated for each of its claims.
-        if !is_person && (level.has_children || named(level.segments, "STC").is_none()) {
+        let (person, claims) = split_loops(level.segments, |segment| segment.name() == "TRN");
+        // Read a level that is not a person only if it has a status and no children. Otherwise its
+        // batch-level status is repeated for each claim in the batch.
+        if !is_person && (level.has_children || find_by_name(level.segments, "STC").is_none()) {
             continue;
         }
-        let above = hierarchy.above(level);
+        let above = hierarchy.ancestors(level);
         for own in claims {
             let mut shared = vec![hierarchy.head];
             shared.extend(above.iter().map(|level| before_claims(level)));
             shared.push(person);
             let unit = Unit { set: context.set, above: shared, own };
-            let asked = Asked::new(context, (&above, level), (person, own));
-            let mut shelf = Shelf::default();
+            let asked = ClaimStatusLoop::new(context, &above, level, person, own);
+            let mut shelf = PartBuilder::default();
             let read = unit.check_size().and_then(|()| match context.set.kind() {
                 _ if !is_person => asked.put_batch(&mut shelf),
-                "276" => asked.put_question(&mut shelf),
-                _ => asked.put_answer(&mut shelf),
+                "276" => asked.put_request(&mut shelf),
+                _ => asked.put_response(&mut shelf),
             });
             parts.push(match read {
                 Ok(()) => shelf.into_part(context, &unit),
-                Err(left) => part_left(context, &unit, left),
+                Err(left) => skipped_part(context, &unit, left),
             });
         }
     }
@@ -68,11 +69,13 @@ fn before_claims<'a>(level: &Level<'a>) -> &'a [Segment<'a>] {
     level.segments.get(..at.unwrap_or(level.segments.len())).unwrap_or_default()
 }
 
-impl<'a> Asked<'a> {
+impl<'a> ClaimStatusLoop<'a> {
     fn new(
         context: &'a Context<'a>,
-        (above, level): (&[&Level<'a>], &Level<'a>),
-        (person, own): (&'a [Segment<'a>], &'a [Segment<'a>]),
+        above: &[&Level<'a>],
+        level: &Level<'a>,
+        person: &'a [Segment<'a>],
+        own: &'a [Segment<'a>],
     ) -> Self {
         let levels = above.iter().copied().chain([level]);
         let at = |code: &str, roles: &[&str]| {
@@ -91,24 +94,24 @@ impl<'a> Asked<'a> {
     }
 
     fn place(&self) -> String {
-        self.own.first().map_or_else(String::new, |segment| self.context.set.place(segment))
+        self.own.first().map_or_else(String::new, |segment| self.context.set.segment_path(segment))
     }
 
     fn trace(&self) -> &'a str {
         self.own.first().map_or("", |trn| trn.at(2))
     }
 
-    /// Whether a clearing house or insurer says on its own how a claim stands: its trace number is
-    /// the claim's.
-    fn is_unasked(&self) -> bool {
+    /// Returns whether this is an unsolicited status from a clearing house or payer. In that case
+    /// the trace number is the claim number.
+    fn is_unsolicited(&self) -> bool {
         let guide = self.context.set.guide();
         ["X214", "X228", "X070", "X167"].iter().any(|one| guide.contains(one))
     }
 
-    /// The provider's number of the claim; empty when only the insurer's is known.
+    /// Returns the provider's claim number, or an empty string if only the payer's number is given.
     fn claim_number(&self) -> &'a str {
         match reference(self.own, "EJ") {
-            "" if self.is_unasked() => self.trace(),
+            "" if self.is_unsolicited() => self.trace(),
             number => number,
         }
     }
@@ -118,7 +121,7 @@ impl<'a> Asked<'a> {
         if !number.is_empty() {
             let mut claim = claim_reference(&claim_name(&[self.provider], number), number);
             // The number identifies a claim only together with its service dates.
-            if let Some(days) = self.context.dated(self.own, &["472", "232"]) {
+            if let Some(days) = self.context.span_by_qualifier(self.own, &["472", "232"]) {
                 claim["identifier"]["period"] = days.period();
             }
             return claim;
@@ -130,12 +133,13 @@ impl<'a> Asked<'a> {
         json!({ "type": "Claim", "identifier": identifier(systems::PAYER_CLAIM, number) })
     }
 
-    /// The draft name of the question; its answer repeats the number.
+    /// Returns the `DraftName` that identifies the request. The response carries the same trace
+    /// number, and therefore has the same name.
     fn task_name(&self) -> DraftName {
         DraftName::Sender(format!("claim status|{}", self.trace()))
     }
 
-    fn patient(&self, shelf: &mut Shelf) -> Result<Value, LeftOut> {
+    fn patient(&self, shelf: &mut PartBuilder) -> Result<Value, SkippedItem> {
         let context = self.context;
         let party = party(self.person, &["QC", "IL"]);
         let found = party.and_then(|party| {
@@ -147,23 +151,23 @@ impl<'a> Asked<'a> {
                 holder: self.holder,
                 is_subscriber: self.is_subscriber,
             };
-            // Answers nobody asked for do not tell a dependent from the holder of the policy.
-            if self.is_unasked() {
-                return paid_for(shelf, context, (insured, self.claim_number()));
+            // Unsolicited responses do not distinguish a dependent from the subscriber.
+            if self.is_unsolicited() {
+                return put_payment_patient(shelf, context, insured, self.claim_number());
             }
             insured.put(shelf, context)
         });
-        let reason = "neither number nor name tell whose claim it is";
-        found.ok_or_else(|| LeftOut::new(ErrorCode::FilePerson, self.place(), reason))
+        let reason = "the patient of the claim cannot be identified by number or name";
+        found.ok_or_else(|| SkippedItem::new(ErrorCode::FilePerson, self.place(), reason))
     }
 
-    fn organization(&self, shelf: &mut Shelf, party: Option<Party<'_>>) -> Value {
+    fn organization(&self, shelf: &mut PartBuilder, party: Option<Party<'_>>) -> Value {
         let found = party.map(|party| shelf.organization(self.context, party));
         found.filter(|one| !one.is_null()).unwrap_or_else(|| json!({ "display": "not named" }))
     }
 
-    /// The question as a task of the insurer.
-    fn task(&self, shelf: &mut Shelf, status: &str) -> Value {
+    /// Builds the request as a `Task` owned by the payer.
+    fn task(&self, shelf: &mut PartBuilder, status: &str) -> Value {
         let owner = self.payer.map(|party| shelf.organization(self.context, party));
         let requester = self.provider.map(|party| shelf.provider(self.context, party));
         json!({
@@ -179,7 +183,7 @@ impl<'a> Asked<'a> {
         })
     }
 
-    /// By what the claim is to be found.
+    /// Returns the `Task` inputs that identify the claim.
     fn inputs(&self) -> Value {
         let context = self.context;
         let mut inputs = Vec::new();
@@ -191,7 +195,7 @@ impl<'a> Asked<'a> {
         for segment in references.filter(|segment| !segment.at(2).is_empty()) {
             add("reference", "valueString", json!(segment.at(2)));
         }
-        if let Some(span) = context.dated(self.own, &["472", "232"]) {
+        if let Some(span) = context.span_by_qualifier(self.own, &["472", "232"]) {
             add("period", "valuePeriod", span.period());
         }
         let billed = find(self.own, "AMT", "T3").and_then(|segment| amount(segment.at(2)));
@@ -202,7 +206,7 @@ impl<'a> Asked<'a> {
         json!(inputs)
     }
 
-    fn put_question(&self, shelf: &mut Shelf) -> Result<(), LeftOut> {
+    fn put_request(&self, shelf: &mut PartBuilder) -> Result<(), SkippedItem> {
         let patient = self.patient(shelf)?;
         let mut task = self.task(shelf, "requested");
         task["for"] = patient;

@@ -1,21 +1,22 @@
-//! Names of code systems and numbering authorities.
+//! URIs of code systems and identifier systems.
 
-/// Member numbers that a payer gives.
+/// Payer-assigned member numbers.
 pub(crate) const MEMBER: &str = "urn:medulla:member-number";
-/// Member number and first name: by what a payer's file tells the persons of one policy apart.
+/// Member number combined with first name, which distinguishes the persons of one policy in a
+/// payer's file.
 pub(crate) const INSURED: &str = "urn:medulla:insured-person";
-/// Claim numbers that the provider gives (CLM01, CLP01).
+/// Provider-assigned claim numbers (CLM01, CLP01).
 pub(crate) const CLAIM: &str = "urn:medulla:claim-number";
-/// Claim numbers that the payer gives (CLP07, REF*1K, REF*F8).
+/// Payer-assigned claim numbers (CLP07, REF*1K, REF*F8).
 pub(crate) const PAYER_CLAIM: &str = "urn:medulla:payer-claim-number";
-/// Payers as claims name them.
+/// Payer identifiers as used in claims.
 pub(crate) const PAYER: &str = "urn:medulla:payer-number";
-/// Payments: number of the cheque or transfer.
+/// Cheque or transfer numbers of payments.
 pub(crate) const PAYMENT: &str = "urn:medulla:payment-number";
-/// Trace numbers of questions and their answers.
+/// Trace numbers of requests and their responses.
 pub(crate) const TRACE: &str = "urn:medulla:trace-number";
-/// Numbers of permissions that a payer gave beforehand.
-pub(crate) const PERMISSION: &str = "urn:medulla:authorization-number";
+/// Prior authorisation numbers.
+pub(crate) const PRIOR_AUTHORIZATION: &str = "urn:medulla:authorization-number";
 
 pub(crate) const NPI: &str = "http://hl7.org/fhir/sid/us-npi";
 pub(crate) const SSN: &str = "http://hl7.org/fhir/sid/us-ssn";

@@ -1,16 +1,16 @@
-//! Bytes to text, whatever wrote them: X12 says nothing of its character set.
+//! Character encoding detection. X12 files do not declare their character set.
 
 use std::borrow::Cow;
 
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
 use crate::limits::FILE_BYTES_MAX;
 
-/// The text of a file: UTF-8, UTF-16 as Windows saves it, or else Windows-1252.
+/// Decodes a file as UTF-8, as UTF-16 (as saved by Windows), or otherwise as Windows-1252.
 ///
 /// # Errors
-/// When it is too large.
+/// Fails if the file is too large.
 pub(crate) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Refusal> {
     if bytes.len() > FILE_BYTES_MAX {
         let reason = format!("the file has more than {FILE_BYTES_MAX} bytes");
@@ -20,7 +20,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Refusal> {
         let rest = bytes.get(mark..).unwrap_or_default();
         return Ok(encoding.decode_without_bom_handling(rest).0);
     }
-    // Text of two bytes a letter without a mark: every other byte of an envelope is zero.
+    // Detect UTF-16 without a byte order mark: every other byte of the envelope is zero.
     let encoding = match bytes {
         [_, 0, _, 0, ..] => encoding_rs::UTF_16LE,
         [0, _, 0, _, ..] => encoding_rs::UTF_16BE,
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_read_as_people_save_them() {
+    fn common_encodings_are_decoded() {
         let two_bytes =
             |text: &str| -> Vec<u8> { text.encode_utf16().flat_map(u16::to_le_bytes).collect() };
         let cases: [(&[u8], &str); 5] = [

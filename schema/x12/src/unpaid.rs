@@ -1,34 +1,33 @@
-//! What of the claims is not paid, since when and why.
+//! Unpaid claim amounts, with the date and reason for each.
 
 mod decision;
 mod matching;
 
 use std::collections::BTreeMap;
 
+use decision::Outstanding;
+use matching::Claims;
 use rust_decimal::Decimal;
 use serde_json::Value;
 
-use decision::Decided;
-use matching::Claims;
-
-/// An amount that is still open, or a claim of which nothing is known.
+/// An outstanding amount, or a claim that has received no response.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Unpaid {
     /// The claim, as `Claim/<id>`.
     pub claim: String,
-    /// The number that the provider gave it.
+    /// The provider-assigned claim number.
     pub number: String,
     /// The patient, as `Patient/<id>`.
     pub patient: String,
-    /// Whom the claim went to.
+    /// The name of the payer that the claim was sent to.
     pub insurer: String,
-    /// Why it is open.
-    pub why: Why,
-    /// The day since when: of the last word on it, or of the claim when there is none.
+    /// The reason why the amount is outstanding.
+    pub why: UnpaidReason,
+    /// The date of the latest response, or of the claim if there is no response.
     pub since: String,
-    /// How much is open, with its digits.
+    /// The outstanding amount, as an exact decimal string.
     pub amount: String,
-    /// The reasons that the insurer gave, in words; the one of the largest amount first.
+    /// The payer's reasons as display text, largest amount first.
     pub reasons: Vec<String>,
 }
 
@@ -39,25 +38,25 @@ impl std::fmt::Debug for Unpaid {
     }
 }
 
-/// Why something is open.
+/// The reason why an amount is outstanding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Why {
-    /// No answer has come.
+pub enum UnpaidReason {
+    /// No response has been received.
     NeverAnswered,
-    /// The insurer could not process the claim: it has to be sent anew.
+    /// The payer could not process the claim, which must be resubmitted.
     Returned,
-    /// The insurer has it and has not decided, or has not paid yet.
+    /// The payer has received the claim but has not yet adjudicated or paid it.
     InProcess,
-    /// The insurer pays nothing.
+    /// The payer denied payment.
     Denied,
-    /// The insurer paid, but less than it could have.
+    /// The payer paid only part of the amount.
     PartlyPaid,
-    /// The patient has to pay: deductible, co-payment and the like.
+    /// The patient owes the amount, for example as a deductible or co-payment.
     PatientOwes,
 }
 
-impl Why {
-    /// Its name in answers and tables.
+impl UnpaidReason {
+    /// Returns the name used in responses and tables.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -71,11 +70,11 @@ impl Why {
     }
 }
 
-/// What is open of the claims among FHIR resources, the oldest first. Payments and answers are
-/// matched by their reference to a claim, or by its number; other resources count for nothing.
+/// Returns the outstanding amounts of the claims in `resources`, oldest first. Payments and
+/// responses are matched to a claim by reference or by claim number. Other resources are ignored.
 ///
-/// Reductions on which provider and insurer agreed are not open. When several insurers decided, the
-/// last one's word tells what is left.
+/// Reductions agreed between provider and payer are not outstanding. If several payers adjudicated
+/// a claim, the latest adjudication determines the remaining amount.
 pub fn unpaid<'a>(resources: impl IntoIterator<Item = &'a Value>) -> Vec<Unpaid> {
     let (mut claims, mut benefits, mut responses) = (Vec::new(), Vec::new(), Vec::new());
     for resource in resources {
@@ -89,7 +88,7 @@ pub fn unpaid<'a>(resources: impl IntoIterator<Item = &'a Value>) -> Vec<Unpaid>
     let claims = Claims::new(claims);
     let benefits = by_claim(&claims, benefits);
     let responses = by_claim(&claims, responses);
-    let replaced = claims.replaced(&benefits, &responses);
+    let replaced = claims.superseded_claims(&benefits, &responses);
     let mut found = Vec::new();
     for (at, claim) in claims.all().enumerate() {
         if text(claim, "/status") != "active" || replaced.contains(&at) {
@@ -98,8 +97,8 @@ pub fn unpaid<'a>(resources: impl IntoIterator<Item = &'a Value>) -> Vec<Unpaid>
         let of = |answers: &BTreeMap<usize, Vec<&'a Value>>| {
             answers.get(&at).cloned().unwrap_or_default()
         };
-        for decided in decision::open(claim, &of(&benefits), &of(&responses)) {
-            found.push(told(claim, decided));
+        for decided in decision::outstanding_amounts(claim, &of(&benefits), &of(&responses)) {
+            found.push(to_unpaid(claim, decided));
         }
     }
     found.sort_by(|one, two| {
@@ -108,12 +107,12 @@ pub fn unpaid<'a>(resources: impl IntoIterator<Item = &'a Value>) -> Vec<Unpaid>
     found
 }
 
-/// Answers by the place of the claim that they answer.
+/// Groups responses by the index of the claim that they refer to.
 fn by_claim<'a>(claims: &Claims<'a>, answers: Vec<&'a Value>) -> BTreeMap<usize, Vec<&'a Value>> {
     let mut found: BTreeMap<usize, Vec<&'a Value>> = BTreeMap::new();
     for answer in answers {
         if matches!(text(answer, "/status"), "active" | "")
-            && let Some(at) = claims.answered_by(answer)
+            && let Some(at) = claims.claim_for_response(answer)
         {
             found.entry(at).or_default().push(answer);
         }
@@ -121,8 +120,8 @@ fn by_claim<'a>(claims: &Claims<'a>, answers: Vec<&'a Value>) -> BTreeMap<usize,
     found
 }
 
-fn told(claim: &Value, decided: Decided) -> Unpaid {
-    let Decided { why, since, amount, reasons } = decided;
+fn to_unpaid(claim: &Value, decided: Outstanding) -> Unpaid {
+    let Outstanding { why, since, amount, reasons } = decided;
     Unpaid {
         claim: format!("Claim/{}", text(claim, "/id")),
         number: matching::number(claim).to_owned(),
@@ -135,17 +134,31 @@ fn told(claim: &Value, decided: Decided) -> Unpaid {
     }
 }
 
-/// The text at a place; empty when there is none.
+/// Returns the string at a JSON pointer, or an empty string if there is none.
 pub(crate) fn text<'a>(resource: &'a Value, pointer: &str) -> &'a str {
     resource.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// The elements of a list.
+/// Returns the elements of an array member.
 pub(crate) fn list<'a>(resource: &'a Value, name: &str) -> &'a [Value] {
     resource.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// The value of a `Money`.
+/// Returns the value of a `Money`.
 fn money(value: Option<&Value>) -> Option<Decimal> {
     value?.get("value")?.to_string().parse().ok()
+}
+
+/// Returns whether the service dates overlap, or `None` if either resource has no dates.
+pub(crate) fn overlap(one: &Value, other: &Value) -> Option<bool> {
+    let (one, other) = (service_days(one)?, service_days(other)?);
+    Some(one.0 <= other.1 && other.0 <= one.1)
+}
+
+/// Returns the first and last day of service.
+pub(crate) fn service_days(resource: &Value) -> Option<(&str, &str)> {
+    let periods = ["/billablePeriod", "/request/identifier/period"];
+    let period = periods.into_iter().find_map(|pointer| resource.pointer(pointer))?;
+    let start = text(period, "/start").get(..10)?;
+    Some((start, text(period, "/end").get(..10).unwrap_or(start)))
 }

@@ -1,5 +1,6 @@
-//! Commits as the store took them: who wrote under which shard, and who claimed which (OWN-1). The
-//! recorder is a store itself; the world puts one between each node and its store.
+//! Records the commits that the store applied: which node wrote under each shard and which node
+//! claimed it (OWN-1). The recorder implements the store trait, and the simulator inserts one
+//! between each node and its store.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,57 +21,58 @@ use crate::limits::COMMITS_MAX;
 /// One commit that took effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommitEntry {
-    /// Which node committed.
+    /// The node that committed.
     pub node: NodeId,
-    /// In which of its runs.
+    /// The node's incarnation, which increases with each start.
     pub incarnation: u64,
-    /// When the store said that it is durable.
+    /// The time at which the store reported the commit as durable.
     pub durable_at: Micros,
-    /// Its place in the order of commits.
+    /// The position in the commit order.
     pub stamp: Versionstamp,
-    /// What it wrote.
+    /// The writes of the commit.
     pub written: CommitWrites,
 }
 
-/// What a commit writes, as far as a property needs to know.
+/// The writes of a commit that are relevant to the properties.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CommitWrites {
-    /// Shards whose owner row it sets: epoch and owner.
+    /// The shards whose owner row is set, with the epoch and owner.
     pub claims: Vec<(ShardId, Epoch, String)>,
-    /// Shards to whose audit log it adds: those under whose fence it was made.
+    /// The shards whose audit log is appended to. These are the shards whose fence covers the
+    /// commit.
     pub shards: BTreeSet<ShardId>,
-    /// Journal and audit rows that it sets. Such a row is written once and stays.
+    /// The journal and audit rows that are set. These rows are written once and never change.
     pub appended: Vec<Bytes>,
-    /// Journal and audit rows that it takes away.
+    /// The journal and audit rows that are removed.
     pub removed: Vec<Bytes>,
-    /// Journals that it takes away as a whole, with the key of their entity (KEY-1).
+    /// The journals that are erased entirely, together with their entity's data key (KEY-1).
     pub erased: Vec<KeyRange>,
 }
 
 impl CommitWrites {
-    /// What a request would write. Pure; costs a look at each key.
+    /// Extracts the writes of a request. Has no side effects and inspects each key once.
     #[must_use]
     pub fn of(request: &CommitRequest) -> Self {
         let mut written = Self::default();
         let erases = request.mutations.iter().any(destroys_key);
         for mutation in &request.mutations {
             match mutation {
-                Mutation::Set { key, value } => written.note_set(key, value),
-                Mutation::Clear { key } | Mutation::Add { key, .. } => written.note_lost(key),
+                Mutation::Set { key, value } => written.record_set(key, value),
+                Mutation::Clear { key } | Mutation::Add { key, .. } => written.record_removal(key),
                 Mutation::SetVersionstampedKey { key, .. }
-                | Mutation::SetVersionstampedValue { key, .. } => written.note_lost(key),
+                | Mutation::SetVersionstampedValue { key, .. } => written.record_removal(key),
                 Mutation::ClearRange { range }
                     if erases && keys::open(Family::Journal, &range.begin).is_ok() =>
                 {
                     written.erased.push(range.clone());
                 }
-                Mutation::ClearRange { range } => written.note_lost(&range.begin),
+                Mutation::ClearRange { range } => written.record_removal(&range.begin),
             }
         }
         written
     }
 
-    fn note_set(&mut self, key: &Bytes, value: &[u8]) {
+    fn record_set(&mut self, key: &Bytes, value: &[u8]) {
         if let Ok(shard) = keys::parse_owner(key) {
             if let Some((epoch, owner)) = read_owner(value) {
                 self.claims.push((ShardId(shard), epoch, owner));
@@ -83,15 +85,15 @@ impl CommitWrites {
         }
     }
 
-    /// The key, or the first key of a range, does not keep its value.
-    fn note_lost(&mut self, key: &Bytes) {
+    /// Records that a key, or the first key of a range, loses its value.
+    fn record_removal(&mut self, key: &Bytes) {
         let is_of = |family| keys::open(family, key).is_ok();
         if is_of(Family::Journal) || is_of(Family::AuditLeaf) {
             self.removed.push(key.clone());
         }
     }
 
-    /// Nothing that a property looks at.
+    /// Returns whether the commit writes nothing that a property checks.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.claims.is_empty()
@@ -102,7 +104,7 @@ impl CommitWrites {
     }
 }
 
-/// Whether a mutation changes the key under which an entity is encrypted.
+/// Returns whether a mutation changes an entity's encryption key.
 fn destroys_key(mutation: &Mutation) -> bool {
     match mutation {
         Mutation::Set { key, .. } | Mutation::Clear { key } => {
@@ -115,7 +117,7 @@ fn destroys_key(mutation: &Mutation) -> bool {
     }
 }
 
-/// Epoch and owner of an owner row.
+/// Decodes the epoch and owner from an owner row.
 pub(crate) fn read_owner(value: &[u8]) -> Option<(Epoch, String)> {
     let mut reader = TupleReader::new(value);
     Some((Epoch(reader.unsigned().ok()?), reader.text().ok()?))
@@ -144,13 +146,13 @@ impl CommitLog {
         }
     }
 
-    /// Notes a commit that may have taken effect.
-    pub fn doubt(&self) {
+    /// Records a commit whose outcome is unknown.
+    pub fn record_unknown(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).unknown += 1;
     }
 
-    /// The commits, in the order of the store, and whether these are all: none was dropped for want
-    /// of room or is in doubt.
+    /// Removes and returns the commits in store order, with a flag that is true if none was dropped
+    /// at the capacity limit or had an unknown outcome.
     #[must_use]
     pub fn take(&self) -> (Vec<CommitEntry>, bool) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -160,11 +162,12 @@ impl CommitLog {
     }
 }
 
-/// Tells the time of the world.
+/// Returns the current simulated time.
 pub type WorldClock = Arc<dyn Fn() -> Micros + Send + Sync>;
 
-/// A store that keeps account of one node's commits. One whose result the node never learns is in
-/// doubt, and nothing is said of the run: put the recorder beneath whatever loses replies.
+/// A store wrapper that records one node's commits. A commit with an unknown outcome makes the log
+/// incomplete and prevents checking the run, so place the recorder below any layer that drops
+/// replies.
 pub struct RecordingStore {
     store: Arc<dyn Store>,
     log: Arc<CommitLog>,
@@ -173,7 +176,7 @@ pub struct RecordingStore {
 }
 
 impl RecordingStore {
-    /// Records the commits of one run of a node.
+    /// Creates a recorder for one incarnation of a node.
     #[must_use]
     pub fn new(
         store: Arc<dyn Store>,
@@ -201,7 +204,7 @@ impl Store for RecordingStore {
         Box::pin(async move {
             let committed = match committing.await {
                 Err(error @ CommitError::UnknownResult { .. }) => {
-                    log.doubt();
+                    log.record_unknown();
                     return Err(error);
                 }
                 committed => committed?,

@@ -1,126 +1,55 @@
-//! The durable store at the end of a run, decoded. The readers here are written against the key
-//! layout and the stored formats, not against the code that wrote them.
+//! Decodes the durable store at the end of a run. The decoders are written from the key layout and
+//! storage formats, independently of the code that writes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actors_store::keys::{self, EntityOwned, Family, TimerKey};
+use actors_store::keys::{self, Family, TimerKey};
 use actors_store::{KeyRange, RangeQuery, ReadError, Snapshot, Store};
 use bytes::Bytes;
 use schema_types::audit::AuditDraft;
 use schema_types::cluster::Epoch;
-use schema_types::device::DeviceEvent;
 use schema_types::error_code::ErrorCode;
-use schema_types::facility::FacilityEvent;
 use schema_types::ids::{
     CommandId, EntityId, EntityKind, MessageDigest, ShardId, SourceId, TenantId,
 };
-use schema_types::patient::PatientEvent;
-use schema_types::time::Timestamp;
 
 use crate::commits::read_owner;
 use crate::history::CommandKey;
 use crate::limits::PAGE_ITEMS_MAX;
-use crate::lookup::Lookup;
-use crate::stored_rows::{self as rows, RowFault};
+use crate::lookup::{Lookup, to_entity_id};
+use crate::stored_rows as rows;
+use crate::stored_rows::{JournalRow, RowFault, StoredSnapshot};
 
-/// The store at the end of a run.
+/// The contents of the store at the end of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Durable {
     /// Journal rows per entity, by sequence.
     pub journals: BTreeMap<EntityId, Vec<JournalRow>>,
-    /// Snapshots.
+    /// The snapshot of each entity.
     pub snapshots: BTreeMap<EntityId, StoredSnapshot>,
-    /// Marks of commands that were done, with the digest of their content.
+    /// Idempotency records of completed commands, with the digest of their content.
     pub done: BTreeMap<(EntityId, SourceId, CommandId), MessageDigest>,
-    /// Messages that were taken: tenant, source and control id.
+    /// Accepted messages, by tenant, source and control id.
     pub messages: BTreeSet<(TenantId, SourceId, String)>,
-    /// Owner rows.
+    /// The epoch and owner of each shard.
     pub owners: BTreeMap<ShardId, (Epoch, String)>,
-    /// Audit logs.
+    /// The audit log of each shard.
     pub audit: BTreeMap<ShardId, AuditLog>,
-    /// How many audit records a report over all time has; absent where nobody asked for one.
+    /// The number of records in an audit report over all time, or `None` if no report was
+    /// requested.
     pub reported: Option<usize>,
-    /// Messages to other entities that wait: sender and sequence.
+    /// Pending outbox messages to other entities, by sender and sequence.
     pub outbox: Vec<(EntityId, u64)>,
-    /// What waits or waited for a person: its source, and why.
+    /// Messages that are or were quarantined, with their source and error code.
     pub quarantined: Vec<(SourceId, ErrorCode)>,
-    /// Messages whose bytes are kept.
+    /// Messages whose raw bytes are archived.
     pub archived: BTreeSet<MessageDigest>,
-    /// Timers that did not fire.
+    /// Timers that have not fired.
     pub timers: Vec<TimerKey>,
-    /// Rows by which all this is found; absent where there is no store.
+    /// The index rows, or `None` if there is no store.
     pub lookup: Option<Lookup>,
-    /// Rows that cannot be read, in words without patient data.
+    /// Descriptions of corrupt rows. They contain no patient data.
     pub damage: Vec<String>,
-}
-
-/// What one command did to one entity.
-#[derive(Debug, Clone)]
-pub struct JournalRow {
-    /// Sequence of its first event.
-    pub first_sequence: u64,
-    /// The time of the decision.
-    pub recorded_at: Timestamp,
-    /// Source of the command.
-    pub source: SourceId,
-    /// Name of the command.
-    pub command_id: CommandId,
-    /// The message that it came with.
-    pub message: Option<MessageDigest>,
-    /// Its events, in order.
-    pub events: Events,
-}
-
-/// Events of one kind of entity.
-#[derive(Debug, Clone)]
-pub enum Events {
-    /// Of a patient.
-    Patient(Vec<PatientEvent>),
-    /// Of a device.
-    Device(Vec<DeviceEvent>),
-    /// Of a facility.
-    Facility(Vec<FacilityEvent>),
-}
-
-impl Events {
-    /// How many.
-    #[must_use]
-    pub const fn count(&self) -> usize {
-        match self {
-            Self::Patient(events) => events.len(),
-            Self::Device(events) => events.len(),
-            Self::Facility(events) => events.len(),
-        }
-    }
-}
-
-impl JournalRow {
-    /// Sequence of its last event.
-    #[must_use]
-    pub fn last_sequence(&self) -> u64 {
-        let count = u64::try_from(self.events.count()).unwrap_or(u64::MAX);
-        self.first_sequence.saturating_add(count).saturating_sub(1)
-    }
-
-    /// The events of a patient; none of another kind.
-    #[must_use]
-    pub fn patient_events(&self) -> &[PatientEvent] {
-        match &self.events {
-            Events::Patient(events) => events,
-            Events::Device(_) | Events::Facility(_) => &[],
-        }
-    }
-}
-
-/// A stored snapshot.
-#[derive(Debug, Clone)]
-pub struct StoredSnapshot {
-    /// The last event folded in.
-    pub sequence: u64,
-    /// The digest that the row names.
-    pub state_hash: [u8; 32],
-    /// Digest of the state in the row.
-    pub found_hash: [u8; 32],
 }
 
 /// The audit log of a shard.
@@ -128,26 +57,27 @@ pub struct StoredSnapshot {
 pub struct AuditLog {
     /// Rows as stored, by index.
     pub rows: Vec<(u64, Bytes)>,
-    /// Signed heads as stored, without the edge behind them, by the size in their key.
+    /// The stored signed tree heads, by the tree size in their key. The Merkle tree edge that is
+    /// stored after each head is omitted.
     pub heads: Vec<(u64, Bytes)>,
-    /// Records that can be read, with their index.
+    /// The records that could be decoded, with their index.
     pub records: Vec<(u64, AuditDraft)>,
 }
 
-/// Reads all that the checkers need, in one snapshot. Rows that cannot be decoded are no error but
-/// [`Durable::damage`]. Cost: the whole store, in memory.
+/// Reads everything that the checkers need from one snapshot, loading the entire store into memory.
+/// Rows that cannot be decoded are listed in [`Durable::damage`] and do not cause an error.
 ///
 /// # Errors
-/// [`ReadError`] when the store does not answer; read again.
+/// Returns [`ReadError`] if the store does not respond. The caller should retry.
 pub async fn read_durable(store: &dyn Store) -> Result<Durable, ReadError> {
     let snapshot = store.begin().await?;
     let mut durable = Durable::default();
-    for family in READ {
+    for family in FAMILIES_TO_READ {
         let mut query = Some(RangeQuery::forward(keys::family_range(family), PAGE_ITEMS_MAX));
         while let Some(current) = query {
             let page = snapshot.range(current.clone()).await?;
             for (key, value) in &page.items {
-                if let Err(fault) = durable.take_row(&*snapshot, family, key, value).await {
+                if let Err(fault) = durable.decode_row(&*snapshot, family, key, value).await {
                     match fault {
                         RowFault::Read(error) => return Err(error),
                         RowFault::Damaged(what) => {
@@ -162,7 +92,7 @@ pub async fn read_durable(store: &dyn Store) -> Result<Durable, ReadError> {
     Ok(durable)
 }
 
-const READ: [Family; 13] = [
+const FAMILIES_TO_READ: [Family; 13] = [
     Family::Owner,
     Family::Journal,
     Family::Snapshot,
@@ -179,7 +109,7 @@ const READ: [Family; 13] = [
 ];
 
 impl Durable {
-    async fn take_row(
+    async fn decode_row(
         &mut self,
         snapshot: &dyn Snapshot,
         family: Family,
@@ -190,18 +120,18 @@ impl Durable {
             let (entity, sequence) = keys::parse_sequenced(family, key)?;
             let content = unpack(snapshot, value).await?;
             let row = rows::journal(&content, sequence)?;
-            self.journals.entry(named(&entity)?).or_default().push(row);
+            self.journals.entry(to_entity_id(&entity)?).or_default().push(row);
         } else if family == Family::Snapshot {
             let entity = keys::parse_entity(family, key)?;
             let content = unpack(snapshot, value).await?;
-            self.snapshots.insert(named(&entity)?, rows::snapshot(&content)?);
+            self.snapshots.insert(to_entity_id(&entity)?, rows::snapshot(&content)?);
         } else {
-            self.take_plain_row(family, key, value)?;
+            self.decode_unpacked_row(family, key, value)?;
         }
         Ok(())
     }
 
-    fn take_plain_row(
+    fn decode_unpacked_row(
         &mut self,
         family: Family,
         key: &Bytes,
@@ -213,7 +143,7 @@ impl Durable {
         } else if family == Family::CommandDone {
             let (entity, source, command_id) = rows::command_done_key(key)?;
             let record = schema_wire::journal::decode_dedupe(value)?;
-            self.done.insert((named(&entity)?, source, command_id), record.content);
+            self.done.insert((to_entity_id(&entity)?, source, command_id), record.content);
         } else if family == Family::MessageDone {
             self.messages.insert(rows::message_done_key(key)?);
         } else if family == Family::AuditLeaf {
@@ -224,27 +154,27 @@ impl Durable {
             log.records.push((index, schema_wire::audit::decode_record(&row.record)?));
         } else if family == Family::AuditHead {
             let (shard, size) = keys::parse_audit(family, key)?;
-            let head = rows::head_alone(value);
+            let head = rows::strip_tree_edge(value);
             self.audit.entry(ShardId(shard)).or_default().heads.push((size, head));
         } else if family == Family::Outbox {
             let (sender, sequence) = keys::parse_sequenced(family, key)?;
-            self.outbox.push((named(&sender)?, sequence));
+            self.outbox.push((to_entity_id(&sender)?, sequence));
         } else if family == Family::Quarantine {
             let record = schema_wire::journal::decode_quarantine(value)?;
             self.quarantined.push((record.source, record.code));
         } else if family == Family::Raw {
             self.archived.insert(rows::raw_key(key)?);
         } else if family == Family::AuditByEntity {
-            self.lookup.get_or_insert_default().take_audit_row(key)?;
+            self.lookup.get_or_insert_default().decode_audit_row(key)?;
         } else if family == Family::Index {
-            self.lookup.get_or_insert_default().take_index_row(key, value)?;
+            self.lookup.get_or_insert_default().decode_index_row(key, value)?;
         } else {
             self.timers.push(keys::parse_timer(key)?);
         }
         Ok(())
     }
 
-    /// The rows that a command left in its entity's journal.
+    /// Returns the rows that a command wrote to its entity's journal.
     pub(crate) fn rows_of<'a>(
         &'a self,
         CommandKey { command_id, source, entity }: CommandKey<'a>,
@@ -253,12 +183,12 @@ impl Durable {
         rows.iter().filter(move |row| row.command_id == *command_id && row.source == *source)
     }
 
-    /// The journals of patients.
+    /// Returns the journals of all patients.
     pub fn patients(&self) -> impl Iterator<Item = (&EntityId, &Vec<JournalRow>)> {
         self.journals.iter().filter(|(entity, _)| entity.kind() == EntityKind::Patient)
     }
 
-    /// Every audit record with its shard and index.
+    /// Returns every audit record with its shard and index.
     pub fn records(&self) -> impl Iterator<Item = (ShardId, u64, &AuditDraft)> {
         self.audit.iter().flat_map(|(shard, log)| {
             log.records.iter().map(|(index, record)| (*shard, *index, record))
@@ -266,19 +196,8 @@ impl Durable {
     }
 }
 
-/// The entity of a key.
-pub(crate) fn named(entity: &EntityOwned) -> Result<EntityId, RowFault> {
-    let kind = EntityKind::from_number(entity.kind)
-        .ok_or_else(|| RowFault::Damaged("unknown kind of entity".to_owned()))?;
-    let id = EntityId::new(TenantId::new(entity.tenant.as_str()), kind, &entity.key);
-    if id.hash() == entity.hash && id.key() == entity.key {
-        Ok(id)
-    } else {
-        Err(RowFault::Damaged("an entity stands under a hash that is not its own".to_owned()))
-    }
-}
-
-/// The content of a packed value: in place, or in chunks under its digest.
+/// Returns the content of a packed value, which is stored either inline or in chunks under its
+/// digest.
 async fn unpack(snapshot: &dyn Snapshot, value: &[u8]) -> Result<Vec<u8>, RowFault> {
     match value.split_first() {
         Some((0, content)) => Ok(content.to_vec()),
@@ -289,7 +208,7 @@ async fn unpack(snapshot: &dyn Snapshot, value: &[u8]) -> Result<Vec<u8>, RowFau
             if MessageDigest::of(&content).0 == digest {
                 Ok(content)
             } else {
-                Err(RowFault::Damaged("a body is missing or is another one".to_owned()))
+                Err(RowFault::Damaged("a body is missing or does not match its digest".to_owned()))
             }
         }
         Some(_) | None => Err(RowFault::Damaged("tag of a packed value".to_owned())),
@@ -303,7 +222,8 @@ async fn read_range(snapshot: &dyn Snapshot, range: KeyRange) -> Result<Vec<u8>,
         let page = snapshot.range(current.clone()).await?;
         query = current.after(&page);
         for (key, chunk) in &page.items {
-            // The same once more, kept for another entity.
+            // Stop here, because a second copy of the same content, stored for another entity,
+            // starts at this chunk.
             if keys::parse_raw_chunk(key) == Ok(0) && !content.is_empty() {
                 return Ok(content);
             }
@@ -313,7 +233,7 @@ async fn read_range(snapshot: &dyn Snapshot, range: KeyRange) -> Result<Vec<u8>,
     Ok(content)
 }
 
-/// An entity as keys have it.
+/// Converts an entity id to the form used in keys.
 pub(crate) fn entity_ref(entity: &EntityId) -> keys::EntityRef<'_> {
     keys::EntityRef {
         hash: entity.hash(),

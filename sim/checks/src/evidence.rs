@@ -1,5 +1,6 @@
-//! All that a run leaves behind for the checkers. The world fills it; whoever cannot see a part
-//! (chaos sees no Raft state) leaves it empty, and the checkers that need it say so.
+//! The data that a run produces for the checkers. The harness fills it in and leaves empty whatever
+//! it cannot observe (for example, chaos tests cannot see Raft state). Checkers that need missing
+//! data report that they were skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,315 +14,321 @@ use crate::commits::CommitEntry;
 use crate::durable::Durable;
 use crate::history::{Micros, Operation};
 
-/// What a run left behind.
+/// The data collected from a run.
 #[derive(Debug, Clone, Default)]
 pub struct Evidence {
-    /// What clients saw, one entry per attempt, in any order.
+    /// The client history, with one entry per attempt, in any order.
     pub history: Vec<Operation>,
-    /// What the nodes were seen doing, by ascending time.
+    /// Samples of the nodes' state, in time order.
     pub samples: Vec<ClusterSample>,
-    /// Commits as the store took them, from a [`crate::CommitLog`].
+    /// The commits that the store applied, from a [`crate::CommitLog`].
     pub commits: Vec<CommitEntry>,
-    /// Whether every commit that took effect is among them.
+    /// Whether `commits` contains every commit that took effect.
     pub commits_complete: bool,
-    /// The faults, with the nodes that they concern.
+    /// The injected faults and the nodes that they affect.
     pub faults: Vec<InjectedFault>,
-    /// When the last fault that ends was over. 0 in a run without faults.
+    /// The time at which the last temporary fault ended, or 0 in a run without faults.
     pub healed_at: Micros,
-    /// When the run was over: no sample and no answer is later.
+    /// The time at which the run ended. No sample or response is later.
     pub ended_at: Micros,
-    /// What the clocks of the nodes that fire timers said then.
+    /// The wall-clock time at the end of the run, on the nodes that fire timers.
     pub ended_wall: Timestamp,
-    /// The nodes that are up after healing; those that stay broken for ever are not among them.
+    /// The nodes that are up after healing, which excludes permanently failed nodes.
     pub counting: BTreeSet<NodeId>,
-    /// The store, read after every node was cut from power and recovered from the disks alone.
+    /// The store, read after every node lost power and recovered from disk alone.
     pub durable: Durable,
-    /// What else is needed to check the audit logs.
+    /// Additional data needed to check the audit logs.
     pub audit: AuditEvidence,
-    /// Alerts as the person on duty received them; absent when nobody was on duty.
+    /// The alerts that the on-call clinician received, or `None` if no clinician was on call.
     pub pages: Option<Vec<ReceivedAlert>>,
-    /// Changes of alerts as those were told who followed them.
+    /// The alert changes delivered to each subscriber.
     pub followed: Vec<AlertSubscription>,
-    /// What reached the audit repository; absent where there is none.
+    /// The data that the audit repository received, or `None` if there is no repository.
     pub fed: Option<AuditFeedEvidence>,
-    /// Systems whose every message can be read.
+    /// Source systems that send only well-formed messages.
     pub sound_sources: BTreeSet<SourceId>,
-    /// Who asked for what they may not see.
+    /// Attempts to read records that the caller may not access.
     pub barred: Vec<BarredAccess>,
-    /// What devices measured.
+    /// The readings that devices measured.
     pub measured: Vec<DeviceReading>,
-    /// Records that a client was told to be joined, the one that stays first.
+    /// Record pairs whose merge was acknowledged to a client, with the surviving record first.
     pub joined: Vec<(EntityId, EntityId)>,
-    /// Answers to census questions.
-    pub census: Vec<CensusSeen>,
-    /// Everything that left the node in words: trace and log lines, error texts, metrics.
+    /// Responses to census queries.
+    pub census: Vec<CensusResponse>,
+    /// All text that the nodes emitted: trace and log lines, error messages and metrics.
     pub texts: Vec<CollectedText>,
-    /// Strings that are patient data and occur nowhere else.
+    /// Strings that occur only in patient data, used to detect leaks.
     pub canaries: Vec<Phi<String>>,
-    /// The promises in numbers.
+    /// The numeric bounds that the properties check.
     pub bounds: Bounds,
 }
 
-/// For the audit logs.
+/// Additional data for checking the audit logs.
 #[derive(Debug, Clone, Default)]
 pub struct AuditEvidence {
-    /// Public keys that may sign heads, from outside the store.
+    /// The public keys that may sign tree heads, obtained outside the store.
     pub public_keys: Vec<[u8; 32]>,
-    /// Heads from outside the store (Raft state, files); each must be a prefix of its log.
+    /// Tree heads obtained outside the store (Raft state, files). Each must cover a prefix of its
+    /// log.
     pub anchors: Vec<SignedTreeHead>,
-    /// Up to when every record must be below an anchor, by the clock of the node that writes them;
-    /// absent where nobody promises that.
+    /// The time up to which every record must be covered by an anchor, by the writing node's clock,
+    /// or `None` if that is not guaranteed.
     pub anchored_until: Option<Timestamp>,
-    /// Of the stored heads the last before each multiple of so many records stays; absent where no
-    /// one says.
+    /// The retention interval for stored heads: the last head before each multiple of this many
+    /// records is retained. `None` if unspecified.
     pub head_interval: Option<u64>,
-    /// Sources whose records stand for no operation of the history: the harness's own questions.
-    /// Those of the product itself (outbox, timers) are known.
+    /// Sources whose audit records correspond to no operation in the history, such as the harness's
+    /// own queries. The product's internal sources (outbox, timers) need not be listed.
     pub sources_apart: BTreeSet<SourceId>,
-    /// Beginnings of the names of principals for whom the same holds: whoever watches or sends what
-    /// nobody can read.
+    /// Name prefixes of principals whose records also correspond to no operation, such as watchers
+    /// and senders of malformed messages.
     pub principals_apart: Vec<String>,
 }
 
 /// The cluster at one instant.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClusterSample {
-    /// When.
+    /// The time of the sample.
     pub at: Micros,
-    /// The nodes that ran; one that is down or stands still is left out.
+    /// The running nodes. Nodes that are down or paused are omitted.
     pub nodes: Vec<NodeSample>,
 }
 
 /// One node at one instant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeSample {
-    /// Which.
+    /// The node id.
     pub node: NodeId,
-    /// Which of its runs; grows with every start.
+    /// The node's incarnation, which increases with each start.
     pub incarnation: u64,
-    /// The shards that it believes to own, open or not.
+    /// The shards that the node believes it owns, whether open or not.
     pub owned: BTreeMap<ShardId, Epoch>,
-    /// Where the node believes each shard to be.
+    /// The node's view of each shard's placement.
     pub view: BTreeMap<ShardId, ShardView>,
-    /// The nodes that count as alive and take part, in its view.
+    /// The nodes that this node considers alive and participating.
     pub alive: BTreeMap<NodeId, AliveNode>,
-    /// Its part in consensus, if it has one.
+    /// The node's Raft state, if it takes part in consensus.
     pub raft: Option<RaftSample>,
-    /// Whatever is bounded: queue lengths, resident entities, bytes.
+    /// Bounded quantities, such as queue lengths, resident entities and bytes.
     pub gauges: Vec<Gauge>,
 }
 
-/// A node that counts as alive.
+/// A node that is considered alive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AliveNode {
-    /// How often it has started.
+    /// The number of times that the node has started.
     pub starts: u64,
-    /// Since when it is alive, as it is written down: another time is another life.
+    /// The recorded time at which the node became alive. A different time indicates a separate
+    /// period of being alive.
     pub since: String,
-    /// Whether it is being drained, which is written down with a time too.
+    /// Whether the node is being drained, a state that also has a recorded time.
     pub is_draining: bool,
 }
 
-/// Where a shard is, in one node's view.
+/// The placement of a shard in one node's view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShardView {
-    /// Epoch of the owner.
+    /// The owner's epoch.
     pub epoch: Epoch,
-    /// Owner, if there is one.
+    /// The owner, if there is one.
     pub owner: Option<NodeId>,
-    /// Whether it takes commands; otherwise it is in hand-off.
+    /// Whether the shard accepts commands. If not, it is in hand-off.
     pub is_open: bool,
 }
 
-/// One node's part in consensus.
+/// The Raft state of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RaftSample {
     /// Current term.
     pub term: u64,
-    /// For whom it voted in this term.
+    /// The node that it voted for in this term.
     pub voted_for: Option<NodeId>,
-    /// Whether it believes to lead this term.
+    /// Whether the node believes it is the leader of this term.
     pub is_leader: bool,
-    /// How many vote, by its log; none while they change.
+    /// The number of voters according to the node's log, or 0 during a membership change.
     pub voters: usize,
-    /// Highest committed index that it knows.
+    /// The highest index that the node knows to be committed.
     pub committed_index: u64,
     /// Highest applied index.
     pub applied_index: u64,
-    /// Digest of the state machine after that index, if it can be had.
+    /// The digest of the state machine at the applied index, if available.
     pub applied_digest: Option<[u8; 32]>,
 }
 
-/// A number with a named limit.
+/// A quantity with a named limit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Gauge {
     /// The name of the limit.
     pub name: &'static str,
-    /// Now.
+    /// The current value.
     pub value: u64,
-    /// At most.
+    /// The maximum allowed value.
     pub limit: u64,
-    /// Whether it returns to zero when there are no requests.
+    /// Whether the value returns to zero when there are no requests.
     pub empties: bool,
 }
 
-/// Something that was done to the cluster.
+/// A fault injected into the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InjectedFault {
-    /// Which kind, in a word.
+    /// A short name for the kind of fault.
     pub label: &'static str,
-    /// The nodes that it keeps from working or from hearing of others; all, when none is named.
+    /// The nodes that the fault stops or isolates. An empty set means all nodes.
     pub nodes: BTreeSet<NodeId>,
-    /// From when.
+    /// The start time.
     pub from: Micros,
-    /// Until when; absent for ever.
+    /// The end time, or `None` for a permanent fault.
     pub until: Option<Micros>,
-    /// Whether it takes away what the node had on its disk.
+    /// Whether the fault erases the node's disk.
     pub wipes_disk: bool,
 }
 
 impl InjectedFault {
-    /// Whether it concerns a node.
+    /// Returns whether the fault affects a node.
     pub(crate) fn concerns(&self, node: NodeId) -> bool {
         self.nodes.is_empty() || self.nodes.contains(&node)
     }
 
-    /// Whether it was active at any time of an interval.
+    /// Returns whether the fault was active at any time in an interval.
     pub(crate) fn overlaps(&self, from: Micros, to: Micros) -> bool {
         self.from <= to && self.until.is_none_or(|until| from <= until)
     }
 }
 
-/// Why nobody may see a record.
+/// The reason why no caller may access a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AccessBar {
-    /// Its patient keeps it from everybody (FHIR Consent).
+    /// The patient has denied access to all callers (FHIR Consent).
     Consent,
-    /// It was erased.
+    /// The record was erased.
     Erased,
 }
 
 /// An attempt to read a record that the principal may not see.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BarredAccess {
-    /// Who: everybody asks once.
+    /// The principal. Each principal makes only one attempt.
     pub principal: String,
-    /// Why not.
+    /// The reason why access is not allowed.
     pub bar: AccessBar,
-    /// When.
+    /// The time of the attempt.
     pub at: Micros,
-    /// Whether they saw it all the same.
+    /// Whether the record was returned despite the restriction.
     pub was_shown: bool,
-    /// Whether they were told that there is no such record.
+    /// Whether the response reported that the record does not exist.
     pub was_refused: bool,
 }
 
-/// What a device measured: one value of an instant.
+/// A single value that a device measured at one instant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceReading {
     /// The device.
     pub device: EntityId,
-    /// Whom it measured then.
+    /// The patient who was measured.
     pub patient: EntityId,
-    /// When.
+    /// The time of the measurement.
     pub effective_at: Timestamp,
-    /// Whether the device was told that it was taken.
+    /// Whether the reading was acknowledged to the device.
     pub is_taken: bool,
 }
 
-/// An alert as the person on duty received it.
+/// An alert as received by the on-call clinician.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReceivedAlert {
-    /// Whose.
+    /// The entity that the alert is about.
     pub entity: EntityId,
-    /// Which alert.
+    /// The alert id.
     pub alert: AlertId,
-    /// When it arrived.
+    /// The time at which the alert was received.
     pub at: Micros,
 }
 
-/// Everything that one follower of the alerts of all patients was told.
+/// The notifications delivered to one subscriber to the alerts of all patients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertSubscription {
-    /// When it had its first subscription.
+    /// The time of the first subscription.
     pub from: Micros,
-    /// Until when it listened.
+    /// The time at which the subscriber stopped listening.
     pub until: Micros,
-    /// The changes in the order in which they came.
-    pub told: Vec<ToldChange>,
+    /// The changes, in the order received.
+    pub told: Vec<DeliveredAlertChange>,
 }
 
-/// A change of an alert, as it was told.
+/// An alert change delivered to a subscriber.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ToldChange {
-    /// Of whom.
+pub struct DeliveredAlertChange {
+    /// The patient that the alert is about.
     pub patient: EntityId,
-    /// The patient's journal sequence of the change.
+    /// The sequence number of the change in the patient's journal.
     pub sequence: u64,
-    /// The alert that was told with it.
+    /// The alert delivered with the change.
     pub alert: Option<AlertId>,
 }
 
-/// What an audit repository was sent.
+/// The data sent to an audit repository.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AuditFeedEvidence {
-    /// When connections came.
+    /// The times at which connections were opened.
     pub opened: Vec<Micros>,
-    /// Shard and index of the records, and when they came.
+    /// The arrival time, shard and index of each record.
     pub records: Vec<(Micros, (u16, u64))>,
 }
 
-/// What a facility answered to a question for its present census.
+/// A facility's response to a query for its current census.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CensusSeen {
-    /// Which facility.
+pub struct CensusResponse {
+    /// The facility.
     pub facility: EntityId,
-    /// When it was asked; it counts when nothing was moved from then on.
+    /// The time of the query. The response is checked only if no ADT event occurred afterwards.
     pub asked_at: Micros,
-    /// Occupied beds per ward; wards without patients may be left out.
+    /// Occupied beds per ward. Empty wards may be omitted.
     pub occupied: BTreeMap<String, u32>,
 }
 
-/// Words that left the node.
+/// Text emitted by a node.
 #[derive(Clone)]
 pub struct CollectedText {
-    /// Where they were collected, for example `trace of n1`.
+    /// The origin of the text, for example `trace of n1`.
     pub origin: String,
-    /// The words.
+    /// The collected text.
     pub text: String,
 }
 
 impl std::fmt::Debug for CollectedText {
-    /// The words may be what they must not be (PHI-1).
+    /// Omits the text, which may contain leaked patient data (PHI-1).
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(formatter, "{} ({} bytes)", self.origin, self.text.len())
     }
 }
 
-/// The promises in numbers; times in microseconds of the world.
+/// The numeric bounds that the properties check. Times are in simulated microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
-    /// From the acknowledgement of a critical result, or from healing, to the page.
+    /// Maximum time from the acknowledgement of a critical result, or from healing, until the alert
+    /// is delivered.
     pub alert_micros: Micros,
-    /// From healing until every shard has one open owner and all views agree.
+    /// Maximum time from healing until every shard has one open owner and all views agree.
     pub placement_micros: Micros,
-    /// How long nothing moves from then on.
+    /// The period after `placement_micros` during which shards must not move.
     pub rest_micros: Micros,
-    /// Shards that may move in that time all the same, because clients ask for others than before.
+    /// The number of shards that may still move during `rest_micros` because the client load has
+    /// shifted.
     pub moves_max: usize,
-    /// By how many shards the busiest node may then surpass the idlest.
+    /// Maximum difference in shard count between the most and least loaded nodes after
+    /// `rest_micros`.
     pub spread_max: usize,
-    /// From healing until clients' commands are done again.
+    /// Maximum time from healing until client commands succeed again.
     pub service_micros: Micros,
-    /// Longest time of a command once service is back.
+    /// Maximum latency of a command once service has resumed.
     pub command_micros: Micros,
-    /// From healing until outboxes are empty and due timers fired.
+    /// Maximum time from healing until outboxes are empty and due timers have fired.
     pub drain_micros: Micros,
-    /// How long a node that is connected to the others may believe to own what another one claimed.
+    /// Maximum time for which a connected node may believe it owns a shard that another node has
+    /// claimed.
     pub stale_owner_micros: Micros,
-    /// Attempts of one command.
+    /// Maximum number of attempts per command.
     pub attempts_max: usize,
-    /// Goodput after healing in percent of that before the first fault.
+    /// Minimum goodput after healing, as a percentage of the goodput before the first fault.
     pub goodput_percent_min: u64,
 }
 
@@ -346,8 +353,8 @@ impl Default for Bounds {
 }
 
 impl Evidence {
-    /// Whether no fault was active at any time of an interval, nor so shortly before that it may
-    /// still have had its effects.
+    /// Returns whether no fault was active during an interval, or recently enough before it to
+    /// still have an effect.
     pub(crate) fn is_undisturbed(&self, from: Micros, to: Micros) -> bool {
         let from = from.saturating_sub(self.bounds.rest_micros);
         !self.faults.iter().any(|fault| fault.overlaps(from, to))

@@ -1,18 +1,18 @@
-//! The result of a checker: violations, what it could not check, and figures for people.
+//! The result of a checker: violations, skipped checks and informational measurements.
 
 use crate::history::Micros;
 use crate::limits::VIOLATIONS_KEPT_MAX;
 
-/// A property does not hold.
+/// A violation of a property.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The property's name, see [`crate::PROPERTIES`].
     pub property: &'static str,
-    /// The invariant that it enforces, for example `ACK-1`.
+    /// The invariant that the property enforces, for example `ACK-1`.
     pub invariant: &'static str,
-    /// What is wrong, with ids and numbers only (PHI-1).
+    /// A description of the violation, containing only ids and numbers (PHI-1).
     pub detail: String,
-    /// When, where one instant can be named.
+    /// The time of the violation, if it has a specific time.
     pub at_micros: Option<Micros>,
 }
 
@@ -21,42 +21,42 @@ pub struct Violation {
 pub struct Unchecked {
     /// The property's name.
     pub property: &'static str,
-    /// What is missing or too much.
+    /// The missing data or exceeded limit that prevented the check.
     pub reason: String,
 }
 
-/// A number for people, for example the median time to an alert.
+/// An informational measurement, for example the median time to an alert.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Figure {
     /// The property's name.
     pub property: &'static str,
-    /// What was measured, with its unit.
+    /// The name of the measurement, including its unit.
     pub name: &'static str,
-    /// The number.
+    /// The measured value.
     pub value: u64,
 }
 
-/// What one checker, or all of them, found.
+/// The results of one or more checkers.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Findings {
-    /// What does not hold; at most [`VIOLATIONS_KEPT_MAX`] a property.
+    /// The violations, at most [`VIOLATIONS_KEPT_MAX`] per property.
     pub violations: Vec<Violation>,
-    /// Violations beyond that number.
+    /// The number of violations dropped because of that limit.
     pub violations_dropped: usize,
-    /// What was not checked.
+    /// The checks that were skipped.
     pub unchecked: Vec<Unchecked>,
-    /// Measured by the way.
+    /// Measurements taken during the checks.
     pub figures: Vec<Figure>,
 }
 
 impl Findings {
-    /// Nothing is violated. Something may be unchecked.
+    /// Returns whether there are no violations. Some checks may have been skipped.
     #[must_use]
     pub const fn is_ok(&self) -> bool {
         self.violations.is_empty()
     }
 
-    /// Takes over what another checker found.
+    /// Appends the results of another checker.
     pub fn extend(&mut self, other: Self) {
         self.violations.extend(other.violations);
         self.violations_dropped += other.violations_dropped;
@@ -65,7 +65,7 @@ impl Findings {
     }
 }
 
-/// The findings of one property while it is checked.
+/// Collects the results while one property is checked.
 #[derive(Debug)]
 pub(crate) struct PropertyFindings {
     property: &'static str,

@@ -1,5 +1,5 @@
-//! What clients did and saw: one [`Operation`] per attempt. An attempt that repeats an earlier one
-//! has the same source, command id and entity; together they are one command.
+//! The client history, with one [`Operation`] per attempt. A retry has the same source, command id
+//! and entity as the earlier attempt, and together they form one command.
 
 use std::collections::BTreeMap;
 
@@ -11,58 +11,61 @@ use schema_types::ids::{CommandId, EncounterId, EntityId, MessageDigest, Observa
 use schema_types::measure::Measure;
 use schema_types::time::Timestamp;
 
-/// Time of the world since the run began, in microseconds: never a node's clock (TIME-1).
+/// Simulated time since the start of the run, in microseconds. Never taken from a node's clock
+/// (TIME-1).
 pub type Micros = u64;
 
-/// Who asked. A client knows what it was told, so it must read its own writes.
+/// Identifies a client. Each client must be able to read its own acknowledged writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientId(pub u32);
 
-/// One attempt of a client.
+/// One attempt by a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
-    /// Who asked.
+    /// The client that sent the request.
     pub client: ClientId,
-    /// The command's source, as the audit log names it.
+    /// The command's source, as recorded in the audit log.
     pub source: SourceId,
-    /// The command's name within the source, as the audit log names it.
+    /// The command's id within the source, as recorded in the audit log.
     pub command_id: CommandId,
-    /// Who was addressed.
+    /// The target entity.
     pub entity: EntityId,
-    /// Others to which the same command went in one atomic group; each owes an audit record.
+    /// Other entities that received the same command in one atomic group. Each must have an audit
+    /// record.
     pub others: Vec<EntityId>,
-    /// What was asked.
+    /// The requested operation.
     pub kind: OperationKind,
-    /// The command's place among those that its source sent to the entity over one connection
-    /// (ORD-1). Absent when no order was promised: sent again, or over several connections.
+    /// The command's position among those that its source sent to the entity over one connection
+    /// (ORD-1). `None` if no order is guaranteed, as with retries or multiple connections.
     pub order: Option<u64>,
-    /// When the client sent it.
+    /// The time at which the client sent the request.
     pub invoked_at: Micros,
-    /// When the client had its answer or gave up; absent while it still waits at the end.
+    /// The time at which the client received a response or gave up, or `None` if it was still
+    /// waiting when the run ended.
     pub completed_at: Option<Micros>,
-    /// What the client knows.
+    /// The outcome that the client observed.
     pub outcome: Outcome,
 }
 
-/// What was asked, as far as a property needs to know.
+/// A requested operation, in as much detail as the properties need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperationKind {
-    /// Results of a patient. Each observation has an id that no other command of the run uses, so
-    /// that it always changes something.
+    /// Observations for a patient. Each has an id that is unique within the run, so the command
+    /// always changes the state.
     Observe(Vec<ReportedValue>),
-    /// A movement of a stay.
+    /// An ADT event for an encounter.
     Move {
-        /// The stay.
+        /// The encounter.
         encounter: EncounterId,
-        /// The movement, as the gateway understands the message.
+        /// The ADT event, as the gateway interprets the message.
         movement: Box<Movement>,
     },
-    /// Two records that were joined are parted, by whichever of them holds the link.
+    /// Unmerges two records. Either of them may hold the link.
     Part {
-        /// The other one.
+        /// The other record.
         other: EntityId,
     },
-    /// Any other change; it may find that nothing is to be done.
+    /// Any other change, which may turn out to have no effect.
     Change,
     /// A strict read of the entity.
     Read,
@@ -71,57 +74,60 @@ pub enum OperationKind {
 /// One value that a client reported.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReportedValue {
-    /// Which observation.
+    /// The observation id.
     pub observation: ObservationId,
-    /// What was measured.
+    /// The measured quantity.
     pub measure: Measure,
     /// The value in the measure's unit.
     pub value: Decimal,
-    /// When it was true of the patient.
+    /// The clinically effective time.
     pub effective_at: Timestamp,
 }
 
-/// What a client knows of an attempt.
+/// The outcome of an attempt, as observed by the client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was answered: the effect must last (ACK-1).
+    /// The command was acknowledged, so its effect must be durable (ACK-1).
     Done(ClientReply),
-    /// It was refused and has no effect. An error whose effect is not certain is `Unknown`.
+    /// The command was rejected and has no effect. Errors with an uncertain effect are `Unknown`.
     Refused {
-        /// The stable code.
+        /// The stable error code.
         code: ErrorCode,
-        /// Whether the entity judged it (a rejection, a denial, a reused id): then the refusal
-        /// owes an audit record (AUD-1). Refusals for want of room or of an owner do not.
+        /// Whether the entity evaluated the command (a rejection, a denial or a reused id), which
+        /// requires an audit record (AUD-1). Rejections due to overload or a missing owner do not.
         is_judged: bool,
     },
-    /// No answer, or one that does not say: the effect is there once or not at all.
+    /// No response, or an inconclusive one. The command took effect once or not at all.
     Unknown,
 }
 
-/// An answer.
+/// A successful response.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClientReply {
-    /// Whether the answer says that it repeats an earlier one.
+    /// Whether the response is marked as a duplicate of an earlier one.
     pub is_repeated: bool,
-    /// The entity's journal sequence after the command, if the answer has it.
+    /// The entity's journal sequence after the command, if the response includes it.
     pub version: Option<u64>,
-    /// Digest of what every repetition must answer alike (ONCE-1), if the gateway promises that.
+    /// The digest of the content that must be identical in every retry's response (ONCE-1), if the
+    /// gateway guarantees that.
     pub digest: Option<MessageDigest>,
-    /// What a read showed.
+    /// The state that a read returned.
     pub seen: Option<ReadState>,
 }
 
-/// What a read showed of a patient.
+/// The patient state that a read returned.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ReadState {
-    /// The newest present value per measure: its time and observation. Measures without a value
-    /// are left out; measures that no client of the run reports may be left out.
+    /// The time and observation id of the latest current value of each measure. Measures without a
+    /// value are omitted, and measures that no client in the run reports may be omitted.
     pub newest: BTreeMap<Measure, (Timestamp, ObservationId)>,
-    /// Digest of the canonical stored form of the state, if the world can take it (DET-1).
+    /// The digest of the state in its canonical stored encoding, if the harness can compute it
+    /// (DET-1).
     pub state_hash: Option<[u8; 32]>,
 }
 
-/// What names a command. Compared in the order of the fields: names of commands rarely agree.
+/// Identifies a command. Fields are compared in order, and the command id is first because it is
+/// the most likely to differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct CommandKey<'a> {
     pub(crate) command_id: &'a CommandId,
@@ -130,18 +136,18 @@ pub(crate) struct CommandKey<'a> {
 }
 
 impl Operation {
-    /// The name of the command of which this is an attempt.
+    /// Returns the key of the command that this attempt belongs to.
     pub(crate) const fn key(&self) -> CommandKey<'_> {
         let Self { command_id, source, entity, .. } = self;
         CommandKey { command_id, source, entity }
     }
 
-    /// Whether it asks for a change.
+    /// Returns whether the operation is a write.
     pub(crate) const fn is_change(&self) -> bool {
         !matches!(self.kind, OperationKind::Read)
     }
 
-    /// The answer, if it was done.
+    /// Returns the response if the attempt succeeded.
     pub(crate) const fn reply(&self) -> Option<&ClientReply> {
         match &self.outcome {
             Outcome::Done(reply) => Some(reply),
@@ -149,25 +155,25 @@ impl Operation {
         }
     }
 
-    /// When it was answered as done.
+    /// Returns the time of the successful response.
     pub(crate) fn done_at(&self) -> Option<Micros> {
         self.reply().and(self.completed_at)
     }
 
-    /// The command and its entity in words, without patient data.
+    /// Describes the command and its entity, without patient data.
     #[must_use]
     pub fn label(&self) -> String {
         label(self.key())
     }
 }
 
-/// The name of the command of which an audit record tells.
+/// Returns the key of the command that an audit record describes.
 pub(crate) const fn key_of(record: &AuditDraft) -> CommandKey<'_> {
     let AuditDraft { command_id, source, entity, .. } = record;
     CommandKey { command_id, source, entity }
 }
 
-/// A command and its entity in words, without patient data (PHI-1).
+/// Describes a command and its entity, without patient data (PHI-1).
 pub(crate) fn label(CommandKey { command_id, source, entity }: CommandKey<'_>) -> String {
     format!("{source}/{command_id} on {entity:?}")
 }
@@ -175,7 +181,7 @@ pub(crate) fn label(CommandKey { command_id, source, entity }: CommandKey<'_>) -
 /// All attempts of one command.
 #[derive(Debug)]
 pub(crate) struct CommandAttempts<'a> {
-    /// In the order of the history; never empty.
+    /// The attempts in history order. Never empty.
     pub(crate) attempts: Vec<&'a Operation>,
 }
 
@@ -184,7 +190,7 @@ impl<'a> CommandAttempts<'a> {
         self.attempts.iter().map(|attempt| attempt.invoked_at).min().unwrap_or(0)
     }
 
-    /// When a client was first told that it is done.
+    /// Returns the time of the first acknowledgement.
     pub(crate) fn acknowledged_at(&self) -> Option<Micros> {
         self.attempts.iter().filter_map(|attempt| attempt.done_at()).min()
     }
@@ -193,18 +199,18 @@ impl<'a> CommandAttempts<'a> {
         self.attempts.iter().any(|attempt| attempt.is_change())
     }
 
-    /// What the first attempt asked.
+    /// Returns the operation of the first attempt.
     pub(crate) fn kind(&self) -> Option<&'a OperationKind> {
         self.attempts.first().map(|attempt| &attempt.kind)
     }
 
-    /// The version that the first answer named.
+    /// Returns the version from the first response that is not a duplicate.
     pub(crate) fn version(&self) -> Option<u64> {
         let answers = self.attempts.iter().filter_map(|attempt| attempt.reply());
         answers.filter(|reply| !reply.is_repeated).find_map(|reply| reply.version)
     }
 
-    /// What is known of its effect.
+    /// Returns what the client knows about the command's effect.
     pub(crate) fn certainty(&self) -> Certainty {
         if self.attempts.iter().any(|attempt| attempt.reply().is_some()) {
             Certainty::Acknowledged
@@ -216,18 +222,18 @@ impl<'a> CommandAttempts<'a> {
     }
 }
 
-/// What a client knows of the effect of its command.
+/// The client's knowledge of whether its command took effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Certainty {
-    /// It was told that it is done.
+    /// The command was acknowledged.
     Acknowledged,
-    /// It was told nothing certain.
+    /// The client received no conclusive response.
     Unknown,
-    /// It was told that nothing happened.
+    /// The command was rejected and had no effect.
     Refused,
 }
 
-/// The commands of a history by name.
+/// Groups the attempts of a history by command.
 pub(crate) fn commands(history: &[Operation]) -> BTreeMap<CommandKey<'_>, CommandAttempts<'_>> {
     let mut commands: BTreeMap<CommandKey<'_>, CommandAttempts<'_>> = BTreeMap::new();
     for operation in history {

@@ -1,6 +1,7 @@
-//! The properties that the simulator and chaos check after a run, one per file, each with the
-//! invariant that it enforces. Pure: what a run left behind goes in as [`Evidence`], what does not
-//! hold comes out. No clock, no I/O; only the store port is asked, by [`read_durable`].
+//! The properties that the simulator and chaos tests check after a run. Each file has one property
+//! and names the invariant that it enforces. Checkers are pure functions from a run's [`Evidence`]
+//! to violations. They use no clock or I/O, except that [`read_durable`] reads through the store
+//! port.
 
 mod commits;
 mod durable;
@@ -14,18 +15,18 @@ pub mod properties;
 mod registry;
 mod stored_rows;
 
-// The tests' run is shared with the example, which names this crate from outside.
+// The test fixture is shared with the example, which refers to this crate by its external name.
 #[cfg(test)]
 extern crate self as sim_checks;
 #[cfg(test)]
 mod testing;
 
 pub use commits::{CommitEntry, CommitLog, CommitWrites, RecordingStore, WorldClock};
-pub use durable::{AuditLog, Durable, Events, JournalRow, StoredSnapshot, read_durable};
+pub use durable::{AuditLog, Durable, read_durable};
 pub use evidence::{
     AccessBar, AlertSubscription, AliveNode, AuditEvidence, AuditFeedEvidence, BarredAccess,
-    Bounds, CensusSeen, ClusterSample, CollectedText, DeviceReading, Evidence, Gauge,
-    InjectedFault, NodeSample, RaftSample, ReceivedAlert, ShardView, ToldChange,
+    Bounds, CensusResponse, ClusterSample, CollectedText, DeliveredAlertChange, DeviceReading,
+    Evidence, Gauge, InjectedFault, NodeSample, RaftSample, ReceivedAlert, ShardView,
 };
 pub use findings::{Figure, Findings, Unchecked, Violation};
 pub use history::{
@@ -34,3 +35,4 @@ pub use history::{
 };
 pub use lookup::Lookup;
 pub use registry::{Cost, PROPERTIES, Property, check_all};
+pub use stored_rows::{Events, JournalRow, StoredSnapshot};

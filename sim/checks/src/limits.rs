@@ -1,19 +1,22 @@
-//! Every bound of the checkers themselves, by name (LIM-1). What passes one is reported as not
-//! checked or as dropped, never left out in silence.
+//! Limits of the checkers (LIM-1). Anything that exceeds a limit is reported as unchecked or
+//! dropped, never skipped silently.
 
-/// Commands of one patient for which linearizability is decided; more are reported as not checked.
+/// Maximum number of commands per patient for the linearizability check. Longer histories are
+/// reported as unchecked.
 pub const LINEARIZABLE_COMMANDS_MAX: usize = 200;
-/// Steps of the search for one patient; then it gives up, and that is reported.
+/// Maximum number of search steps per patient. Beyond this, the search stops and reports that it
+/// was abandoned.
 pub const LINEARIZABLE_STEPS_MAX: usize = 100_000;
-/// Violations of one property that are kept; more are counted.
+/// Maximum number of violations retained per property. Further violations are only counted.
 pub const VIOLATIONS_KEPT_MAX: usize = 100;
-/// Commits that a [`crate::CommitLog`] keeps; more are counted and make the log incomplete.
+/// Maximum number of commits in a [`crate::CommitLog`]. Further commits are only counted and make
+/// the log incomplete.
 pub const COMMITS_MAX: usize = 1_000_000;
-/// Keys of one page when a range is read to its end.
+/// Number of keys per page when reading an entire range.
 pub const PAGE_ITEMS_MAX: usize = 1_000;
-/// Shortest canary that is searched for; shorter ones would be found by chance.
+/// Minimum canary length in bytes. Shorter canaries would match by chance.
 pub const CANARY_BYTES_MIN: usize = 6;
-/// Operations before the first fault below which goodput is not compared.
+/// Minimum number of operations before the first fault for goodput to be compared.
 pub const GOODPUT_OPERATIONS_MIN: usize = 50;
 
 const _: () = assert!(PAGE_ITEMS_MAX <= actors_store::limits::RANGE_ITEMS_MAX);

@@ -1,9 +1,9 @@
-//! Independent reference implementations: scores and critical values from the published tables,
-//! stays and census from the movements.
+//! Independent reference implementations: scores and critical values from the published tables, and
+//! encounters and census from ADT events.
 
 pub mod age;
 pub mod critical;
+pub mod encounters;
 pub mod scores;
-pub mod stays;
 pub mod value_order;
 pub mod values;

@@ -1,28 +1,28 @@
-//! Every property, with its invariant and its cost.
+//! The registry of all properties, with their invariants and costs.
 
 use crate::evidence::Evidence;
 use crate::findings::Findings;
 use crate::properties;
 
-/// How much a property costs.
+/// The cost of checking a property.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cost {
-    /// A pass or two over the evidence: may be checked while the run goes on.
+    /// One or two passes over the evidence. Can be checked during the run.
     Cheap,
-    /// Searches, hashes or folds: once, at the end.
+    /// Requires searching, hashing or replaying. Checked once, at the end of the run.
     Dear,
 }
 
 /// One property.
 #[derive(Debug, Clone, Copy)]
 pub struct Property {
-    /// Its name.
+    /// The property's name.
     pub name: &'static str,
-    /// The invariant that it enforces, first of all.
+    /// The main invariant that the property enforces.
     pub invariant: &'static str,
-    /// What checking costs.
+    /// The cost of the check.
     pub cost: Cost,
-    /// Checks it.
+    /// The function that checks the property.
     pub check: fn(&Evidence) -> Findings,
 }
 
@@ -49,26 +49,26 @@ properties! {
     command_order Cheap,
     audit_complete Cheap,
     audit_log Dear,
-    barred Cheap,
-    listed Cheap,
-    fed Cheap,
+    denied_access Cheap,
+    indexes Cheap,
+    audit_feed Cheap,
     alerts Dear,
     alert_rules Dear,
-    standing Dear,
-    followed Cheap,
-    joined Dear,
+    critical_alerts Dear,
+    alert_subscriptions Cheap,
+    merged_records Dear,
     devices Dear,
     census Cheap,
     scores Dear,
     person Cheap,
-    stated Cheap,
-    sound Cheap,
+    corrections Cheap,
+    quarantine Cheap,
     sources Cheap,
     withheld Dear,
     placement Cheap,
     raft Cheap,
     liveness Cheap,
-    lives Cheap,
+    failure_detection Cheap,
     fold Dear,
     bounds Cheap,
     goodput Cheap,
@@ -91,7 +91,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::testing::right_run;
+    use crate::testing::valid_run;
 
     #[test]
     fn names_are_unique() {
@@ -100,14 +100,14 @@ mod tests {
     }
 
     #[test]
-    fn a_right_run_is_right_and_is_looked_at() {
-        let findings = check_all(&right_run());
+    fn valid_run_passes_with_nothing_unchecked() {
+        let findings = check_all(&valid_run());
         assert_eq!(findings.violations, []);
         assert_eq!(findings.unchecked, []);
     }
 
     #[test]
-    fn an_empty_run_is_right() {
+    fn empty_run_passes() {
         assert_eq!(check_all(&Evidence::default()).violations, []);
     }
 }

@@ -1,5 +1,5 @@
-//! A scenario of one's own: nurses who write down heart rates over FHIR while the cluster is hurt,
-//! and look afterwards whether everything that was confirmed is there.
+//! An example of a custom scenario. Nurses record heart rates over FHIR while faults are injected,
+//! then check that every acknowledged observation exists.
 //!
 //! `cargo run --profile sim -p sim-runner --example ward_round -- \
 //!     scenario sim/runner/examples/ward_round.toml --seeds 20`
@@ -25,7 +25,7 @@ impl Hook for WardRound {
             while !client.is_over() {
                 let id = format!("round-{}-{number}", client.number());
                 let body = heart_rate(&id, client.number(), 60 + client.below(40));
-                // A `PUT` may be sent again until it is confirmed: it has one effect.
+                // `PUT` is idempotent, so it can be retried until it is acknowledged.
                 let path = format!("/fhir/Observation/{id}");
                 while !matches!(
                     client.ask("PUT", &path, Some(body.clone())).await,
@@ -48,9 +48,9 @@ impl Hook for WardRound {
     fn check(&self, ended: &FinishedRun<'_>) -> Vec<String> {
         let lost = ended.notes.iter().filter(|note| note.value != json!(true));
         let mut wrong: Vec<String> =
-            lost.map(|note| format!("{} is not there", note.about)).collect();
+            lost.map(|note| format!("{} is missing", note.about)).collect();
         if ended.notes.is_empty() {
-            wrong.push("nobody looked".to_owned());
+            wrong.push("no observations were checked".to_owned());
         }
         wrong
     }

@@ -1,4 +1,4 @@
-//! The planted bugs, read from `mutations/`, which is compiled in.
+//! The catalogue of planted bugs, embedded from `mutations/` at compile time.
 
 use serde::Deserialize;
 
@@ -50,10 +50,10 @@ files!(
     "23-eighth",
 );
 
-/// All of them, in the order of the files.
+/// Returns all planted bugs, in file order.
 ///
 /// # Errors
-/// When a file is not of the form that its README says.
+/// Fails if a file does not have the format described in the directory's README.
 pub(crate) fn all() -> anyhow::Result<Vec<Mutation>> {
     let mut all = Vec::new();
     for file in FILES {
@@ -62,11 +62,11 @@ pub(crate) fn all() -> anyhow::Result<Vec<Mutation>> {
     Ok(all)
 }
 
-/// The bugs of these names, or all of them.
+/// Returns the bugs with the given ids, or all bugs if `ids` is empty.
 ///
 /// # Errors
-/// When a name is not in the catalogue: a bug that nobody planted is found by nobody.
-pub(crate) fn named(ids: &[String]) -> anyhow::Result<Vec<Mutation>> {
+/// Fails if an id is not in the catalogue, since a bug that was never planted cannot be found.
+pub(crate) fn select_by_ids(ids: &[String]) -> anyhow::Result<Vec<Mutation>> {
     let all = all()?;
     if let Some(unknown) = ids.iter().find(|id| all.iter().all(|one| one.id != **id)) {
         anyhow::bail!("the catalogue has no bug named {unknown}");
@@ -79,8 +79,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_is_not_there_is_an_error() {
-        let named = |id: &str| named(&[id.to_owned()]);
+    fn unknown_bug_id_is_an_error() {
+        let named = |id: &str| select_by_ids(&[id.to_owned()]);
         assert_eq!(named("fence-not-compared").unwrap().len(), 1);
         assert!(named("no-such-bug").is_err());
     }

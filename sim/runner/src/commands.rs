@@ -1,6 +1,10 @@
-//! The subcommands. Each returns whether everything was well.
+//! The subcommands. Each returns whether all of its checks passed.
 
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "this is what a user reads")]
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "these commands print their results for the user"
+)]
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -15,39 +19,40 @@ use crate::html;
 use crate::interpose::Child;
 use crate::plan::RunPlan;
 use crate::report::RunReport;
-use crate::run::{begin, live};
+use crate::run::{execute_plan, prepare_process};
 use crate::scenario::Scenario;
 use crate::shrink::shrink;
 use crate::{evidence, journal, log, marks, planted, sweep as runs};
 
-/// Runs that shrinking may take.
+/// Maximum number of runs used for shrinking.
 const SHRINK_RUNS_MAX: usize = 80;
-/// Processor time of a run that is written down, seconds.
-const SHOWN_CPU_SECONDS_MAX: u64 = 300;
-/// Seeds from which on a sweep must have seen every class of fault.
+/// CPU time limit of a traced run, in seconds.
+const TRACED_CPU_SECONDS_MAX: u64 = 300;
+/// A sweep of at least this many seeds must exercise every fault class.
 const FAULTED_SEEDS_MIN: u64 = 100;
-/// Seeds from which on it must have seen each required mark too: some are seen once in thirty.
+/// A sweep of at least this many seeds must also reach every required coverage mark. Some marks are
+/// reached only once in thirty seeds.
 const MARKED_SEEDS_MIN: u64 = 300;
 
-/// What `reproduce` writes.
+/// The outputs that `reproduce` writes.
 pub(crate) struct ReproduceOutput {
     pub(crate) html: Option<PathBuf>,
     pub(crate) log: Option<PathBuf>,
     pub(crate) patient: Option<String>,
 }
 
-/// Says why nothing could be done.
-pub(crate) fn complain(error: &anyhow::Error) {
+/// Prints an error that prevented a command from running.
+pub(crate) fn print_error(error: &anyhow::Error) {
     eprintln!("{error:#}");
 }
 
-fn again(plan: &RunPlan, mutation: Option<&str>) -> String {
+fn rerun_hint(plan: &RunPlan, mutation: Option<&str>) -> String {
     let mutation = mutation.map(|id| format!(" --mutation {id}")).unwrap_or_default();
     let commit = option_env!("MEDULLA_COMMIT").unwrap_or("this commit");
-    format!("again ({commit}): sim-runner run --seed {}{mutation}", plan.seed)
+    format!("to reproduce ({commit}): sim-runner run --seed {}{mutation}", plan.seed)
 }
 
-fn line(report: &RunReport) -> String {
+fn summary_line(report: &RunReport) -> String {
     let faults: u64 = report.faults.values().sum();
     let state = if report.violations.is_empty() { "ok" } else { "FAILED" };
     format!(
@@ -69,34 +74,34 @@ fn show_violations(report: &RunReport) {
         println!("  {} ({}){at}: {}", broken.property, broken.invariant, broken.detail);
     }
     for (why, count) in report.ends.iter().take(12) {
-        println!("  ended by itself {count} times: {why}");
+        println!("  exited on its own {count} times: {why}");
     }
 }
 
 fn check_name(mutation: Option<&str>) -> Result<()> {
     let ids: Vec<String> = mutation.into_iter().map(str::to_owned).collect();
-    catalogue::named(&ids).map(drop)
+    catalogue::select_by_ids(&ids).map(drop)
 }
 
-/// One seed.
+/// Runs one seed.
 pub(crate) fn run(seed: u64, mutation: Option<&str>) -> Result<bool> {
     check_name(mutation)?;
     let plan = RunPlan::draw(seed);
     let report = runs::run(&plan, mutation)?;
-    println!("{}", line(&report));
+    println!("{}", summary_line(&report));
     println!("{}", serde_json::to_string(&report)?);
     if report.violations.is_empty() {
         return Ok(true);
     }
     show_violations(&report);
-    println!("{}", again(&plan, mutation));
+    println!("{}", rerun_hint(&plan, mutation));
     show_shrunk(&plan, &report, mutation)?;
     Ok(false)
 }
 
-/// The shortest list of faults with which a plan still fails.
+/// Shrinks a failing plan and prints the shortest list of faults that still fails.
 fn show_shrunk(plan: &RunPlan, report: &RunReport, mutation: Option<&str>) -> Result<()> {
-    let shrunk = shrink(plan, report, (mutation, SHRINK_RUNS_MAX))?;
+    let shrunk = shrink(plan, report, mutation, SHRINK_RUNS_MAX)?;
     println!(
         "shrunk from {} to {} faults in {} runs:",
         plan.faults.len(),
@@ -117,13 +122,13 @@ fn show_shrunk(plan: &RunPlan, report: &RunReport, mutation: Option<&str>) -> Re
     Ok(())
 }
 
-/// Seeds in a world of one's own.
+/// Runs seeds of a custom scenario.
 pub(crate) fn scenario(file: &Path, seeds: Range<u64>, jobs: usize) -> Result<bool> {
     let scenario = Scenario::read(file)?;
     let (mut held, mut first_failed) = (0_u64, None);
     let mut failed = Vec::new();
-    runs::run_all(seeds.map(|seed| scenario.plan(seed)), (jobs, None), |plan, report| {
-        println!("{}", line(&report));
+    runs::run_all(seeds.map(|seed| scenario.plan(seed)), jobs, None, |plan, report| {
+        println!("{}", summary_line(&report));
         if report.violations.is_empty() {
             held += 1;
         } else {
@@ -134,14 +139,14 @@ pub(crate) fn scenario(file: &Path, seeds: Range<u64>, jobs: usize) -> Result<bo
     })?;
     if let Some((plan, report)) = &first_failed {
         show_violations(report);
-        println!("again: scenario {} --from {} --seeds 1", file.display(), plan.seed);
+        println!("to reproduce: scenario {} --from {} --seeds 1", file.display(), plan.seed);
         show_shrunk(plan, report, None)?;
     }
     println!("{}", json!({ "held": held, "failed": failed }));
     Ok(failed.is_empty())
 }
 
-/// Sums over the reports of a sweep.
+/// Totals over the reports of a sweep.
 #[derive(Default)]
 struct SweepTotals {
     seeds: u64,
@@ -193,8 +198,9 @@ impl SweepTotals {
         println!("{summary:#}");
     }
 
-    /// Whether every class of faults and each required mark was seen; says which were not.
-    fn saw_all(&self, required: Vec<marks::Required>) -> bool {
+    /// Returns whether every fault class and required mark was seen, and prints those that were
+    /// not.
+    fn check_coverage(&self, required: Vec<marks::RequiredMark>) -> bool {
         let classes: Vec<&str> =
             CLASSES.into_iter().filter(|class| !self.faults.contains_key(*class)).collect();
         if !classes.is_empty() {
@@ -208,7 +214,8 @@ impl SweepTotals {
     }
 }
 
-/// Many seeds; `of_all` is how many, when they were not chosen and should see everything.
+/// Runs many seeds. `of_all` is the number of seeds if they are an unfiltered range, in which case
+/// coverage is checked.
 pub(crate) fn sweep(
     plans: impl Iterator<Item = RunPlan>,
     jobs: usize,
@@ -217,29 +224,29 @@ pub(crate) fn sweep(
     let required = marks::required()?;
     let count = of_all.unwrap_or(0);
     let mut totals = SweepTotals::default();
-    runs::run_all(plans, (jobs, None), |plan, report| {
+    runs::run_all(plans, jobs, None, |plan, report| {
         totals.add(&report);
         if !report.violations.is_empty() {
-            println!("{}", line(&report));
+            println!("{}", summary_line(&report));
             show_violations(&report);
-            println!("{}", again(plan, None));
+            println!("{}", rerun_hint(plan, None));
         }
         true
     })?;
     totals.show();
     let required = if count >= MARKED_SEEDS_MIN { required } else { Vec::new() };
     let is_long = count >= FAULTED_SEEDS_MIN;
-    let is_complete = !is_long || totals.saw_all(required);
+    let is_complete = !is_long || totals.check_coverage(required);
     Ok(totals.failed.is_empty() && is_complete)
 }
 
-/// Each seed twice.
+/// Runs each seed twice to check determinism.
 pub(crate) fn meta(plans: impl Iterator<Item = RunPlan>, jobs: usize) -> Result<bool> {
     let mut first: BTreeMap<u64, RunReport> = BTreeMap::new();
     let mut same = 0_u64;
     let mut parted = Vec::new();
     let twice = plans.flat_map(|plan| [plan.clone(), plan]);
-    runs::run_all(twice, (jobs, None), |plan, report| {
+    runs::run_all(twice, jobs, None, |plan, report| {
         let Some(before) = first.remove(&plan.seed) else {
             first.insert(plan.seed, report);
             return true;
@@ -252,7 +259,7 @@ pub(crate) fn meta(plans: impl Iterator<Item = RunPlan>, jobs: usize) -> Result<
         } else {
             let pairs = before.trace_marks.iter().zip(&report.trace_marks);
             let at = pairs.take_while(|(one, other)| one == other).count();
-            println!("seed {} parts after {} thousand events", plan.seed, at);
+            println!("seed {} diverges after {} thousand events", plan.seed, at);
             parted.push(plan.seed);
         }
         true
@@ -261,9 +268,10 @@ pub(crate) fn meta(plans: impl Iterator<Item = RunPlan>, jobs: usize) -> Result<
     Ok(parted.is_empty())
 }
 
-/// One run again, written down.
+/// Repeats one run with tracing enabled.
 pub(crate) fn reproduce(
-    (seed, file): (u64, Option<PathBuf>),
+    seed: u64,
+    file: Option<PathBuf>,
     mutation: Option<&str>,
     shown: ReproduceOutput,
 ) -> Result<bool> {
@@ -273,18 +281,18 @@ pub(crate) fn reproduce(
         Some(file) => read_plan(&file)?,
     };
     let body = || {
-        begin(&plan);
+        prepare_process(&plan);
         if let Some(id) = mutation {
             planted::select(id);
         }
-        evidence::note_panics();
-        log::take(shown.log.is_some());
-        shown.patient.as_deref().inspect(|patient| journal::want(patient));
-        let (report, lines) = live(&plan, true);
+        evidence::record_panics();
+        log::install_subscriber(shown.log.is_some());
+        shown.patient.as_deref().inspect(|patient| journal::select_patient(patient));
+        let (report, lines) = execute_plan(&plan, true);
         let text = log::text();
         serde_json::to_vec(&(&report, &lines, &text)).unwrap_or_default()
     };
-    let (answer, died) = Child::start(SHOWN_CPU_SECONDS_MAX, body)?.wait();
+    let (answer, died) = Child::start(TRACED_CPU_SECONDS_MAX, body)?.wait();
     let parsed = serde_json::from_slice::<(RunReport, serde_json::Value, String)>(&answer);
     let (report, lines, text) = match (parsed, died) {
         (Ok(parsed), _) => parsed,
@@ -293,7 +301,7 @@ pub(crate) fn reproduce(
             (RunReport::died(&plan, reason), json!([]), String::new())
         }
     };
-    println!("{}", line(&report));
+    println!("{}", summary_line(&report));
     show_violations(&report);
     if let Some(file) = shown.html {
         std::fs::write(&file, html::page(&plan, &report, &lines)?)
@@ -304,7 +312,7 @@ pub(crate) fn reproduce(
         std::fs::write(&file, text).with_context(|| file.display().to_string())?;
         println!("log: {}", file.display());
     }
-    println!("{}", again(&plan, mutation));
+    println!("{}", rerun_hint(&plan, mutation));
     Ok(report.violations.is_empty())
 }
 
@@ -313,18 +321,19 @@ fn read_plan(file: &Path) -> Result<RunPlan> {
     serde_json::from_str(&text).with_context(|| file.display().to_string())
 }
 
-/// Plants bugs.
+/// Plants each bug in turn and searches for a seed that detects it.
 pub(crate) fn mutate(
     ids: &[String],
     plans: impl Iterator<Item = RunPlan> + Clone,
-    (jobs, percent_min): (usize, u64),
+    jobs: usize,
+    percent_min: u64,
 ) -> Result<bool> {
-    let wanted = catalogue::named(ids)?;
+    let wanted = catalogue::select_by_ids(ids)?;
     let mut found = Vec::new();
     let mut held_out = (0_u64, 0_u64);
     for mutation in &wanted {
         let BugSearch { seeds: seeds_needed, reached, caught } =
-            hunt(&mutation.id, plans.clone(), jobs)?;
+            search_for_bug(&mutation.id, plans.clone(), jobs)?;
         held_out.1 += u64::from(mutation.held_out);
         match &caught {
             Some(report) => {
@@ -339,7 +348,7 @@ pub(crate) fn mutate(
                 );
             }
             None => println!(
-                "{}: MISSED in {seeds_needed} seeds, its place was reached in {reached}",
+                "{}: MISSED in {seeds_needed} seeds, {reached} of which reached the bug's code",
                 mutation.id
             ),
         }
@@ -362,17 +371,21 @@ pub(crate) fn mutate(
 /// The search for a planted bug.
 #[derive(Default)]
 struct BugSearch {
-    /// How many were tried.
+    /// The number of seeds tried.
     seeds: u64,
-    /// How many came to the place of the bug.
+    /// The number of seeds that reached the bug's code.
     reached: u64,
-    /// The first that failed.
+    /// The report of the first failing seed.
     caught: Option<RunReport>,
 }
 
-fn hunt(id: &str, plans: impl Iterator<Item = RunPlan>, jobs: usize) -> Result<BugSearch> {
+fn search_for_bug(
+    id: &str,
+    plans: impl Iterator<Item = RunPlan>,
+    jobs: usize,
+) -> Result<BugSearch> {
     let mut hunt = BugSearch::default();
-    runs::run_all(plans, (jobs, Some(id)), |_, report| {
+    runs::run_all(plans, jobs, Some(id), |_, report| {
         hunt.seeds += 1;
         hunt.reached += u64::from(report.planted_reached > 0);
         let fails = !report.violations.is_empty();

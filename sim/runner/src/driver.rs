@@ -1,5 +1,5 @@
-//! Drives the stages of a store on a simulated disk: one task per stage, which lets the disk take
-//! its time, so that commits wait, gather and can be lost in between.
+//! Drives the stages of a store on a simulated disk. One task per stage simulates disk latency, so
+//! that commits queue up, are batched and can be lost between stages.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -9,7 +9,7 @@ use node_store_embedded::{Driver, Stage, Stages, Wake};
 use sim_world::HostContext;
 use tokio::sync::Notify;
 
-/// Time that a step beside the commits takes, milliseconds.
+/// Duration of a checkpoint or upkeep step, in milliseconds.
 const UPKEEP_MS: u64 = 5;
 
 /// Steps stores in simulated time.
@@ -29,7 +29,7 @@ impl Driver for SteppedDriver {
         let told = all.map(|stage| {
             let told = Arc::new(Notify::new());
             let work =
-                work(Weak::clone(&stages), stage, Arc::clone(&told), self.sync_micros.clone());
+                run_stage(Weak::clone(&stages), stage, Arc::clone(&told), self.sync_micros.clone());
             tokio::spawn(work);
             (stage, told)
         });
@@ -40,7 +40,12 @@ impl Driver for SteppedDriver {
     }
 }
 
-async fn work(stages: Weak<Stages>, stage: Stage, told: Arc<Notify>, sync_micros: Arc<AtomicU64>) {
+async fn run_stage(
+    stages: Weak<Stages>,
+    stage: Stage,
+    told: Arc<Notify>,
+    sync_micros: Arc<AtomicU64>,
+) {
     loop {
         told.notified().await;
         loop {

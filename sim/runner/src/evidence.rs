@@ -1,16 +1,16 @@
-//! Collects what a run left behind, for the checkers.
+//! Collects the evidence of a run for the checkers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use actors_audit::verify_inclusion;
 use actors_runtime::SubmitError;
-use actors_runtime::trail::{self, Stretch, TrailProof};
+use actors_runtime::trail::{self, TrailProof, TrailRange};
 use actors_store::Store;
 use node_app::audit_anchor::read as read_anchors;
-use node_env::{Disk, Rng};
 use node_store_embedded::{EmbeddedStore, Execution, Options};
 use node_store_fdb::{FdbConfig, FdbStore};
+use schema_env::{Disk, Rng};
 use schema_types::audit::AuditDraft;
 use schema_types::cluster::NodeId;
 use schema_types::error_code::ErrorCode;
@@ -24,26 +24,26 @@ use sim_checks::{
 };
 use sim_world::World;
 use sim_world::fake::SeededRng;
-use sim_world::fault::Planned;
+use sim_world::fault::PlannedFault;
 
 use crate::hospital::{
-    CANARY, CLERK, DUTY, FOLLOWER, GARBLED, MONITOR, OFFICER, OPERATOR, ReadSeen, SNOOP,
-    SharedLedger, WriteSeen, is_sender,
+    CANARY, CLERK, DUTY, FOLLOWER, GARBLED, MONITOR, OFFICER, OPERATOR, RecordedRead,
+    RecordedWrite, SNOOP, SharedLedger, is_sender,
 };
 use crate::plan::RunPlan;
 use crate::report::ReportedViolation;
-use crate::samples::merged;
+use crate::samples::merge_samples;
 use crate::scenario::{self, FinishedRun};
-use crate::setup::{SharedSamples, Topology};
-use crate::stores::{OWN_FOLDER, SERVED_FOLDER, STORE_HOST, Stores, decrypted};
+use crate::setup::{STORE_HOST, SharedSamples, Topology};
+use crate::stores::{OWN_FOLDER, SERVED_FOLDER, Stores, open_encrypted};
 use crate::{journal, log};
 
 const SECOND: u64 = 1_000_000;
-/// How old a record is without an anchor at most, microseconds of the world.
+/// Maximum age of a record that is not yet anchored, in simulated microseconds.
 const ANCHOR_MICROS_MAX: i64 = 6_000_000;
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-/// What is left when a world has ended.
+/// The state that remains after a simulation ends.
 pub(crate) struct RunRemains<'a> {
     pub(crate) plan: &'a RunPlan,
     pub(crate) world: &'a World,
@@ -52,16 +52,16 @@ pub(crate) struct RunRemains<'a> {
     pub(crate) stores: &'a Stores,
 }
 
-/// The judgement on a run.
+/// The check results of a run.
 #[derive(Default)]
-pub(crate) struct Judgement {
+pub(crate) struct RunVerdict {
     pub(crate) violations: Vec<ReportedViolation>,
     pub(crate) unchecked: Vec<String>,
     pub(crate) figures: BTreeMap<String, u64>,
 }
 
-impl Judgement {
-    /// What the checkers found.
+impl RunVerdict {
+    /// Converts the checkers' results.
     pub(crate) fn of(findings: Findings) -> Self {
         let violations = findings.violations.into_iter().map(|violation| ReportedViolation {
             property: violation.property.to_owned(),
@@ -81,8 +81,8 @@ impl Judgement {
     }
 }
 
-/// Notes panics instead of printing them: each is a violation.
-pub(crate) fn note_panics() {
+/// Installs a hook that records panics instead of printing them. Each panic is a violation.
+pub(crate) fn record_panics() {
     std::panic::set_hook(Box::new(|info| {
         let place =
             info.location().map_or_else(String::new, |at| format!("{}:{}", at.file(), at.line()));
@@ -91,9 +91,9 @@ pub(crate) fn note_panics() {
     }));
 }
 
-/// Reads the disks and judges.
-pub(crate) fn judge(left: &RunRemains<'_>) -> Judgement {
-    let durable = match durable(left) {
+/// Reads the disks and checks all properties.
+pub(crate) fn check_run(left: &RunRemains<'_>) -> RunVerdict {
+    let durable = match recover_durable(left) {
         Ok(durable) => durable,
         Err(reason) => {
             let broken = ReportedViolation {
@@ -102,18 +102,18 @@ pub(crate) fn judge(left: &RunRemains<'_>) -> Judgement {
                 detail: reason,
                 at_ms: None,
             };
-            return with_panics(Judgement { violations: vec![broken], ..Judgement::default() });
+            return with_panics(RunVerdict { violations: vec![broken], ..RunVerdict::default() });
         }
     };
-    let evidence = evidence(left, durable);
+    let evidence = collect_evidence(left, durable);
     journal::show(&evidence);
-    let mut judged = Judgement::of(check_all(&evidence));
-    ask_hook(left, &evidence, &mut judged);
+    let mut judged = RunVerdict::of(check_all(&evidence));
+    run_hook_checks(left, &evidence, &mut judged);
     if matches!(left.plan.topology, Topology::Part(_)) && !is_busy_after_healing(&evidence) {
         judged.violations.push(ReportedViolation {
             property: "goodput-returns".to_owned(),
             invariant: "LIVE-1".to_owned(),
-            detail: "nobody was answered after all trouble had ended".to_owned(),
+            detail: "no request succeeded after the faults healed".to_owned(),
             at_ms: None,
         });
     }
@@ -127,7 +127,8 @@ pub(crate) fn judge(left: &RunRemains<'_>) -> Judgement {
     judged
 }
 
-/// A trial without an answer shows nothing, whatever the properties say.
+/// Returns whether any operation succeeded after healing. A trial without one proves nothing, even
+/// if all properties pass.
 fn is_busy_after_healing(evidence: &Evidence) -> bool {
     evidence.history.iter().any(|operation| {
         matches!(operation.outcome, Outcome::Done(_))
@@ -135,8 +136,8 @@ fn is_busy_after_healing(evidence: &Evidence) -> bool {
     })
 }
 
-/// What the scenario's own hook finds wrong.
-fn ask_hook(left: &RunRemains<'_>, evidence: &Evidence, judged: &mut Judgement) {
+/// Adds the violations that the scenario's hook reports.
+fn run_hook_checks(left: &RunRemains<'_>, evidence: &Evidence, judged: &mut RunVerdict) {
     let hook = left.plan.hook.as_ref().and_then(|part| scenario::hook(&part.name));
     let Some(hook) = hook else { return };
     let ledger = left.ledger.borrow();
@@ -150,13 +151,13 @@ fn ask_hook(left: &RunRemains<'_>, evidence: &Evidence, judged: &mut Judgement) 
     }
 }
 
-/// The judgement of a trial, and whatever panicked.
-pub(crate) fn with_panics(mut judged: Judgement) -> Judgement {
+/// Adds the recorded panics to the results of a trial.
+pub(crate) fn with_panics(mut judged: RunVerdict) -> RunVerdict {
     add_panics(&mut judged);
     judged
 }
 
-fn add_panics(judged: &mut Judgement) {
+fn add_panics(judged: &mut RunVerdict) {
     for panic in PANICS.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
         judged.violations.push(ReportedViolation {
             property: "panic".to_owned(),
@@ -167,8 +168,8 @@ fn add_panics(judged: &mut Judgement) {
     }
 }
 
-/// Reads what the disks kept, or the FoundationDB cluster.
-fn durable(left: &RunRemains<'_>) -> Result<Durable, String> {
+/// Reads the durable state from the disks or from the FoundationDB cluster.
+fn recover_durable(left: &RunRemains<'_>) -> Result<Durable, String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -177,14 +178,15 @@ fn durable(left: &RunRemains<'_>) -> Result<Durable, String> {
     let _inside = runtime.enter();
     let rng = Arc::new(SeededRng::new(left.plan.seed));
     if let Some(cluster) = &left.stores.cluster {
-        // Commits that nobody waits for any more may still take effect, as may an outage end.
-        cluster.set_out(false);
+        // End any outage and apply delayed commits first, because commits that no caller awaits any
+        // more may still take effect.
+        cluster.set_outage(false);
         cluster.deliver_late();
         let outside =
             node_store_fdb::Environment { clock: left.world.clock(), rng: Arc::clone(&rng) as _ };
         let opening = FdbStore::open_over(cluster.clients(), FdbConfig::default(), outside);
         let store = runtime.block_on(opening).map_err(|error| error.to_string())?;
-        let opened = runtime.block_on(left.stores.shared(store, rng));
+        let opened = runtime.block_on(left.stores.open_cluster_store(store, rng));
         let opened = opened.map_err(|error| format!("keys are lost: {error}"))?;
         if let Some(sealed) = opened.sealed {
             left.stores.reader.get_or_init(|| sealed);
@@ -207,17 +209,17 @@ fn durable(left: &RunRemains<'_>) -> Result<Durable, String> {
         .map_err(|error| format!("the store does not open after a power cut: {error}"))?;
     let mut rows = Arc::new(store) as Arc<dyn Store>;
     if left.plan.is_sealed {
-        let opened = runtime.block_on(decrypted(rows, &(disk, rng)));
+        let opened = runtime.block_on(open_encrypted(rows, &(disk, rng)));
         rows = opened.map_err(|error| format!("keys are lost: {error}"))?.port;
     }
     runtime.block_on(read(&*rows)).map_err(|error| error.to_string())
 }
 
-/// All that is stored, and what the product's own report makes of the audit log.
+/// Reads the entire store, and runs the product's own audit report and inclusion proof on it.
 async fn read(store: &dyn Store) -> Result<Durable, SubmitError> {
     let mut durable = read_durable(store).await?;
     let snapshot = store.begin().await?;
-    let all = Stretch { entity: None, from: Timestamp::MIN, to: Timestamp::MAX };
+    let all = TrailRange { entity: None, from: Timestamp::MIN, to: Timestamp::MAX };
     let mut reported = 0;
     trail::visit(&*snapshot, all, usize::MAX, |_| reported += 1).await?;
     durable.reported = Some(reported);
@@ -226,7 +228,9 @@ async fn read(store: &dyn Store) -> Result<Durable, SubmitError> {
         let index = log.records.len() as u64 / 3;
         let proof = trail::prove(&*snapshot, shard.0, index).await?;
         if proof.is_some_and(|proof| !leads_to_head(&proof, index)) {
-            durable.damage.push("proof of an audit record: it leads to another head".to_owned());
+            durable.damage.push(
+                "the inclusion proof of an audit record does not match the tree head".to_owned(),
+            );
         }
     }
     Ok(durable)
@@ -237,16 +241,16 @@ fn leads_to_head(proof: &TrailProof, index: u64) -> bool {
     verify_inclusion(&proof.leaf_hash, index, head.size, &proof.path, &head.root).is_ok()
 }
 
-/// Whose audit records have no entry in the history: who is on duty, follows the alerts or runs the
-/// cluster, clients of hooks, and systems that send what nobody can read.
-fn apart() -> Vec<String> {
+/// Returns the principals whose audit records have no history entry: the on-call clinician, the
+/// alert subscriber, the operator, hook clients and senders of malformed messages.
+fn untracked_principals() -> Vec<String> {
     let systems = [GARBLED, "unknown", "HOOK", OFFICER].map(|system| format!("mllp:{system}"));
     let people = [CLERK, DUTY, FOLLOWER, MONITOR, OFFICER, OPERATOR, SNOOP, scenario::PRINCIPAL]
         .map(str::to_owned);
     people.into_iter().chain(systems).collect()
 }
 
-fn evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
+fn collect_evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
     let seen = left.seen.borrow();
     let nodes = left.plan.topology.nodes();
     let id = |host: u8| seen.ids.get(&host).copied().unwrap_or_else(|| NodeId(u64::from(host)));
@@ -256,16 +260,17 @@ fn evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
     let sources = history.iter().map(|operation| &operation.source);
     let sound_sources = sources.filter(|source| is_sender(source)).cloned().collect();
     let reads = &left.ledger.borrow().reads;
-    let read = read_operations(reads, (&history, &durable));
+    let read = read_operations(reads, &history, &durable);
     history.extend(read);
-    history.extend(written(&left.ledger.borrow().writes, &durable));
-    // Bounds are times of the world; by a fast clock timers are due so much longer.
+    history.extend(write_operations(&left.ledger.borrow().writes, &durable));
+    // Bounds are in simulated time, so a fast wall clock extends the timer allowance
+    // proportionally.
     let bounds = bounds(left.plan.topology);
     let ahead = u64::from(left.plan.wall_speed - 1) * bounds.drain_micros;
     let ahead = i64::try_from(ahead).unwrap_or(0);
     let wall = nodes.iter().filter_map(|host| left.world.wall_unix_micros(*host)).min();
     let ended_wall = Timestamp::from_unix_micros(wall.unwrap_or(0) - ahead);
-    // Alone a node anchors in a file, every few seconds of its own time.
+    // A standalone node writes anchors to a file every few seconds of its own time.
     let is_alone = !is_served;
     let disk = left.world.disk(1).filter(|_| is_alone);
     let anchors =
@@ -274,7 +279,7 @@ fn evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
     let anchored_after = i64::from(left.plan.wall_speed) * ANCHOR_MICROS_MAX;
     Evidence {
         history,
-        samples: merged(&seen.samples),
+        samples: merge_samples(&seen.samples),
         commits,
         commits_complete: is_complete,
         faults: left.plan.faults.iter().map(|planned| fault(planned, id)).collect(),
@@ -293,9 +298,9 @@ fn evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
             anchors,
             head_interval: Some(actors_runtime::head_interval_leaves()),
             anchored_until: is_alone.then(|| ended_wall.plus_micros(-anchored_after)),
-            // Logins, which clients repeat as they need them.
+            // Exclude the audit records of logins, which clients repeat as needed.
             sources_apart: [SourceId::new("rpc")].into(),
-            principals_apart: apart(),
+            principals_apart: untracked_principals(),
         },
         pages: left.plan.has_duty.then(|| left.ledger.borrow().pages.clone()),
         followed: left.ledger.borrow().followed.clone().into_iter().collect(),
@@ -307,26 +312,27 @@ fn evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
         census: left.ledger.borrow().census.clone(),
         texts: vec![
             CollectedText { origin: "log".to_owned(), text: log::text() },
-            CollectedText { origin: "cluster".to_owned(), text: left.stores.encrypted() },
+            CollectedText { origin: "cluster".to_owned(), text: left.stores.dump_ciphertext() },
         ],
         canaries: vec![Phi::new(CANARY.to_owned())],
         bounds,
     }
 }
 
-/// What is promised. Without elections and clients from outside things go on sooner.
+/// Returns the bounds for a topology. Recovery is faster without elections and external clients.
 fn bounds(topology: Topology) -> Bounds {
     let usual = Bounds {
         placement_micros: 15 * SECOND,
         rest_micros: 7 * SECOND,
-        // Shards are placed by what is asked of them, and some clients still ask.
+        // Allow one move and some imbalance, because shards are placed by load and some clients are
+        // still sending requests.
         moves_max: 1,
         spread_max: 2,
         drain_micros: 12 * SECOND,
         service_micros: 12 * SECOND,
-        // Only a node that serves tells of alerts.
+        // The same as `service_micros`, because only a node that is serving delivers alerts.
         alert_micros: 12 * SECOND,
-        // Some hundred calls in a few seconds vary by a tenth.
+        // The throughput of a few hundred calls over a few seconds varies by about 10%.
         goodput_percent_min: 75,
         ..Bounds::default()
     };
@@ -336,7 +342,8 @@ fn bounds(topology: Topology) -> Bounds {
             service_micros: 4 * SECOND,
             command_micros: 4 * SECOND,
             drain_micros: 7 * SECOND,
-            // Before healing some send more at once than there is room for.
+            // The threshold is low because, before healing, some clients send bursts that exceed
+            // the capacity.
             goodput_percent_min: 30,
             ..usual
         },
@@ -344,7 +351,7 @@ fn bounds(topology: Topology) -> Bounds {
     }
 }
 
-fn fault(planned: &Planned, id: impl Fn(u8) -> NodeId) -> sim_checks::InjectedFault {
+fn fault(planned: &PlannedFault, id: impl Fn(u8) -> NodeId) -> sim_checks::InjectedFault {
     let all = planned.host == STORE_HOST;
     sim_checks::InjectedFault {
         label: planned.fault.class(),
@@ -355,7 +362,7 @@ fn fault(planned: &Planned, id: impl Fn(u8) -> NodeId) -> sim_checks::InjectedFa
     }
 }
 
-/// When what the clients reported was true.
+/// Returns the effective time of each observation that clients reported.
 fn observed_at(history: &[Operation]) -> BTreeMap<ObservationId, Timestamp> {
     let reported = history.iter().filter_map(|operation| match &operation.kind {
         OperationKind::Observe(observed) => Some(observed),
@@ -367,7 +374,7 @@ fn observed_at(history: &[Operation]) -> BTreeMap<ObservationId, Timestamp> {
     reported.flatten().map(|one| (one.observation.clone(), one.effective_at)).collect()
 }
 
-fn seen(read: &ReadSeen, times: &BTreeMap<ObservationId, Timestamp>) -> ReadState {
+fn to_read_state(read: &RecordedRead, times: &BTreeMap<ObservationId, Timestamp>) -> ReadState {
     let newest = read.newest.iter().filter_map(|(label, observation)| {
         let measure = Measure::ALL.iter().find(|measure| measure.label() == label)?;
         let id = ObservationId::new(observation.clone());
@@ -377,10 +384,10 @@ fn seen(read: &ReadSeen, times: &BTreeMap<ObservationId, Timestamp>) -> ReadStat
     ReadState { newest: newest.collect(), state_hash: None }
 }
 
-/// Writes of applications, with the names under which the audit log has them.
-fn written(writes: &[WriteSeen], durable: &Durable) -> Vec<Operation> {
+/// Converts application writes to operations, using the command ids from the audit log.
+fn write_operations(writes: &[RecordedWrite], durable: &Durable) -> Vec<Operation> {
     let by_principal = by_principal(durable);
-    let operation = |write: &WriteSeen| {
+    let operation = |write: &RecordedWrite| {
         let record = by_principal.get(write.principal.as_str());
         let patient = EntityId::new(TenantId::new("default"), EntityKind::Patient, &write.patient);
         let unnamed = || CommandId::new(write.principal.clone());
@@ -388,7 +395,7 @@ fn written(writes: &[WriteSeen], durable: &Durable) -> Vec<Operation> {
             Some(200 | 201) => {
                 Outcome::Done(ClientReply { is_repeated: true, ..ClientReply::default() })
             }
-            // Only the use of a name for something else is refused.
+            // The only expected rejection is the reuse of an idempotency key for different content.
             Some(400..=428) => {
                 Outcome::Refused { code: ErrorCode::CommandIdReused, is_judged: true }
             }
@@ -411,27 +418,28 @@ fn written(writes: &[WriteSeen], durable: &Durable) -> Vec<Operation> {
     writes.iter().map(operation).collect()
 }
 
-/// A record of each principal.
+/// Returns one audit record per principal.
 fn by_principal(durable: &Durable) -> BTreeMap<&str, &AuditDraft> {
     let records = durable.audit.values().flat_map(|log| &log.records);
     let records = records.filter(|(_, record)| !record.is_of_quarantine());
     records.map(|(_, record)| (record.principal.as_str(), record)).collect()
 }
 
-/// Reads, with the command ids under which the audit log has them.
+/// Converts reads to operations, using the command ids from the audit log.
 fn read_operations(
-    reads: &[ReadSeen],
-    (history, durable): (&[Operation], &Durable),
+    reads: &[RecordedRead],
+    history: &[Operation],
+    durable: &Durable,
 ) -> Vec<Operation> {
     let times = observed_at(history);
     let by_principal = by_principal(durable);
-    let operation = |read: &ReadSeen| {
+    let operation = |read: &RecordedRead| {
         let record = by_principal.get(read.principal.as_str());
         let unnamed = CommandId::new(format!("unrecorded-{}", read.principal));
         let patient = EntityId::new(TenantId::new("default"), EntityKind::Patient, &read.patient);
         let outcome = match read.status {
             Some(200) => {
-                let seen = Some(seen(read, &times));
+                let seen = Some(to_read_state(read, &times));
                 Outcome::Done(ClientReply { seen, ..ClientReply::default() })
             }
             Some(404) => Outcome::Refused { code: ErrorCode::PatientUnknown, is_judged: true },

@@ -1,5 +1,5 @@
-//! The simulated hospital: senders of HL7 v2 that repeat until they are answered, and readers. Each
-//! records what it did and saw, for the checkers.
+//! The simulated hospital: HL7 v2 senders that retry until they receive an ACK, and readers. Each
+//! client records its requests and responses for the checkers.
 
 mod application;
 mod caller;
@@ -19,18 +19,18 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId};
 use serde_json::{Value, json};
 use sim_checks::{
-    AlertSubscription, AuditFeedEvidence, BarredAccess, CensusSeen, DeviceReading, Operation,
+    AlertSubscription, AuditFeedEvidence, BarredAccess, CensusResponse, DeviceReading, Operation,
     Outcome, ReceivedAlert,
 };
 use sim_world::HostContext;
 
-use crate::lines::{HttpRequest, http};
-use crate::scenario::HookNote;
+use crate::hooks::HookNote;
+use crate::protocol_clients::{HttpRequest, http};
 use crate::setup::http_address;
 
 pub(crate) use application::application_program;
@@ -42,76 +42,76 @@ pub(crate) use monitor::monitor_program;
 pub(crate) use officer::officer_program;
 pub(crate) use operator::operator_program;
 pub(crate) use reader::reader_program;
-pub(crate) use repository::{REPOSITORY_HOST, repository_program};
+pub(crate) use repository::repository_program;
 pub(crate) use sender::{is_sender, sender_program};
 
-/// So long after a machine was lost everybody knows, microseconds.
-const HEARD_MICROS: u64 = 3_000_000;
-/// Pause after an attempt without an answer that counts, milliseconds.
+/// The time after which all clients know that a machine is permanently lost, in microseconds.
+const LOSS_KNOWN_MICROS: u64 = 3_000_000;
+/// Backoff after an attempt without a conclusive response, in milliseconds.
 const BACKOFF_MS: u64 = 250;
-/// Strings that are patient data and occur nowhere else: names of patients begin with it.
+/// The prefix of all patient names. It occurs only in patient data and is used to detect leaks.
 pub(crate) const CANARY: &str = "Zzcanaryname";
 
-/// The cluster's operator, as the audit log names them.
+/// The audit principal of the cluster operator.
 pub(crate) const OPERATOR: &str = "operator";
-/// The person on duty, as the audit log names them.
+/// The audit principal of the on-call clinician.
 pub(crate) const DUTY: &str = "duty";
-/// The system that follows the alerts, as the audit log names it.
+/// The audit principal of the system that subscribes to alerts.
 pub(crate) const FOLLOWER: &str = "follower";
-/// The clerk who repairs refused messages, as the audit log names them.
+/// The audit principal of the clerk who repairs rejected messages.
 pub(crate) const CLERK: &str = "clerk";
-/// The privacy officer, as the audit log names them.
+/// The audit principal of the privacy officer.
 pub(crate) const OFFICER: &str = "officer";
-/// Devices at the bedside, as the audit log names them.
+/// The audit principal of bedside devices.
 pub(crate) const MONITOR: &str = "monitor";
-/// How the names of those begin who ask for what they may not see.
+/// The name prefix of principals that attempt unauthorised access.
 pub(crate) const SNOOP: &str = "snoop";
-/// The system that sends unreadable messages, as MSH-3 names it.
+/// The MSH-3 name of the system that sends malformed messages.
 pub(crate) const GARBLED: &str = "GARBLED";
 
-/// The nodes as clients know them: who is gone for ever is known to be gone a little later.
+/// The clients' view of the nodes. Clients learn of a permanent node loss after a short delay.
 #[derive(Debug, Clone)]
 pub(crate) struct KnownNodes {
     pub(crate) all: Vec<u8>,
-    /// Nodes that are gone, and since when, microseconds of the world.
+    /// The lost nodes, with the time of each loss in simulated microseconds.
     pub(crate) lost: Vec<(u8, u64)>,
 }
 
 impl KnownNodes {
-    /// Whom to ask in turn.
+    /// Returns the node for an attempt, in round-robin order.
     pub(crate) fn at(&self, turn: usize, now_micros: u64) -> u8 {
         let is_there = |node: &u8| self.left_micros(*node, now_micros) > 0;
         let left: Vec<u8> = self.all.iter().copied().filter(is_there).collect();
         left[turn % left.len()]
     }
 
-    /// How long it will take until a node is known to be lost for ever, microseconds.
+    /// Returns the time until clients know that a node is permanently lost, in microseconds.
     pub(crate) fn left_micros(&self, node: u8, now_micros: u64) -> u64 {
         let lost = self.lost.iter().find(|(lost, _)| *lost == node);
-        lost.map_or(u64::MAX, |(_, since)| (since + HEARD_MICROS).saturating_sub(now_micros))
+        lost.map_or(u64::MAX, |(_, since)| (since + LOSS_KNOWN_MICROS).saturating_sub(now_micros))
     }
 }
 
-/// What a client does.
+/// The workload of one client.
 #[derive(Debug, Clone)]
 pub(crate) struct ClientPlan {
     pub(crate) client: u32,
     pub(crate) nodes: KnownNodes,
-    /// Patients that it is about; the first of them most often.
+    /// The patients that the client works with. The first is used most often.
     pub(crate) patients: Vec<u64>,
-    /// Two records of which it is now known, now doubted that they are of one patient.
+    /// Two records that are alternately merged and unmerged.
     pub(crate) twins: Option<[u64; 2]>,
-    /// Milliseconds between two calls, on average.
+    /// Average interval between calls, in milliseconds.
     pub(crate) pause_ms: u64,
-    /// Begins at this time of the world, microseconds.
+    /// The start time, in simulated microseconds.
     pub(crate) begins_micros: u64,
-    /// Begins nothing new after this time, microseconds.
+    /// The time after which no new work is started, in microseconds.
     pub(crate) ends_micros: u64,
 }
 
 impl ClientPlan {
-    /// Waits until it is time to begin.
-    async fn wait_for_begin(&self, context: &HostContext) {
+    /// Waits until the start time.
+    async fn wait_for_start(&self, context: &HostContext) {
         let left = self.begins_micros.saturating_sub(context.time.monotonic_micros());
         tokio::time::sleep(Duration::from_micros(left)).await;
     }
@@ -122,18 +122,23 @@ impl ClientPlan {
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
 
-    /// Some node, by the address of its HTTP gateway.
-    fn some_node(&self, context: &HostContext) -> String {
+    /// Returns the HTTP gateway address of a random node.
+    fn random_http_address(&self, context: &HostContext) -> String {
         let turn = usize::try_from(context.rng.below(60)).unwrap_or(0);
         http_address(self.nodes.at(turn, context.time.monotonic_micros()))
     }
 
-    /// Repeats a request until it gets a definite answer: the status, and whether that was at once.
-    /// Else an earlier request may still be on its way. Nothing when it is time to go.
-    async fn ask(&self, context: &HostContext, ask: HttpRequest<'_>) -> Option<(u16, bool)> {
+    /// Retries a request until it gets a conclusive response. Returns the status and whether it was
+    /// the first attempt; if not, an earlier attempt may still be in flight. Returns `None` when
+    /// the client's time is up.
+    async fn request_with_retry(
+        &self,
+        context: &HostContext,
+        ask: HttpRequest<'_>,
+    ) -> Option<(u16, bool)> {
         let mut is_first = true;
         while context.time.monotonic_micros() < self.ends_micros {
-            let node = self.some_node(context);
+            let node = self.random_http_address(context);
             let status = http(&context.network, &node, ask.clone()).await;
             match status.map(|answer| answer.status) {
                 Ok(409 | 429 | 500..) | Err(_) => {}
@@ -146,75 +151,78 @@ impl ClientPlan {
     }
 }
 
-/// What clients did and saw; the world keeps it when a client's host goes.
+/// The record of all client requests and responses. It outlives the clients' hosts.
 #[derive(Default)]
 pub(crate) struct Ledger {
     pub(crate) operations: Vec<Operation>,
-    /// Places of attempts at which nobody may have looked, though their message was answered.
+    /// The indices of attempts that may never have been evaluated, although their message received
+    /// a response.
     pub(crate) unlooked: BTreeSet<usize>,
     pub(crate) answered: u64,
-    pub(crate) reads: Vec<ReadSeen>,
-    pub(crate) writes: Vec<WriteSeen>,
-    /// Alerts as somebody on duty was told of them.
+    pub(crate) reads: Vec<RecordedRead>,
+    pub(crate) writes: Vec<RecordedWrite>,
+    /// The alerts that the on-call clinician received.
     pub(crate) pages: Vec<ReceivedAlert>,
-    /// The alerts as a system that follows them was told.
+    /// The alert changes that the subscribing system received.
     pub(crate) followed: Option<AlertSubscription>,
-    pub(crate) census: Vec<CensusSeen>,
-    /// Who asked for what they may not see.
+    pub(crate) census: Vec<CensusResponse>,
+    /// Attempts to read records that the caller may not access.
     pub(crate) barred: Vec<BarredAccess>,
-    /// What devices measured.
+    /// The readings that devices measured.
     pub(crate) measured: Vec<DeviceReading>,
-    /// Records that are of one patient, as somebody was told; the one that stays first.
+    /// Record pairs whose merge was acknowledged, with the surviving record first.
     pub(crate) joined: Vec<(EntityId, EntityId)>,
-    /// What reached the audit repository, if there is one.
+    /// The data that the audit repository received, if there is one.
     pub(crate) fed: Option<AuditFeedEvidence>,
-    /// What was told of several patients at once: the name of the record, and of whom.
+    /// Responses that covered several patients: the command id of the audit record, and the
+    /// patients.
     pub(crate) shown: Vec<(CommandId, Vec<EntityId>)>,
-    /// What the clients of a hook noted.
+    /// The notes recorded by hook clients.
     pub(crate) notes: Vec<HookNote>,
 }
 
-/// A read whose command id only the audit log knows: it is found there by its principal.
+/// A read whose command id is known only from the audit log, where it is looked up by principal.
 #[derive(Debug, Clone)]
-pub(crate) struct ReadSeen {
+pub(crate) struct RecordedRead {
     pub(crate) principal: String,
     pub(crate) patient: String,
     pub(crate) invoked_at: u64,
     pub(crate) completed_at: u64,
-    /// The answer's status; nothing when none came.
+    /// The response status, or `None` if no response arrived.
     pub(crate) status: Option<u16>,
-    /// The newest value of each measure, by the ids of the observations.
+    /// The observation id of the latest value of each measure.
     pub(crate) newest: Vec<(String, String)>,
 }
 
-/// An attempt to write under a name of the client's choice; all attempts of one have one principal.
+/// A write attempt with a client-chosen idempotency key. All attempts of one write use the same
+/// principal.
 #[derive(Debug, Clone)]
-pub(crate) struct WriteSeen {
+pub(crate) struct RecordedWrite {
     pub(crate) principal: String,
     pub(crate) patient: String,
     pub(crate) invoked_at: u64,
     pub(crate) completed_at: u64,
-    /// The answer's status; nothing when none came.
+    /// The response status, or `None` if no response arrived.
     pub(crate) status: Option<u16>,
 }
 
 impl Ledger {
-    /// What the senders report to the checkers.
+    /// Returns the senders' operations for the checkers.
     pub(crate) fn history(&self) -> Vec<Operation> {
         let all = self.operations.iter().enumerate();
         all.filter(|(at, _)| !self.unlooked.contains(at)).map(|(_, one)| one.clone()).collect()
     }
 }
 
-/// What a refusal tells: one by an entity is final, one for want of room is certain, and after any
-/// other the command may have taken effect.
-pub(crate) fn refused(code: ErrorCode) -> Outcome {
+/// Classifies an error. A rejection by an entity is final, an overload rejection certainly has no
+/// effect, and after any other error the command may have taken effect.
+pub(crate) fn outcome_of_error(code: ErrorCode) -> Outcome {
     let is_judged = code.as_str().starts_with("MED-CLIN") || code.as_str().starts_with("MED-PAT");
     let is_certain = is_judged || code == ErrorCode::Overloaded;
     if is_certain { Outcome::Refused { code, is_judged } } else { Outcome::Unknown }
 }
 
-/// A patient as FHIR has one.
+/// Builds a FHIR `Patient`.
 fn person(id: &str) -> Value {
     json!({
         "resourceType": "Patient",
@@ -224,7 +232,7 @@ fn person(id: &str) -> Value {
     })
 }
 
-/// A result as FHIR has one.
+/// Builds a FHIR heart rate `Observation`.
 fn heart_rate(patient: &str, at: &str, value: u64) -> Value {
     json!({
         "resourceType": "Observation",

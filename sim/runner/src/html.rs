@@ -1,5 +1,5 @@
-//! A run as a page: a lane for each host, time downwards, messages as arrows, faults and starts as
-//! marks, with the violations on top. Everything is in the one file.
+//! Renders a run as a self-contained HTML page. It has one lane per host with time running
+//! downwards, arrows for messages, markers for faults and starts, and the violations at the top.
 
 use anyhow::Result;
 use serde_json::Value;
@@ -9,10 +9,10 @@ use crate::report::RunReport;
 
 const PAGE: &str = include_str!("trace.html");
 
-/// The page.
+/// Renders the page.
 pub(crate) fn page(plan: &RunPlan, report: &RunReport, lines: &Value) -> Result<String> {
     let data = serde_json::json!({ "plan": plan, "report": report, "lines": lines });
-    // `<` would end the script element inside a string.
+    // Escape `<`, because inside a string it could end the script element.
     let data = serde_json::to_string(&data)?.replace('<', "\\u003c");
     Ok(PAGE.replace("/*DATA*/null", &data))
 }

@@ -1,5 +1,4 @@
-//! Prints the journal of one patient of a run and the requests about them, to investigate a
-//! failure.
+//! Prints one patient's journal and requests from a run, to help investigate a failure.
 
 use std::sync::OnceLock;
 
@@ -8,17 +7,18 @@ use sim_checks::{Evidence, Operation};
 
 use crate::log;
 
-static WANTED: OnceLock<String> = OnceLock::new();
+static SELECTED_PATIENT: OnceLock<String> = OnceLock::new();
 
-/// Whose journal is put into the log when the run is judged: as violations name it, or `all`.
-pub(crate) fn want(patient: &str) {
-    // Once in a process.
-    drop(WANTED.set(patient.to_owned()));
+/// Selects the patient whose journal is logged when the run is checked. Accepts the name used in
+/// violations, or `all`.
+pub(crate) fn select_patient(patient: &str) {
+    // Only the first call in a process has an effect.
+    drop(SELECTED_PATIENT.set(patient.to_owned()));
 }
 
-/// Puts into the log what there is of who was asked for, and who claimed which shard.
+/// Logs all shard claims, and the operations and journal of the selected patient.
 pub(crate) fn show(evidence: &Evidence) {
-    let Some(wanted) = WANTED.get() else { return };
+    let Some(wanted) = SELECTED_PATIENT.get() else { return };
     for commit in &evidence.commits {
         for (shard, epoch, owner) in &commit.written.claims {
             let (at, shard, epoch) = (commit.durable_at / 1_000, shard.0, epoch.0);

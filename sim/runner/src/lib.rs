@@ -1,19 +1,20 @@
-//! The simulator: `run`, `sweep`, `meta`, `reproduce`, `mutate`, and `scenario` for custom worlds.
-//! The binary has no hooks; a program with its own hooks calls [`main`] with them.
+//! The simulator, with the commands `run`, `sweep`, `meta`, `reproduce`, `mutate` and `scenario`.
+//! The binary has no hooks; a program that defines its own hooks passes them to [`main`].
 
 mod catalogue;
 mod commands;
 mod driver;
 mod evidence;
+mod hooks;
 mod hospital;
 mod html;
 mod interpose;
 mod journal;
-mod lines;
 mod log;
 mod marks;
 mod plan;
 mod planted;
+mod protocol_clients;
 mod report;
 mod run;
 mod samples;
@@ -32,7 +33,8 @@ use clap::{Args, Parser, Subcommand};
 use crate::plan::RunPlan;
 use crate::setup::Topology;
 
-pub use scenario::{FinishedRun, Hook, HookClient, HookNote};
+pub use hooks::HookNote;
+pub use scenario::{FinishedRun, Hook, HookClient};
 
 /// The allocator of the production binary.
 #[global_allocator]
@@ -46,22 +48,22 @@ struct Arguments {
     command: Command,
 }
 
-/// Which seeds, and how many at once.
+/// Seed selection and parallelism.
 #[derive(Args)]
 struct SeedChoice {
-    /// The first.
+    /// The first seed.
     #[arg(long, default_value_t = 1)]
     from: u64,
-    /// Runs at once.
+    /// The number of parallel runs.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Only seeds of these kinds: alone, served, fdb, or the name of a trial.
+    /// Run only seeds with these topologies: alone, served, fdb, or the name of a trial.
     #[arg(long, value_parser = Topology::NAMES)]
     only: Vec<String>,
 }
 
 impl SeedChoice {
-    /// The plans of so many seeds.
+    /// Returns the plans of the given number of seeds.
     fn plans(&self, seeds: u64) -> impl Iterator<Item = RunPlan> + Clone + '_ {
         let is_wanted = |plan: &RunPlan| {
             self.only.is_empty() || self.only.iter().any(|only| only == plan.topology.name())
@@ -72,87 +74,88 @@ impl SeedChoice {
 
 #[derive(Subcommand)]
 enum Command {
-    /// One seed; a failure is shrunk and printed with the line that reproduces it.
+    /// Runs one seed. A failure is shrunk and printed with the command that reproduces it.
     Run {
-        /// The number from which everything follows.
+        /// The seed that determines the entire run.
         #[arg(long)]
         seed: u64,
-        /// A planted bug.
+        /// The id of a planted bug to enable.
         #[arg(long)]
         mutation: Option<String>,
     },
-    /// Many seeds; fails when one fails or when a class of faults or a mark was never seen.
+    /// Runs many seeds. Fails if any seed fails, or if a fault class or coverage mark was never
+    /// reached.
     Sweep {
-        /// How many.
+        /// The number of seeds.
         #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
         #[command(flatten)]
         choice: SeedChoice,
-        /// Does not ask for marks: for short sweeps.
+        /// Do not require coverage marks. Intended for short sweeps.
         #[arg(long)]
         without_marks: bool,
     },
-    /// Each seed twice, in different processes: their traces must be the same.
+    /// Checks determinism by running each seed in two processes and comparing the traces.
     Meta {
-        /// How many.
+        /// The number of seeds.
         #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
         #[command(flatten)]
         choice: SeedChoice,
     },
-    /// One seed again, with its trace; or a plan that was written down.
+    /// Reruns a seed or a saved plan with tracing enabled.
     Reproduce {
         /// The seed.
         #[arg(long, default_value_t = 0)]
         seed: u64,
-        /// A plan as `run` writes it; in place of a seed.
+        /// A file with a plan as printed by `run`, used instead of a seed.
         #[arg(long)]
         plan: Option<PathBuf>,
-        /// A planted bug.
+        /// The id of a planted bug to enable.
         #[arg(long)]
         mutation: Option<String>,
-        /// Writes the trace as a page to look at.
+        /// Writes the trace to this file as an HTML page.
         #[arg(long)]
         html: Option<PathBuf>,
-        /// Writes the node's log.
+        /// Writes the node log to this file.
         #[arg(long)]
         log: Option<PathBuf>,
-        /// Adds the journal of a patient to the log; named as violations do, `patient#…`.
+        /// Adds a patient's journal to the log. Use the name shown in violations, `patient#…`.
         #[arg(long, requires = "log")]
         patient: Option<String>,
     },
-    /// A world of one's own, from a file; a failure is shrunk.
+    /// Runs a custom scenario from a file. A failure is shrunk.
     Scenario {
-        /// The file.
+        /// The scenario file.
         file: PathBuf,
-        /// How many seeds.
+        /// The number of seeds.
         #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
-        /// The first.
+        /// The first seed.
         #[arg(long, default_value_t = 1)]
         from: u64,
-        /// Runs at once.
+        /// The number of parallel runs.
         #[arg(long, default_value_t = 2)]
         jobs: usize,
     },
-    /// Plants bugs, one after the other, and says which seed found each.
+    /// Plants each bug in turn and reports the seed that detected it.
     Mutate {
-        /// Only these; all of the catalogue otherwise.
+        /// The ids of the bugs to plant. Defaults to the entire catalogue.
         #[arg(long)]
         id: Vec<String>,
-        /// Seeds that a bug is given.
+        /// The maximum number of seeds per bug.
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
         #[command(flatten)]
         choice: SeedChoice,
-        /// Fails when fewer than so many percent are found.
+        /// Fails if less than this percentage of the bugs is detected.
         #[arg(long, default_value_t = 0)]
         percent_min: u64,
     },
 }
 
 impl Command {
-    /// The planted bugs that are asked for, if any are: an empty list is all of them.
+    /// Returns the requested planted bugs, if any. An empty list means all of them.
     fn bugs(&self) -> Option<Vec<String>> {
         match self {
             Self::Run { mutation, .. } | Self::Reproduce { mutation, .. } => {
@@ -164,13 +167,13 @@ impl Command {
     }
 }
 
-/// The whole program, with what `scenario` may be asked to hook in.
+/// Runs the simulator, with the hooks that scenarios may use.
 #[must_use]
 pub fn main(hooks: &'static [&'static dyn Hook]) -> ExitCode {
     scenario::register(hooks);
     let command = Arguments::parse().command;
     if let Some(bugs) = command.bugs().filter(|_| !planted::HAS_BUGS) {
-        let other = catalogue::named(&bugs).and_then(|_known| planted::hand_over());
+        let other = catalogue::select_by_ids(&bugs).and_then(|_known| planted::run_planted_build());
         return other.unwrap_or_else(|error| failed(&error));
     }
     let done = match command {
@@ -182,13 +185,13 @@ pub fn main(hooks: &'static [&'static dyn Hook]) -> ExitCode {
         Command::Meta { seeds, choice } => commands::meta(choice.plans(seeds), choice.jobs),
         Command::Reproduce { seed, plan, mutation, html, log, patient } => {
             let shown = commands::ReproduceOutput { html, log, patient };
-            commands::reproduce((seed, plan), mutation.as_deref(), shown)
+            commands::reproduce(seed, plan, mutation.as_deref(), shown)
         }
         Command::Scenario { file, seeds, from, jobs } => {
             commands::scenario(&file, from..from + seeds, jobs)
         }
         Command::Mutate { id, seeds, choice, percent_min } => {
-            commands::mutate(&id, choice.plans(seeds), (choice.jobs, percent_min))
+            commands::mutate(&id, choice.plans(seeds), choice.jobs, percent_min)
         }
     };
     match done {
@@ -199,6 +202,6 @@ pub fn main(hooks: &'static [&'static dyn Hook]) -> ExitCode {
 }
 
 fn failed(error: &anyhow::Error) -> ExitCode {
-    commands::complain(error);
+    commands::print_error(error);
     ExitCode::from(2)
 }

@@ -1,4 +1,4 @@
-//! Formats what the nodes of a world log, with the simulated time and the host.
+//! Formats the log output of simulated nodes, with the simulated time and host.
 
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -10,10 +10,11 @@ use tracing_subscriber::fmt::time::FormatTime;
 use crate::interpose;
 
 static TEXT: Mutex<Vec<u8>> = Mutex::new(Vec::new());
-/// Log text kept at most, bytes.
+/// Maximum amount of log text retained, in bytes.
 const TEXT_BYTES_MAX: usize = 8 << 20;
-/// Targets whose lines say nothing about the node: they would fill the log before a run is over.
-const NOISY: &str = "debug,openraft=info,ractor=info,ractor_cluster=info,node_store_remote=info";
+/// The verbose log filter. It limits noisy targets that would fill the log before the run ends.
+const VERBOSE_FILTER: &str =
+    "debug,openraft=info,ractor=info,ractor_cluster=info,node_store_remote=info";
 
 struct LogSink;
 
@@ -31,35 +32,36 @@ impl std::io::Write for LogSink {
     }
 }
 
-/// Milliseconds of the world, and the host.
+/// Formats the simulated time in milliseconds and the host.
 struct WorldTimeAndHost;
 
 impl FormatTime for WorldTimeAndHost {
     fn format_time(&self, line: &mut Writer<'_>) -> fmt::Result {
         let milliseconds = interpose::now_micros() / 1_000;
-        write!(line, "{milliseconds:>6} ms host {:>2}", sim_world::host::stepped())
+        write!(line, "{milliseconds:>6} ms host {:>2}", sim_world::host::current_host())
     }
 }
 
-/// Takes the log lines of this process, those of the node in full or warnings and worse of all.
-pub(crate) fn take(all: bool) {
-    let filter = EnvFilter::new(if all { NOISY } else { "warn" });
+/// Captures this process's log output: the node's full debug log if `all` is set, otherwise only
+/// warnings and errors.
+pub(crate) fn install_subscriber(all: bool) {
+    let filter = EnvFilter::new(if all { VERBOSE_FILTER } else { "warn" });
     let subscriber = tracing_subscriber::fmt()
         .with_timer(WorldTimeAndHost)
         .with_ansi(false)
         .with_env_filter(filter)
         .with_writer(|| LogSink)
         .finish();
-    // Another one was set before only in a test.
+    // Ignore the error, which occurs only in tests, where a subscriber may already be installed.
     drop(tracing::subscriber::set_global_default(subscriber));
 }
 
-/// Adds to the log what no node said.
+/// Appends text that did not come from a node.
 pub(crate) fn add(line: &str) {
     TEXT.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(line.as_bytes());
 }
 
-/// The log so far.
+/// Returns the log captured so far.
 pub(crate) fn text() -> String {
     let text = TEXT.lock().unwrap_or_else(PoisonError::into_inner);
     String::from_utf8_lossy(&text).into_owned()

@@ -1,4 +1,4 @@
-//! BIN: the simulator without hooks.
+//! BIN: the simulator without any hooks.
 
 use std::process::ExitCode;
 

@@ -1,5 +1,6 @@
-//! The planted bug that a run has. This program has none of them: whoever asks for one gets the
-//! simulator that `cargo xtask planted build` makes, and there a patch puts their selection here.
+//! Selects the planted bug of a run. This build contains no planted bugs. Requesting one delegates
+//! to the simulator built by `cargo xtask planted build`, in which a patch adds the selection logic
+//! to this module.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -7,20 +8,20 @@ use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-/// Whether this program holds the planted bugs.
+/// Whether this build contains the planted bugs.
 pub(crate) const HAS_BUGS: bool = false;
 
-/// Selects the one bug of this process.
+/// Selects the single bug that is active in this process.
 pub(crate) fn select(_id: &str) {}
 
-/// How often the place of the selected bug was reached: a bug that no run reaches needs another
-/// workload or fault, one that is reached and not noticed needs another check.
+/// Returns how often the selected bug's code was reached. A bug that is never reached needs another
+/// workload or fault; one that is reached but not detected needs another check.
 pub(crate) fn reached() -> u64 {
     0
 }
 
-/// Builds the simulator that has the bugs and leaves the rest to it.
-pub(crate) fn hand_over() -> Result<ExitCode> {
+/// Builds the simulator with planted bugs and runs it with the same arguments.
+pub(crate) fn run_planted_build() -> Result<ExitCode> {
     let own = std::env::current_exe()?;
     let profile = match own.parent().and_then(Path::file_name).and_then(OsStr::to_str) {
         None | Some("debug") => "dev",
@@ -37,7 +38,8 @@ pub(crate) fn hand_over() -> Result<ExitCode> {
         bail!("the simulator with planted bugs could not be built");
     }
     let said = String::from_utf8(built.stdout)?;
-    let program = said.lines().last().context("nobody said where the simulator is")?;
+    let program =
+        said.lines().last().context("the build did not print the path of the simulator")?;
     let status = Command::new(program).args(std::env::args_os().skip(1)).status()?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(ExitCode::from(code.unwrap_or(1)))

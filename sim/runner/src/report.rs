@@ -1,4 +1,4 @@
-//! The report of a run, in the form in which it leaves its process.
+//! The report of a run, as serialised by the process that ran it.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::plan::RunPlan;
 use crate::setup::Topology;
 
-/// A violation as a report shows it.
+/// A violation in a report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReportedViolation {
     pub(crate) property: String,
@@ -16,7 +16,7 @@ pub(crate) struct ReportedViolation {
     pub(crate) at_ms: Option<u64>,
 }
 
-/// What a run says about itself.
+/// The results and statistics of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunReport {
     pub(crate) seed: u64,
@@ -33,16 +33,16 @@ pub(crate) struct RunReport {
     pub(crate) marks: BTreeMap<String, u64>,
     pub(crate) unchecked: Vec<String>,
     pub(crate) figures: BTreeMap<String, u64>,
-    /// Processes that ended by themselves, by what they said.
+    /// The number of processes that exited on their own, by exit message.
     pub(crate) ends: BTreeMap<String, u64>,
     pub(crate) entropy_calls: u64,
-    /// How often the place of the planted bug was reached.
+    /// How often the planted bug's code was reached.
     pub(crate) planted_reached: u64,
     pub(crate) violations: Vec<ReportedViolation>,
 }
 
 impl RunReport {
-    /// A report of a run that died before it could write one.
+    /// Builds the report of a run that died before it could write one.
     pub(crate) fn died(plan: &RunPlan, reason: String) -> Self {
         let broken = ReportedViolation {
             property: "process".to_owned(),

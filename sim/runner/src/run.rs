@@ -1,5 +1,5 @@
-//! One run: a world is drawn from a seed, works, suffers faults, recovers, comes to rest and loses
-//! all power; then the checkers judge what is left.
+//! A single simulation run. A world is generated from a seed, runs its workload under faults,
+//! recovers, stabilises and finally loses all power. The checkers then examine the result.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,52 +12,50 @@ use sim_world::{Seed, World};
 
 use crate::evidence::{self, RunRemains};
 use crate::hospital::{
-    ClientPlan, DutyTimes, KnownNodes, Ledger, REPOSITORY_HOST, SharedLedger, application_program,
-    caller_program, clerk_program, duty_program, follower_program, monitor_program,
-    officer_program, operator_program, reader_program, repository_program, sender_program,
+    ClientPlan, DutyTimes, KnownNodes, Ledger, SharedLedger, application_program, caller_program,
+    clerk_program, duty_program, follower_program, monitor_program, officer_program,
+    operator_program, reader_program, repository_program, sender_program,
 };
-use crate::interpose;
 use crate::plan::{ALERT_SECONDS, CLIENT_HOST, RunPlan, SECOND, Timetable};
-use crate::planted;
 use crate::report::RunReport;
 use crate::scenario::hook_program;
-use crate::setup::{RunSamples, SharedSamples, Topology, node_program};
-use crate::stores::{STORE_HOST, Stores, fdb_program, served_program};
-use crate::trials;
+use crate::setup::{REPOSITORY_HOST, RunSamples, STORE_HOST, SharedSamples, Topology};
+use crate::stores::{Stores, fdb_program, node_program, served_program};
+use crate::{interpose, planted, trials};
 
-/// The person on duty.
+/// The host of the on-call clinician.
 const DUTY_HOST: u8 = 19;
-/// The system that follows the alerts over RPC.
+/// The host of the system that subscribes to alerts over RPC.
 const FOLLOWER_HOST: u8 = 15;
-/// Hosts of the clients of a hook.
+/// The first host of the hook clients.
 const HOOK_HOST: u8 = 60;
 /// The host of an operator.
 const OPERATOR_HOST: u8 = 17;
 /// The host of an application.
 const APPLICATION_HOST: u8 = 18;
-/// The system that speaks RPC.
+/// The host of the system that reports over RPC.
 const CALLER_HOST: u8 = 16;
-/// Who looks after what was refused.
+/// The host of the clerk who repairs rejected messages.
 const CLERK_HOST: u8 = 13;
-/// Who looks after privacy.
+/// The host of the privacy officer.
 const OFFICER_HOST: u8 = 12;
-/// Devices at the bedside.
+/// The host of the bedside devices.
 const MONITOR_HOST: u8 = 11;
-/// Records that are joined and parted, two for each sender.
+/// The first patient number of the records that are merged and unmerged, two per sender.
 const TWINS: u64 = 600;
-/// A patient of whom only repaired messages tell.
+/// A patient who appears only in repaired messages.
 const CLERKS_PATIENT: u64 = 700;
 
-/// Makes this process, which must be one of its own, the world of a plan.
-pub(crate) fn begin(plan: &RunPlan) {
-    interpose::begin(Seed(plan.seed).number("entropy"));
+/// Prepares this process to simulate a plan. The process must be dedicated to the run.
+pub(crate) fn prepare_process(plan: &RunPlan) {
+    interpose::start_simulation(Seed(plan.seed).number("entropy"));
     if plan.is_squeezed {
-        node_env::squeeze::draw_from(Seed(plan.seed).number("limits"));
+        schema_env::knobs::draw_from(Seed(plan.seed).number("limits"));
     }
 }
 
-/// Lives through a plan in a process that [`begin`] made its world.
-pub(crate) fn live(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec<Line>) {
+/// Executes a plan in a process prepared by `prepare_process`.
+pub(crate) fn execute_plan(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec<Line>) {
     let begun = interpose::cpu_micros();
     let trace = Arc::new(Trace::new(keeps_lines));
     let seen: SharedSamples = Rc::new(RefCell::new(RunSamples::default()));
@@ -65,11 +63,11 @@ pub(crate) fn live(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec<Line>) 
     let mut world =
         World::new(Seed(plan.seed), plan.network, plan.faults.clone(), Arc::clone(&trace))
             .with_wall_speed(plan.wall_speed)
-            .losing_only(spares(plan.topology, &seen));
+            .with_loss_condition(expendable_hosts(plan.topology, &seen));
     let stores = Stores::new(plan, &world);
     let shared = (&seen, &ledger, &stores);
     let trial = if let Topology::Part(part) = plan.topology {
-        trials::begin(&mut world, plan, (part, shared))
+        trials::begin(&mut world, plan, part, shared)
     } else {
         populate(&mut world, plan, shared);
         None
@@ -84,7 +82,7 @@ pub(crate) fn live(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec<Line>) 
     let left = RunRemains { plan, world: &world, seen: &seen, ledger: &ledger, stores: &stores };
     let judged = match trial {
         Some(judge) => evidence::with_panics(judge(&world)),
-        None => evidence::judge(&left),
+        None => evidence::check_run(&left),
     };
     let summary = trace.summary();
     let report = RunReport {
@@ -114,14 +112,15 @@ pub(crate) fn live(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec<Line>) 
     (report, trace.take_lines())
 }
 
-/// Which machines a cluster can do without, by what its nodes last showed.
-fn spares(topology: Topology, seen: &SharedSamples) -> impl Fn(u8) -> bool + 'static {
+/// Returns a predicate for the hosts that the cluster can afford to lose, based on the latest
+/// samples.
+fn expendable_hosts(topology: Topology, seen: &SharedSamples) -> impl Fn(u8) -> bool + 'static {
     let (nodes, seen) = (topology.nodes(), Rc::clone(seen));
     move |host| seen.borrow().can_do_without(host, &nodes)
 }
 
 fn marks() -> BTreeMap<String, u64> {
-    let marks = node_env::marks::snapshot();
+    let marks = schema_env::marks::snapshot();
     marks.into_iter().map(|mark| (mark.id.to_owned(), mark.count)).collect()
 }
 
@@ -145,7 +144,7 @@ fn populate(world: &mut World, plan: &RunPlan, (seen, ledger, stores): trials::R
     let duty = DutyTimes {
         nodes: known_nodes(plan),
         begins_micros: work_micros,
-        // The last alert is told of within its bound.
+        // Keep listening for as long as the last alert may take to arrive.
         ends_micros: (last_micros + (ALERT_SECONDS - 1) * SECOND).min(end_micros),
         census_micros: end_micros - 5 * SECOND,
     };
@@ -159,9 +158,12 @@ fn populate(world: &mut World, plan: &RunPlan, (seen, ledger, stores): trials::R
     let Some(part) = &plan.hook else { return };
     for number in 0..part.clients {
         let host = HOOK_HOST + u8::try_from(number).unwrap_or(0);
-        let times = (work_micros, last_micros);
         let client = (number, nodes.clone());
-        world.add(host, 1_000, hook_program(part.clone(), client, times, Rc::clone(ledger)));
+        world.add(
+            host,
+            1_000,
+            hook_program(part.clone(), client, work_micros, last_micros, Rc::clone(ledger)),
+        );
     }
 }
 
@@ -183,7 +185,7 @@ fn add_clients(world: &mut World, plan: &RunPlan, ledger: &SharedLedger) {
     };
     for client in 0..plan.senders {
         let host = CLIENT_HOST + u8::try_from(client).unwrap_or(0);
-        // Patients that only this system reports on, and one that all do.
+        // Patients that only this system reports on, plus one that all systems share.
         let own = (0..plan.patients)
             .filter(|patient| patient % u64::from(plan.senders) == u64::from(client));
         let patients = own.map(|patient| 100 + patient).chain([99]).collect();

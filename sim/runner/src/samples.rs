@@ -1,5 +1,5 @@
-//! Samples of the cluster, made of those that each node takes at its own pace. Taking them is in
-//! `setup`, judging them in `sim/checks`.
+//! Combines the samples that each node takes independently into samples of the cluster. Sampling is
+//! in `setup`, and checking is in `sim/checks`.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use sim_checks::{ClusterSample, NodeSample};
 
 use crate::setup::SAMPLE_MICROS;
 
-/// Looks at single nodes, put together to looks at the cluster: one for each interval.
-pub(crate) fn merged(samples: &[ClusterSample]) -> Vec<ClusterSample> {
+/// Combines per-node samples into one cluster sample per interval.
+pub(crate) fn merge_samples(samples: &[ClusterSample]) -> Vec<ClusterSample> {
     let mut merged: BTreeMap<u64, BTreeMap<NodeId, NodeSample>> = BTreeMap::new();
     for sample in samples {
         let end = (sample.at / SAMPLE_MICROS + 1) * SAMPLE_MICROS;
         let nodes = merged.entry(end).or_default();
         nodes.extend(sample.nodes.iter().map(|node| (node.node, node.clone())));
     }
-    // A look takes a moment, so that one can fall into the interval behind its own: a node that is
-    // there before and after was there.
+    // Sampling takes time, so a sample can slip into the next interval. A node that is present
+    // before and after an interval counts as present during it.
     let ends: Vec<u64> = merged.keys().copied().collect();
     for around in ends.windows(3) {
         let (before, after) = (merged[&around[0]].clone(), merged[&around[2]].clone());
@@ -29,7 +29,8 @@ pub(crate) fn merged(samples: &[ClusterSample]) -> Vec<ClusterSample> {
             nodes.entry(node.node).or_insert(node);
         }
     }
-    // Behind the last interval there is none: a look that is under way at the end is never seen.
+    // The last interval has no successor, and a sample still in progress at the end is never
+    // recorded. Missing nodes are therefore carried over from the previous interval.
     if let [.., before, last] = ends[..] {
         let before = merged[&before].clone();
         let nodes = merged.entry(last).or_default();
@@ -48,7 +49,8 @@ pub(crate) fn merged(samples: &[ClusterSample]) -> Vec<ClusterSample> {
 mod tests {
     use super::*;
 
-    /// How many nodes each of four intervals has, when the second node is seen in these.
+    /// Returns the node count of each of four intervals, when the second node is sampled in
+    /// `intervals`.
     fn counts(intervals: &[u64]) -> Vec<usize> {
         let look = |node: u64, interval: u64| ClusterSample {
             at: interval * SAMPLE_MICROS,
@@ -64,11 +66,11 @@ mod tests {
         };
         let second = intervals.iter().map(|interval| look(2, *interval));
         let looks: Vec<_> = (0..4).map(|interval| look(1, interval)).chain(second).collect();
-        merged(&looks).iter().map(|sample| sample.nodes.len()).collect()
+        merge_samples(&looks).iter().map(|sample| sample.nodes.len()).collect()
     }
 
     #[test]
-    fn one_late_look_is_no_absence_and_two_are_live_1() {
+    fn one_missed_sample_is_tolerated_but_two_are_not_live_1() {
         assert_eq!(counts(&[0, 2, 3]), [2, 2, 2, 2]);
         assert_eq!(counts(&[0, 1, 2]), [2, 2, 2, 2]);
         assert_eq!(counts(&[0, 3]), [2, 1, 1, 2]);

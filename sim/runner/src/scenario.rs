@@ -1,5 +1,5 @@
-//! Custom scenarios: a file describes the world, a hook in Rust adds clients and what must hold at
-//! the end. `sim/README.md` has an example.
+//! Custom scenarios. A file describes the simulated world, and a Rust hook adds clients and final
+//! checks. See `sim/README.md` for an example.
 
 use std::cell::Cell;
 use std::io;
@@ -10,54 +10,42 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
-use serde::{Deserialize, Serialize};
+use schema_env::Clock;
+use serde::Deserialize;
 use serde_json::Value;
 use sim_checks::Evidence;
 use sim_world::HostContext;
-use sim_world::fault::{CLASSES, Planned};
+use sim_world::fault::{CLASSES, PlannedFault};
 
+use crate::hooks::{HookNote, HookPart};
 use crate::hospital::SharedLedger;
-use crate::lines::{HttpRequest, MllpLine, http};
 use crate::plan::{PlanOverrides, RunPlan};
+use crate::protocol_clients::{HttpRequest, MllpConnection, http};
 use crate::setup::{Topology, http_address, mllp_address};
 
-/// How the principals of hooks begin: their records have no entry in the history.
+/// The principal prefix of hook clients. Their audit records have no entry in the history.
 pub(crate) const PRINCIPAL: &str = "hook";
 
-/// What an application adds to a scenario.
+/// Application-defined clients and checks for a scenario.
 pub trait Hook: Sync {
-    /// The name by which a scenario file asks for it.
+    /// Returns the name by which a scenario file refers to the hook.
     fn name(&self) -> &'static str;
 
-    /// What one client does, on a host of its own, from when the nodes are up until
-    /// [`HookClient::is_over`]. It is cut off when the run ends.
+    /// Runs one client on its own host, from when the nodes are up until [`HookClient::is_over`].
+    /// The future is cancelled when the run ends.
     fn work(&self, client: HookClient) -> LocalBoxFuture<'static, ()>;
 
-    /// What is wrong at the end, in words without patient data; beside the properties that every
-    /// run is checked for.
+    /// Returns descriptions of the violations found at the end, without patient data. Runs in
+    /// addition to the standard properties.
     fn check(&self, ended: &FinishedRun<'_>) -> Vec<String>;
 }
 
-/// Something that a client of a hook noted.
-#[derive(Debug, Clone, PartialEq)]
-pub struct HookNote {
-    /// Which client.
-    pub client: u32,
-    /// When, microseconds of the world.
-    pub at_micros: u64,
-    /// What it is about.
-    pub about: String,
-    /// What it is.
-    pub value: Value,
-}
-
-/// A run that is over.
+/// The results of a finished run.
 #[derive(Clone, Copy)]
 pub struct FinishedRun<'a> {
-    /// What the clients of the hook noted, in the order of time.
+    /// The notes of the hook's clients, in time order.
     pub notes: &'a [HookNote],
-    /// Everything that the run left: what the disks kept, the faults, what other clients saw.
+    /// The evidence of the run: the recovered store, the faults and the other clients' history.
     pub evidence: &'a Evidence,
 }
 
@@ -72,19 +60,20 @@ pub struct HookClient {
 }
 
 impl HookClient {
-    /// Which of the clients it is, from 0.
+    /// Returns the client's 0-based number.
     #[must_use]
     pub const fn number(&self) -> u32 {
         self.number
     }
 
-    /// Whether nothing new is to be begun. All faults have healed some seconds before.
+    /// Returns whether the client should stop starting new work. All faults heal a few seconds
+    /// before this.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.context.time.monotonic_micros() >= self.ends_micros
     }
 
-    /// A random number below a bound; the same in each run of a seed.
+    /// Returns a random number below `bound`. The sequence is deterministic for a seed.
     #[must_use]
     pub fn below(&self, bound: u64) -> u64 {
         self.context.rng.below(bound)
@@ -95,10 +84,11 @@ impl HookClient {
         tokio::time::sleep(Duration::from_millis(milliseconds)).await;
     }
 
-    /// Asks one node after the other over HTTP; status and JSON of the answer.
+    /// Sends an HTTP request to the next node in round-robin order, and returns the response's
+    /// status and JSON body.
     ///
     /// # Errors
-    /// When no answer came: whether there was an effect is not known.
+    /// Fails if no response arrived. The request may or may not have taken effect.
     pub async fn ask(
         &self,
         method: &str,
@@ -111,18 +101,19 @@ impl HookClient {
         Ok((answer.status, answer.body))
     }
 
-    /// Sends an HL7 v2 message to one node after the other; the code of the answer (`AA`, `AE`,
-    /// `AR`). Its MSH-3 begins with `HOOK`, so that its audit records can be told apart.
+    /// Sends an HL7 v2 message to the next node in round-robin order, and returns the ACK code
+    /// (`AA`, `AE` or `AR`). MSH-3 must start with `HOOK` so that the message's audit records can
+    /// be identified.
     ///
     /// # Errors
-    /// As [`HookClient::ask`].
+    /// Same as [`HookClient::ask`].
     pub async fn send_hl7(&self, message: &str) -> io::Result<String> {
         let address = mllp_address(self.next());
-        let mut line = MllpLine::open(&self.context.network, &address).await?;
+        let mut line = MllpConnection::open(&self.context.network, &address).await?;
         Ok(line.exchange(message.as_bytes()).await?.code)
     }
 
-    /// Writes something down for [`Hook::check`].
+    /// Records a note for [`Hook::check`].
     pub fn note(&self, about: impl Into<String>, value: Value) {
         let at_micros = self.context.time.monotonic_micros();
         let note = HookNote { client: self.number, at_micros, about: about.into(), value };
@@ -138,53 +129,47 @@ impl HookClient {
 
 static HOOKS: OnceLock<&'static [&'static dyn Hook]> = OnceLock::new();
 
-/// Makes hooks known, once.
+/// Registers the hooks. Only the first call has an effect.
 pub(crate) fn register(hooks: &'static [&'static dyn Hook]) {
     let _is_first = HOOKS.set(hooks);
 }
 
-/// The hook of a name.
+/// Returns the hook with the given name.
 pub(crate) fn hook(name: &str) -> Option<&'static dyn Hook> {
     HOOKS.get()?.iter().copied().find(|hook| hook.name() == name)
 }
 
-/// The hook of a plan.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HookPart {
-    pub(crate) name: String,
-    pub(crate) clients: u32,
-}
-
-/// Where the nodes of a scenario have their data.
+/// The store that the nodes of a scenario use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum StoreKind {
-    /// One embedded store, served to all.
+    /// One embedded store, served to all nodes.
     #[default]
     Served,
-    /// A FoundationDB cluster that does its worst.
+    /// A simulated FoundationDB cluster with injected faults.
     Fdb,
 }
 
-/// A scenario file. What it leaves out is drawn from the seed.
+/// A scenario file. Omitted settings are generated from the seed.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Scenario {
-    /// Nodes; one has a store of its own.
+    /// The number of nodes. A single node uses its own embedded store.
     nodes: Option<u8>,
     store: StoreKind,
     shards: Option<u16>,
-    /// Clients of the simulated hospital: HL7 v2 senders, readers, and patients they are about.
+    /// The number of HL7 v2 senders in the simulated hospital. The next two fields give the numbers
+    /// of readers and patients.
     senders: Option<u32>,
     readers: Option<u32>,
     patients: Option<u64>,
-    /// Seconds during which faults come.
+    /// The duration of the fault phase, in seconds.
     fault_seconds: Option<u64>,
-    /// Classes of faults that may come; all when left out.
+    /// The fault classes to inject. Defaults to all.
     faults: Option<Vec<String>>,
-    /// Faults at their times, in place of drawn ones.
-    fault: Vec<Planned>,
-    /// The hook, and its clients.
+    /// Explicitly scheduled faults, which replace the generated ones.
+    fault: Vec<PlannedFault>,
+    /// The hook and its number of clients.
     hook: Option<HookPart>,
 }
 
@@ -199,14 +184,14 @@ impl Scenario {
 
     fn check(&self) -> Result<()> {
         if self.nodes.is_some_and(|nodes| !(1..=8).contains(&nodes)) {
-            bail!("nodes is 1 to 8");
+            bail!("nodes must be between 1 and 8");
         }
         let classes = self.faults.iter().flatten();
         if let Some(unknown) = classes.clone().find(|class| !CLASSES.contains(&class.as_str())) {
-            bail!("there is no class of faults {unknown}; there are {CLASSES:?}");
+            bail!("unknown fault class {unknown}; expected one of {CLASSES:?}");
         }
         if let Some(part) = self.hook.as_ref().filter(|part| hook(&part.name).is_none()) {
-            bail!("this program has no hook {}: run the one that was built with it", part.name);
+            bail!("this program has no hook {}: run the program that was built with it", part.name);
         }
         Ok(())
     }
@@ -219,12 +204,12 @@ impl Scenario {
         })
     }
 
-    /// The plan of a seed in this scenario.
+    /// Returns the plan of a seed in this scenario.
     pub(crate) fn plan(&self, seed: u64) -> RunPlan {
         let is_left_out = |class: &&str| {
             self.faults.as_ref().is_some_and(|wanted| !wanted.iter().any(|one| one == class))
         };
-        let mut plan = RunPlan::draw_as(
+        let mut plan = RunPlan::draw_with_overrides(
             seed,
             &PlanOverrides {
                 topology: self.topology(),
@@ -245,11 +230,12 @@ impl Scenario {
     }
 }
 
-/// The host of a client of a hook.
+/// Returns the host program of a hook client.
 pub(crate) fn hook_program(
     part: HookPart,
     (number, nodes): (u32, Vec<u8>),
-    (begins_micros, ends_micros): (u64, u64),
+    begins_micros: u64,
+    ends_micros: u64,
     ledger: SharedLedger,
 ) -> impl Fn(HostContext) -> LocalBoxFuture<'static, ()> {
     move |context| {
@@ -277,19 +263,22 @@ mod tests {
     }
 
     #[test]
-    fn a_file_fixes_what_it_names_and_leaves_the_rest_to_the_seed() {
+    fn file_settings_override_the_seed() {
         let text = "nodes = 3\nstore = \"fdb\"\nsenders = 1\nfaults = [\"kill\"]\n";
         let plan = scenario(text).unwrap().plan(7);
         assert_eq!((plan.topology, plan.senders), (Topology::Fdb { nodes: 3 }, 1));
         assert!(plan.faults.iter().all(|planned| planned.fault.class() == "kill"));
         let wanted = PlanOverrides { topology: Some(plan.topology), ..PlanOverrides::default() };
-        assert_eq!(plan.idle_seconds_max, RunPlan::draw_as(7, &wanted).idle_seconds_max);
+        assert_eq!(
+            plan.idle_seconds_max,
+            RunPlan::draw_with_overrides(7, &wanted).idle_seconds_max
+        );
         let text = "[[fault]]\nat_micros = 9\nhost = 2\nfor_micros = 1\nfault = \"pause\"\n";
         assert_eq!(scenario(text).unwrap().plan(7).faults.len(), 1);
     }
 
     #[test]
-    fn what_does_not_exist_is_refused() {
+    fn invalid_scenarios_are_rejected() {
         for text in
             ["nodes = 0", "faults = [\"flood\"]", "[hook]\nname = \"x\"\nclients = 1", "a = 1"]
         {

@@ -1,5 +1,5 @@
-//! The nodes of a simulated hospital, each the production assembly, and samples of their inner
-//! state.
+//! The nodes of a simulated hospital, each built from the production assembly, and the sampling of
+//! their internal state.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -9,88 +9,85 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors_runtime::Usage;
-use futures::FutureExt;
-use futures::future::{BoxFuture, LocalBoxFuture};
+use futures::future::BoxFuture;
 use node_app::audit_feed::AuditFeedConfig;
 use node_app::cluster::{ClusterConfig, Join, JoinError, Membership, Timeouts};
 use node_app::{Environment, Node, NodeConfig, StoreConfig, assemble};
-use node_env::{Clock, Disk, Network, squeezed};
 use node_store_embedded::Execution;
+use schema_env::{Clock, Disk, Network, squeezed};
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::ids::ShardId;
 use serde_json::Value;
 use sim_checks::{AliveNode, ClusterSample, Gauge, NodeSample, RaftSample, ShardView};
 use sim_world::HostContext;
 
-use crate::hospital::REPOSITORY_HOST;
-use crate::lines::{HttpRequest, http};
-use crate::stores::Stores;
+use crate::protocol_clients::{HttpRequest, http};
 
-/// The host that asks nodes to let a new one in never matters: joins go to any node.
+/// The HTTP port of every node. Join requests can go to any node.
 const HTTP_PORT: u16 = 80;
 const MLLP_PORT: u16 = 2575;
 const RPC_PORT: u16 = 7700;
 const PEER_PORT: u16 = 7100;
 const RAFT_PORT: u16 = 7200;
-/// Where the audit repository listens.
+/// The port of the audit repository.
 pub(crate) const REPOSITORY_PORT: u16 = 6514;
-/// Time between two looks at a node from inside.
+/// Interval between samples of a node's internal state, in milliseconds.
 pub(crate) const SAMPLE_MS: u64 = 500;
-/// The same in microseconds.
+/// The sampling interval in microseconds.
 pub(crate) const SAMPLE_MICROS: u64 = SAMPLE_MS * 1_000;
-/// What each part of an orderly end is given: a supervisor has little patience.
+/// The time limit of each graceful shutdown step, since a supervisor waits only briefly.
 const STOP_MS_MAX: u64 = 3_000;
-/// Time between two tries to start a node that others keep from starting.
-const START_AGAIN_MS: u64 = 300;
+/// Delay before retrying a node start that failed because of other hosts.
+pub(crate) const START_AGAIN_MS: u64 = 300;
 
-/// `127.0.0.<host>:port`.
+/// Returns `127.0.0.<host>:port`.
 pub(crate) fn address(host: u8, port: u16) -> String {
     format!("127.0.0.{host}:{port}")
 }
 
-/// Where a node takes messages.
+/// Returns a node's MLLP address.
 pub(crate) fn mllp_address(host: u8) -> String {
     address(host, MLLP_PORT)
 }
 
-/// Where a node serves HTTP.
+/// Returns a node's HTTP address.
 pub(crate) fn http_address(host: u8) -> String {
     address(host, HTTP_PORT)
 }
 
-/// Kinds of clusters.
+/// The cluster topologies that can be simulated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Topology {
-    /// One node on a store of its own.
+    /// One node with its own store.
     Alone,
-    /// Several nodes on one store that is served.
+    /// Several nodes that share one served store.
     Served {
-        /// How many nodes.
+        /// The number of nodes.
         nodes: u8,
     },
     /// Several nodes on a FoundationDB cluster.
     Fdb {
-        /// How many nodes.
+        /// The number of nodes.
         nodes: u8,
     },
-    /// A part of a node in a world of its own.
-    Part(PartTrial),
+    /// One component of a node, simulated in isolation.
+    Part(ComponentTrial),
 }
 
-/// Parts that are tried alone.
+/// The components that can be tested in isolation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum PartTrial {
+pub(crate) enum ComponentTrial {
     /// The embedded store.
     Store,
-    /// The same, served to clients on three hosts.
+    /// The embedded store, served to clients on three hosts.
     Remote,
     /// Three nodes of the control plane's Raft.
     Raft,
-    /// Patients and hospitals without a node.
+    /// Patient and facility entities without a node.
     Ward,
-    /// Three nodes that take shards from each other, without gateways and control plane.
+    /// Three nodes that take over each other's shards, without gateways or a control plane.
     Shards,
     /// The control plane's decisions and the planner, without Raft.
     Plan,
@@ -103,48 +100,50 @@ impl Topology {
 
     pub(crate) fn nodes(self) -> Vec<u8> {
         match self {
-            Self::Alone | Self::Part(PartTrial::Store) => vec![1],
-            Self::Part(PartTrial::Raft | PartTrial::Shards | PartTrial::Remote) => vec![1, 2, 3],
-            Self::Part(PartTrial::Ward | PartTrial::Plan) => Vec::new(),
+            Self::Alone | Self::Part(ComponentTrial::Store) => vec![1],
+            Self::Part(ComponentTrial::Raft | ComponentTrial::Shards | ComponentTrial::Remote) => {
+                vec![1, 2, 3]
+            }
+            Self::Part(ComponentTrial::Ward | ComponentTrial::Plan) => Vec::new(),
             Self::Served { nodes } | Self::Fdb { nodes } => (1..=nodes).collect(),
         }
     }
 
-    /// The name by which a user asks for it.
+    /// Returns the name used on the command line.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Alone => "alone",
             Self::Served { .. } => "served",
             Self::Fdb { .. } => "fdb",
-            Self::Part(PartTrial::Store) => "store",
-            Self::Part(PartTrial::Remote) => "remote",
-            Self::Part(PartTrial::Raft) => "raft",
-            Self::Part(PartTrial::Ward) => "ward",
-            Self::Part(PartTrial::Shards) => "shards",
-            Self::Part(PartTrial::Plan) => "plan",
+            Self::Part(ComponentTrial::Store) => "store",
+            Self::Part(ComponentTrial::Remote) => "remote",
+            Self::Part(ComponentTrial::Raft) => "raft",
+            Self::Part(ComponentTrial::Ward) => "ward",
+            Self::Part(ComponentTrial::Shards) => "shards",
+            Self::Part(ComponentTrial::Plan) => "plan",
         }
     }
 
-    /// Whether its store is a FoundationDB cluster.
+    /// Returns whether the store is a FoundationDB cluster.
     pub(crate) const fn is_on_fdb(self) -> bool {
-        matches!(self, Self::Fdb { .. } | Self::Part(PartTrial::Shards))
+        matches!(self, Self::Fdb { .. } | Self::Part(ComponentTrial::Shards))
     }
 }
 
-/// What is collected while the world runs; shared by the programs of its hosts.
+/// Data collected during the run, shared by all host programs.
 #[derive(Default)]
 pub(crate) struct RunSamples {
     pub(crate) samples: Vec<ClusterSample>,
     pub(crate) ids: BTreeMap<u8, NodeId>,
     pub(crate) audit_keys: Vec<[u8; 32]>,
     pub(crate) ends: BTreeMap<String, u64>,
-    /// What was found wrong while it ran.
+    /// Violations detected during the run.
     pub(crate) broken: Vec<String>,
 }
 
 impl RunSamples {
-    /// Whether all others of a cluster know that they vote too: until then one that is lost takes
-    /// the control plane with it.
+    /// Returns whether all other nodes know that they are voters. Until then, losing a node would
+    /// take down the control plane.
     pub(crate) fn can_do_without(&self, host: u8, nodes: &[u8]) -> bool {
         let knows_voters = |other: &u8| {
             let id = self.ids.get(other);
@@ -160,12 +159,12 @@ impl RunSamples {
 
 pub(crate) type SharedSamples = Rc<RefCell<RunSamples>>;
 
-/// Notes that a process ended by itself, and why.
-pub(crate) fn note_end(seen: &SharedSamples, why: String) {
+/// Records that a process exited on its own, and why.
+pub(crate) fn record_exit(seen: &SharedSamples, why: String) {
     *seen.borrow_mut().ends.entry(why).or_default() += 1;
 }
 
-/// Where a node serves the actor RPC API.
+/// Returns a node's actor RPC address.
 pub(crate) fn rpc_address(host: u8) -> String {
     address(host, RPC_PORT)
 }
@@ -174,23 +173,23 @@ fn environment(context: &HostContext) -> Environment {
     Environment {
         disk: Arc::new(context.disk.clone()) as Arc<dyn Disk>,
         clock: Arc::clone(&context.time) as Arc<dyn Clock>,
-        rng: Arc::clone(&context.rng) as Arc<dyn node_env::Rng>,
+        rng: Arc::clone(&context.rng) as Arc<dyn schema_env::Rng>,
         network: Arc::clone(&context.network),
-        // The store, where it is the node's own, has a driver of its own.
+        // A node's embedded store uses a separate driver.
         execution: Execution::Inline,
     }
 }
 
-/// Requests admission from the other nodes, over HTTP.
-struct JoinOver {
+/// Asks the other nodes over HTTP to admit this node to the cluster.
+struct HttpJoin {
     network: Arc<dyn Network>,
     others: Vec<u8>,
 }
 
-impl Join for JoinOver {
+impl Join for HttpJoin {
     fn ask(&self, request: Value) -> BoxFuture<'_, Result<Value, JoinError>> {
         Box::pin(async move {
-            let mut reason = "nobody answers".to_owned();
+            let mut reason = "no node responded".to_owned();
             for other in &self.others {
                 let body = Some(request.clone());
                 let ask = HttpRequest {
@@ -211,7 +210,7 @@ impl Join for JoinOver {
     }
 }
 
-/// How nodes are configured in a run.
+/// The node configuration of a run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodeSettings {
     pub(crate) topology: Topology,
@@ -222,32 +221,7 @@ pub(crate) struct NodeSettings {
     pub(crate) has_repository: bool,
 }
 
-/// The host of a node.
-pub(crate) fn node_program(
-    settings: NodeSettings,
-    stores: Stores,
-    seen: SharedSamples,
-) -> impl Fn(HostContext) -> LocalBoxFuture<'static, ()> {
-    move |context| {
-        let (stores, seen) = (stores.clone(), Rc::clone(&seen));
-        async move {
-            let opened = stores.open(&context, settings.topology).await;
-            match opened {
-                Ok(opened) => {
-                    run_node(&context, settings, opened.config(), &seen).await;
-                    opened.close().await;
-                }
-                Err(error) => {
-                    note_end(&seen, format!("n{}: {error:#}", context.host));
-                    tokio::time::sleep(Duration::from_millis(START_AGAIN_MS)).await;
-                }
-            }
-        }
-        .boxed_local()
-    }
-}
-
-/// Entities that a node keeps awake: in some runs fewer than there are.
+/// Returns the limit on resident entities, which in some runs is below the number of entities.
 pub(crate) fn resident_entities_max() -> u64 {
     squeezed("resident", 50_000, 6) as u64
 }
@@ -280,7 +254,7 @@ fn config(context: &HostContext, settings: &NodeSettings, store: StoreConfig) ->
     } else {
         let others = (1..=nodes).filter(|node| *node != context.host).collect();
         let network = Arc::clone(&context.network);
-        Membership::Join(Arc::new(JoinOver { network, others }))
+        Membership::Join(Arc::new(HttpJoin { network, others }))
     };
     let at = |port| SocketAddr::from(([127, 0, 0, context.host], port));
     let mut cluster = ClusterConfig::new(membership, at(PEER_PORT), at(RAFT_PORT));
@@ -290,7 +264,7 @@ fn config(context: &HostContext, settings: &NodeSettings, store: StoreConfig) ->
     config
 }
 
-async fn run_node(
+pub(crate) async fn run_node(
     context: &HostContext,
     settings: NodeSettings,
     store: StoreConfig,
@@ -300,17 +274,17 @@ async fn run_node(
     let node = match starting.await {
         Ok(node) => node,
         Err(error) => {
-            note_end(seen, format!("n{}: {error}", context.host));
+            record_exit(seen, format!("n{}: {error}", context.host));
             tokio::time::sleep(Duration::from_millis(START_AGAIN_MS)).await;
             return;
         }
     };
-    note_node(&node, seen);
+    record_audit_key(&node, seen);
     let mut stopping = context.stopping.clone();
     let asked = tokio::select! {
         _ = stopping.wait_for(|stop| *stop) => true,
         reason = node.failed() => {
-            note_end(seen, format!("n{} ended: {reason}", context.host));
+            record_exit(seen, format!("n{} ended: {reason}", context.host));
             false
         }
         () = sample_for_ever(&node, context, seen) => false,
@@ -320,7 +294,7 @@ async fn run_node(
     }
 }
 
-fn note_node(node: &Node, seen: &SharedSamples) {
+fn record_audit_key(node: &Node, seen: &SharedSamples) {
     let key = node.gateway().runtime.audit_public_key();
     let mut seen = seen.borrow_mut();
     if !seen.audit_keys.contains(&key) {
@@ -345,14 +319,14 @@ async fn sample_for_ever(node: &Node, context: &HostContext, seen: &SharedSample
 
 async fn sample(node: &Node, context: &HostContext) -> Option<NodeSample> {
     let Some(operations) = node.operations() else {
-        let seen = unseen(NodeId(u64::from(context.host)), context);
+        let seen = empty_sample(NodeId(u64::from(context.host)), context);
         return Some(NodeSample { gauges: gauges(node), ..seen });
     };
     let names: BTreeMap<String, u64> = (operations.nodes().iter())
         .filter_map(|shown| Some((shown["node"].as_str()?.to_owned(), shown["id"].as_u64()?)))
         .collect();
     let own = *names.get(&format!("n{}", context.host))?;
-    let mut taken = NodeSample { gauges: gauges(node), ..unseen(NodeId(own), context) };
+    let mut taken = NodeSample { gauges: gauges(node), ..empty_sample(NodeId(own), context) };
     for shown in operations.nodes() {
         let is_draining = match shown["state"].as_str() {
             Some("up") => false,
@@ -383,8 +357,8 @@ async fn sample(node: &Node, context: &HostContext) -> Option<NodeSample> {
     Some(taken)
 }
 
-/// A node of which nothing is known yet.
-const fn unseen(node: NodeId, context: &HostContext) -> NodeSample {
+/// Returns an empty sample for a node.
+const fn empty_sample(node: NodeId, context: &HostContext) -> NodeSample {
     NodeSample {
         node,
         incarnation: context.incarnation,
@@ -422,6 +396,12 @@ fn raft(shown: &Value) -> Option<RaftSample> {
     })
 }
 
+/// The host of the audit repository.
+pub(crate) const REPOSITORY_HOST: u8 = 14;
+
+/// The host of the served store, or of the FoundationDB cluster.
+pub(crate) const STORE_HOST: u8 = 9;
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -430,7 +410,7 @@ mod tests {
     use crate::plan::RunPlan;
 
     #[test]
-    fn seeds_are_of_the_kinds_that_can_be_asked_for() {
+    fn every_selectable_topology_is_generated() {
         let drawn: BTreeSet<&str> =
             (0..500).map(|seed| RunPlan::draw(seed).topology.name()).collect();
         assert_eq!(drawn, Topology::NAMES.into_iter().collect());

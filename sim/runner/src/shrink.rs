@@ -1,15 +1,14 @@
-//! The shortest list of faults with which a plan still fails, by delta debugging (Zeller and
-//! Hildebrandt 2002): leave out halves, then quarters, and so on, as long as the same property
-//! is violated.
+//! Shrinks a failing plan to a minimal list of faults by delta debugging (Zeller and Hildebrandt
+//! 2002). Removes halves, then quarters, and so on, as long as the same property is still violated.
 
-use sim_world::fault::Planned;
+use sim_world::fault::PlannedFault;
 
 use crate::plan::RunPlan;
 use crate::report::RunReport;
 use crate::sweep;
 
-/// What shrinking found.
-pub(crate) struct Shrunk {
+/// The result of shrinking.
+pub(crate) struct ShrinkResult {
     pub(crate) plan: RunPlan,
     pub(crate) report: RunReport,
     pub(crate) runs: usize,
@@ -19,22 +18,23 @@ fn properties(report: &RunReport) -> Vec<&str> {
     report.violations.iter().map(|broken| broken.property.as_str()).collect()
 }
 
-/// Whether a run fails as the first one did.
+/// Returns whether a run violates any of the properties that the first run violated.
 fn fails_alike(first: &RunReport, other: &RunReport) -> bool {
     let wanted = properties(first);
     properties(other).iter().any(|property| wanted.contains(property))
 }
 
-/// Shortens the faults of a plan that fails, in at most `runs_max` runs.
+/// Shrinks the fault list of a failing plan, using at most `runs_max` runs.
 pub(crate) fn shrink(
     plan: &RunPlan,
     report: &RunReport,
-    (mutation, runs_max): (Option<&str>, usize),
-) -> std::io::Result<Shrunk> {
-    let mut shrunk = Shrunk { plan: plan.clone(), report: report.clone(), runs: 0 };
+    mutation: Option<&str>,
+    runs_max: usize,
+) -> std::io::Result<ShrinkResult> {
+    let mut shrunk = ShrinkResult { plan: plan.clone(), report: report.clone(), runs: 0 };
     let mut parts = 1;
     while shrunk.runs < runs_max && !shrunk.plan.faults.is_empty() {
-        let Some(next) = shorter(&mut shrunk, parts, (mutation, runs_max))? else {
+        let Some(next) = try_remove_part(&mut shrunk, parts, mutation, runs_max)? else {
             if parts >= shrunk.plan.faults.len() {
                 break;
             }
@@ -48,16 +48,17 @@ pub(crate) fn shrink(
     Ok(shrunk)
 }
 
-/// Leaves out one of `parts` equal parts of the faults, the first one without which the run still
-/// fails.
-fn shorter(
-    shrunk: &mut Shrunk,
+/// Splits the faults into `parts` equal parts, and removes the first part without which the run
+/// still fails.
+fn try_remove_part(
+    shrunk: &mut ShrinkResult,
     parts: usize,
-    (mutation, runs_max): (Option<&str>, usize),
+    mutation: Option<&str>,
+    runs_max: usize,
 ) -> std::io::Result<Option<(RunPlan, RunReport)>> {
     let length = shrunk.plan.faults.len().div_ceil(parts);
     let starts = (0..shrunk.plan.faults.len()).step_by(length.max(1));
-    let without = |start: usize| -> Vec<Planned> {
+    let without = |start: usize| -> Vec<PlannedFault> {
         let faults = shrunk.plan.faults.iter().enumerate();
         let left = faults.filter(|(at, _)| !(start..start + length).contains(at));
         left.map(|(_, planned)| *planned).collect()

@@ -1,5 +1,6 @@
-//! The store of a run: a node's own, one that is served to several, or a FoundationDB in memory
-//! that does its worst under the production adapter. A recorder stands between each node and it.
+//! The store of a run: a node's own embedded store, one served to several nodes, or an in-memory
+//! FoundationDB with injected faults behind the production adapter. A commit recorder sits between
+//! each node and the store.
 
 use std::path::Path;
 use std::rc::Rc;
@@ -10,15 +11,15 @@ use actors_store::{CommitRequest, Mutation, Store};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use node_app::sealing::{
-    DiskAndRng, GivenRoot, OpenedStore, RENEW_FILE, ROOT_KEY_FILE, look_after_keys, open_shared,
+    DiskAndRng, GivenRoot, OpenedStore, RENEW_FILE, ROOT_KEY_FILE, maintain_keys, open_shared,
 };
 use node_app::{GivenStore, StoreConfig};
-use node_env::{Clock, Disk, OpenMode, Rng};
 use node_store_embedded::{EmbeddedStore, Execution, Options};
 use node_store_fdb::model::{Cluster, Faults, LandedCommit};
 use node_store_fdb::{Environment, FdbConfig, FdbStore};
 use node_store_remote::{PlainAcceptor, RemoteServer, ServedStore, ServerConfig};
 use node_store_sealed::{SealError, SealedStore};
+use schema_env::{Clock, Disk, OpenMode, Rng};
 use schema_types::cluster::NodeId;
 use sim_checks::{CommitEntry, CommitLog, CommitWrites, RecordingStore};
 use sim_world::fake::FakeDisk;
@@ -26,31 +27,32 @@ use sim_world::{HostContext, Seed, World};
 
 use crate::driver::SteppedDriver;
 use crate::plan::RunPlan;
-use crate::setup::{SAMPLE_MS, SharedSamples, Topology, address, note_end};
+use crate::setup::{
+    NodeSettings, SAMPLE_MS, START_AGAIN_MS, STORE_HOST, SharedSamples, Topology, address,
+    record_exit, run_node,
+};
 
-/// The host of the served store, or of the FoundationDB cluster.
-pub(crate) const STORE_HOST: u8 = 9;
 const STORE_PORT: u16 = 7400;
-/// Where a node has a store of its own.
+/// The directory of a node's own store.
 pub(crate) const OWN_FOLDER: &str = "/data/store";
-/// Where the served store is.
+/// The directory of the served store.
 pub(crate) const SERVED_FOLDER: &str = "/store";
-/// Where the keys of an encrypted store are.
+/// The key directory of an encrypted store.
 const KEYS_FOLDER: &str = "/keys";
-/// One start of an encrypted store in so many asks for new keys.
-const RENEWED_ONE_IN: u64 = 4;
+/// One in this many starts of an encrypted store requests a key rotation.
+const KEY_ROTATION_ONE_IN: u64 = 4;
 const SEGMENT_BYTES: u64 = 256 * 1024;
 
-/// Bits of the number of a client that say which run of its host it is.
+/// The number of bits in a client number that hold the host's incarnation.
 const INCARNATION_BITS: u32 = 32;
 
-/// The number by which the commits of a run of a host are known.
+/// Returns the number that identifies the commits of one host incarnation.
 fn client_number(context: &HostContext) -> u64 {
     (u64::from(context.host) << INCARNATION_BITS) | context.incarnation
 }
 
-/// What FoundationDB does to its clients until all heals, in per mille.
-const BAD_WEATHER: Faults = Faults {
+/// The per mille fault rates that FoundationDB injects until healing.
+const FDB_FAULT_RATES: Faults = Faults {
     read_version: 10,
     read: 10,
     short_page: 200,
@@ -60,27 +62,28 @@ const BAD_WEATHER: Faults = Faults {
     recovery: 2,
 };
 
-/// The stores of a run, shared by the programs of its hosts.
+/// The stores of a run, shared by all host programs.
 #[derive(Clone)]
 pub(crate) struct Stores {
     pub(crate) commits: Arc<CommitLog>,
     pub(crate) cluster: Option<Cluster>,
-    /// Whether rows are encrypted in front of the embedded store.
+    /// Whether rows are encrypted before they reach the embedded store.
     pub(crate) is_sealed: bool,
-    /// The root key of all nodes on an encrypted cluster: a key service that is always there.
+    /// The root key of all nodes on an encrypted cluster. It simulates a key service that is always
+    /// available.
     root: Option<GivenRoot>,
-    /// Reads what was written to an encrypted cluster, once the run is over.
+    /// Decrypts the rows of an encrypted cluster after the run.
     pub(crate) reader: Arc<OnceLock<SealedStore>>,
 }
 
-/// A node's way to its store, with what is to be closed when the node has ended.
-pub(crate) enum Opened {
+/// A node's store configuration, with the handle to close when the node stops.
+pub(crate) enum NodeStore {
     Own(Arc<EmbeddedStore>, StoreConfig),
     Fdb(Arc<FdbStore>, StoreConfig),
     Served(StoreConfig),
 }
 
-impl Opened {
+impl NodeStore {
     pub(crate) fn config(&self) -> StoreConfig {
         let (Self::Own(_, config) | Self::Fdb(_, config) | Self::Served(config)) = self;
         config.clone()
@@ -100,7 +103,7 @@ impl Stores {
         let cluster = plan.topology.is_on_fdb().then(|| {
             let rng = Arc::new(Seed(plan.seed).stream("fdb"));
             let cluster = Cluster::new(world.clock(), rng);
-            cluster.set_faults(BAD_WEATHER);
+            cluster.set_faults(FDB_FAULT_RATES);
             cluster
         });
         let root = (cluster.is_some() && plan.is_sealed).then(|| {
@@ -112,8 +115,8 @@ impl Stores {
         Self { commits, cluster, is_sealed: plan.is_sealed, root, reader }
     }
 
-    /// The rows of the cluster, as the production node opens them.
-    pub(crate) async fn shared(
+    /// Opens the cluster's store in the same way as a production node.
+    pub(crate) async fn open_cluster_store(
         &self,
         store: Arc<FdbStore>,
         rng: Arc<dyn Rng>,
@@ -121,20 +124,21 @@ impl Stores {
         open_shared(store, &rng, self.root.as_ref()).await
     }
 
-    /// All trouble ends.
+    /// Stops injecting faults.
     pub(crate) fn heal(&self) {
         if let Some(cluster) = &self.cluster {
             cluster.set_faults(Faults::default());
         }
     }
 
-    /// The commits that took effect, in their order, and whether these are all.
+    /// Returns the commits that took effect, in order, and whether the list is complete.
     pub(crate) fn take_commits(&self) -> (Vec<CommitEntry>, bool) {
         let Some(cluster) = &self.cluster else { return self.commits.take() };
-        // The cluster itself also knows the outcomes that no client was told.
+        // The cluster also knows the outcomes that were never reported to a client.
         let entry = |landed: LandedCommit| {
             let LandedCommit { client, at_micros, versionstamp, mutations } = landed;
-            let mutations = mutations.into_iter().map(|mutation| self.read(mutation)).collect();
+            let mutations =
+                mutations.into_iter().map(|mutation| self.decrypt_mutation(mutation)).collect();
             let request = CommitRequest { mutations, ..CommitRequest::default() };
             CommitEntry {
                 node: NodeId(client >> INCARNATION_BITS),
@@ -147,26 +151,26 @@ impl Stores {
         (cluster.take_landed().into_iter().map(entry).collect(), true)
     }
 
-    /// Everything in an encrypted cluster, as far as it is text.
-    pub(crate) fn encrypted(&self) -> String {
+    /// Returns the entire contents of an encrypted cluster, as lossy text.
+    pub(crate) fn dump_ciphertext(&self) -> String {
         let cluster = self.cluster.iter().filter(|_| self.is_sealed);
         let rows = cluster.flat_map(Cluster::dump).flat_map(|(key, value)| [key, value]);
         rows.map(|bytes| String::from_utf8_lossy(&bytes).into_owned() + "\n").collect()
     }
 
-    /// What a node wrote, before it was encrypted.
-    fn read(&self, written: Mutation) -> Mutation {
+    /// Returns the plaintext of a mutation that a node wrote.
+    fn decrypt_mutation(&self, written: Mutation) -> Mutation {
         match (self.reader.get(), written) {
             (Some(reader), Mutation::Set { key, value }) => {
-                let (key, value) = reader.read_row((&key, &value)).unwrap_or((key, value));
+                let (key, value) = reader.read_row(&key, &value).unwrap_or((key, value));
                 Mutation::Set { key, value }
             }
             (_, written) => written,
         }
     }
 
-    /// The recorder beneath one run of a node.
-    fn recorded(&self, store: Arc<dyn Store>, context: &HostContext) -> StoreConfig {
+    /// Wraps a store in the commit recorder of one node incarnation.
+    fn with_recorder(&self, store: Arc<dyn Store>, context: &HostContext) -> StoreConfig {
         let time = Arc::clone(&context.time);
         let clock = Arc::new(move || time.monotonic_micros());
         let who = (NodeId(u64::from(context.host)), context.incarnation);
@@ -174,7 +178,7 @@ impl Stores {
         StoreConfig::Given(GivenStore(Arc::new(recorded)))
     }
 
-    /// The rows over a store's files, as the production host of a store opens them.
+    /// Opens the row layer over a store's files, in the same way as a production store host.
     async fn rows(
         &self,
         files: &Arc<EmbeddedStore>,
@@ -187,14 +191,14 @@ impl Stores {
         let keys = Path::new(KEYS_FOLDER);
         context.disk.create_dir(keys)?;
         let means: DiskAndRng = (Arc::new(context.disk.clone()), Arc::clone(&context.rng) as _);
-        if context.rng.below(RENEWED_ONE_IN) == 0 {
+        if context.rng.below(KEY_ROTATION_ONE_IN) == 0 {
             context.disk.open(&keys.join(RENEW_FILE), OpenMode::CreateOrOpen)?;
         }
-        let opened = decrypted(files, &means).await?;
+        let opened = open_encrypted(files, &means).await?;
         if let Some(sealed) = opened.sealed {
             let stopping = context.stopping.clone();
             tokio::task::spawn_local(async move {
-                look_after_keys(sealed, means, Path::new(KEYS_FOLDER), stopping).await;
+                maintain_keys(sealed, means, Path::new(KEYS_FOLDER), stopping).await;
             });
         }
         Ok(opened.port)
@@ -205,7 +209,7 @@ impl Stores {
         &self,
         context: &HostContext,
         topology: Topology,
-    ) -> anyhow::Result<Opened> {
+    ) -> anyhow::Result<NodeStore> {
         if let Some(cluster) = &self.cluster {
             let environment = Environment {
                 clock: Arc::clone(&context.time) as Arc<dyn Clock>,
@@ -215,28 +219,28 @@ impl Stores {
             let clients = cluster.clients_of(client_number(context));
             let store = FdbStore::open_over(clients, config, environment).await?;
             let rng = Arc::clone(&context.rng) as Arc<dyn Rng>;
-            let rows = self.shared(Arc::clone(&store), rng).await?.port;
-            return Ok(Opened::Fdb(store, StoreConfig::Given(GivenStore(rows))));
+            let rows = self.open_cluster_store(Arc::clone(&store), rng).await?.port;
+            return Ok(NodeStore::Fdb(store, StoreConfig::Given(GivenStore(rows))));
         }
         match topology {
             Topology::Alone | Topology::Part(_) => {
                 context.disk.create_dir("/data".as_ref())?;
                 let store = embedded(context, OWN_FOLDER)?;
                 let rows = self.rows(&store, context).await?;
-                let config = self.recorded(rows, context);
-                Ok(Opened::Own(store, config))
+                let config = self.with_recorder(rows, context);
+                Ok(NodeStore::Own(store, config))
             }
             Topology::Served { .. } | Topology::Fdb { .. } => {
                 let port = STORE_PORT + u16::from(context.host);
                 let address = address(STORE_HOST, port);
-                Ok(Opened::Served(StoreConfig::Remote { address }))
+                Ok(NodeStore::Served(StoreConfig::Remote { address }))
             }
         }
     }
 }
 
-/// The rows over the files of an encrypted store.
-pub(crate) async fn decrypted(
+/// Opens the decrypting row layer over the files of an encrypted store.
+pub(crate) async fn open_encrypted(
     files: Arc<dyn Store>,
     means: &DiskAndRng,
 ) -> Result<OpenedStore, SealError> {
@@ -258,7 +262,8 @@ fn embedded(context: &HostContext, folder: &str) -> anyhow::Result<Arc<EmbeddedS
     Ok(Arc::new(EmbeddedStore::open(outside, &options)?))
 }
 
-/// The host that serves the store: one listener for each node, so that commits can be told apart.
+/// Returns the program of the host that serves the store. It has one listener per node, so that
+/// commits can be attributed.
 pub(crate) fn served_program(
     nodes: Vec<u8>,
     stores: Stores,
@@ -268,7 +273,7 @@ pub(crate) fn served_program(
         let (nodes, stores, seen) = (nodes.clone(), stores.clone(), Rc::clone(&seen));
         async move {
             if let Err(error) = serve_store(&context, &nodes, &stores).await {
-                note_end(&seen, format!("store: {error:#}"));
+                record_exit(&seen, format!("store: {error:#}"));
             }
         }
         .boxed_local()
@@ -282,7 +287,8 @@ async fn serve_store(context: &HostContext, nodes: &[u8], stores: &Stores) -> an
     for node in nodes {
         let time = Arc::clone(&context.time);
         let clock = Arc::new(move || time.monotonic_micros());
-        // The store does not see which run of a node it serves.
+        // The store cannot tell which incarnation of a node it serves, so incarnation 1 is always
+        // recorded.
         let who = (NodeId(u64::from(*node)), 1);
         let commits = Arc::clone(&stores.commits);
         let recorded = RecordingStore::new(Arc::clone(&rows), commits, who, clock);
@@ -306,17 +312,17 @@ async fn serve_store(context: &HostContext, nodes: &[u8], stores: &Stores) -> an
     Ok(())
 }
 
-/// While the host of a FoundationDB cluster is down, the cluster answers nobody.
+/// A guard that makes the FoundationDB cluster unavailable when its host goes down.
 struct Outage(Cluster);
 
 impl Drop for Outage {
     fn drop(&mut self) {
-        self.0.set_out(true);
+        self.0.set_outage(true);
     }
 }
 
-/// The host that stands for a FoundationDB cluster: faults there are outages, and the cluster
-/// recovers when it comes back.
+/// Returns the program of the host that represents a FoundationDB cluster. Faults on this host are
+/// outages, and the cluster runs a recovery when the host restarts.
 pub(crate) fn fdb_program(cluster: Cluster) -> impl Fn(HostContext) -> LocalBoxFuture<'static, ()> {
     move |context| {
         let cluster = cluster.clone();
@@ -324,11 +330,36 @@ pub(crate) fn fdb_program(cluster: Cluster) -> impl Fn(HostContext) -> LocalBoxF
             if context.incarnation > 1 {
                 cluster.recover();
             }
-            cluster.set_out(false);
+            cluster.set_outage(false);
             let _outage = Outage(cluster);
             let mut stopping = context.stopping.clone();
-            // Its sender lives as long as the host.
+            // Ignore the result, because the channel's sender lives as long as the host.
             drop(stopping.wait_for(|stop| *stop).await);
+        }
+        .boxed_local()
+    }
+}
+
+/// Returns the host program of a node.
+pub(crate) fn node_program(
+    settings: NodeSettings,
+    stores: Stores,
+    seen: SharedSamples,
+) -> impl Fn(HostContext) -> LocalBoxFuture<'static, ()> {
+    move |context| {
+        let (stores, seen) = (stores.clone(), Rc::clone(&seen));
+        async move {
+            let opened = stores.open(&context, settings.topology).await;
+            match opened {
+                Ok(opened) => {
+                    run_node(&context, settings, opened.config(), &seen).await;
+                    opened.close().await;
+                }
+                Err(error) => {
+                    record_exit(&seen, format!("n{}: {error:#}", context.host));
+                    tokio::time::sleep(Duration::from_millis(START_AGAIN_MS)).await;
+                }
+            }
         }
         .boxed_local()
     }

@@ -1,4 +1,4 @@
-//! Many runs, each in a process of its own, several at once.
+//! Executes many runs in parallel, each in its own process.
 
 use std::collections::VecDeque;
 
@@ -8,23 +8,23 @@ use crate::log;
 use crate::plan::RunPlan;
 use crate::planted;
 use crate::report::RunReport;
-use crate::run::{begin, live};
+use crate::run::{execute_plan, prepare_process};
 
-/// Processor time that one run may take, seconds.
+/// CPU time limit of one run, in seconds.
 const RUN_CPU_SECONDS_MAX: u64 = 60;
-/// Runs that may have ended before one that began earlier, for each that goes on.
+/// Maximum number of runs per job that may be buffered while an earlier run is still in progress.
 const AHEAD_MAX: usize = 16;
 
-/// Starts a run in a process of its own. `mutation` is the planted bug that it has.
+/// Starts a run in its own process. `mutation` is the planted bug to enable.
 pub(crate) fn start(plan: &RunPlan, mutation: Option<&str>) -> std::io::Result<Child> {
     Child::start(RUN_CPU_SECONDS_MAX, || {
-        begin(plan);
+        prepare_process(plan);
         if let Some(id) = mutation {
             planted::select(id);
         }
-        evidence::note_panics();
-        log::take(false);
-        let (report, _) = live(plan, false);
+        evidence::record_panics();
+        log::install_subscriber(false);
+        let (report, _) = execute_plan(plan, false);
         serde_json::to_vec(&report).unwrap_or_default()
     })
 }
@@ -38,22 +38,23 @@ pub(crate) fn finish(plan: &RunPlan, child: Child) -> RunReport {
     }
 }
 
-/// One run.
+/// Executes one run and returns its report.
 pub(crate) fn run(plan: &RunPlan, mutation: Option<&str>) -> std::io::Result<RunReport> {
     Ok(finish(plan, start(plan, mutation)?))
 }
 
-/// A run that goes on, or its report until it is the report's turn.
+/// A run in progress, or its report waiting to be delivered in order.
 enum SweepSlot {
     Runs(Child),
     Ended(Box<RunReport>),
 }
 
-/// Runs plans, `jobs` at once, and gives each report in the order of the plans. Stops early when
-/// `each` says so.
+/// Runs plans, `jobs` at a time, and passes the reports to `each` in plan order. Stops early if
+/// `each` returns false.
 pub(crate) fn run_all(
     plans: impl IntoIterator<Item = RunPlan>,
-    (jobs, mutation): (usize, Option<&str>),
+    jobs: usize,
+    mutation: Option<&str>,
     mut each: impl FnMut(&RunPlan, RunReport) -> bool,
 ) -> std::io::Result<()> {
     let jobs = jobs.max(1);
@@ -71,20 +72,20 @@ pub(crate) fn run_all(
         match slot {
             SweepSlot::Ended(report) => {
                 if !each(&plan, *report) {
-                    end_first(&mut slots, usize::MAX);
+                    wait_for_runs(&mut slots, usize::MAX);
                     return Ok(());
                 }
             }
             SweepSlot::Runs(_) => {
                 slots.push_front((plan, slot));
-                running -= end_first(&mut slots, 1);
+                running -= wait_for_runs(&mut slots, 1);
             }
         }
     }
 }
 
-/// Waits for so many of the runs that go on, whichever end first; gives how many there were.
-fn end_first(slots: &mut VecDeque<(RunPlan, SweepSlot)>, count: usize) -> usize {
+/// Waits for up to `count` runs, whichever finish first, and returns how many finished.
+fn wait_for_runs(slots: &mut VecDeque<(RunPlan, SweepSlot)>, count: usize) -> usize {
     for ended in 0..count {
         let running = slots.iter().enumerate().filter_map(|(place, (_, slot))| match slot {
             SweepSlot::Runs(child) => Some((place, child)),

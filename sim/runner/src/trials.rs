@@ -1,9 +1,9 @@
-//! Trials of single components in a world of their own: cheap runs in which rare states of one
-//! component come often. The whole hospital shows how components work together; here each gets many
-//! more faults.
+//! Trials of single components in isolation. These runs are cheap and reach a component's rare
+//! states often. The full hospital tests how components work together, whereas a trial subjects one
+//! component to many more faults.
 
 mod bedside;
-mod damage;
+mod corruption;
 mod plan;
 mod raft;
 mod requests;
@@ -16,43 +16,44 @@ use sim_world::World;
 use crate::hospital::SharedLedger;
 use crate::plan::RunPlan;
 use crate::report::ReportedViolation;
-use crate::setup::{PartTrial, SharedSamples};
+use crate::setup::{ComponentTrial, SharedSamples};
 use crate::stores::Stores;
 
-pub(crate) use crate::evidence::Judgement;
+pub(crate) use crate::evidence::RunVerdict;
 
-/// What judges a trial when its world has ended.
-pub(crate) type TrialJudge = Box<dyn FnOnce(&World) -> Judgement>;
-/// What programs of a whole run share.
+/// Checks a trial after its simulation has ended.
+pub(crate) type TrialChecker = Box<dyn FnOnce(&World) -> RunVerdict>;
+/// The state shared by the host programs of a run.
 pub(crate) type RunShared<'a> = (&'a SharedSamples, &'a SharedLedger, &'a Stores);
 
-/// Puts a part into a world. Gives its own judge, or nothing when it leaves what a whole run
-/// leaves.
+/// Adds a component to a world. Returns the trial's own checker, or `None` if it produces the same
+/// evidence as a full run.
 pub(crate) fn begin(
     world: &mut World,
     plan: &RunPlan,
-    (part, shared): (PartTrial, RunShared<'_>),
-) -> Option<TrialJudge> {
+    part: ComponentTrial,
+    shared: RunShared<'_>,
+) -> Option<TrialChecker> {
     match part {
-        PartTrial::Store => Some(store::begin(world, plan)),
-        PartTrial::Remote => Some(store::begin_remote(world, plan)),
-        PartTrial::Raft => Some(raft::begin(world, plan)),
-        PartTrial::Ward => Some(ward::begin(plan)),
-        PartTrial::Plan => Some(plan::begin(plan)),
-        PartTrial::Shards => {
+        ComponentTrial::Store => Some(store::begin(world, plan)),
+        ComponentTrial::Remote => Some(store::begin_remote(world, plan)),
+        ComponentTrial::Raft => Some(raft::begin(world, plan)),
+        ComponentTrial::Ward => Some(ward::begin(plan)),
+        ComponentTrial::Plan => Some(plan::begin(plan)),
+        ComponentTrial::Shards => {
             shards::begin(world, plan, shared);
             None
         }
     }
 }
 
-/// What does not hold, as violations of one property.
-fn judged(
+/// Converts failure descriptions to violations of one property.
+fn to_verdict(
     property: &str,
     invariant: &str,
     found: Vec<String>,
     figures: &[(&str, u64)],
-) -> Judgement {
+) -> RunVerdict {
     let broken = |detail| ReportedViolation {
         property: property.to_owned(),
         invariant: invariant.to_owned(),
@@ -60,9 +61,9 @@ fn judged(
         at_ms: None,
     };
     let figures = figures.iter().map(|(name, value)| (format!("{property} {name}"), *value));
-    Judgement {
+    RunVerdict {
         violations: found.into_iter().map(broken).collect(),
         figures: figures.collect(),
-        ..Judgement::default()
+        ..RunVerdict::default()
     }
 }

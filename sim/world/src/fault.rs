@@ -1,111 +1,112 @@
-//! What can go wrong, as data: a list that is drawn from the seed before the run begins, can be
-//! written down, shortened and run again.
+//! Faults as data. The list is generated from the seed before the run, and can be saved, shrunk and
+//! replayed.
 
-use node_env::DiskOperation;
-use node_env::fake::{Fault as DiskFailure, SeededRng};
+use schema_env::DiskOperation;
+use schema_env::fake::{Fault as DiskFailure, SeededRng};
 use serde::{Deserialize, Serialize};
 
 use crate::seed::Seed;
 
-/// One thing that goes wrong at a host or between two.
+/// A fault at one host or between two hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "fault", rename_all = "snake_case")]
 pub enum Fault {
-    /// The process dies (kill -9); its kernel lives and keeps what was written.
+    /// The process is killed (kill -9). The kernel survives and retains written data.
     Kill,
-    /// The power goes: what was not synced may be lost, torn or kept.
+    /// The power fails. Unsynced data may be lost, torn or retained.
     PowerCut,
-    /// The power goes during a changing disk operation, the `after`-th from now.
+    /// The power fails during the `after`-th mutating disk operation from now.
     PowerCutAtIo {
-        /// Counts from 1.
+        /// The 1-based index of the operation.
         after: u64,
     },
-    /// The process dies with a changing disk operation, the `after`-th from now.
+    /// The process is killed during the `after`-th mutating disk operation from now.
     KillAtIo {
-        /// Counts from 1.
+        /// The 1-based index of the operation.
         after: u64,
     },
-    /// The process dies, and again soon after each start.
+    /// The process is killed, and killed again soon after each restart.
     RestartStorm,
-    /// The process is asked to end, and started again when it has.
+    /// The process is stopped gracefully and then restarted.
     Restart,
-    /// The process stands still (SIGSTOP) and then sees the whole gap at once.
+    /// The process is paused (SIGSTOP). On resuming, it sees its clock jump by the entire pause.
     Pause,
-    /// The process gets a small part of its time.
+    /// The process gets only a small share of CPU time.
     Slow,
-    /// Nothing passes between the host and all others.
+    /// The host is partitioned from all others.
     Isolate,
-    /// Nothing passes from the host to another; the way back is open.
+    /// Traffic from the host to another is dropped. The reverse direction still works.
     CutTo {
         /// The other host.
         other: u8,
     },
-    /// Nothing passes between the host and another.
+    /// Traffic between the host and another is dropped in both directions.
     CutWith {
         /// The other host.
         other: u8,
     },
-    /// Everything from the host takes longer.
+    /// All traffic from the host is delayed.
     Lag {
-        /// Milliseconds more on the way.
+        /// The additional latency in milliseconds.
         milliseconds: u64,
     },
-    /// Little passes from the host.
+    /// The host's outgoing bandwidth is limited.
     Clog {
-        /// Bytes a second.
+        /// The bandwidth in bytes per second.
         bytes_per_second: u64,
     },
-    /// All streams between the host and another break.
+    /// All streams between the host and another are reset.
     Reset {
         /// The other host.
         other: u8,
     },
     /// The wall clock jumps.
     ClockJump {
-        /// Milliseconds, either way.
+        /// The size of the jump in milliseconds, positive or negative.
         milliseconds: i64,
     },
     /// The wall clock runs fast or slow.
     ClockDrift {
-        /// Parts of a million.
+        /// The drift in parts per million.
         ppm: i64,
     },
-    /// An operation of the disk fails once (EIO).
+    /// One disk operation fails (EIO).
     DiskError {
-        /// Which: 0 read, 1 write, 2 sync.
+        /// The operation: 0 for read, 1 for write, 2 for sync.
         operation: u8,
-        /// After so many that succeed.
+        /// The number of operations that succeed first.
         after: u64,
     },
     /// The disk is full for a while.
     DiskFull,
-    /// The power goes, and the disk does not come back: an empty one stands in its place.
+    /// The power fails, and the disk is replaced with an empty one.
     DiskWiped,
-    /// The machine is gone, and no other comes in its place.
+    /// The machine is lost permanently and not replaced.
     MachineLost,
-    /// The disk answers slowly for a while.
+    /// The disk responds slowly for a while.
     DiskStall {
-        /// Milliseconds that each sync takes.
+        /// The duration of each sync in milliseconds.
         milliseconds: u64,
     },
 }
 
-/// A fault with its place and time.
+/// A fault with its host and time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Planned {
-    /// When, microseconds of the world.
+pub struct PlannedFault {
+    /// The start time, in simulated microseconds.
     pub at_micros: u64,
-    /// At which host.
+    /// The affected host.
     pub host: u8,
-    /// How long, or how long the host stays down, microseconds; what ends by itself has 0.
+    /// The duration of the fault or of the host's downtime, in microseconds. 0 for faults that end
+    /// on their own.
     pub for_micros: u64,
-    /// What.
+    /// The kind of fault.
     #[serde(flatten)]
     pub fault: Fault,
 }
 
 impl Fault {
-    /// Name of its class, as sweeps count it.
+    /// Returns the name of the fault's class, as counted by sweeps.
     #[must_use]
     pub const fn class(&self) -> &'static str {
         match self {
@@ -134,8 +135,9 @@ impl Fault {
     }
 }
 
-/// All classes: those that are drawn, in the order in which a swarm switches them on or off, and
-/// two that are survived only in company, so that a plan names them.
+/// All fault classes. The randomly generated ones come first, in the order in which swarm testing
+/// enables or disables them. The last two are survivable only with other nodes, so a plan must add
+/// them explicitly.
 pub const CLASSES: [&str; 21] = [
     "kill",
     "power_cut",
@@ -159,28 +161,28 @@ pub const CLASSES: [&str; 21] = [
     "disk_wiped",
     "machine_lost",
 ];
-/// Classes that are drawn.
+/// The number of randomly generated classes.
 const DRAWN: usize = CLASSES.len() - 2;
 
-/// What a plan of faults is drawn for.
+/// The parameters for generating a list of faults.
 #[derive(Debug, Clone)]
-pub struct Hostility {
+pub struct FaultParameters {
     /// Hosts that faults may hit.
     pub hosts: Vec<u8>,
     /// Hosts between which links exist.
     pub peers: Vec<u8>,
-    /// First and last moment, microseconds of the world.
+    /// The earliest and latest fault times, in simulated microseconds.
     pub between_micros: (u64, u64),
-    /// Faults on average.
+    /// The average number of faults.
     pub faults: u64,
-    /// Classes that never happen here.
+    /// Fault classes to exclude.
     pub without: Vec<&'static str>,
 }
 
-/// Draws the list of faults for a seed: each class is on or off for the whole run (swarm testing,
-/// Groce et al. 2012).
+/// Generates the list of faults for a seed. Each class is enabled or disabled for the entire run
+/// (swarm testing, Groce et al. 2012).
 #[must_use]
-pub fn draw(seed: Seed, hostility: &Hostility) -> Vec<Planned> {
+pub fn draw(seed: Seed, hostility: &FaultParameters) -> Vec<PlannedFault> {
     let rng = seed.stream("faults");
     let mut classes: Vec<&str> =
         CLASSES[..DRAWN].iter().copied().filter(|_| rng.below(2) == 0).collect();
@@ -189,7 +191,8 @@ pub fn draw(seed: Seed, hostility: &Hostility) -> Vec<Planned> {
         return Vec::new();
     }
     let count = hostility.faults / 2 + rng.below(hostility.faults + 1);
-    let mut planned: Vec<Planned> = (0..count).map(|_| one(&rng, &classes, hostility)).collect();
+    let mut planned: Vec<PlannedFault> =
+        (0..count).map(|_| draw_one_fault(&rng, &classes, hostility)).collect();
     planned.sort_by_key(|planned| planned.at_micros);
     planned
 }
@@ -199,7 +202,7 @@ fn pick<T: Copy>(rng: &SeededRng, from: &[T]) -> T {
     from[at]
 }
 
-fn one(rng: &SeededRng, classes: &[&str], hostility: &Hostility) -> Planned {
+fn draw_one_fault(rng: &SeededRng, classes: &[&str], hostility: &FaultParameters) -> PlannedFault {
     let (first, last) = hostility.between_micros;
     let at_micros = first + rng.below(last.saturating_sub(first) + 1);
     let host = pick(rng, &hostility.hosts);
@@ -232,10 +235,10 @@ fn one(rng: &SeededRng, classes: &[&str], hostility: &Hostility) -> Planned {
         "disk_full" => Fault::DiskFull,
         _ => Fault::DiskStall { milliseconds: 1 + milliseconds / 4 },
     };
-    Planned { at_micros, host, for_micros, fault }
+    PlannedFault { at_micros, host, for_micros, fault }
 }
 
-/// The operation and failure of a [`Fault::DiskError`].
+/// Returns the disk operation and failure for a [`Fault::DiskError`].
 #[must_use]
 pub const fn disk_failure(operation: u8) -> (DiskOperation, DiskFailure) {
     match operation {
@@ -249,8 +252,8 @@ pub const fn disk_failure(operation: u8) -> (DiskOperation, DiskFailure) {
 mod tests {
     use super::*;
 
-    fn hostility() -> Hostility {
-        Hostility {
+    fn hostility() -> FaultParameters {
+        FaultParameters {
             hosts: vec![1, 2, 3],
             peers: vec![1, 2, 3, 9],
             between_micros: (1_000, 9_000_000),
@@ -260,9 +263,10 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_draws_the_same_list_and_classes_stay_out() {
-        let all: Vec<Planned> = (0..200).flat_map(|seed| draw(Seed(seed), &hostility())).collect();
-        let again: Vec<Planned> =
+    fn fault_lists_are_deterministic_and_honour_exclusions() {
+        let all: Vec<PlannedFault> =
+            (0..200).flat_map(|seed| draw(Seed(seed), &hostility())).collect();
+        let again: Vec<PlannedFault> =
             (0..200).flat_map(|seed| draw(Seed(seed), &hostility())).collect();
         assert_eq!(all, again);
         assert!(all.iter().all(|planned| (1_000..=9_000_000).contains(&planned.at_micros)));
@@ -272,10 +276,10 @@ mod tests {
     }
 
     #[test]
-    fn a_list_can_be_written_and_read() {
+    fn fault_list_round_trips_through_json() {
         let list = draw(Seed(3), &hostility());
         assert!(!list.is_empty());
         let written = serde_json::to_string(&list).unwrap();
-        assert_eq!(serde_json::from_str::<Vec<Planned>>(&written).unwrap(), list);
+        assert_eq!(serde_json::from_str::<Vec<PlannedFault>>(&written).unwrap(), list);
     }
 }

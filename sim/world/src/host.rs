@@ -1,5 +1,5 @@
-//! A machine of the world: a disk, a clock, a network and a process that runs on an executor of
-//! its own, so that ending the process is dropping the executor.
+//! A simulated machine with a disk, a clock, a network and a process. The process runs on its own
+//! executor, so dropping the executor kills it.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 
 use futures::future::LocalBoxFuture;
-use node_env::Network;
-use node_env::fake::{FakeDisk, SeededRng};
+use schema_env::Network;
+use schema_env::fake::{FakeDisk, SeededRng};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::LocalSet;
@@ -19,50 +19,50 @@ use crate::time::HostTime;
 
 static STEPPED: AtomicU8 = AtomicU8::new(0);
 
-/// The host whose process runs now, or ran last.
+/// Returns the host whose process is running or ran last.
 #[must_use]
-pub fn stepped() -> u8 {
+pub fn current_host() -> u8 {
     STEPPED.load(Ordering::Relaxed)
 }
 
-/// What a process finds when it is started on a host.
+/// The environment of a process started on a host.
 #[derive(Clone)]
 pub struct HostContext {
-    /// Number of the host; its address is `127.0.0.<host>`.
+    /// The host number. The host's address is `127.0.0.<host>`.
     pub host: u8,
-    /// How often a process was started here, this time included.
+    /// The number of process starts on this host, including the current one.
     pub incarnation: u64,
     /// The clock.
     pub time: Arc<HostTime>,
     /// The disk.
     pub disk: FakeDisk,
-    /// Randomness of this incarnation.
+    /// The random number generator of this incarnation.
     pub rng: Arc<SeededRng>,
     /// The network.
     pub network: Arc<dyn Network>,
-    /// Turns true when the process is asked to end (SIGTERM).
+    /// Becomes true when the process is asked to stop (SIGTERM).
     pub stopping: watch::Receiver<bool>,
-    /// How long a sync of the disk takes, microseconds.
+    /// The duration of a disk sync, in microseconds.
     pub sync_micros: Arc<AtomicU64>,
     leaves: Arc<AtomicBool>,
 }
 
 impl HostContext {
-    /// The host is switched off when its process has ended: nobody starts it again.
+    /// Marks the host to be switched off when its process ends, so that it is not restarted.
     pub fn leave(&self) {
         self.leaves.store(true, Ordering::SeqCst);
     }
 
-    /// `127.0.0.<host>:port`.
+    /// Returns `127.0.0.<host>:port`.
     #[must_use]
     pub fn address(&self, port: u16) -> String {
         format!("127.0.0.{}:{port}", self.host)
     }
 }
 
-/// What a host runs. The process ends when the future does.
+/// The program that a host runs. The process ends when its future completes.
 pub trait Program: 'static {
-    /// Starts it.
+    /// Starts the program.
     fn run(&self, context: HostContext) -> LocalBoxFuture<'static, ()>;
 }
 
@@ -76,7 +76,7 @@ where
 }
 
 struct Process {
-    // The order of the fields is the order of their ends: tasks before their executor.
+    // Fields are dropped in declaration order, and the tasks must be dropped before their executor.
     tasks: LocalSet,
     runtime: Runtime,
     stop: watch::Sender<bool>,
@@ -84,7 +84,7 @@ struct Process {
     leaves: Arc<AtomicBool>,
 }
 
-/// A host and what runs on it.
+/// A host and its process.
 pub(crate) struct Host {
     pub(crate) number: u8,
     pub(crate) time: Arc<HostTime>,
@@ -94,23 +94,23 @@ pub(crate) struct Host {
     program: Box<dyn Program>,
     process: Option<Process>,
     pub(crate) incarnation: u64,
-    /// It stands still until then.
+    /// The time until which the process is paused.
     pub(crate) paused_until_micros: u64,
-    /// It gets little time until then.
+    /// The time until which the process gets little CPU time.
     pub(crate) slow_until_micros: u64,
-    /// Until then each process ends soon after its start.
+    /// The time until which each process is killed soon after it starts.
     storm_until_micros: u64,
-    /// When a process is started again that is not there.
+    /// The time at which a stopped process is restarted.
     pub(crate) boots_at_micros: Option<u64>,
-    /// It never comes back.
+    /// Whether the host is permanently lost.
     pub(crate) is_lost: bool,
 }
 
-/// What a sync takes at a host on its ordinary days, microseconds: flash, mostly, or a disk that
-/// turns.
+/// The possible sync durations of a host without faults, in microseconds: usually flash, sometimes
+/// a spinning disk.
 const SYNC_MICROS: [u64; 6] = [1_000, 1_000, 1_000, 1_000, 8_000, 40_000];
 
-/// Changing disk operations that a process comes to in a storm at most.
+/// Maximum number of mutating disk operations that a process completes during a restart storm.
 const STORM_OPERATIONS: u64 = 23;
 
 impl Host {
@@ -139,8 +139,8 @@ impl Host {
         }
     }
 
-    /// Syncs take as long as they mostly do here.
-    pub(crate) fn sync_as_usual(&self) {
+    /// Restores the host's normal sync duration.
+    pub(crate) fn reset_sync_latency(&self) {
         self.sync_micros.store(self.usual_sync_micros, Ordering::SeqCst);
     }
 
@@ -148,18 +148,19 @@ impl Host {
         self.process.is_some()
     }
 
-    /// Whether the process has ended by itself.
+    /// Returns whether the process has exited on its own.
     pub(crate) fn has_ended(&self) -> bool {
         self.process.as_ref().is_some_and(|process| process.has_ended.get())
     }
 
-    /// The disk that will end this process; the next one starts at some time.
+    /// Schedules the next boot, and returns the disk on which to arm the fault that ends this
+    /// process.
     pub(crate) fn ending_at_io(&mut self, boots_at_micros: u64) -> &FakeDisk {
         self.boots_at_micros = Some(boots_at_micros);
         &self.disk
     }
 
-    /// The process dies, and until some time so does each that follows.
+    /// Starts a restart storm: kills the process, and each of its successors until `until_micros`.
     pub(crate) fn begin_storm(&mut self, net: &SimNet, until_micros: u64, now_micros: u64) {
         self.storm_until_micros = until_micros;
         self.disk.halt();
@@ -167,9 +168,9 @@ impl Host {
         self.boots_at_micros = Some(now_micros);
     }
 
-    /// In a storm a process that has just started does not come far: in turn it dies or loses its
-    /// power.
-    pub(crate) fn shorten_life(&mut self, now_micros: u64) {
+    /// During a restart storm, arms a kill or a power cut, alternately, for the process that has
+    /// just started.
+    pub(crate) fn arm_storm_fault(&mut self, now_micros: u64) {
         if self.storm_until_micros <= now_micros {
             return;
         }
@@ -178,12 +179,12 @@ impl Host {
         if after.is_multiple_of(2) { disk.halt_after(after) } else { disk.cut_power_after(after) }
     }
 
-    /// No process ends before its time any more.
-    pub(crate) const fn calm(&mut self) {
+    /// Ends a restart storm.
+    pub(crate) const fn end_storm(&mut self) {
         self.storm_until_micros = 0;
     }
 
-    /// Whether the process was the last one here.
+    /// Returns whether the process has asked not to be restarted.
     pub(crate) fn is_left(&self) -> bool {
         self.process.as_ref().is_some_and(|process| process.leaves.load(Ordering::SeqCst))
     }
@@ -191,8 +192,8 @@ impl Host {
     /// Starts the process.
     ///
     /// # Panics
-    /// When the machine that simulates gives no executor.
-    #[expect(clippy::expect_used, reason = "a world without executors cannot go on")]
+    /// Panics if an executor cannot be created.
+    #[expect(clippy::expect_used, reason = "the simulation cannot continue without an executor")]
     pub(crate) fn boot(&mut self, seed: Seed, net: &SimNet) {
         self.incarnation += 1;
         self.boots_at_micros = None;
@@ -201,7 +202,7 @@ impl Host {
             .enable_time()
             .start_paused(true)
             .build()
-            .expect("an executor on this machine");
+            .expect("failed to create an executor");
         let (stop, stopping) = watch::channel(false);
         let has_ended = Rc::new(Cell::new(false));
         let leaves = Arc::new(AtomicBool::new(false));
@@ -229,14 +230,14 @@ impl Host {
         self.process = Some(Process { tasks, runtime, stop, has_ended, leaves });
     }
 
-    /// Asks the process to end.
+    /// Asks the process to stop.
     pub(crate) fn ask_to_stop(&self) {
         if let Some(process) = &self.process {
             process.stop.send_replace(true);
         }
     }
 
-    /// Lets the process live up to a time of the world.
+    /// Runs the process up to a simulated time.
     pub(crate) fn step(&self, until_micros: u64) {
         let Some(process) = &self.process else { return };
         let Some(until) = self.time.executor_at(until_micros) else { return };
@@ -245,7 +246,7 @@ impl Host {
         process.tasks.block_on(&process.runtime, living);
     }
 
-    /// Ends the process at once.
+    /// Kills the process immediately.
     pub(crate) fn end(&mut self, net: &SimNet, silently: bool) {
         let Some(process) = self.process.take() else { return };
         net.host_down(self.number, silently);
@@ -254,6 +255,6 @@ impl Host {
         drop(_inside);
         drop(process.runtime);
         self.time.end();
-        self.sync_as_usual();
+        self.reset_sync_latency();
     }
 }

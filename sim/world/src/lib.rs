@@ -1,6 +1,6 @@
-//! The world, faked: hosts on executors with paused clocks, a network, disks and clocks that do
-//! what a seed says, and a list of faults. It knows nothing of Medulla's logic; what runs on its
-//! hosts is the production code.
+//! The simulated world: hosts on executors with paused clocks, a seed-driven network, disks and
+//! clocks, and a list of faults. It is independent of Medulla's logic, and its hosts run the
+//! production code.
 
 pub mod fault;
 pub mod host;
@@ -11,6 +11,6 @@ pub mod trace;
 mod world;
 
 pub use host::{HostContext, Program};
-pub use node_env::fake;
+pub use schema_env::fake;
 pub use seed::Seed;
 pub use world::World;

@@ -1,7 +1,7 @@
-//! The network between hosts: byte streams like those of TCP, with latency that has a heavy tail,
-//! lost segments that come late, cut and clogged links, resets, and ends that nobody hears of.
-//! Order and integrity within a stream are kept, as TCP keeps them; what fails is time, and the
-//! stream as a whole.
+//! The simulated network. It provides TCP-like byte streams with heavy-tailed latency,
+//! retransmission of lost segments, cut and congested links, resets and silent disconnects. As in
+//! TCP, order and integrity within a stream are preserved; faults affect only timing or the stream
+//! as a whole.
 
 mod endpoint;
 mod link;

@@ -1,35 +1,36 @@
-//! Simulated time: one axis for the world, in microseconds since its beginning, and a clock for
-//! each host that may be wrong about it.
+//! Simulated time: one global time axis in microseconds since the start of the simulation, and a
+//! clock per host that may deviate from it.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use node_env::Clock;
+use schema_env::Clock;
 use tokio::time::Instant;
 
-/// Wall time at the beginning of the world, microseconds since 1970: 2026-01-01T00:00:00Z.
+/// The wall-clock time at the start of the simulation, in microseconds since 1970:
+/// 2026-01-01T00:00:00Z.
 pub const WORLD_BEGINS_UNIX_MICROS: i64 = 1_767_225_600_000_000;
-/// Parts of a million in one.
+/// One million, the denominator of parts per million.
 const PPM: i64 = 1_000_000;
 
-/// When the executor of a host began, on the axis of the world and on its own.
+/// The start time of a host's executor, in simulated time and on the executor's own clock.
 #[derive(Debug, Clone, Copy)]
-struct Began {
+struct ExecutorStart {
     world_micros: u64,
     executor: Instant,
 }
 
-/// Time as a host has it. Its executor may be behind the world while the host is paused.
+/// A host's view of time. Its executor may lag behind the simulation while the host is paused.
 #[derive(Debug)]
 pub struct HostTime {
     world_micros: Arc<AtomicU64>,
-    began: Mutex<Option<Began>>,
+    began: Mutex<Option<ExecutorStart>>,
     offset_micros: AtomicI64,
     drift_ppm: AtomicI64,
 }
 
 impl HostTime {
-    /// A host with a right clock in a world whose time is kept in `world_micros`.
+    /// Creates an accurate clock for a world whose time is stored in `world_micros`.
     #[must_use]
     pub const fn new(world_micros: Arc<AtomicU64>) -> Self {
         Self {
@@ -40,29 +41,29 @@ impl HostTime {
         }
     }
 
-    /// Notes that an executor begins now. Called inside it.
+    /// Records that an executor starts now. Must be called from within the executor.
     pub(crate) fn begin(&self) {
         let world_micros = self.world_micros.load(Ordering::SeqCst);
-        *self.began() = Some(Began { world_micros, executor: Instant::now() });
+        *self.began() = Some(ExecutorStart { world_micros, executor: Instant::now() });
     }
 
-    /// Notes that there is no executor any longer.
+    /// Records that the executor has ended.
     pub(crate) fn end(&self) {
         *self.began() = None;
     }
 
-    fn began(&self) -> std::sync::MutexGuard<'_, Option<Began>> {
+    fn began(&self) -> std::sync::MutexGuard<'_, Option<ExecutorStart>> {
         self.began.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The moment of the executor that is this time of the world.
+    /// Converts a simulated time to the executor's clock.
     pub(crate) fn executor_at(&self, world_micros: u64) -> Option<Instant> {
         let began = (*self.began())?;
         let since = world_micros.saturating_sub(began.world_micros);
         Some(began.executor + std::time::Duration::from_micros(since))
     }
 
-    /// Time of the world, as exactly as the host can tell, microseconds.
+    /// Returns the simulated time in microseconds, as precisely as the host can determine it.
     #[must_use]
     pub fn world_micros(&self) -> u64 {
         let world_micros = self.world_micros.load(Ordering::SeqCst);
@@ -74,26 +75,26 @@ impl HostTime {
         began.world_micros + u64::try_from(since).unwrap_or(0)
     }
 
-    /// Time of the world as others see it, microseconds: a host that was paused does not have it
-    /// before it has caught up.
+    /// Returns the simulated time as other hosts see it, in microseconds. A paused host lags behind
+    /// this time until it catches up.
     #[must_use]
     pub fn outside_micros(&self) -> u64 {
         self.world_micros.load(Ordering::SeqCst).max(self.world_micros())
     }
 
-    /// When the step of the world began. What hosts do to shared memory within one step happens in
-    /// the order of the hosts, whatever their clocks say.
+    /// Returns the start time of the current simulation step. Within a step, hosts access shared
+    /// memory in host order, regardless of their clocks.
     #[must_use]
     pub fn step_began_micros(&self) -> u64 {
         self.world_micros.load(Ordering::SeqCst)
     }
 
-    /// Makes the wall clock wrong by this much more (or less), at once.
+    /// Shifts the wall clock immediately by `micros`, which may be negative.
     pub fn jump_micros(&self, micros: i64) {
         self.offset_micros.fetch_add(micros, Ordering::SeqCst);
     }
 
-    /// Makes the wall clock run fast by so many parts of a million (negative: slow).
+    /// Sets the wall clock's drift in parts per million. A negative value makes it run slow.
     pub fn set_drift_ppm(&self, ppm: i64) {
         self.drift_ppm.store(ppm, Ordering::SeqCst);
     }

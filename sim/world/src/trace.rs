@@ -1,30 +1,30 @@
-//! What happened, as a hash that two runs of one seed must share, and as lines for people when
-//! they are asked for. No line holds contents of messages, only their lengths and checksums.
+//! The event trace: a hash that must be identical for two runs of the same seed, and optional
+//! human-readable lines. Lines never contain message contents, only lengths and checksums.
 
 use std::sync::{Mutex, PoisonError};
 
 use serde::Serialize;
 
-/// Events between two marks of the cumulative hash.
+/// The number of events between checkpoints of the cumulative hash.
 const MARK_EVENTS: u64 = 1_000;
-/// Lines kept at most; later ones only enter the hash.
+/// Maximum number of lines retained. Later events only contribute to the hash.
 pub const LINES_MAX: usize = 400_000;
 
-/// One thing that happened.
+/// One trace event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Line {
-    /// When, microseconds of the world.
+    /// The time of the event, in simulated microseconds.
     pub at_micros: u64,
-    /// At which host; the world itself has none.
+    /// The host, or `None` for an event of the world itself.
     pub host: Option<u8>,
-    /// What kind of thing: `boot`, `send`, `fault` and so on.
+    /// The kind of event, such as `boot`, `send` or `fault`.
     pub kind: &'static str,
-    /// Details: numbers and names, no patient data.
+    /// Details, consisting of numbers and names but no patient data.
     pub text: String,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct TraceState {
     hash: u64,
     events: u64,
     marks: Vec<u64>,
@@ -35,38 +35,38 @@ struct Kept {
 #[derive(Debug)]
 pub struct Trace {
     keeps_lines: bool,
-    kept: Mutex<Kept>,
+    kept: Mutex<TraceState>,
 }
 
-/// What a run left of its trace.
+/// The summary of a run's trace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct TraceSummary {
     /// Hash over all events in order.
     pub hash: u64,
     /// Number of events.
     pub events: u64,
-    /// The hash after each thousand events: where two runs part is between two of these.
+    /// The hash after every thousand events, used to locate where two runs diverge.
     pub marks: Vec<u64>,
 }
 
 impl Trace {
-    /// An empty trace that keeps its lines or only hashes them.
+    /// Creates an empty trace that either retains its lines or only hashes the events.
     #[must_use]
     pub fn new(keeps_lines: bool) -> Self {
-        Self { keeps_lines, kept: Mutex::new(Kept::default()) }
+        Self { keeps_lines, kept: Mutex::new(TraceState::default()) }
     }
 
-    /// Whether lines are kept, for callers whose text is costly to make.
+    /// Returns whether lines are retained, so that callers can skip expensive formatting.
     #[must_use]
     pub const fn keeps_lines(&self) -> bool {
         self.keeps_lines
     }
 
-    /// Notes an event by numbers that tell it from others; `text` is asked for only when lines
-    /// are kept.
+    /// Records an event, identified by `numbers`. `text` is called only if lines are retained.
     pub fn note(
         &self,
-        (at_micros, host): (u64, Option<u8>),
+        at_micros: u64,
+        host: Option<u8>,
         kind: &'static str,
         numbers: &[u64],
         text: impl FnOnce() -> String,
@@ -87,14 +87,14 @@ impl Trace {
         }
     }
 
-    /// The hash so far.
+    /// Returns the summary of the events so far.
     #[must_use]
     pub fn summary(&self) -> TraceSummary {
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         TraceSummary { hash: kept.hash, events: kept.events, marks: kept.marks.clone() }
     }
 
-    /// Takes the lines out.
+    /// Removes and returns the retained lines.
     #[must_use]
     pub fn take_lines(&self) -> Vec<Line> {
         std::mem::take(&mut self.kept.lock().unwrap_or_else(PoisonError::into_inner).lines)
@@ -111,11 +111,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn order_place_and_kind_count() {
+    fn hash_depends_on_order_host_and_kind() {
         let hash = |events: &[(u64, Option<u8>, &'static str)]| {
             let trace = Trace::new(false);
             for (at, host, kind) in events {
-                trace.note((*at, *host), kind, &[], String::new);
+                trace.note(*at, *host, kind, &[], String::new);
             }
             trace.summary().hash
         };

@@ -1,31 +1,31 @@
-//! The world: hosts that live side by side in small steps of time, the network between them, and
-//! the faults that are due.
+//! The simulated world: hosts that advance together in small time steps, the network between them,
+//! and the scheduled faults.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use node_env::Clock;
+use schema_env::Clock;
 
-use crate::fault::{Fault, Planned, disk_failure};
+use crate::fault::{Fault, PlannedFault, disk_failure};
 use crate::host::{Host, Program};
 use crate::net::{Link, NetCounts, Profile, SimNet};
 use crate::seed::Seed;
 use crate::time::HostTime;
 use crate::trace::Trace;
 
-/// A slow host lives through a step and then stands still until this is over, microseconds.
+/// A slow host runs for one step and then pauses for the rest of this period, in microseconds.
 const SLOW_MICROS: u64 = 16_000;
-/// How long a supervisor waits before it starts a process that ended, microseconds.
+/// The delay before a supervisor restarts a process that exited, in microseconds.
 const SUPERVISOR_MICROS: u64 = 500_000;
 
 const CLEAR: Link = Link { is_cut: false, delay_micros: 0, bytes_per_second: 0 };
-/// Nothing passes.
+/// A link that drops all traffic.
 const CUT: Link = Link { is_cut: true, ..CLEAR };
 
-/// What ends when its time has come.
+/// A temporary fault to undo when it expires.
 #[derive(Debug, Clone, Copy)]
-enum Ending {
+enum FaultEnd {
     Link { from: u8, to: u8 },
     DiskFull { host: u8 },
     DiskStall { host: u8 },
@@ -35,27 +35,27 @@ enum Ending {
 pub struct World {
     seed: Seed,
     now_micros: Arc<AtomicU64>,
-    /// Length of a step. No segment is on its way for less, so that hosts may live through a step
-    /// one after the other and nobody learns of his future.
+    /// The length of a step. It never exceeds the minimum network latency, so hosts can run a step
+    /// one after another without any host observing the future.
     step_micros: u64,
     steps: u64,
     net: SimNet,
     hosts: BTreeMap<u8, Host>,
     trace: Arc<Trace>,
-    faults: Vec<Planned>,
+    faults: Vec<PlannedFault>,
     next_fault: usize,
-    endings: Vec<(u64, Ending)>,
+    endings: Vec<(u64, FaultEnd)>,
     injected: BTreeMap<&'static str, u64>,
     is_healed: bool,
-    /// How much faster than the world wall clocks run, parts of a million.
+    /// The amount by which wall clocks run faster than simulated time, in parts per million.
     ahead_ppm: i64,
     is_spare: Box<dyn Fn(u8) -> bool>,
 }
 
 impl World {
-    /// A world without hosts. `faults` in the order of their times.
+    /// Creates a world without hosts. `faults` must be sorted by time.
     #[must_use]
-    pub fn new(seed: Seed, profile: Profile, faults: Vec<Planned>, trace: Arc<Trace>) -> Self {
+    pub fn new(seed: Seed, profile: Profile, faults: Vec<PlannedFault>, trace: Arc<Trace>) -> Self {
         Self {
             seed,
             now_micros: Arc::new(AtomicU64::new(0)),
@@ -74,15 +74,15 @@ impl World {
         }
     }
 
-    /// A machine is lost only when this says at that moment that the others can do without it.
+    /// Allows a machine to be lost only if `is_spare` returns true for it at that moment.
     #[must_use]
-    pub fn losing_only(mut self, is_spare: impl Fn(u8) -> bool + 'static) -> Self {
+    pub fn with_loss_condition(mut self, is_spare: impl Fn(u8) -> bool + 'static) -> Self {
         self.is_spare = Box::new(is_spare);
         self
     }
 
-    /// The wall clocks of all hosts run so many times as fast as the world, so that what is due in
-    /// minutes comes in seconds. Before hosts are added.
+    /// Runs the wall clocks of all hosts at `speed` times simulated time, so that timers due in
+    /// minutes fire in seconds. Must be called before hosts are added.
     #[must_use]
     pub fn with_wall_speed(mut self, speed: u32) -> Self {
         self.ahead_ppm = (i64::from(speed) - 1) * 1_000_000;
@@ -98,66 +98,66 @@ impl World {
         self.hosts.insert(number, host);
     }
 
-    /// Time of the world, microseconds.
+    /// Returns the simulated time, in microseconds.
     #[must_use]
     pub fn now_micros(&self) -> u64 {
         self.now_micros.load(Ordering::SeqCst)
     }
 
-    /// A clock that is right.
+    /// Returns a clock without skew or drift.
     #[must_use]
     pub fn clock(&self) -> Arc<HostTime> {
         Arc::new(HostTime::new(Arc::clone(&self.now_micros)))
     }
 
-    /// Whether a process runs at the host.
+    /// Returns whether a process is running on the host.
     #[must_use]
     pub fn is_running(&self, host: u8) -> bool {
         self.hosts.get(&host).is_some_and(Host::is_running)
     }
 
-    /// How often a process was started at the host.
+    /// Returns the number of process starts on the host.
     #[must_use]
     pub fn incarnation(&self, host: u8) -> u64 {
         self.hosts.get(&host).map_or(0, |host| host.incarnation)
     }
 
-    /// The disk of a host.
+    /// Returns a host's disk.
     #[must_use]
-    pub fn disk(&self, host: u8) -> Option<node_env::fake::FakeDisk> {
+    pub fn disk(&self, host: u8) -> Option<schema_env::fake::FakeDisk> {
         self.hosts.get(&host).map(|host| host.disk.clone())
     }
 
-    /// What the wall clock of a host says, microseconds since 1970.
+    /// Returns a host's wall-clock time, in microseconds since 1970.
     #[must_use]
     pub fn wall_unix_micros(&self, host: u8) -> Option<i64> {
         self.hosts.get(&host).map(|host| host.time.wall_unix_micros())
     }
 
-    /// Hosts that are gone for ever.
+    /// Returns the permanently lost hosts.
     pub fn lost(&self) -> impl Iterator<Item = u8> + '_ {
         self.hosts.values().filter(|host| host.is_lost).map(|host| host.number)
     }
 
-    /// How often each class of fault happened.
+    /// Returns the number of injected faults per class.
     #[must_use]
     pub const fn injected(&self) -> &BTreeMap<&'static str, u64> {
         &self.injected
     }
 
-    /// What the network did.
+    /// Returns the network's traffic counters.
     #[must_use]
     pub fn net_counts(&self) -> NetCounts {
         self.net.counts()
     }
 
-    /// Streams that somebody holds, or that something is on its way in.
+    /// Returns the number of streams that are still referenced or have segments in flight.
     #[must_use]
     pub fn net_streams(&self) -> usize {
         self.net.streams()
     }
 
-    /// Lives up to a time; `look` is called after each step.
+    /// Runs the simulation up to a time, calling `look` after each step.
     pub fn run_until(&mut self, until_micros: u64, mut look: impl FnMut(&Self)) {
         while self.now_micros() < until_micros {
             self.step();
@@ -169,7 +169,7 @@ impl World {
         let now = self.now_micros();
         let next = now + self.step_micros;
         self.steps += 1;
-        self.end_what_is_over(now);
+        self.expire_faults(now);
         self.inject(now);
         self.boot(now);
         self.net.deliver(now, next);
@@ -182,11 +182,11 @@ impl World {
             }
         }
         self.now_micros.store(next, Ordering::SeqCst);
-        self.bury(next);
+        self.reap_ended_hosts(next);
     }
 
-    /// Ends hosts whose power went or whose process ended during the step.
-    fn bury(&mut self, now: u64) {
+    /// Shuts down the hosts that lost power or whose process exited during the step.
+    fn reap_ended_hosts(&mut self, now: u64) {
         for host in self.hosts.values_mut().filter(|host| host.is_running()) {
             let (silently, after) =
                 match (host.disk.is_powered(), host.has_ended() || host.disk.is_halted()) {
@@ -196,8 +196,8 @@ impl World {
                     }
                     (true, false) => continue,
                 };
-            self.trace.note((now, Some(host.number)), "ended", &[u64::from(silently)], || {
-                if silently { "the power is gone".to_owned() } else { "by itself".to_owned() }
+            self.trace.note(now, Some(host.number), "ended", &[u64::from(silently)], || {
+                if silently { "power lost".to_owned() } else { "process exited".to_owned() }
             });
             let is_left = !silently && host.is_left();
             host.end(&self.net, silently);
@@ -211,13 +211,13 @@ impl World {
                 continue;
             }
             if host.incarnation > 0 {
-                // Files that were open are gone with the process in any case.
+                // Open files are always closed when the process ends.
                 restart_disk(&host.disk);
             }
             host.boot(self.seed, &self.net);
-            host.shorten_life(now);
+            host.arm_storm_fault(now);
             let incarnation = host.incarnation;
-            self.trace.note((now, Some(host.number)), "boot", &[incarnation], || {
+            self.trace.note(now, Some(host.number), "boot", &[incarnation], || {
                 format!("incarnation {incarnation}")
             });
         }
@@ -233,9 +233,9 @@ impl World {
         }
     }
 
-    /// Makes something go wrong now.
-    fn apply(&mut self, now: u64, planned: Planned) {
-        let Planned { host: number, for_micros, fault, .. } = planned;
+    /// Injects a fault now.
+    fn apply(&mut self, now: u64, planned: PlannedFault) {
+        let PlannedFault { host: number, for_micros, fault, .. } = planned;
         let others: Vec<u8> = self.hosts.keys().copied().filter(|host| *host != number).collect();
         let Some(host) = self.hosts.get_mut(&number) else { return };
         let is_gone_already = !host.is_running() && planned.fault != Fault::MachineLost;
@@ -245,7 +245,7 @@ impl World {
         }
         let class = fault.class();
         *self.injected.entry(class).or_default() += 1;
-        self.trace.note((now, Some(number)), "fault", &[for_micros], || describe(class, &planned));
+        self.trace.note(now, Some(number), "fault", &[for_micros], || describe(class, &planned));
         let until = now + for_micros;
         match fault {
             Fault::Kill => {
@@ -287,11 +287,11 @@ impl World {
             }
             Fault::DiskFull => {
                 host.disk.set_capacity_bytes(Some(host.disk.used_bytes()));
-                self.endings.push((until, Ending::DiskFull { host: number }));
+                self.endings.push((until, FaultEnd::DiskFull { host: number }));
             }
             Fault::DiskStall { milliseconds } => {
                 host.sync_micros.fetch_max(milliseconds * 1_000, Ordering::SeqCst);
-                self.endings.push((until, Ending::DiskStall { host: number }));
+                self.endings.push((until, FaultEnd::DiskStall { host: number }));
             }
             Fault::Isolate => others.iter().for_each(|other| self.cut(number, *other, until)),
             Fault::CutWith { other } => self.cut(number, other, until),
@@ -317,10 +317,10 @@ impl World {
 
     fn link(&mut self, from: u8, to: u8, link: Link, until: u64) {
         self.net.set_link(from, to, link);
-        self.endings.push((until, Ending::Link { from, to }));
+        self.endings.push((until, FaultEnd::Link { from, to }));
     }
 
-    fn end_what_is_over(&mut self, now: u64) {
+    fn expire_faults(&mut self, now: u64) {
         let mut left = Vec::new();
         for (until, ending) in std::mem::take(&mut self.endings) {
             if until > now {
@@ -332,45 +332,46 @@ impl World {
         self.endings = left;
     }
 
-    fn undo(&self, ending: Ending) {
+    fn undo(&self, ending: FaultEnd) {
         match ending {
-            Ending::Link { from, to } => self.net.set_link(from, to, Link::default()),
-            Ending::DiskFull { host } => {
+            FaultEnd::Link { from, to } => self.net.set_link(from, to, Link::default()),
+            FaultEnd::DiskFull { host } => {
                 if let Some(host) = self.hosts.get(&host) {
                     host.disk.set_capacity_bytes(None);
                 }
             }
-            Ending::DiskStall { host } => {
+            FaultEnd::DiskStall { host } => {
                 if let Some(host) = self.hosts.get(&host) {
-                    host.sync_as_usual();
+                    host.reset_sync_latency();
                 }
             }
         }
     }
 
-    /// Ends all trouble: links are mended, hosts run, disks have room, and no fault comes any more.
+    /// Ends all faults: restores links, resumes hosts, frees disk space and injects no further
+    /// faults.
     pub fn heal(&mut self) {
         let now = self.now_micros();
         self.is_healed = true;
-        self.trace.note((now, None), "heal", &[], || "no more faults".to_owned());
+        self.trace.note(now, None, "heal", &[], || "no more faults".to_owned());
         for (_, ending) in std::mem::take(&mut self.endings) {
             self.undo(ending);
         }
         self.net.heal();
         for host in self.hosts.values_mut() {
-            host.calm();
+            host.end_storm();
             host.paused_until_micros = 0;
             host.slow_until_micros = 0;
             host.disk.clear_faults();
-            // Also of a host that still ends: nobody is kept away any more.
+            // Restart without delay, including hosts whose process is still shutting down.
             host.boots_at_micros = host.boots_at_micros.map(|at| at.min(now));
         }
     }
 
-    /// Cuts the power of hosts for good, all at once.
+    /// Permanently cuts the power of the given hosts, all at once.
     pub fn cut_power(&mut self, hosts: &[u8]) {
         let now = self.now_micros();
-        self.trace.note((now, None), "cut_power", &[], || format!("{hosts:?}"));
+        self.trace.note(now, None, "cut_power", &[], || format!("{hosts:?}"));
         for host in hosts.iter().filter_map(|host| self.hosts.get(host)) {
             host.disk.cut_power();
         }
@@ -384,7 +385,7 @@ impl World {
     }
 }
 
-fn restart_disk(disk: &node_env::fake::FakeDisk) {
+fn restart_disk(disk: &schema_env::fake::FakeDisk) {
     if disk.is_powered() {
         disk.restart_process();
     } else {
@@ -392,6 +393,6 @@ fn restart_disk(disk: &node_env::fake::FakeDisk) {
     }
 }
 
-fn describe(class: &str, planned: &Planned) -> String {
+fn describe(class: &str, planned: &PlannedFault) -> String {
     format!("{class} for {} ms: {:?}", planned.for_micros / 1_000, planned.fault)
 }

@@ -1,5 +1,5 @@
-//! Random tampering (AUD-2): whatever is done to the rows, it is found, and what the report claims
-//! about the first bad index is true.
+//! Random tampering (AUD-2): every modification of the rows is detected, and the report's claims
+//! about the first bad index are correct.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -75,7 +75,7 @@ fn apply(log: &mut Log, tampering: &Tampering) {
     }
 }
 
-/// The first index whose row is not what it was, or that is new.
+/// Returns the first index whose row was changed, removed or added.
 fn first_difference(log: &Log, genuine: &Log) -> Option<u64> {
     let pairs = log.rows.iter().zip(&genuine.rows);
     let same = pairs.take_while(|(left, right)| left == right).count();
@@ -87,7 +87,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1000))]
 
     #[test]
-    fn one_altered_byte_is_found_and_named_exactly_aud_2(
+    fn altered_byte_is_detected_at_its_exact_index_aud_2(
         (records, head_every) in (1_u64..60, 1_u64..20),
         (at, byte, mask) in (any::<Index>(), any::<Index>(), 1..=u8::MAX),
     ) {
@@ -101,7 +101,7 @@ proptest! {
     }
 
     #[test]
-    fn one_altered_record_with_recomputed_digests_is_found_by_the_next_head_aud_2(
+    fn altered_and_rechained_record_is_detected_by_next_head_aud_2(
         (records, head_every) in (1_u64..60, 1_u64..20),
         at in any::<Index>(),
     ) {

@@ -1,6 +1,6 @@
-//! One test per attack by somebody who can write the store but has no signing key (AUD-2): what
-//! finds it, and which index is named. The log has 40 records and a head after each 8; attacks
-//! happen around record 19, between the heads at 16 and 24.
+//! One test for each attack that is possible with write access to the store but without the signing
+//! key (AUD-2). Each checks the finding and the reported index. The log has 40 records and a head
+//! after every 8; attacks target the area around record 19, between the heads at 16 and 24.
 
 use actors_audit::{FindingKind as Kind, Report, VerifyRules};
 use schema_types::error_code::ErrorCode;
@@ -31,7 +31,7 @@ fn check(log: &Log, expected: &Expected<'_>) {
 }
 
 #[test]
-fn a_sound_log_is_sound() {
+fn intact_log_verifies() {
     for records in [0, 1, 7, 8, 9, 40] {
         let report = Log::new(records, 8).verify();
         assert!(report.ok && report.findings.is_empty(), "{report:?}");
@@ -42,7 +42,7 @@ fn a_sound_log_is_sound() {
 }
 
 #[test]
-fn altered_record_is_named_exactly() {
+fn altered_record_is_located_exactly() {
     let mut log = log();
     log.alter(19);
     log.alter(22);
@@ -72,7 +72,7 @@ fn altered_with_all_later_digests_is_bounded_by_heads() {
 }
 
 #[test]
-fn with_a_head_per_record_recomputed_digests_are_named_exactly() {
+fn head_per_record_locates_recomputed_digests_exactly() {
     let mut log = Log::new(40, 1);
     log.alter(19);
     log.rechain_to_end(19);
@@ -81,7 +81,7 @@ fn with_a_head_per_record_recomputed_digests_are_named_exactly() {
 }
 
 #[test]
-fn altered_digests_beside_a_genuine_record_are_named_exactly() {
+fn altered_digests_of_a_genuine_record_are_located_exactly() {
     for (byte, kind) in [(5, Kind::LeafHashMismatch), (40, Kind::ChainMismatch)] {
         let mut log = log();
         log.flip(19, byte, 1);
@@ -91,7 +91,7 @@ fn altered_digests_beside_a_genuine_record_are_named_exactly() {
 }
 
 #[test]
-fn forged_leaf_hashes_beside_genuine_records_do_not_hide_that_they_are_genuine() {
+fn genuine_records_still_verify_despite_forged_leaf_hashes() {
     let (mut log, genuine) = (log(), log());
     log.alter(19);
     log.rechain_to_end(19);
@@ -227,15 +227,15 @@ fn forged_tail_is_not_covered() {
 }
 
 #[test]
-fn rows_of_another_shard_do_not_fit() {
+fn rows_of_another_shard_are_detected() {
     let mut log = log();
-    log.rows = Log::of_shard(ShardId(SHARD.0 + 1), (40, 8), record).rows;
+    log.rows = Log::of_shard(ShardId(SHARD.0 + 1), 40, 8, record).rows;
     let findings = &[(Kind::ChainMismatch, 0)];
     check(&log, &Expected { findings, first_bad: 0, is_exact: true, between: (0, 0) });
 }
 
 #[test]
-fn repeated_and_late_indexes_are_named() {
+fn duplicate_and_out_of_order_indexes_are_reported() {
     let mut log = log();
     log.rows.insert(20, log.rows[19].clone());
     let findings = &[(Kind::Duplicated, 19)];
@@ -246,7 +246,7 @@ fn repeated_and_late_indexes_are_named() {
 }
 
 #[test]
-fn rows_cut_short_are_named() {
+fn truncated_rows_are_reported() {
     let mut short_record = log();
     short_record.rows[19].1.truncate(70);
     let findings = &[(Kind::LeafHashMismatch, 19)];
@@ -258,7 +258,7 @@ fn rows_cut_short_are_named() {
 }
 
 #[test]
-fn records_that_the_caller_refuses_are_named() {
+fn records_rejected_by_the_caller_are_reported() {
     let report = log().verify_checked(|index, _| {
         if index == 21 { Err(format!("field 3 of {}", "é".repeat(200))) } else { Ok(()) }
     });
@@ -271,7 +271,7 @@ fn records_that_the_caller_refuses_are_named() {
 fn second_history_with_the_stolen_key_is_bounded_by_anchors() {
     let genuine = log();
     let forged = |index: u64| if index < 10 { record(index) } else { b"forged".to_vec() };
-    let mut fork = Log::of_shard(SHARD, (40, 8), forged);
+    let mut fork = Log::of_shard(SHARD, 40, 8, forged);
     assert!(fork.verify().ok, "with the key, the store alone proves nothing");
     fork.anchors = vec![(8, genuine.root_of(8)), (20, genuine.root_of(20))];
     let findings = &[(Kind::RootMismatch, 20), (Kind::HeadFork, 24)];

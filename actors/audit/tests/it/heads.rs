@@ -1,4 +1,4 @@
-//! Signed heads: what a signature covers, and what the verifier does with heads that are wrong.
+//! Signed heads: what a signature covers, and how the verifier handles invalid heads.
 
 use actors_audit::{
     AuditError, FindingKind, HeadSet, HeadSigner, KeyId, Report, SignedTreeHead, TreeHead,
@@ -48,11 +48,11 @@ fn every_byte_of_a_head_is_covered() {
 
 fn together(count: u16) -> Vec<SignedTreeHead> {
     let head = |shard| TreeHead { shard: ShardId(shard), ..signed().head };
-    signer().sign_together((0..count).map(head).collect())
+    signer().sign_batch((0..count).map(head).collect())
 }
 
 #[test]
-fn heads_signed_together_verify_each_by_itself() {
+fn batch_signed_heads_verify_individually() {
     for count in [1, 2, 3, 4, 5, 7, 8, 9, 16, 33] {
         for signed in together(count) {
             let encoded = signed.encode();
@@ -82,7 +82,7 @@ fn every_byte_of_a_head_signed_with_others_is_covered() {
 }
 
 #[test]
-fn a_head_cannot_take_the_place_of_another_signed_with_it() {
+fn heads_in_a_signed_batch_cannot_be_swapped() {
     let heads = together(4);
     let mut swapped = heads[1].clone();
     swapped.head = heads[2].head;
@@ -104,7 +104,7 @@ fn debug_does_not_show_the_secret() {
 }
 
 #[test]
-fn a_key_that_is_none_is_refused() {
+fn invalid_public_key_is_rejected() {
     let mut none = [0xff; 32];
     none[0] = 2;
     let result = HeadSet::new(SHARD, &[none]).map(|_| ());
@@ -112,7 +112,7 @@ fn a_key_that_is_none_is_refused() {
 }
 
 #[test]
-fn a_bad_head_in_the_middle_is_named_and_harms_no_record() {
+fn bad_middle_head_is_reported_and_records_still_verify() {
     for (byte, kind) in [
         (0, FindingKind::HeadMalformed),
         (10, FindingKind::HeadSignature),
@@ -138,9 +138,9 @@ fn a_bad_last_head_leaves_the_tail_uncovered() {
 }
 
 #[test]
-fn heads_of_another_shard_or_place_are_named() {
+fn heads_with_wrong_shard_or_row_key_are_reported() {
     let mut log = Log::new(16, 8);
-    let other = Log::of_shard(ShardId(4), (16, 8), record);
+    let other = Log::of_shard(ShardId(4), 16, 8, record);
     log.heads[0] = other.heads[0].clone();
     assert_eq!(kinds(&log.verify()), [(FindingKind::HeadShard, 8)]);
     let mut log = Log::new(16, 8);
@@ -151,7 +151,7 @@ fn heads_of_another_shard_or_place_are_named() {
 }
 
 #[test]
-fn a_deleted_head_before_the_last_proves_nothing_wrong() {
+fn deleting_an_intermediate_head_is_not_a_finding() {
     let mut log = Log::new(40, 8);
     log.heads.remove(2);
     assert!(log.verify().ok);

@@ -1,4 +1,5 @@
-//! Frontier and proofs against the recursive definitions of RFC 9162, for every size up to a bound.
+//! Checks the frontier and proofs against the recursive definitions in RFC 9162, for every size up
+//! to a bound.
 
 use actors_audit::{
     Appender, AuditError, Frontier, Hash, LeafHashes, LeafRow, PreparedLeaf, SubtreeCache,
@@ -82,8 +83,8 @@ fn wide(value: usize) -> u64 {
     value.try_into().unwrap()
 }
 
-/// Every way to spoil a proof by one element: altered, removed, repeated, one appended. Trees of
-/// medium size are passed over, their shapes occur in the others.
+/// Returns every single-element corruption of a proof: altered, removed, duplicated or appended.
+/// Medium-sized trees are skipped because their shapes also occur in the other sizes.
 fn spoiled(proof: &[Hash], size: usize) -> Vec<Vec<Hash>> {
     if (34..127).contains(&size) {
         return vec![];
@@ -118,7 +119,7 @@ fn frontier_and_roots_follow_the_definition() {
 }
 
 #[test]
-fn inclusion_proofs_follow_the_definition_and_fail_when_spoiled() {
+fn inclusion_proofs_follow_the_definition_and_fail_when_corrupted() {
     let leaves = Leaves::new(SIZE_MAX);
     for size in 1..=SIZE_MAX {
         let root = naive_root(&leaves.0[..size]);
@@ -142,7 +143,7 @@ fn inclusion_proofs_follow_the_definition_and_fail_when_spoiled() {
 }
 
 #[test]
-fn consistency_proofs_follow_the_definition_and_fail_when_spoiled() {
+fn consistency_proofs_follow_the_definition_and_fail_when_corrupted() {
     let leaves = Leaves::new(SIZE_MAX);
     let roots: Vec<Hash> = (0..=SIZE_MAX).map(|size| naive_root(&leaves.0[..size])).collect();
     for new in 1..=SIZE_MAX {
@@ -175,7 +176,7 @@ fn the_empty_tree_is_consistent_with_every_tree_and_needs_no_proof() {
 }
 
 #[test]
-fn what_is_outside_the_tree_is_refused() {
+fn index_or_size_outside_the_tree_is_rejected() {
     let leaves = Leaves::new(5);
     let outside = |value, size| Err(AuditError::OutOfRange { value, size });
     assert_eq!(inclusion_proof(&leaves, 5, 5), outside(5, 5));
@@ -198,7 +199,7 @@ fn huge_sizes_do_not_overflow_a_verifier() {
 }
 
 #[test]
-fn malformed_frontiers_are_refused() {
+fn malformed_frontiers_are_rejected() {
     let mut frontier = Frontier::new();
     (0..11_u64).for_each(|leaf| assert_eq!(frontier.append(&leaf.to_be_bytes()), leaf));
     let good = frontier.encode();
@@ -216,7 +217,7 @@ fn malformed_frontiers_are_refused() {
 }
 
 #[test]
-fn a_leaf_prepared_elsewhere_is_the_same_leaf() {
+fn prepared_leaf_equals_directly_appended_leaf() {
     let mut at_once = Appender::new(ShardId(1));
     let mut prepared = Appender::new(ShardId(1));
     for length in [0_usize, 1, 64, 300] {
@@ -233,7 +234,7 @@ fn a_leaf_prepared_elsewhere_is_the_same_leaf() {
 }
 
 #[test]
-fn a_batch_on_a_clone_can_be_dropped_and_the_end_survives_storage() {
+fn batch_on_a_clone_can_be_discarded_and_appender_round_trips() {
     let mut end = Appender::new(ShardId(1));
     let (_, first) = end.append(b"first".to_vec()).unwrap();
     let mut batch = end.clone();
@@ -275,7 +276,7 @@ proptest! {
 
 proptest! {
     #[test]
-    fn decoders_take_any_bytes(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+    fn decoders_handle_arbitrary_bytes(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         if let Ok(frontier) = Frontier::decode(&bytes) {
             prop_assert_eq!(frontier.encode(), bytes.clone());
         }

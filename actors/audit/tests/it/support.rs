@@ -1,4 +1,4 @@
-//! A log under attack: rows and heads as a store would hold them, with the attacker's tools.
+//! A test log with rows and heads as they would be stored, and methods for tampering with them.
 
 use actors_audit::{
     Appender, Chain, Hash, HeadSet, HeadSigner, LeafRow, Report, VerifyRules, verify_log,
@@ -25,14 +25,16 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// `records` records, a head after each `head_every` of them and at the end.
+    /// Creates a log of `records` records, with a head after every `head_every` records and at the
+    /// end.
     pub(crate) fn new(records: u64, head_every: u64) -> Self {
-        Self::of_shard(SHARD, (records, head_every), record)
+        Self::of_shard(SHARD, records, head_every, record)
     }
 
     pub(crate) fn of_shard(
         shard: ShardId,
-        (count, head_every): (u64, u64),
+        count: u64,
+        head_every: u64,
         record: impl Fn(u64) -> Vec<u8>,
     ) -> Self {
         let (signer, mut end) = (signer(), Appender::new(shard));
@@ -84,14 +86,14 @@ impl Log {
         self.rows[at].1 = row.encode();
     }
 
-    /// Gives rows the indexes of their places.
+    /// Sets each row's index to its position.
     pub(crate) fn renumber(&mut self) {
         for (index, row) in (0..).zip(&mut self.rows) {
             row.0 = index;
         }
     }
 
-    /// Recomputes leaf hash and running digest of the rows `from..to`.
+    /// Recomputes the leaf hash and chain digest of the rows `from..to`.
     pub(crate) fn rechain(&mut self, from: usize, to: usize) {
         let mut before = match from.checked_sub(1) {
             None => Chain::genesis(SHARD),

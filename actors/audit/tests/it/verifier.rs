@@ -1,14 +1,16 @@
-//! The verifier that shares no code with this crate, on logs that this crate wrote: it accepts the
-//! sound ones and finds what was done to the others (AUD-2).
+//! Runs the independent verifier, which shares no code with this crate, on logs written by this
+//! crate. It must accept intact logs and detect tampering (AUD-2).
 
-use actors_audit_verifier::{Finding, Remembered, Verdict, Verifier, memory_of, remember};
+use actors_audit_verifier::{
+    Finding, SavedHeads, Verdict, Verifier, encode_saved_heads, parse_saved_heads,
+};
 
 use crate::support::{Log, SHARD, record, signer};
 
 const ROUNDS: u64 = 1_000;
 const RECORDS: u64 = 40;
 
-fn verify(log: &Log, known: Remembered) -> Verdict {
+fn verify(log: &Log, known: SavedHeads) -> Verdict {
     let mut verifier = Verifier::new(&[signer().public()], known).unwrap();
     let shard = SHARD.0;
     for (size, head) in &log.heads {
@@ -26,11 +28,11 @@ fn verify(log: &Log, known: Remembered) -> Verdict {
     verifier.finish().pop().unwrap()
 }
 
-fn memory(log: &Log) -> Remembered {
-    remember(&memory_of(&[verify(log, Remembered::new())])).unwrap()
+fn memory(log: &Log) -> SavedHeads {
+    parse_saved_heads(&encode_saved_heads(&[verify(log, SavedHeads::new())])).unwrap()
 }
 
-/// Numbers that are the same in every run.
+/// A deterministic pseudo-random number generator.
 struct Numbers(u64);
 
 impl Numbers {
@@ -41,25 +43,25 @@ impl Numbers {
     }
 }
 
-fn first(log: &Log, known: Remembered) -> u64 {
+fn first(log: &Log, known: SavedHeads) -> u64 {
     verify(log, known).finding.map(|finding: Finding| finding.first).expect("nothing was found")
 }
 
 #[test]
-fn another_program_accepts_our_logs() {
+fn independent_verifier_accepts_our_logs() {
     for records in [1, 7, 8, 9, RECORDS] {
         let log = Log::new(records, 8);
-        let verdict = verify(&log, Remembered::new());
+        let verdict = verify(&log, SavedHeads::new());
         assert_eq!((verdict.finding, verdict.records, verdict.proven), (None, records, records));
         assert_eq!(verdict.root, log.root_of(log.rows.len()));
-        // A log that grew since is no other history.
+        // A log that has only grown since the last verification is not a fork.
         let grown = verify(&Log::new(records + 5, 8), memory(&log));
         assert_eq!(grown.finding, None);
     }
 }
 
 #[test]
-fn a_thousand_alterations_are_found_by_another_program_aud_2() {
+fn independent_verifier_detects_a_thousand_alterations_aud_2() {
     let mut numbers = Numbers(11);
     let sound = Log::new(RECORDS, 4);
     for round in 0..ROUNDS {
@@ -67,27 +69,28 @@ fn a_thousand_alterations_are_found_by_another_program_aud_2() {
         let place = numbers.below(RECORDS);
         let at = usize::try_from(place).unwrap();
         let (found, wanted) = match round % 8 {
-            // A bit anywhere in a row, and things done to whole rows, are found where they are.
+            // A flipped bit and a removed or duplicated row are detected at the exact index.
             0..=2 => {
                 let bytes = u64::try_from(log.rows[at].1.len()).unwrap();
                 log.flip(at, usize::try_from(numbers.below(bytes)).unwrap(), 1 << numbers.below(8));
-                (first(&log, Remembered::new()), place..=place)
+                (first(&log, SavedHeads::new()), place..=place)
             }
             3 => {
                 log.rows.remove(at);
-                (first(&log, Remembered::new()), place..=place)
+                (first(&log, SavedHeads::new()), place..=place)
             }
             4 => {
                 log.rows.insert(at, log.rows[at].clone());
-                (first(&log, Remembered::new()), place..=place)
+                (first(&log, SavedHeads::new()), place..=place)
             }
-            // Who makes all digests anew is found by the next head.
+            // Recomputing all digests is detected by the next head.
             5 => {
                 log.alter(at);
                 log.rechain_to_end(at);
-                (first(&log, Remembered::new()), place / 4 * 4..=place)
+                (first(&log, SavedHeads::new()), place / 4 * 4..=place)
             }
-            // Who cuts off records and heads alike is found by who remembers.
+            // Truncating both records and heads is detected by a verifier with state from an
+            // earlier run.
             6 => {
                 let kept = place / 4 * 4;
                 log.rows.truncate(usize::try_from(kept).unwrap());
@@ -97,11 +100,12 @@ fn a_thousand_alterations_are_found_by_another_program_aud_2() {
                 }
                 (first(&log, memory(&sound)), kept..=kept)
             }
-            // So is who has the key and signs another history.
+            // The heads saved by an earlier run also reveal a different history signed with the
+            // real key.
             _ => {
                 let other = |index| if index == place { b"forged".to_vec() } else { record(index) };
-                log = Log::of_shard(SHARD, (RECORDS, 4), other);
-                assert_eq!(verify(&log, Remembered::new()).finding, None);
+                log = Log::of_shard(SHARD, RECORDS, 4, other);
+                assert_eq!(verify(&log, SavedHeads::new()).finding, None);
                 (first(&log, memory(&sound)), 0..=place)
             }
         };
@@ -110,22 +114,22 @@ fn a_thousand_alterations_are_found_by_another_program_aud_2() {
 }
 
 #[test]
-fn heads_count_with_their_signature_and_records_with_their_head() {
+fn heads_need_a_valid_signature_and_records_need_a_head() {
     let sound = Log::new(RECORDS, 8);
     for byte in 0..sound.heads[2].1.len() {
         let mut log = sound.clone();
         log.heads[2].1[byte] ^= 1;
-        assert_eq!(first(&log, Remembered::new()), 23, "byte {byte}");
+        assert_eq!(first(&log, SavedHeads::new()), 23, "byte {byte}");
     }
     let mut log = sound.clone();
     log.heads.pop();
-    assert_eq!(first(&log, Remembered::new()), 32, "records that no head covers");
+    assert_eq!(first(&log, SavedHeads::new()), 32, "records that no head covers");
     let missing = Verifier::new(&[signer().public()], memory(&sound)).unwrap().finish();
     assert_eq!(missing[0].finding.as_ref().unwrap().first, 0, "a log that is gone");
 }
 
 #[test]
-fn heads_that_were_signed_together_count_alone() {
+fn batch_signed_heads_are_valid_individually() {
     use actors_audit::Appender;
     use schema_types::ids::ShardId;
     let mut logs: Vec<Appender> = (0..5).map(|shard| Appender::new(ShardId(shard))).collect();
@@ -133,8 +137,8 @@ fn heads_that_were_signed_together_count_alone() {
         logs.iter_mut().map(|log| log.append(b"one".to_vec()).unwrap().1.encode()).collect();
     let at = schema_types::time::Timestamp::from_unix_seconds(1);
     let heads = logs.iter().map(|log| log.head(at, signer().key_id())).collect();
-    for (signed, row) in signer().sign_together(heads).iter().zip(&rows) {
-        let mut verifier = Verifier::new(&[signer().public()], Remembered::new()).unwrap();
+    for (signed, row) in signer().sign_batch(heads).iter().zip(&rows) {
+        let mut verifier = Verifier::new(&[signer().public()], SavedHeads::new()).unwrap();
         let (shard, head, row) =
             (signed.head.shard.0, hex::encode(signed.encode()), hex::encode(row));
         verifier.line(&format!("{{\"shard\":{shard},\"size\":1,\"head\":\"{head}\"}}")).unwrap();

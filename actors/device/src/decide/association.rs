@@ -1,13 +1,14 @@
-//! Who is measured. At every instant at most one patient is (DEV-1), and both sides are told.
+//! Device-to-patient association. A device is associated with at most one patient at any instant
+//! (DEV-1), and both affected patients are notified of a change.
 
-use actors_core::{AuditNote, Context, Decision, Effect, RecordForm, Rejection};
+use actors_core::{AuditNote, Context, Decision, Effect, RecordFormat, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::patient::PatientNotice;
 use schema_types::time::Timestamp;
 
-use super::{nothing, reattribution, send, silence};
+use super::{reattribution, send, silence, unchanged_decision};
 use crate::Device;
 use crate::command::Reply;
 use crate::event::Event;
@@ -16,23 +17,24 @@ use crate::state::{State, association_floor};
 pub(super) fn decide_associate(
     state: &State,
     context: &Context<'_>,
-    (patient, at): (EntityId, Timestamp),
-    form: RecordForm,
+    patient: EntityId,
+    at: Timestamp,
+    form: RecordFormat,
 ) -> Result<Decision<Device>, Rejection> {
     let audit = AuditNote::new(AuditAction::Update, "device-associate");
     let is_own_tenant = patient.tenant() == context.entity.tenant();
     if patient.kind() != EntityKind::Patient || !is_own_tenant {
-        let reason = "a device measures a patient of its own tenant";
-        return Err(Rejection::wrong(ErrorCode::BadRequest, reason, audit));
+        let reason = "a device can only be associated with a patient of its own tenant";
+        return Err(Rejection::invalid(ErrorCode::BadRequest, reason, audit));
     }
     let is_current = state.association.as_ref().is_some_and(|(current, _)| *current == patient);
     let is_backdated = at < association_floor(state);
-    if is_backdated && form >= RecordForm::Fourth {
-        return decide_backdated(state, context, (patient, at), audit);
+    if is_backdated && form >= RecordFormat::Fourth {
+        return decide_backdated(state, context, patient, at, audit);
     }
     if is_current {
         let current = state.association.clone();
-        return Ok(nothing(Reply::Associated { previous: None, current }, audit));
+        return Ok(unchanged_decision(Reply::Associated { previous: None, current }, audit));
     }
     if is_backdated {
         return Err(overlap(audit));
@@ -45,17 +47,19 @@ pub(super) fn decide_associate(
         effects.push(association_notice(context.entity, previous, Association::Ended(at)));
     }
     events.push(Event::Associated { patient: patient.clone(), at });
-    effects.extend(effects_of_start(state, context, (&patient, at), form));
+    effects.extend(effects_of_start(state, context, &patient, at, form));
     let reply = Reply::Associated { previous, current: Some((patient, at)) };
     Ok(Decision { events, effects, reply, audit })
 }
 
-/// Starts an association before the latest change. It shortens another patient's association, but
-/// never replaces one that began later: that is more likely a wrong date than a correction.
+/// Starts an association that is backdated to before the latest change. It may shorten another
+/// patient's association but never replaces one that started later, because that is more likely a
+/// wrong date than a correction.
 fn decide_backdated(
     state: &State,
     context: &Context<'_>,
-    (patient, at): (EntityId, Timestamp),
+    patient: EntityId,
+    at: Timestamp,
     audit: AuditNote,
 ) -> Result<Decision<Device>, Rejection> {
     let past = state.past_associations.iter().filter(|(_, from, to)| from < to);
@@ -75,7 +79,7 @@ fn decide_backdated(
     if let Some((_, since)) = &state.association {
         effects.push(association_notice(context.entity, &patient, Association::Ended(*since)));
     }
-    effects.extend(effects_of_start(state, context, (&patient, at), RecordForm::Fourth));
+    effects.extend(effects_of_start(state, context, &patient, at, RecordFormat::Fourth));
     let reply = Reply::Associated { previous: None, current };
     Ok(Decision { events: vec![event], effects, reply, audit })
 }
@@ -83,12 +87,13 @@ fn decide_backdated(
 fn effects_of_start(
     state: &State,
     context: &Context<'_>,
-    (patient, at): (&EntityId, Timestamp),
-    form: RecordForm,
+    patient: &EntityId,
+    at: Timestamp,
+    form: RecordFormat,
 ) -> Vec<Effect> {
     let mut effects = vec![association_notice(context.entity, patient, Association::Began(at))];
     effects.extend(silence::effects_of_association(state, context, patient));
-    if form >= RecordForm::Fourth {
+    if form >= RecordFormat::Fourth {
         let period = (at, Timestamp::MAX);
         effects.extend(reattribution::after_association(state, context, period, Some(patient)));
     }
@@ -99,43 +104,48 @@ pub(super) fn decide_dissociate(
     state: &State,
     context: &Context<'_>,
     at: Timestamp,
-    form: RecordForm,
+    form: RecordFormat,
 ) -> Result<Decision<Device>, Rejection> {
     let audit = AuditNote::new(AuditAction::Update, "device-dissociate");
     match (&state.association, state.past_associations.last()) {
         (Some((_, since)), _) if at < *since => Err(overlap(audit)),
-        (Some((patient, _)), _) => Ok(end_current(state, context, (patient, at), (audit, form))),
-        (None, Some((patient, from, _))) if *from <= at && form >= RecordForm::Fourth => {
-            Ok(shorten_past(state, context, (patient, *from, at), audit))
+        (Some((patient, _)), _) => Ok(end_current(state, context, patient, at, audit, form)),
+        (None, Some((patient, from, _))) if *from <= at && form >= RecordFormat::Fourth => {
+            Ok(shorten_past(state, context, patient, *from, at, audit))
         }
-        (None, _) => Ok(nothing(Reply::Associated { previous: None, current: None }, audit)),
+        (None, _) => {
+            Ok(unchanged_decision(Reply::Associated { previous: None, current: None }, audit))
+        }
     }
 }
 
-/// Ends an association at the discharge or death of its patient (DEV-9). The device may have gone
-/// to another patient while the notice was on its way.
+/// Ends an association when its patient is discharged or dies (DEV-9). The device may have been
+/// associated with another patient while the notice was in transit.
 pub(super) fn decide_ended(
     state: &State,
     context: &Context<'_>,
-    (patient, since): (&EntityId, Timestamp),
+    patient: &EntityId,
+    since: Timestamp,
     at: Timestamp,
 ) -> Decision<Device> {
     let audit = AuditNote::new(AuditAction::Update, "device-association-ended");
     let at = at.max(since);
     if state.association.as_ref().is_some_and(|(one, start)| one == patient && *start == since) {
-        return end_current(state, context, (patient, at), (audit, RecordForm::Fourth));
+        return end_current(state, context, patient, at, audit, RecordFormat::Fourth);
     }
-    shorten_past(state, context, (patient, since, at), audit)
+    shorten_past(state, context, patient, since, at, audit)
 }
 
 fn end_current(
     state: &State,
     context: &Context<'_>,
-    (patient, at): (&EntityId, Timestamp),
-    (audit, form): (AuditNote, RecordForm),
+    patient: &EntityId,
+    at: Timestamp,
+    audit: AuditNote,
+    form: RecordFormat,
 ) -> Decision<Device> {
     let mut effects = vec![association_notice(context.entity, patient, Association::Ended(at))];
-    if form >= RecordForm::Fourth {
+    if form >= RecordFormat::Fourth {
         effects.extend(reattribution::after_association(
             state,
             context,
@@ -151,11 +161,13 @@ fn end_current(
     }
 }
 
-/// Moves the end of a past association back to `at`, if it is later.
+/// Moves the end of a past association back to `at`, if it currently ends after `at`.
 fn shorten_past(
     state: &State,
     context: &Context<'_>,
-    (patient, since, at): (&EntityId, Timestamp, Timestamp),
+    patient: &EntityId,
+    since: Timestamp,
+    at: Timestamp,
     audit: AuditNote,
 ) -> Decision<Device> {
     let association = state.association.clone();
@@ -163,7 +175,7 @@ fn shorten_past(
     let mut past_associations = state.past_associations.clone();
     let mut entries = past_associations.iter_mut();
     let found = entries.rfind(|(one, from, to)| one == patient && *from == since && *to > at);
-    let Some((_, _, to)) = found else { return nothing(reply, audit) };
+    let Some((_, _, to)) = found else { return unchanged_decision(reply, audit) };
     let period = (at, std::mem::replace(to, at));
     Decision {
         events: vec![Event::AssociationsCorrected { association, past_associations }],
@@ -174,8 +186,8 @@ fn shorten_past(
 }
 
 fn overlap(audit: AuditNote) -> Rejection {
-    let reason = "the device was associated later than that; associations do not overlap";
-    Rejection::wrong(ErrorCode::BadRequest, reason, audit)
+    let reason = "the device has a later association; associations must not overlap";
+    Rejection::invalid(ErrorCode::BadRequest, reason, audit)
 }
 
 enum Association {

@@ -1,11 +1,11 @@
-//! Questions: they change nothing, need a purpose of use and are audited (AUD-1).
+//! Read-only queries. They require a purpose of use and are audited (AUD-1).
 
 use actors_core::{AuditNote, Context, Decision, Rejection, purpose, resource};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
 
-use super::nothing;
+use super::unchanged_decision;
 use crate::Device;
 use crate::command::{Read, Reply};
 use crate::state::State;
@@ -21,11 +21,11 @@ pub(super) fn decide_read(
         return Err(Rejection::denied(code, refused.to_string(), audit));
     }
     if context.sequence == 0 {
-        return Err(Rejection::wrong(ErrorCode::DeviceUnknown, "there is no such device", audit));
+        return Err(Rejection::invalid(ErrorCode::DeviceUnknown, "there is no such device", audit));
     }
-    let reply = answer(state, read)
-        .map_err(|code| Rejection::wrong(code, "there is no such resource", audit.clone()))?;
-    Ok(nothing(reply, audit))
+    let reply = execute_read(state, read)
+        .map_err(|code| Rejection::invalid(code, "there is no such resource", audit.clone()))?;
+    Ok(unchanged_decision(reply, audit))
 }
 
 fn operation(read: &Read) -> String {
@@ -37,7 +37,7 @@ fn operation(read: &Read) -> String {
     }
 }
 
-fn answer(state: &State, read: Read) -> Result<Reply, ErrorCode> {
+fn execute_read(state: &State, read: Read) -> Result<Reply, ErrorCode> {
     match read {
         Read::State => Ok(Reply::State(Box::new(state.clone()))),
         Read::Resource(key) => find(state, key, None),
@@ -51,13 +51,13 @@ fn answer(state: &State, read: Read) -> Result<Reply, ErrorCode> {
 fn find(state: &State, key: ResourceKey, version: Option<u64>) -> Result<Reply, ErrorCode> {
     let current = match resource::find(&state.resources, &key, version) {
         Ok(meta) => Some(Box::new(meta.clone())),
-        // Observations of nobody are not in the live state; the store knows them.
-        Err(ErrorCode::FhirNotFound) if is_left_to_the_store(state, &key) => None,
+        // Observations without a patient exist only in the store, not in the live state.
+        Err(ErrorCode::FhirNotFound) if is_only_in_store(state, &key) => None,
         Err(code) => return Err(code),
     };
     Ok(Reply::Resource { key, version, current })
 }
 
-fn is_left_to_the_store(state: &State, key: &ResourceKey) -> bool {
+fn is_only_in_store(state: &State, key: &ResourceKey) -> bool {
     key.resource_type == "Observation" && !state.resources.contains_key(key)
 }

@@ -1,9 +1,10 @@
 //! Reattribution of stored values after an association or the clock was corrected (DEV-8).
 //!
-//! The device stores no patient's values, so it sends itself one notice for each entity that may
-//! hold affected ones. The runtime delivers the notice with a page of that entity's values, and the
-//! device routes them again by its current associations. Every step commits with the removal of its
-//! notice, so the move survives a restart and has one effect (ONCE-1).
+//! The device does not store patients' values, so it sends itself one `DeviceNotice::Reattribute`
+//! message for each entity that may have affected values. The runtime delivers the message with a
+//! page of that entity's values, and the device routes them again using its current associations.
+//! Each step commits together with the removal of its message, so the move survives a restart and
+//! is applied exactly once (ONCE-1).
 
 use std::collections::BTreeSet;
 
@@ -20,10 +21,10 @@ use crate::clock;
 use crate::command::{Reply, StoredValues};
 use crate::event::Event;
 use crate::limits::CLOCK_STEP_MICROS;
-use crate::state::{State, measured_at};
+use crate::state::{State, associated_patient_at};
 
-/// Requests the values of a period that belong to `owner` from now on; `None` is the device itself.
-/// `state` is the state before the change.
+/// Requests, from their previous owners, the values in a period that now belongs to `owner` (`None`
+/// for the device itself). `state` is the state before the change.
 pub(super) fn after_association(
     state: &State,
     context: &Context<'_>,
@@ -34,11 +35,11 @@ pub(super) fn after_association(
         return Vec::new();
     }
     let recorded_since = from.plus_micros(-CLOCK_STEP_MICROS);
-    let others = holders(state, (from, to)).into_iter().filter(|holder| *holder != owner);
+    let others = owners_during(state, (from, to)).into_iter().filter(|holder| *holder != owner);
     others.map(|holder| first_request(context, holder, (from, to), (recorded_since, 0))).collect()
 }
 
-/// Requests the values that were dated by the former clock offset while `step` was pending.
+/// Requests the values that were dated using the previous clock offset while `step` was pending.
 pub(super) fn after_clock_step(
     state: &State,
     context: &Context<'_>,
@@ -47,16 +48,16 @@ pub(super) fn after_clock_step(
 ) -> Vec<Effect> {
     let period = (step.earliest, step.latest.plus_micros(1));
     let shift = (step.since, state.clock_offset_micros.saturating_sub(offset_micros));
-    let holders = holders(state, period).into_iter();
+    let holders = owners_during(state, period).into_iter();
     holders.map(|holder| first_request(context, holder, period, shift)).collect()
 }
 
-/// The owners of the instants of a period; `None` is the device itself.
-fn holders(state: &State, (from, to): (Timestamp, Timestamp)) -> BTreeSet<Option<&EntityId>> {
+/// Returns every entity that owns values in a period; `None` stands for the device itself.
+fn owners_during(state: &State, (from, to): (Timestamp, Timestamp)) -> BTreeSet<Option<&EntityId>> {
     let past = state.past_associations.iter().flat_map(|(_, start, end)| [*start, *end]);
     let changes = past.chain(state.association.iter().map(|(_, since)| *since));
     let instants = changes.filter(|at| (from..to).contains(at)).chain([from]);
-    instants.map(|at| measured_at(state, at)).collect()
+    instants.map(|at| associated_patient_at(state, at)).collect()
 }
 
 fn first_request(
@@ -89,12 +90,12 @@ pub(super) fn decide_reattribute(
     for mut observation in observations {
         let offset_micros = scope.shift_micros.saturating_neg();
         let effective_at = clock::measured_time(state, observation.effective_at, offset_micros);
-        let mut owner = measured_at(state, effective_at);
+        let mut owner = associated_patient_at(state, effective_at);
         if observation.details.named_patient.as_ref().is_some_and(|named| owner != Some(named)) {
             owner = holder;
         }
         if owner != holder {
-            deliveries.add(holder, withdrawn(&observation));
+            deliveries.add(holder, to_withdrawn(&observation));
             observation.id = moved_observation_id(&observation.id, owner.unwrap_or(context.entity));
         } else if effective_at == observation.effective_at {
             continue;
@@ -113,8 +114,9 @@ pub(super) fn decide_reattribute(
     Decision { events, effects, reply: Reply::Done, audit }
 }
 
-/// The version that stays with the former holder: entered in error, without the value.
-fn withdrawn(observation: &Observation) -> Observation {
+/// Returns the version left with the previous owner: marked as entered in error, with the value
+/// removed.
+fn to_withdrawn(observation: &Observation) -> Observation {
     Observation {
         id: observation.id.clone(),
         code: observation.code.clone(),

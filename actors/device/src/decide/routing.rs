@@ -1,5 +1,5 @@
-//! Delivery of observations to their owner: a patient, or the device itself when no patient was
-//! measured (DEV-4).
+//! Routes observations to their owner: the associated patient, or the device itself if there was
+//! none (DEV-4).
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(super) struct Deliveries<'a> {
 }
 
 impl<'a> Deliveries<'a> {
-    /// Adds an observation of a patient, or one that stays with the device.
+    /// Adds an observation for a patient, or for the device itself if `patient` is `None`.
     pub(super) fn add(&mut self, patient: Option<&'a EntityId>, observation: Observation) {
         match patient {
             Some(patient) => self.by_patient.entry(patient).or_default().push(observation),
@@ -26,14 +26,14 @@ impl<'a> Deliveries<'a> {
         }
     }
 
-    /// How many go to patients, and how many stay with the device.
+    /// Returns the number of observations sent to patients and the number stored with the device.
     pub(super) fn counts(&self) -> (u32, u32) {
         let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         (count(self.by_patient.values().map(Vec::len).sum()), count(self.unattributed.len()))
     }
 
     pub(super) fn into_effects(self, context: &Context<'_>) -> Vec<Effect> {
-        let kept = self.unattributed.into_iter().flat_map(|one| keep(context, one));
+        let kept = self.unattributed.into_iter().flat_map(|one| store_unattributed(context, one));
         let sent = self.by_patient.into_iter().map(|(patient, observations)| {
             let device = context.entity.clone();
             send(patient, PatientNotice::DeviceObservations { device, observations })
@@ -42,13 +42,14 @@ impl<'a> Deliveries<'a> {
     }
 }
 
-/// Stores an observation without a patient beside the journal. It stays out of the live state, so
-/// that an unassociated device cannot fill it; the index row finds it.
-fn keep(context: &Context<'_>, observation: Observation) -> [Effect; 2] {
+/// Stores an observation that has no patient, separately from the journal, and indexes it. It is
+/// excluded from the live state so that an unassociated device cannot make that state grow.
+fn store_unattributed(context: &Context<'_>, observation: Observation) -> [Effect; 2] {
     let (resource_type, id) = ("Observation".to_owned(), observation.id.as_str().to_owned());
     let meta = ResourceMeta {
         key: ResourceKey { resource_type: resource_type.clone(), id: id.clone() },
-        // The journal's sequence only grows, so a correction never overwrites what it corrects.
+        // The journal sequence only increases, so a correction never overwrites the version it
+        // corrects.
         version: context.sequence + 1,
         updated_at: context.now,
         deleted: false,
@@ -65,7 +66,7 @@ fn keep(context: &Context<'_>, observation: Observation) -> [Effect; 2] {
     ]
 }
 
-/// The FHIR `Observation.status` code.
+/// Returns the FHIR `Observation.status` code.
 const fn status_code(status: ObservationStatus) -> &'static str {
     match status {
         ObservationStatus::Preliminary => "preliminary",

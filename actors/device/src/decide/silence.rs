@@ -1,5 +1,5 @@
-//! The silence alarm (DEV-5): a durable timer at three intervals after the last arrival. A fired
-//! timer proves nothing; the state does.
+//! The inactivity alarm (DEV-5): a durable timer set to three intervals after the last batch
+//! arrived. When it fires, the state is checked to confirm that the device is inactive.
 
 use actors_core::{AuditNote, Context, Decision, Effect, Rejection};
 use schema_types::audit::AuditAction;
@@ -8,11 +8,11 @@ use schema_types::ids::EntityId;
 use schema_types::patient::PatientNotice;
 use schema_types::time::Timestamp;
 
-use super::{nothing, send};
+use super::{send, unchanged_decision};
 use crate::command::Reply;
 use crate::event::Event;
 use crate::limits::INTERVAL_MICROS_MAX;
-use crate::state::{State, heard_at, silence_due};
+use crate::state::{State, last_activity_at, silence_due};
 use crate::{Device, SILENCE_TIMER};
 
 pub(super) fn decide_set_interval(
@@ -22,17 +22,18 @@ pub(super) fn decide_set_interval(
 ) -> Result<Decision<Device>, Rejection> {
     let audit = AuditNote::new(AuditAction::Update, "device-interval");
     if !(0..=INTERVAL_MICROS_MAX).contains(&interval_micros) {
-        let reason = format!("the interval is 0 to {INTERVAL_MICROS_MAX} microseconds");
-        return Err(Rejection::wrong(ErrorCode::BadRequest, reason, audit));
+        let reason =
+            format!("the interval must be between 0 and {INTERVAL_MICROS_MAX} microseconds");
+        return Err(Rejection::invalid(ErrorCode::BadRequest, reason, audit));
     }
     if interval_micros == state.interval_micros {
-        return Ok(nothing(Reply::Done, audit));
+        return Ok(unchanged_decision(Reply::Done, audit));
     }
     let since = state.last_received_at.unwrap_or(context.now);
     let effects = match silence_due(interval_micros, since) {
         None => vec![Effect::CancelTimer { name: SILENCE_TIMER.to_owned() }],
         Some(due) if state.silent_since.is_none() => vec![set_timer(due)],
-        // A silent device is silent until it speaks, whatever is expected of it.
+        // An inactive device remains inactive until it sends data, regardless of the new interval.
         Some(_) => Vec::new(),
     };
     let events = vec![Event::IntervalSet { interval_micros }];
@@ -45,8 +46,8 @@ pub(super) fn decide_silence_due(
     due: Timestamp,
 ) -> Decision<Device> {
     let audit = AuditNote::new(AuditAction::Execute, "device-silence");
-    let mut decision = nothing(Reply::Done, audit);
-    // A device that never spoke is missed only by a patient.
+    let mut decision = unchanged_decision(Reply::Done, audit);
+    // A device that has never sent data raises the alarm only if it is associated with a patient.
     let is_missed = state.last_received_at.is_some() || state.association.is_some();
     let deadline = match state.last_received_at {
         Some(received_at) => silence_due(state.interval_micros, received_at),
@@ -66,14 +67,15 @@ pub(super) fn decide_silence_due(
     decision
 }
 
-/// What any arrival means for the alarm: the timer moves, and a silence ends.
-pub(super) fn note_speech(
+/// Updates the alarm when a batch arrives: reschedules the timer and ends any inactivity.
+pub(super) fn record_activity(
     state: &State,
     device: &EntityId,
     received_at: Timestamp,
-    (events, effects): (&mut Vec<Event>, &mut Vec<Effect>),
+    events: &mut Vec<Event>,
+    effects: &mut Vec<Effect>,
 ) {
-    let latest = heard_at(state, received_at);
+    let latest = last_activity_at(state, received_at);
     effects.extend(silence_due(state.interval_micros, latest).map(set_timer));
     if state.silent_since.is_none() {
         return;
@@ -84,8 +86,8 @@ pub(super) fn note_speech(
     }
 }
 
-/// What a new association means for the alarm: a device that never spoke is expected to, and a
-/// patient must know of a silence that began before.
+/// Updates the alarm for a new association: starts the timer for a device that has never sent data,
+/// and notifies the patient entity if the device is already inactive.
 pub(super) fn effects_of_association(
     state: &State,
     context: &Context<'_>,

@@ -1,4 +1,4 @@
-//! DEV-1: whom a device measures, and who hears of it.
+//! DEV-1: device associations and the notices sent to patients.
 
 use actors_core::{Effect, ResourceBody};
 use actors_device::Command;
@@ -15,7 +15,7 @@ fn association(name: &str, associated: bool, seconds: i64) -> (EntityId, Patient
 }
 
 #[test]
-fn dev_1_a_new_patient_takes_the_place_of_the_old_one() {
+fn dev_1_new_association_ends_the_previous_one() {
     let mut harness = Harness::default();
     assert_eq!(notices(&harness.associate("p1", 10)), [association("p1", true, 10)]);
     let moved = harness.associate("p2", 20);
@@ -54,7 +54,7 @@ fn dev_1_associations_neither_overlap_nor_cross_tenants() {
 }
 
 #[test]
-fn dev_1_late_samples_go_to_who_was_measured_then() {
+fn dev_1_late_samples_go_to_the_patient_associated_at_that_time() {
     let mut harness = Harness::default();
     harness.associate("p1", 100);
     harness.associate("p2", 200);
@@ -91,7 +91,7 @@ fn dev_1_late_samples_go_to_who_was_measured_then() {
 }
 
 #[test]
-fn dev_1_an_association_ends_before_its_end() {
+fn dev_1_association_excludes_its_end_time() {
     let mut harness = Harness::default();
     harness.associate("p1", 100);
     harness.run(200, Command::Dissociate { at: at(200) });

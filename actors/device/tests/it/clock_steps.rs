@@ -1,4 +1,5 @@
-//! DEV-3: a backlog keeps its timestamps, and a clock that was set back is confirmed first.
+//! DEV-3: a backlog keeps its timestamps, and a clock that was set back is corrected only after
+//! confirmation.
 
 use actors_core::{Decision, Effect, Notice};
 use actors_device::Device;
@@ -47,7 +48,7 @@ fn dev_3_a_backlog_keeps_its_times_id_1() {
 }
 
 #[test]
-fn dev_3_a_constant_lag_confirms_a_clock_step_and_recalls_its_values() {
+fn dev_3_constant_lag_confirms_a_clock_step_and_reattributes_values() {
     let mut harness = moved_device();
     harness.record(batch(None, 9_995));
     send(&mut harness, 6_400, 10_000);
@@ -65,7 +66,7 @@ fn dev_3_a_constant_lag_confirms_a_clock_step_and_recalls_its_values() {
 }
 
 #[test]
-fn dev_3_a_backlog_at_its_own_pace_stays_with_the_former_patient_id_1() {
+fn dev_3_real_time_backlog_is_attributed_to_previous_patient_id_1() {
     let mut harness = moved_device();
     for second in 0..30 {
         let decision = send(&mut harness, 9_100 + second, 10_000 + second);

@@ -1,4 +1,4 @@
-//! The device as its callers see it: commands in, events, effects and replies out.
+//! Black-box tests of the device entity: commands in; events, effects and replies out.
 
 #![cfg(test)]
 

@@ -1,4 +1,4 @@
-//! What holds for every sequence of commands.
+//! Properties that must be true for every sequence of commands.
 
 use actors_device::Command;
 use actors_device::command::{Reply, Timer};
@@ -71,7 +71,8 @@ fn run(harness: &mut Harness, now: i64, step: Step) -> (usize, usize) {
 }
 
 proptest! {
-    /// DET-1 and DEV-4: replay gives the state, and every observation goes somewhere.
+    /// DET-1 and DEV-4: replay reproduces the state, and every observation is either forwarded or
+    /// stored.
     #[test]
     fn det_1_replay_gives_the_state(steps in vec(step(), 0..60)) {
         let mut harness = Harness::default();
@@ -87,10 +88,11 @@ proptest! {
         harness.assert_replay();
     }
 
-    /// DEV-2: any order of numbers after the first, with repeats, leaves the same gaps and counts
-    /// each sample once. Batches that were stored never look like a device that counts anew.
+    /// DEV-2: after the first batch, any order of sequence numbers, including duplicates, leaves
+    /// the same gaps and counts each sample once. Store-and-forward batches are never mistaken for
+    /// a counter restart.
     #[test]
-    fn dev_2_order_and_repeats_do_not_matter(numbers in vec(1_u64..60, 1..80)) {
+    fn dev_2_order_and_duplicates_do_not_matter(numbers in vec(1_u64..60, 1..80)) {
         let mut harness = Harness::default();
         for number in std::iter::once(0).chain(numbers.iter().copied()) {
             let mut summary = batch(Some(number), 1_000);
@@ -111,9 +113,9 @@ proptest! {
         harness.assert_replay();
     }
 
-    /// DEV-1: what a patient is sent was measured while the device was theirs.
+    /// DEV-1: a patient receives only samples measured during that patient's association.
     #[test]
-    fn dev_1_nobody_gets_the_samples_of_another(
+    fn dev_1_no_patient_receives_another_patients_samples(
         changes in vec((0_u8..3, 1_i64..50), 1..20),
         times in vec(0_i64..1_000, 1..40),
     ) {

@@ -1,4 +1,4 @@
-//! DEV-6 and questions: resources, purpose of use, devices never heard of.
+//! DEV-6 and queries: resources, purpose of use and unknown devices.
 
 use actors_core::{Effect, IndexEntry};
 use actors_device::Command;
@@ -28,7 +28,7 @@ fn store(mode: WriteMode, body: &str, if_match: Option<u64>) -> Command {
 }
 
 #[test]
-fn dev_6_versions_are_checked_and_repeats_change_nothing() {
+fn dev_6_versions_are_checked_and_duplicates_change_nothing() {
     let mut harness = Harness::default();
     let first = harness.run(1, store(WriteMode::Update, "one", None));
     assert_eq!(first.effects.first(), Some(&Effect::PutIndex(IndexEntry::Known)));
@@ -64,7 +64,7 @@ fn aud_1_reads_need_a_purpose_and_a_known_device() {
 }
 
 #[test]
-fn dev_4_an_observation_of_nobody_is_found_in_the_store() {
+fn dev_4_observation_without_a_patient_is_found_in_the_store() {
     let mut harness = Harness::default();
     let decision = harness.record_with(batch(Some(1), 10), vec![observation("o1", 9)]);
     let row = IndexEntry::Resource { resource_type: "Observation".into(), id: "o1".into() };

@@ -1,7 +1,7 @@
-//! DEV-2, DEV-3, DEV-4: what batches tell of sequence, clock and battery.
+//! DEV-2, DEV-3, DEV-4: how batches update the sequence numbers, clock offset and battery level.
 
 use actors_core::Decision;
-use actors_device::command::{BatchOrder, Recorded, Reply};
+use actors_device::command::{BatchOrder, BatchResult, Reply};
 use actors_device::limits::{GAPS_MAX, OBSERVATIONS_PER_BATCH_MAX};
 use actors_device::{Command, Device};
 use schema_types::device::DeviceNotice;
@@ -10,7 +10,7 @@ use schema_types::patient::PatientNotice;
 
 use crate::support::{Harness, at, batch, notices, observation, patient};
 
-fn recorded(decision: &Decision<Device>) -> &Recorded {
+fn recorded(decision: &Decision<Device>) -> &BatchResult {
     let Reply::Recorded(recorded) = &decision.reply else { panic!("another reply") };
     recorded
 }
@@ -44,7 +44,7 @@ fn dev_2_gaps_open_fill_and_are_counted_once() {
 }
 
 #[test]
-fn dev_2_a_device_that_counts_anew_is_no_repeat() {
+fn dev_2_counter_restart_is_not_a_duplicate() {
     let mut harness = Harness::default();
     harness.record(batch(Some(500), 1_000));
     harness.record(batch(Some(505), 1_010));
@@ -63,7 +63,7 @@ fn dev_2_a_device_that_counts_anew_is_no_repeat() {
 }
 
 #[test]
-fn dev_4_a_device_whose_clock_and_counter_start_again_loses_nothing() {
+fn dev_4_clock_and_counter_reset_loses_nothing() {
     let mut harness = Harness::default();
     harness.record(batch(Some(500), 1_772_409_600));
     for (sequence, since_start) in [(1, 10), (2, 20)] {
@@ -72,14 +72,14 @@ fn dev_4_a_device_whose_clock_and_counter_start_again_loses_nothing() {
         let order = recorded(&harness.record(booted)).order;
         let expected = if sequence == 1 { BatchOrder::Restarted } else { BatchOrder::Next };
         assert_eq!(order, expected);
-        // What the device calls ten seconds after the epoch is now.
+        // The device's clock reads ten seconds after the epoch at the current time.
         assert_eq!(harness.state.clock_offset_micros, -1_772_409_700 * 1_000_000);
     }
     harness.assert_replay();
 }
 
 #[test]
-fn dev_7_the_oldest_gap_is_forgotten() {
+fn dev_7_the_oldest_gap_is_discarded() {
     let mut harness = Harness::default();
     for step in 0..=GAPS_MAX as u64 + 1 {
         harness.record(batch(Some(step * 2), 1_000));
@@ -113,7 +113,7 @@ fn dev_3_times_are_corrected_by_the_offset() {
 }
 
 #[test]
-fn dev_4_repeats_are_forwarded_again() {
+fn dev_4_duplicates_are_forwarded_again() {
     let mut harness = Harness::default();
     harness.associate("p1", 0);
     for order in [BatchOrder::Next, BatchOrder::Repeated] {
@@ -125,7 +125,7 @@ fn dev_4_repeats_are_forwarded_again() {
 }
 
 #[test]
-fn samples_seen_elsewhere_count_the_same() {
+fn samples_seen_notice_updates_state_like_a_direct_batch() {
     let (mut direct, mut noticed) = (Harness::default(), Harness::default());
     for sequence in [1, 2, 5, 3, 3] {
         let summary = batch(Some(sequence), 1_000);
@@ -138,7 +138,7 @@ fn samples_seen_elsewhere_count_the_same() {
 }
 
 #[test]
-fn battery_keeps_the_last_believable_report() {
+fn battery_keeps_the_last_valid_report() {
     let mut harness = Harness::default();
     let reports =
         [(Some(80), Some(80)), (None, Some(80)), (Some(101), Some(80)), (Some(0), Some(0))];

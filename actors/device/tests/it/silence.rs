@@ -1,4 +1,4 @@
-//! DEV-5: when a device is silent, and who hears of it.
+//! DEV-5: inactivity detection and the notices sent to patients.
 
 use actors_core::{Decision, Effect, Entity};
 use actors_device::limits::INTERVAL_MICROS_MAX;
@@ -38,7 +38,7 @@ fn silence(silent: bool, seconds: i64) -> PatientNotice {
 }
 
 #[test]
-fn dev_5_silence_begins_after_three_intervals_and_ends_with_a_batch() {
+fn dev_5_inactivity_starts_after_three_intervals_and_ends_with_a_batch() {
     let mut harness = Harness::default();
     listening(&mut harness);
     harness.associate("p1", 50);
@@ -60,16 +60,16 @@ fn dev_5_silence_begins_after_three_intervals_and_ends_with_a_batch() {
 }
 
 #[test]
-fn dev_5_a_wrong_clock_neither_makes_nor_hides_a_silence() {
+fn dev_5_wrong_clock_neither_causes_nor_hides_inactivity() {
     let mut harness = Harness::default();
     listening(&mut harness);
     harness.associate("p1", 50);
     harness.record(batch(Some(1), 100));
     fire(&mut harness, 130, 131);
-    // Whoever takes it is late by a quarter of a minute.
+    // The receiving node's clock is 15 seconds behind.
     let again = harness.record(batch(Some(2), 116));
     assert_eq!(timer(&again), Some(at(160)), "it spoke after its silence was noticed");
-    // And whoever takes this is ahead by a day.
+    // This time the receiving node's clock is a day ahead.
     harness.record(batch(Some(3), 86_540));
     let right = harness.record(batch(Some(4), 150));
     assert_eq!(timer(&right), Some(at(180)));
@@ -77,7 +77,7 @@ fn dev_5_a_wrong_clock_neither_makes_nor_hides_a_silence() {
 }
 
 #[test]
-fn dev_5_a_patient_hears_of_a_silence_that_began_before() {
+fn dev_5_new_patient_is_notified_of_existing_inactivity() {
     let mut harness = Harness::default();
     listening(&mut harness);
     harness.record(batch(Some(1), 100));
@@ -88,7 +88,7 @@ fn dev_5_a_patient_hears_of_a_silence_that_began_before() {
 }
 
 #[test]
-fn dev_5_a_device_that_never_spoke_is_missed_by_a_patient_only() {
+fn dev_5_device_without_data_alarms_only_when_associated() {
     let mut harness = Harness::default();
     assert_eq!(timer(&listening(&mut harness)), Some(at(30)));
     assert_eq!(fire(&mut harness, 30, 30).events, []);

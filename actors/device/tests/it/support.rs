@@ -1,5 +1,5 @@
-//! A device without a runtime: decides, folds, and checks after each step that replay gives the
-//! same state (DET-1).
+//! A test harness that runs a device without a runtime. It decides commands, folds events, and
+//! checks after each step that replay reproduces the state (DET-1).
 
 use actors_core::{Context, Decision, Effect, Entity, Notice, Rejection};
 use actors_device::command::{Read, Reply};
@@ -24,7 +24,7 @@ pub(crate) fn device() -> EntityId {
     EntityId::new(TenantId::new("t1"), EntityKind::Device, "monitor-1")
 }
 
-/// A live batch of one sample without delay or clock error.
+/// Builds a live batch of one sample with no delay or clock error.
 pub(crate) fn batch(sequence: Option<u64>, seconds: i64) -> SampleSummary {
     SampleSummary {
         samples: 1,
@@ -113,7 +113,7 @@ impl Harness {
         self.run(0, Command::Read(Read::State)).reply
     }
 
-    /// The journal from its stored form folds to the state that is there (DET-1).
+    /// Asserts that replaying the encoded journal reproduces the current state (DET-1).
     pub(crate) fn assert_replay(&self) {
         let mut replayed = State::default();
         for event in &self.journal {
@@ -127,7 +127,7 @@ impl Harness {
     }
 }
 
-/// What patients are told, in order.
+/// Returns the notices sent to patients, in order.
 pub(crate) fn notices(decision: &Decision<Device>) -> Vec<(EntityId, PatientNotice)> {
     let sent = decision.effects.iter().filter_map(|effect| match effect {
         Effect::Send { to, notice: Notice::Patient(notice) } => Some((to.clone(), notice.clone())),

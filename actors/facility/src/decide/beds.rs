@@ -1,4 +1,4 @@
-//! What beds are ready for. The newest statement holds, in whatever order statements arrive
+//! Bed status updates. The update with the latest timestamp applies, regardless of arrival order
 //! (FAC-3).
 
 use actors_core::{AuditNote, Decision, Rejection};
@@ -7,7 +7,7 @@ use schema_types::error_code::ErrorCode;
 use schema_types::facility::{BedKey, BedStatus};
 use schema_types::time::Timestamp;
 
-use super::{happened, nothing};
+use super::{single_event_decision, unchanged_decision};
 use crate::Facility;
 use crate::command::Reply;
 use crate::event::Event;
@@ -22,25 +22,29 @@ pub(super) fn decide_set_bed_status(
 ) -> Result<Decision<Facility>, Rejection> {
     let audit = AuditNote::new(AuditAction::Update, "facility-bed-status");
     if bed.ward.is_empty() || bed.bed.is_empty() {
-        let reason = "a bed is named by its ward and its bed";
-        return Err(Rejection::wrong(ErrorCode::BadRequest, reason, audit));
+        let reason = "both the ward and the bed must be specified";
+        return Err(Rejection::invalid(ErrorCode::BadRequest, reason, audit));
     }
     let longest = bed.ward.len().max(bed.room.len()).max(bed.bed.len());
     let is_new = !state.beds.contains_key(&bed);
     if longest > NAME_BYTES_MAX || (is_new && state.beds.len() >= BEDS_MAX) {
-        let reason = format!("at most {BEDS_MAX} beds with names of {NAME_BYTES_MAX} bytes");
-        return Err(Rejection::wrong(ErrorCode::EntityLimit, reason, audit));
+        let reason = format!(
+            "a facility may have at most {BEDS_MAX} beds, with names of at most {NAME_BYTES_MAX} \
+             bytes"
+        );
+        return Err(Rejection::invalid(ErrorCode::EntityLimit, reason, audit));
     }
-    let said = (at, caution(status));
-    let known = state.beds.get(&bed).map(|(status, at)| (*at, caution(*status)));
+    let said = (at, restrictiveness(status));
+    let known = state.beds.get(&bed).map(|(status, at)| (*at, restrictiveness(*status)));
     if known.is_some_and(|known| known >= said) {
-        return Ok(nothing(Reply::Done { changed: false }, audit));
+        return Ok(unchanged_decision(Reply::Done { changed: false }, audit));
     }
-    Ok(happened(Event::BedStatusSet { bed, status, at }, audit))
+    Ok(single_event_decision(Event::BedStatusSet { bed, status, at }, audit))
 }
 
-/// Of two statements of one instant the more cautious one holds.
-const fn caution(status: BedStatus) -> u8 {
+/// Ranks a status by how restrictive it is. Of two updates with the same timestamp, the more
+/// restrictive applies.
+const fn restrictiveness(status: BedStatus) -> u8 {
     match status {
         BedStatus::Ready => 0,
         BedStatus::Reserved => 1,

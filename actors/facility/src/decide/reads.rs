@@ -1,4 +1,4 @@
-//! Questions: they change nothing, need a purpose of use and are audited (AUD-1).
+//! Read-only queries. They require a purpose of use and are audited (AUD-1).
 
 use actors_core::{AuditNote, Context, Decision, Rejection, purpose, resource};
 use schema_types::audit::AuditAction;
@@ -6,17 +6,17 @@ use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
 use schema_types::time::Timestamp;
 
-use super::nothing;
+use super::unchanged_decision;
 use crate::Facility;
 use crate::board::board;
 use crate::census::{Series, census, census_series};
 use crate::command::{Read, Reply};
 use crate::limits::SERIES_POINTS_MAX;
-use crate::places::Site;
+use crate::locations::Site;
 use crate::state::State;
 
-/// Why a question has no answer.
-type Refusal = (ErrorCode, &'static str);
+/// The error code and message of a rejected query.
+type QueryRejection = (ErrorCode, &'static str);
 
 pub(super) fn decide_read(
     state: &State,
@@ -30,11 +30,11 @@ pub(super) fn decide_read(
     }
     if context.sequence == 0 {
         let reason = "there is no such facility";
-        return Err(Rejection::wrong(ErrorCode::FacilityUnknown, reason, audit));
+        return Err(Rejection::invalid(ErrorCode::FacilityUnknown, reason, audit));
     }
-    let reply = answer(state, Site(context.entity), read)
-        .map_err(|(code, reason)| Rejection::wrong(code, reason, audit.clone()))?;
-    Ok(nothing(reply, audit))
+    let reply = execute_read(state, Site(context.entity), read)
+        .map_err(|(code, reason)| Rejection::invalid(code, reason, audit.clone()))?;
+    Ok(unchanged_decision(reply, audit))
 }
 
 fn operation(read: &Read) -> String {
@@ -49,14 +49,16 @@ fn operation(read: &Read) -> String {
     }
 }
 
-fn answer(state: &State, site: Site<'_>, read: Read) -> Result<Reply, Refusal> {
+fn execute_read(state: &State, site: Site<'_>, read: Read) -> Result<Reply, QueryRejection> {
     match read {
         Read::State => Ok(Reply::State(Box::new(state.clone()))),
-        Read::Census { at: Some(at) } if has_left(state, at) => Ok(Reply::InJournal),
+        Read::Census { at: Some(at) } if needs_evicted_encounters(state, at) => {
+            Ok(Reply::InJournal)
+        }
         Read::Census { at } => Ok(Reply::Census(census(site, state, at))),
         Read::CensusSeries { from, to, step_micros } => {
             let series = series(from, to, step_micros)?;
-            if has_left(state, from) {
+            if needs_evicted_encounters(state, from) {
                 return Ok(Reply::InJournal);
             }
             Ok(Reply::CensusSeries(census_series(site, state, &series)))
@@ -70,14 +72,22 @@ fn answer(state: &State, site: Site<'_>, read: Read) -> Result<Reply, Refusal> {
     }
 }
 
-/// Whether stays have left that may have been there at a time.
-fn has_left(state: &State, at: Timestamp) -> bool {
+/// Returns whether encounters that may have been active at `at` have been evicted from the live
+/// state.
+fn needs_evicted_encounters(state: &State, at: Timestamp) -> bool {
     state.left_until.is_some_and(|until| at < until)
 }
 
-pub(crate) fn series(from: Timestamp, to: Timestamp, step_micros: i64) -> Result<Series, Refusal> {
+pub(crate) fn series(
+    from: Timestamp,
+    to: Timestamp,
+    step_micros: i64,
+) -> Result<Series, QueryRejection> {
     if step_micros < 1 || to < from {
-        return Err((ErrorCode::BadRequest, "a series goes forward, by at least a microsecond"));
+        return Err((
+            ErrorCode::BadRequest,
+            "a series must not end before it starts, and its step must be at least one microsecond",
+        ));
     }
     let distance = i128::from(to.unix_micros()) - i128::from(from.unix_micros());
     usize::try_from(distance / i128::from(step_micros))
@@ -88,7 +98,7 @@ pub(crate) fn series(from: Timestamp, to: Timestamp, step_micros: i64) -> Result
         .ok_or((ErrorCode::EntityLimit, "the series has too many instants"))
 }
 
-fn find(state: &State, key: ResourceKey, version: Option<u64>) -> Result<Reply, Refusal> {
+fn find(state: &State, key: ResourceKey, version: Option<u64>) -> Result<Reply, QueryRejection> {
     let meta = resource::find(&state.resources, &key, version)
         .map_err(|code| (code, "there is no such resource"))?;
     let version = version.unwrap_or(meta.version);

@@ -30,7 +30,7 @@ fn admitted(seconds: i64, location: &str) -> Movement {
 }
 
 #[test]
-fn fac_3_the_newest_statement_holds_in_any_order() {
+fn fac_3_latest_status_applies_in_any_arrival_order() {
     let statements = [
         set("B1", BedStatus::Ready, 10),
         set("B1", BedStatus::Cleaning, 20),
@@ -88,7 +88,7 @@ fn fac_4_two_patients_in_one_bed_are_a_conflict() {
 }
 
 #[test]
-fn fac_5_a_bed_is_dirty_after_its_patient_until_somebody_says_otherwise() {
+fn fac_5_vacated_bed_is_dirty_until_its_status_is_set() {
     use MovementKind::{CancelAdmit, CancelTransfer, Discharge, ToOutpatient, Transfer};
     let ways = [
         (Discharge, "", BedStatus::Dirty),
@@ -123,7 +123,7 @@ fn fac_5_a_bed_is_dirty_after_its_patient_until_somebody_says_otherwise() {
 }
 
 #[test]
-fn fac_5_a_planned_stay_reserves_a_ready_bed_only() {
+fn fac_5_planned_encounter_reserves_only_a_ready_bed() {
     for (status, expected) in
         [(BedStatus::Ready, BedStatus::Reserved), (BedStatus::Dirty, BedStatus::Dirty)]
     {

@@ -1,4 +1,4 @@
-//! FAC-1 and FAC-2: which stays count, and where.
+//! FAC-1 and FAC-2: which encounters are counted, and in which ward.
 
 use actors_facility::Command;
 use schema_types::clinical::{EncounterClass, Movement, MovementKind};
@@ -24,7 +24,7 @@ fn fac_1_only_a_higher_revision_replaces() {
 }
 
 #[test]
-fn fac_1_a_stay_belongs_to_a_patient_of_the_tenant() {
+fn fac_1_encounter_must_belong_to_a_patient_of_the_tenant() {
     let mut harness = Harness::default();
     let stranger = EntityId::new(TenantId::new("t2"), EntityKind::Patient, "a");
     let no_patient = EntityId::new(TenantId::new("t1"), EntityKind::Device, "a");
@@ -77,7 +77,7 @@ fn fac_2_only_inpatients_in_a_ward_of_this_facility_count() {
 }
 
 #[test]
-fn fac_2_the_past_is_what_is_known_of_it_now() {
+fn fac_2_past_census_uses_all_events_recorded_so_far() {
     let mut harness = Harness::default();
     let movements = vec![
         movement(MovementKind::Discharge, 40, ""),

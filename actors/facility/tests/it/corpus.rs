@@ -1,5 +1,5 @@
-//! FAC-2 on the recorded ADT stream: every hour and ward equals the true occupancy, in order of
-//! arrival and in any other order.
+//! FAC-2 on the recorded ADT stream: the census for every hour and ward equals the true occupancy,
+//! in arrival order and in any other order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
@@ -29,7 +29,7 @@ fn text(path: PathBuf) -> String {
     text
 }
 
-/// `YYYYMMDDHHMMSS`, UTC, by the civil calendar.
+/// Parses `YYYYMMDDHHMMSS` as a UTC time in the Gregorian calendar.
 fn time(digits: &str) -> Timestamp {
     let number = |from: usize, to: usize| digits[from..to].parse::<i64>().unwrap();
     let (year, month, day) = (number(0, 4), number(4, 6), number(6, 8));
@@ -57,11 +57,11 @@ fn kind(trigger: &str) -> MovementKind {
     }
 }
 
-/// Patient, stay and movement of one message.
+/// Extracts the patient, encounter and ADT event from a message.
 fn message(segments: &BTreeMap<&str, Vec<&str>>) -> (String, String, Movement) {
     let field = |segment: &str, index: usize| segments[segment].get(index).copied().unwrap_or("");
     let first = |text: &str| text.split('^').next().unwrap_or_default().to_owned();
-    // MSH-1 is the separator itself, so the fields of MSH are one place to the left.
+    // MSH-1 is the separator itself, so MSH field indexes are one lower.
     let movement = Movement {
         kind: kind(field("EVN", 1)),
         at: time(field("EVN", 6)),
@@ -91,7 +91,8 @@ fn messages(stream: &str) -> Vec<(String, String, Movement)> {
     all
 }
 
-/// What patients tell when messages arrive in this order: each the whole stay, first copies only.
+/// Builds the notices that patient entities send when messages arrive in this order. Each contains
+/// the complete encounter; duplicate messages are skipped.
 fn notices(messages: &[(String, String, Movement)]) -> Vec<Command> {
     let mut seen = BTreeSet::new();
     let mut stays: BTreeMap<(String, String), Stay> = BTreeMap::new();
@@ -114,7 +115,7 @@ fn notices(messages: &[(String, String, Movement)]) -> Vec<Command> {
     notices
 }
 
-/// A fixed disorder: neighbours end far apart, and everything comes twice.
+/// Shuffles deterministically: adjacent items end up far apart, and every item occurs twice.
 fn shuffled<T: Clone>(items: &[T], stride: usize) -> Vec<T> {
     let scattered = (0..stride).flat_map(|first| items.iter().skip(first).step_by(stride).rev());
     scattered.chain(items.iter().rev()).cloned().collect()

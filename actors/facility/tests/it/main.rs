@@ -1,11 +1,11 @@
-//! The facility as its callers see it: commands in, events, effects and replies out.
+//! Black-box tests of the facility entity: commands in; events, effects and replies out.
 
 #![cfg(test)]
 
 mod beds;
 mod census;
 mod corpus;
-mod leaving;
+mod eviction;
 mod properties;
 mod reads;
 mod support;

@@ -1,12 +1,13 @@
-//! FAC-2 against an independent oracle: a generator plays the lives of stays and knows at every
-//! second who is where; the facility only gets their movements, in random order with repeats.
+//! Checks FAC-2 against an independent oracle. A generator simulates encounters and tracks each
+//! patient's location at every second. The facility receives only the ADT events, in random order
+//! and with duplicates.
 
 use std::collections::BTreeMap;
 
 use actors_core::Entity;
 use actors_facility::command::{Occupancy, Read, Reply};
-use actors_facility::leaving::leaving;
-use actors_facility::places::Site;
+use actors_facility::eviction::plan_eviction;
+use actors_facility::locations::Site;
 use actors_facility::{Command, Facility};
 use proptest::collection::vec;
 use proptest::prelude::{Just, Strategy, any, prop_assert_eq, proptest};
@@ -18,16 +19,16 @@ use crate::support::{Harness, at, facility, movement, stay_changed};
 const WARDS: [&str; 3] = ["MED1", "SURG1", "ICU1"];
 const END_SECONDS: i64 = 400;
 
-/// One life: where the patient truly is, and what the hospital says.
+/// A simulated encounter: the patient's true location and the ADT events that the hospital sends.
 struct Life {
     now: i64,
-    /// Bed of an inpatient; `None` for everybody else.
+    /// The bed of an inpatient; `None` for any other patient.
     place: Option<String>,
-    /// Where a transfer that can be cancelled came from.
+    /// The origin of a transfer that can still be cancelled.
     before: Option<String>,
     phase: Phase,
     said: Vec<Movement>,
-    /// From this second on the patient is there.
+    /// The patient's true location from each given second onwards.
     truth: Vec<(i64, Option<String>)>,
 }
 
@@ -48,7 +49,7 @@ impl Life {
         self.truth.push((self.now, self.place.clone()));
     }
 
-    /// Picks what can happen next by `choice`, and lets it happen.
+    /// Selects one of the possible next events by `choice` and applies it.
     fn step(&mut self, choice: u8, bed: &str) {
         use EncounterClass::{Emergency, Inpatient, Outpatient, Unknown};
         let inpatient = if choice.is_multiple_of(2) { Inpatient } else { Unknown };
@@ -138,14 +139,15 @@ impl std::fmt::Debug for Life {
     }
 }
 
-/// What the patient tells: after each arriving movement the whole stay, one revision higher.
+/// Builds the notices that a patient entity sends: after each ADT event, the complete encounter
+/// with the next revision.
 fn notices(name: &str, arrivals: &[Movement]) -> Vec<Command> {
     let counts = 1..=arrivals.len();
     counts.map(|count| stay_changed(name, count as u64, arrivals[..count].to_vec())).collect()
 }
 
-/// All notices of all lives, each life's movements in their own random order, everything shuffled
-/// and some of it repeated.
+/// Generates the notices of all simulated encounters. Each encounter's ADT events arrive in random
+/// order; the notices are then shuffled and some are duplicated.
 fn hospital() -> impl Strategy<Value = (Vec<Life>, Vec<Command>)> {
     vec(life(), 0..8)
         .prop_flat_map(|lives| {
@@ -192,7 +194,7 @@ fn without_empty(occupied: BTreeMap<String, u32>) -> BTreeMap<String, u32> {
 proptest! {
     /// FAC-1, FAC-2, FAC-4 and DET-1.
     #[test]
-    fn fac_2_census_is_the_truth_in_any_order((lives, order) in hospital()) {
+    fn fac_2_census_matches_the_oracle_in_any_order((lives, order) in hospital()) {
         let mut harness = Harness::default();
         harness.run(Command::SetBedStatus {
             bed: BedKey { ward: "MED1".into(), room: "R1".into(), bed: "B0".into() },
@@ -227,9 +229,9 @@ proptest! {
         harness.assert_replay();
     }
 
-    /// FAC-1: the same notices in another order, and again, leave the same state.
+    /// FAC-1: reordering and duplicating the notices results in the same state.
     #[test]
-    fn fac_1_order_and_repeats_do_not_matter((_, order) in hospital(), shift in any::<usize>()) {
+    fn fac_1_order_and_duplicates_do_not_matter((_, order) in hospital(), shift in any::<usize>()) {
         let (mut one, mut other) = (Harness::default(), Harness::default());
         for command in &order {
             one.run(command.clone());
@@ -243,9 +245,10 @@ proptest! {
         one.assert_replay();
     }
 
-    /// FAC-8: what left is missed by nobody, and the journal still tells the census of its time.
+    /// FAC-8: eviction does not change current results, and the journal still yields the historical
+    /// census.
     #[test]
-    fn fac_8_nothing_that_holds_depends_on_what_left(
+    fn fac_8_eviction_changes_no_query_result(
         (_, order) in hospital(),
         most in 1_usize..5,
     ) {
@@ -258,7 +261,8 @@ proptest! {
         let (board, now) = (harness.board(), harness.census(None));
         let series = harness.series(0, END_SECONDS, 7);
         let (site, end) = (facility(), at(2 * END_SECONDS));
-        let Some(left) = leaving(Site(&site), &harness.state, (end, most)) else { return Ok(()) };
+        let Some(left) = plan_eviction(Site(&site), &harness.state, end, most)
+            else { return Ok(()) };
         Facility::evolve(&mut harness.state, &left);
         harness.journal.push(left);
         prop_assert_eq!(harness.board(), board);

@@ -1,4 +1,4 @@
-//! FAC-6, FAC-7 and questions: resources, limits, purpose of use, facilities never heard of.
+//! FAC-6, FAC-7 and queries: resources, limits, purpose of use and unknown facilities.
 
 use actors_core::{Effect, Entity, IndexEntry};
 use actors_facility::command::{Read, Reply, ResourceFacts, ResourceWrite, WriteMode};
@@ -52,7 +52,7 @@ fn fac_6_a_directory_keeps_versions() {
 }
 
 #[test]
-fn fac_7_limits_refuse_and_say_so() {
+fn fac_7_exceeding_a_limit_is_rejected_with_entity_limit() {
     let mut harness = Harness::default();
     let long = vec![movement(MovementKind::Update, 1, "MED1"); MOVEMENTS_PER_STAY_MAX + 1];
     let endless = vec![movement(MovementKind::Admit, 1, &"W".repeat(300))];

@@ -1,8 +1,9 @@
-//! A facility without a runtime: decides, folds, and can replay its journal (DET-1).
+//! A test harness that runs a facility without a runtime. It decides commands, folds events and can
+//! replay its journal (DET-1).
 
-use actors_core::{Context, Decision, Entity, RecordForm, Rejection};
+use actors_core::{Context, Decision, Entity, RecordFormat, Rejection};
 use actors_facility::command::{BedBoard, Census, Read, Reply};
-use actors_facility::past::Past;
+use actors_facility::historical_census::HistoricalCensus;
 use actors_facility::{Command, Event, Facility, State, state};
 use schema_types::clinical::{EncounterClass, Location, Movement, MovementKind, Provenance};
 use schema_types::facility::{FacilityNotice, Stay};
@@ -23,7 +24,7 @@ pub(crate) fn facility() -> EntityId {
     EntityId::new(TenantId::new("t1"), EntityKind::Facility, "OHG")
 }
 
-/// A place from `ward^room^bed`, in the facility of the tests.
+/// Parses `ward^room^bed` into a location in the test facility.
 pub(crate) fn place(text: &str) -> Location {
     let mut parts = text.split('^').map(str::to_owned);
     let mut next = || parts.next().unwrap_or_default();
@@ -45,7 +46,7 @@ pub(crate) fn movement(kind: MovementKind, seconds: i64, location: &str) -> Move
     }
 }
 
-/// The notice of a stay: patient and encounter share a name.
+/// Builds an encounter notice that uses `name` for both the patient and the encounter.
 pub(crate) fn stay_changed(name: &str, revision: u64, movements: Vec<Movement>) -> Command {
     let stay = Stay { patient: patient(name), revision, movements };
     let encounter = EncounterId::new(name);
@@ -57,7 +58,7 @@ pub(crate) struct Harness {
     pub(crate) state: State,
     pub(crate) journal: Vec<Event>,
     pub(crate) purpose: Option<&'static str>,
-    pub(crate) form: Option<RecordForm>,
+    pub(crate) form: Option<RecordFormat>,
 }
 
 impl Harness {
@@ -74,7 +75,7 @@ impl Harness {
             message: None,
             sequence: self.journal.len() as u64,
         };
-        let form = self.form.unwrap_or(RecordForm::NEWEST);
+        let form = self.form.unwrap_or(RecordFormat::NEWEST);
         let decision = Facility::decide_in_form(&self.state, &context, command, form)?;
         for event in &decision.events {
             Facility::evolve(&mut self.state, event);
@@ -110,11 +111,11 @@ impl Harness {
         series
     }
 
-    /// What the journal answers.
+    /// Computes the reply to a query from the journal.
     pub(crate) fn past(&self, read: &Read) -> Reply {
-        let mut past = Past::new(facility(), read).unwrap();
-        self.journal.iter().for_each(|event| past.take(event));
-        past.answer()
+        let mut past = HistoricalCensus::new(facility(), read).unwrap();
+        self.journal.iter().for_each(|event| past.apply_event(event));
+        past.to_reply()
     }
 
     pub(crate) fn board(&mut self) -> BedBoard {
@@ -124,7 +125,7 @@ impl Harness {
         board
     }
 
-    /// The journal from its stored form folds to the state that is there (DET-1).
+    /// Asserts that replaying the encoded journal reproduces the current state (DET-1).
     pub(crate) fn assert_replay(&self) {
         assert_eq!(state::validate(&self.state), Ok(()));
         let mut replayed = State::default();

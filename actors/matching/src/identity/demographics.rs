@@ -1,37 +1,38 @@
-//! Compares the demographics of an input with those of a record that its identifier leads to.
-//! Unlike [`crate::compare`] it looks for contradictions, not for a probability.
+//! Compares the demographics of an input with those of a record found by its identifier. Unlike
+//! [`crate::compare`], this looks for contradictions instead of computing a probability.
 
 use std::borrow::Cow;
 
 use schema_types::patient::{AdministrativeSex, PersonName};
 
-use super::identifier::{PatientIdentifier, record_numbers_differ};
-use super::{Contradiction, Intent};
 use crate::agreement::Agreement;
 use crate::alias::{NameKind, classify, mother};
 use crate::birth::Birth;
+use crate::identity::identifier::{PatientIdentifier, record_numbers_differ};
+use crate::identity::{Contradiction, Intent};
 use crate::limits::{GIVEN_NAMES_MAX, NUMBERS_MAX, OTHER_NAMES_MAX};
 use crate::names::{self, Name, Suffix, compare_family, compare_given};
 use crate::numbers::{self, Number};
 use crate::person::Person;
 use crate::placeholder::normalize;
 
-/// The sum of the weights of small differences from which a reference is contradicted.
+/// If the weights of the small differences between a record and an `Intent::Reference` input add up
+/// to this value, the input contradicts the record.
 const WEIGHT_LIMIT: u8 = 3;
 
 /// The demographics of a record or an input, prepared for comparison.
 #[derive(Clone)]
 pub struct Traits {
-    /// The current name first.
+    /// The names, with the current name first.
     names: Vec<ComparedName>,
-    /// The current birth date first.
+    /// The birth dates, with the current birth date first.
     births: Vec<Birth>,
     sex: Option<AdministrativeSex>,
-    /// As [`Person::birth_order`], or from a newborn's temporary name.
+    /// The value of [`Person::birth_order`], or the order in a newborn's temporary name.
     birth_order: Option<u8>,
     is_unidentified: bool,
     national_numbers: Vec<Number>,
-    /// With the authorities as they were sent.
+    /// The identifiers, with their assigning authorities as sent.
     identifiers: Vec<PatientIdentifier>,
 }
 
@@ -45,7 +46,7 @@ struct ComparedName {
     kind: NameKind,
     /// The mother's given name, if a newborn's temporary name contains it.
     mother: Name,
-    /// All letters and digits, including those of words that are no names.
+    /// All letters and digits, including those of titles and placeholder words.
     verbatim: String,
 }
 
@@ -94,19 +95,19 @@ impl From<&Person> for Traits {
 }
 
 impl Traits {
-    /// Whether the name is an alias for a patient whose identity is unknown.
+    /// Returns whether the name is an alias for a patient whose identity is unknown.
     #[must_use]
     pub const fn is_unidentified(&self) -> bool {
         self.is_unidentified
     }
 
-    /// Whether there is a name or a birth date.
+    /// Returns whether there is a name or a birth date.
     #[must_use]
     pub const fn describes_person(&self) -> bool {
         !self.names.is_empty() || !self.births.is_empty()
     }
 
-    /// Whether the current name is temporary: an alias, or that of a newborn.
+    /// Returns whether the current name is temporary: an alias or a newborn's temporary name.
     pub(crate) fn has_temporary_name(&self) -> bool {
         self.is_unidentified || self.names.first().is_some_and(|name| name.kind != NameKind::Real)
     }
@@ -115,7 +116,7 @@ impl Traits {
         self.birth_order
     }
 
-    /// The names that are compared word by word: the real ones if there are any.
+    /// Returns the names to compare word by word: only the real names, if there are any.
     fn preferred_names(&self) -> impl Iterator<Item = &ComparedName> {
         let has_real = self.names.iter().any(|name| name.kind == NameKind::Real);
         self.names.iter().filter(move |name| !has_real || name.kind == NameKind::Real)
@@ -140,9 +141,9 @@ impl ComparedName {
         Self { family, given, suffix, called, kind, mother: of_mother, verbatim }
     }
 
-    /// The given name. If the whole name stands in the family name, as in `HALE NORA`, it is the
-    /// part that the other family name lacks.
-    fn given_beside(&self, other: &Self) -> Cow<'_, Name> {
+    /// Returns the given name. If the family name field contains the full name, as in `HALE NORA`,
+    /// the given name is the words of that field that are not in `other`'s family name.
+    fn effective_given_name(&self, other: &Self) -> Cow<'_, Name> {
         let is_unsplit = self.given.is_empty() && self.family.words.len() > 1;
         match is_unsplit && self.kind == NameKind::Real {
             true => Cow::Owned(self.family.without(&other.family)),
@@ -150,31 +151,37 @@ impl ComparedName {
         }
     }
 
-    /// Whether given names that look alike as a whole differ in a word that distinguishes siblings:
-    /// the first one, or the second one of a compound name.
+    /// Returns whether given names that are similar overall differ in a word that distinguishes
+    /// siblings: the first word, or the second word of a compound name.
     fn has_other_part(&self, other: &Self, whole: Agreement) -> bool {
         let differs_at = |at: usize| {
             let word =
                 |name: &Self| Name::of(name.called.words.get(at).into_iter().cloned().collect());
-            differs(tolerant(compare_given, &word(self), &word(other)))
+            differs(compare_leniently(compare_given, &word(self), &word(other)))
         };
         let is_one_name = self.given.joined == other.given.joined;
         !is_one_name
             && (weight(whole) > 0 && differs_at(0) || whole == Agreement::Same && differs_at(1))
     }
 
-    /// Family name, given name and suffix; exchanged names count as the same.
+    /// Compares the family name, given name and suffix. Swapped family and given names count as
+    /// equal.
     fn compare(&self, other: &Self) -> [Agreement; 3] {
-        let family = tolerant(compare_family, &self.family, &other.family);
-        let mut given =
-            tolerant(compare_given, &self.given_beside(other), &other.given_beside(self));
-        let has_other_mother = differs(tolerant(compare_given, &self.mother, &other.mother));
+        let family = compare_leniently(compare_family, &self.family, &other.family);
+        let mut given = compare_leniently(
+            compare_given,
+            &self.effective_given_name(other),
+            &other.effective_given_name(self),
+        );
+        let has_other_mother =
+            differs(compare_leniently(compare_given, &self.mother, &other.mother));
         if has_other_mother || self.has_other_part(other, given) {
             given = Agreement::Different;
         }
         let second = |name: &Self| name.given.words.get(1).and_then(|word| word.chars().next());
         if matches!((second(self), second(other)), (Some(a), Some(b)) if a != b) {
-            // Siblings may share their first given name.
+            // Siblings may share their first given name, so the agreement is at best `Close` if the
+            // second given names have different initials.
             given = given.max(Agreement::Close);
         }
         let suffix = compare_values(self.suffix, other.suffix);
@@ -187,8 +194,9 @@ impl ComparedName {
     }
 }
 
-/// A name in another script cannot be compared, and a truncated one is close.
-fn tolerant(compare: fn(&Name, &Name) -> Agreement, a: &Name, b: &Name) -> Agreement {
+/// Compares names leniently: names in different scripts count as missing, and a truncated name
+/// counts as close.
+fn compare_leniently(compare: fn(&Name, &Name) -> Agreement, a: &Name, b: &Name) -> Agreement {
     let found = compare(a, b);
     if !matches!(found, Agreement::Similar | Agreement::Different) {
         return found;
@@ -210,12 +218,12 @@ fn compare_values<T: PartialEq>(a: Option<T>, b: Option<T>) -> Agreement {
     }
 }
 
-/// How well demographics support a match, the worst first.
+/// How well the demographics support a match, weakest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Support {
-    /// They describe another person.
+pub(crate) enum Support {
+    /// The demographics describe a different person.
     Contradicts,
-    /// They differ slightly, or cannot tell twins or unidentified patients apart.
+    /// The demographics differ slightly, or cannot distinguish twins or unidentified patients.
     Doubtful,
     /// Nothing differs, but there is too little to compare.
     Neutral,
@@ -226,7 +234,7 @@ pub(super) enum Support {
 }
 
 /// How a record and an input agree in each field.
-pub(super) struct Differences<'a> {
+pub(crate) struct Differences<'a> {
     record: &'a Traits,
     input: &'a Traits,
     family: Agreement,
@@ -236,7 +244,7 @@ pub(super) struct Differences<'a> {
     sex: Agreement,
     birth_order: Agreement,
     national_number: Agreement,
-    /// Whether the input's name is, letter by letter, one that the record has or had.
+    /// Whether the input's name exactly equals a current or former name of the record.
     is_name_on_record: bool,
 }
 
@@ -248,7 +256,8 @@ const fn differs(found: Agreement) -> bool {
     matches!(found, Agreement::Different)
 }
 
-/// The weight of a difference in one field: 1 for a typing error, 2 for more.
+/// Returns the weight of a difference in one field: 1 for a typing error, 2 for a larger
+/// difference.
 const fn weight(found: Agreement) -> u8 {
     match found {
         Agreement::Same | Agreement::Variant | Agreement::Part | Agreement::Missing => 0,
@@ -258,7 +267,7 @@ const fn weight(found: Agreement) -> u8 {
 }
 
 impl<'a> Differences<'a> {
-    pub(super) fn between(record: &'a Traits, input: &'a Traits) -> Self {
+    pub(crate) fn between(record: &'a Traits, input: &'a Traits) -> Self {
         let same_name = |a: &'a ComparedName| {
             input.names.iter().find(|b| a.verbatim == b.verbatim).map(|b| a.compare(b))
         };
@@ -268,7 +277,7 @@ impl<'a> Differences<'a> {
             .flat_map(|a| input.preferred_names().map(move |b| a.compare(b)));
         let best =
             pairs.min_by_key(|[family, given, _]| (weight(*family) + weight(*given), *given));
-        // Twins may have had the same temporary name: their real names decide.
+        // Twins may have had the same temporary name, so compare their real names.
         let has_real = |one: &Traits| one.names.iter().any(|name| name.kind == NameKind::Real);
         let names = on_record.filter(|_| !has_real(input)).or(best);
         let [family, given, suffix] = names.unwrap_or([Agreement::Missing; 3]);
@@ -291,7 +300,7 @@ impl<'a> Differences<'a> {
         }
     }
 
-    pub(super) fn contradiction(&self, intent: Intent) -> Option<Contradiction> {
+    pub(crate) fn contradiction(&self, intent: Intent) -> Option<Contradiction> {
         let (record, input) = (self.record, self.input);
         let is_same_child = self.given == Agreement::Same && agrees(self.family);
         if differs(self.birth_order) && !(intent.may_correct() && is_same_child) {
@@ -302,7 +311,9 @@ impl<'a> Differences<'a> {
                 return None;
             }
             if !input.is_unidentified {
-                // The sender has identified the patient before the update has arrived here.
+                // The sender may have identified the patient in an update that has not arrived yet,
+                // so only a different sex, or a different birth date that was not estimated, is a
+                // contradiction.
                 let is_estimated = record.births.iter().all(Birth::is_estimated);
                 let is_other = differs(self.sex) || (differs(self.birth) && !is_estimated);
                 return is_other.then_some(Contradiction::Demographics);
@@ -310,11 +321,13 @@ impl<'a> Differences<'a> {
         } else if input.is_unidentified && intent == Intent::Superseded {
             return None;
         }
-        // A late message would add its name to the record's former names.
+        // A late message would add its name to the record's former names, so reject it if both the
+        // given name and the sex differ.
         if intent == Intent::Superseded && differs(self.given) && differs(self.sex) {
             return Some(Contradiction::Demographics);
         }
-        // An alias that the record never had is no correction: the number was reused.
+        // An alias that the record never had is not a correction; it means that the number was
+        // reused.
         let is_new_alias = input.is_unidentified && self.birth != Agreement::Same;
         match intent.may_correct() && !is_new_alias {
             true => self.replaces_person(),
@@ -322,7 +335,7 @@ impl<'a> Differences<'a> {
         }
     }
 
-    /// The strict rule, for inputs that only name their patient.
+    /// Applies the strict rule, for inputs that only refer to their patient.
     fn names_another_person(&self) -> Option<Contradiction> {
         let is_born_then = self.birth == Agreement::Same;
         if differs(self.birth) {
@@ -331,14 +344,14 @@ impl<'a> Differences<'a> {
         if differs(self.given) || differs(self.family) && !agrees(self.given) {
             return Some(Contradiction::Name);
         }
-        // The mother's number on her newborn.
+        // A newborn may have been sent with the mother's identifier.
         if self.is_new_newborn_name() && self.birth == Agreement::Missing {
             return Some(Contradiction::Name);
         }
         if self.may_be_twin() && weight(self.given) > 0 {
             return Some(Contradiction::Name);
         }
-        // Without a comparable given name, nothing outweighs another sex.
+        // Without a comparable given name, nothing outweighs a different sex.
         let is_named = !self.input.names.is_empty() && !self.record.names.is_empty();
         let is_doubtful = is_named || !agrees(self.birth);
         if differs(self.sex) && is_doubtful && !agrees(self.given) && !self.is_name_on_record {
@@ -348,21 +361,22 @@ impl<'a> Differences<'a> {
         let fields = [self.family, self.given, self.birth, self.sex, self.national_number];
         let total =
             fields.into_iter().map(weight).sum::<u8>() + suffix * u8::from(differs(self.suffix));
-        // An alias is stated with a guess at the rest.
+        // The other demographics sent with an alias are only estimates, so their differences are
+        // ignored if the alias is on the record.
         let is_former_alias = self.input.is_unidentified && self.is_name_on_record;
         let is_other_twin = self.has_temporary_name() && weight(self.national_number) > 0;
         (total >= WEIGHT_LIMIT && !is_former_alias || is_other_twin)
             .then_some(Contradiction::Demographics)
     }
 
-    /// The lenient rule, for updates: the name or the birth date may change, but not both.
+    /// Applies the lenient rule, for updates: the name or the birth date may change, but not both.
     fn replaces_person(&self) -> Option<Contradiction> {
         let has_other_number = weight(self.national_number) > 0
             || record_numbers_differ(&self.input.identifiers, &self.record.identifiers);
         let has_other_name = differs(self.given) || differs(self.family) && !agrees(self.given);
         let is_other = match self.birth {
             Agreement::Similar | Agreement::Different => {
-                // The mother's number on her newborn.
+                // A newborn may have been sent with the mother's identifier.
                 let is_newborn = self.has_temporary_name() && !self.is_name_on_record;
                 let is_confirmed = agrees(self.family) && agrees(self.given);
                 [self.family, self.given, self.suffix].into_iter().any(differs)
@@ -382,7 +396,7 @@ impl<'a> Differences<'a> {
         is_other.then_some(Contradiction::Demographics)
     }
 
-    /// Whether the input has a newborn's temporary name, and the record only real ones.
+    /// Returns whether the input has a newborn's temporary name and the record has only real names.
     fn is_new_newborn_name(&self) -> bool {
         let has_only = |one: &Traits, is_kind: fn(NameKind) -> bool| {
             !one.names.is_empty() && one.names.iter().all(|name| is_kind(name.kind))
@@ -391,7 +405,7 @@ impl<'a> Differences<'a> {
             && has_only(self.record, |kind| kind == NameKind::Real)
     }
 
-    /// Whether both have identifiers, and no value other than a placeholder is common.
+    /// Returns whether both have identifiers but share no value other than a placeholder.
     fn has_no_common_identifier(&self) -> bool {
         let (own, theirs) = (&self.input.identifiers, &self.record.identifiers);
         let is_common = |one: &PatientIdentifier| {
@@ -400,14 +414,16 @@ impl<'a> Differences<'a> {
         !own.is_empty() && !theirs.is_empty() && !own.iter().any(is_common)
     }
 
-    /// Whether family name or birth date agree, or one of the two describes no person. Equal digits
-    /// without a common authority need that much.
-    pub(super) fn is_anchored(&self) -> bool {
+    /// Returns whether the family name or birth date agrees, or one side has neither a name nor a
+    /// birth date. This is the minimum needed to accept equal identifier values without a common
+    /// authority.
+    pub(crate) fn is_anchored(&self) -> bool {
         let is_described = self.record.describes_person() && self.input.describes_person();
         !is_described || self.is_name_on_record || agrees(self.family) || agrees(self.birth)
     }
 
-    /// Whether one is from a multiple birth, and equal birth orders do not show the same child.
+    /// Returns whether either side is from a multiple birth and the birth orders do not confirm the
+    /// same child.
     fn may_be_twin(&self) -> bool {
         (self.record.birth_order.is_some() || self.input.birth_order.is_some())
             && self.birth_order != Agreement::Same
@@ -417,7 +433,7 @@ impl<'a> Differences<'a> {
         self.record.has_temporary_name() || self.input.has_temporary_name()
     }
 
-    pub(super) fn support(&self) -> Support {
+    pub(crate) fn support(&self) -> Support {
         if self.contradiction(Intent::Reference).is_some() {
             return Support::Contradicts;
         }
@@ -439,14 +455,15 @@ impl<'a> Differences<'a> {
     }
 }
 
-/// Why an input cannot be about a record that its identifier leads to; `None` if it can.
+/// Returns the reason an input cannot be about a record found by its identifier, or `None` if there
+/// is no contradiction.
 #[must_use]
 pub fn contradiction(record: &Traits, input: &Traits, intent: Intent) -> Option<Contradiction> {
     Differences::between(record, input).contradiction(intent)
 }
 
-/// Whether only a secondary identifier links an input to a record to which the same authority
-/// assigned another record number.
+/// Returns whether an input is linked to a record only by a secondary identifier, although the same
+/// authority assigned them different record numbers.
 #[must_use]
 pub fn overrides_record_number(record: &Traits, input: &Traits) -> bool {
     let is_common = |one: &&PatientIdentifier| record.identifiers.iter().any(|b| one.is_same(b));

@@ -1,21 +1,21 @@
-//! Identifiers as the identity decision sees them: their kind, and how strongly a common value
-//! links an input to a record.
+//! Identifiers in the identity decision: their kind, and how strongly a shared value links an input
+//! to a record.
 
 use schema_types::patient::Identifier;
 use schema_types::phi::Phi;
 
-use super::demographics::Support;
+use crate::identity::demographics::Support;
 use crate::numbers::register_of;
 use crate::placeholder::{
     is_record_placeholder, is_secondary_placeholder, is_spreadsheet_damage,
     is_unissued_social_security, normalize,
 };
 
-/// Types of HL7 table 0203, and of national tables, for insurance numbers and documents.
+/// Identifier types for insurance numbers and documents, from HL7 table 0203 and national tables.
 const SECONDARY_TYPES: &str = "DL PPN MA MCD MCR MCT BR BRN CZ MI NII NIIP PEN PRC RR SR WP HC \
     GKV PKV KVZ10 KVNR INS";
 
-/// Parts of the names of authorities that issue such numbers.
+/// Substrings of the names of authorities that issue insurance and document numbers.
 const SECONDARY_AUTHORITIES: [&str; 11] = [
     "insur",
     "member",
@@ -35,7 +35,8 @@ const SECONDARY_AUTHORITIES: [&str; 11] = [
 pub enum IdentifierKind {
     /// An insurance or document number. Family members may share it.
     Secondary,
-    /// A number of a national register. Senders fill it with placeholders or a parent's number.
+    /// A number from a national register. Senders sometimes fill it with a placeholder or a
+    /// parent's number.
     National,
     /// A number that a system assigned to the patient, without the type `MR`.
     Local,
@@ -44,7 +45,7 @@ pub enum IdentifierKind {
 }
 
 impl IdentifierKind {
-    /// The kind of an identifier, by its type and the name of its authority.
+    /// Classifies an identifier by its type and the name of its assigning authority.
     #[must_use]
     pub fn of(identifier: &Identifier) -> Self {
         let type_code = identifier.type_code.trim().to_ascii_uppercase();
@@ -60,7 +61,7 @@ impl IdentifierKind {
         }
     }
 
-    /// Whether a system assigns it to exactly one patient.
+    /// Returns whether a system assigns this kind of identifier to exactly one patient.
     #[must_use]
     pub const fn is_record_number(self) -> bool {
         matches!(self, Self::Local | Self::MedicalRecord)
@@ -70,9 +71,10 @@ impl IdentifierKind {
 /// An identifier with the canonical name of its assigning authority.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PatientIdentifier {
-    /// Empty if unknown.
+    /// The canonical name of the assigning authority. Empty if unknown.
     authority: String,
-    /// Whether the sender named the authority; otherwise it is the sender's facility, or unknown.
+    /// Whether the sender specified the authority. If not, the authority is the sender's facility
+    /// or is unknown.
     is_authority_stated: bool,
     register: Option<&'static str>,
     value: Phi<String>,
@@ -81,8 +83,8 @@ pub struct PatientIdentifier {
 }
 
 impl PatientIdentifier {
-    /// `authority` is one name for all aliases of the assigning authority. For an identifier
-    /// without one it is the facility that sent it, or empty.
+    /// Creates an identifier. `authority` is the canonical name for all aliases of the assigning
+    /// authority. If the identifier has no authority, pass the sending facility or an empty string.
     #[must_use]
     pub fn new(identifier: &Identifier, authority: String) -> Self {
         let kind = IdentifierKind::of(identifier);
@@ -103,19 +105,19 @@ impl PatientIdentifier {
         Self { authority, is_authority_stated, register, value, kind, is_placeholder }
     }
 
-    /// Its kind.
+    /// Returns the kind of identifier.
     #[must_use]
     pub const fn kind(&self) -> IdentifierKind {
         self.kind
     }
 
-    /// The canonical name of its assigning authority; empty if unknown.
+    /// Returns the canonical name of the assigning authority, which is empty if unknown.
     #[must_use]
     pub fn authority(&self) -> &str {
         &self.authority
     }
 
-    /// The ways in which a national number is commonly written; none for other identifiers.
+    /// Returns the common ways of writing a national number. Empty for other identifiers.
     #[must_use]
     pub fn spellings(&self) -> Vec<String> {
         let value = normalize(self.value.expose());
@@ -132,31 +134,32 @@ impl PatientIdentifier {
         all.filter(|_| self.register.is_some()).collect()
     }
 
-    /// Whether both have the same value, whatever their authorities are.
+    /// Returns whether both have the same value, ignoring their authorities.
     #[must_use]
     pub fn has_value_of(&self, other: &Self) -> bool {
         normalize(self.value.expose()) == normalize(other.value.expose())
     }
 
-    /// Whether the value stands for a missing identifier.
+    /// Returns whether the value is a placeholder for a missing identifier.
     #[must_use]
     pub const fn is_placeholder(&self) -> bool {
         self.is_placeholder
     }
 
-    /// Marks an identifier that too many records carry to identify anyone.
+    /// Marks the identifier as a placeholder because too many records share it.
     pub const fn mark_as_placeholder(&mut self) {
         self.is_placeholder = true;
     }
 
-    /// Whether both have the same value and the same assigning authority.
+    /// Returns whether both have the same value and the same assigning authority.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         let is_one_register = self.register.is_some() && self.register == other.register;
         self.is_equal_in_value(other) && (is_one_register || self.has_authority_of(other))
     }
 
-    /// Registers define their numbers without the separators that senders add.
+    /// Compares the values, ignoring separators in national numbers, since registers define their
+    /// numbers without them.
     fn is_equal_in_value(&self, other: &Self) -> bool {
         let is_national = self.register.is_some() || other.register.is_some();
         self.value == other.value || is_national && self.has_value_of(other)
@@ -164,12 +167,14 @@ impl PatientIdentifier {
 
     fn has_authority_of(&self, other: &Self) -> bool {
         let is_stated = self.is_authority_stated && other.is_authority_stated;
-        // A facility's implied authority covers its record numbers, not the SSN in PID-19.
+        // An authority implied by the sending facility applies to that facility's record numbers,
+        // but not to other identifiers such as the SSN in PID-19.
         let is_same_class = self.kind.is_record_number() == other.kind.is_record_number();
         self.authority == other.authority && (is_stated || is_same_class)
     }
 
-    /// Whether both may be the same although one of them does not name its authority.
+    /// Returns whether both could be the same identifier, given that one of them specifies no
+    /// authority.
     fn may_be(&self, other: &Self) -> bool {
         let could_be = |bare: &Self, other: &Self| {
             !bare.is_authority_stated
@@ -180,14 +185,16 @@ impl PatientIdentifier {
     }
 }
 
-/// Whether one authority assigned record numbers to both, and none of these is common.
+/// Returns whether one authority assigned record numbers to both sides and they share none of those
+/// numbers.
 pub(super) fn record_numbers_differ(a: &[PatientIdentifier], b: &[PatientIdentifier]) -> bool {
     fn usable(all: &[PatientIdentifier]) -> impl Iterator<Item = &PatientIdentifier> {
         all.iter().filter(|one| one.kind.is_record_number() && !one.is_placeholder)
     }
     usable(a).any(|one| {
         let is_comparable = |other: &&PatientIdentifier| other.authority == one.authority;
-        // A common person number of the same authority does not outweigh a different MRN.
+        // A medical record number that differs is not outweighed by a less specific identifier from
+        // the same authority that both sides share.
         let is_common = |own: &PatientIdentifier| {
             own.kind >= one.kind && usable(b).any(|other| own.is_same(other))
         };
@@ -196,30 +203,31 @@ pub(super) fn record_numbers_differ(a: &[PatientIdentifier], b: &[PatientIdentif
     })
 }
 
-/// A common identifier of an input and a record.
+/// An identifier that an input and a record share.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Link {
-    /// The less specific of the kinds that input and record give it.
+    /// The less specific of the identifier's kinds in the input and in the record.
     pub(super) kind: IdentifierKind,
     /// Whether it is the input's primary identifier.
     pub(super) is_primary: bool,
-    /// Whether both name the same authority.
+    /// Whether both sides have the same assigning authority.
     pub(super) is_exact: bool,
-    /// Whether the input names an authority for it.
+    /// Whether the input specifies an authority for the identifier.
     pub(super) has_own_authority: bool,
-    /// Whether the input names an authority or its facility implies one.
+    /// Whether the input specifies an authority or its facility implies one.
     pub(super) has_authority: bool,
-    /// Whether the input names an authority and that of the record's identifier is unknown.
+    /// Whether the input specifies an authority while the record's authority is unknown.
     is_foreign: bool,
     pub(super) is_placeholder: bool,
-    /// Whether it is a placeholder, or different people carry it.
+    /// Whether the identifier is a placeholder or is shared by different people.
     pub(super) is_shared: bool,
 }
 
 impl Link {
-    /// The strongest link. `reused` has one entry for each identifier of the input.
+    /// Returns the strongest link. `reused` has one entry for each identifier of the input.
     pub(super) fn strongest(
-        (input, primary): (&[PatientIdentifier], usize),
+        input: &[PatientIdentifier],
+        primary: usize,
         reused: &[bool],
         record: &[PatientIdentifier],
     ) -> Option<Self> {
@@ -236,7 +244,8 @@ impl Link {
                 is_placeholder: own.is_placeholder,
                 is_shared: own.is_placeholder || reused[at],
             };
-            // A shared identifier proposes a candidate only if the input has no better one.
+            // An identifier that is a placeholder or is shared by different people links to a
+            // candidate only if the input has no better identifier.
             let is_usable = link.is_primary
                 || !link.is_shared
                 || (link.kind == IdentifierKind::MedicalRecord && !link.is_placeholder);
@@ -245,13 +254,13 @@ impl Link {
         links.max_by_key(|link| (link.is_primary, link.rank()))
     }
 
-    /// Orders links by strength.
+    /// Returns a key that orders links by strength.
     pub(super) fn rank(&self) -> (bool, bool, bool) {
         let is_specific = self.kind.is_record_number() && !self.is_placeholder;
         (is_specific && self.is_exact, self.is_primary, is_specific)
     }
 
-    /// How well the demographics must support a match by this link.
+    /// Returns the demographic support required for a match through this link.
     pub(super) const fn support_required(&self, is_record_described: bool) -> Support {
         if self.is_shared && !self.kind.is_record_number() || self.is_placeholder {
             return Support::Confirms;

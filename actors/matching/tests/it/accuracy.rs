@@ -1,4 +1,4 @@
-//! Precision, recall and F1, printed with `--nocapture`, and what they must not fall below.
+//! Checks minimum values for precision, recall and F1. Run with `--nocapture` to print the figures.
 
 use actors_matching::Verdict;
 
@@ -16,7 +16,8 @@ const PLAN: Plan = Plan {
     seed: 1,
 };
 
-/// The least F1 of what somebody is asked about, as pairs and closed to groups, and of blocking.
+/// The minimum F1 of the pairs flagged for review, before and after transitive closure, and the
+/// minimum recall of blocking.
 struct Least {
     pairs: f64,
     closed: f64,
@@ -43,7 +44,7 @@ fn check(name: &str, records: &[Labelled], least: &Least) {
 }
 
 #[test]
-fn public_people_are_found() {
+fn febrl_duplicates_are_found() {
     let records = febrl::people("febrl-dataset1.csv.gz");
     if !records.is_empty() {
         check("febrl", &records, &Least { pairs: 0.99, closed: 0.99, blocking: 0.995 });
@@ -51,7 +52,7 @@ fn public_people_are_found() {
 }
 
 #[test]
-fn public_people_are_found_when_the_type_of_their_number_is_unknown() {
+fn febrl_duplicates_are_found_with_untyped_identifiers() {
     let mut records = febrl::people("febrl-dataset1.csv.gz");
     if !records.is_empty() {
         records.iter_mut().for_each(|record| record.row.is_number_typed = false);
@@ -60,20 +61,20 @@ fn public_people_are_found_when_the_type_of_their_number_is_unknown() {
 }
 
 #[test]
-fn invented_people_are_found() {
+fn synthetic_duplicates_are_found() {
     let least = Least { pairs: 0.99, closed: 0.99, blocking: 0.995 };
     check("invented", &invent(PLAN), &least);
     check("with sex and telephone", &invent(Plan { has_more: true, seed: 2, ..PLAN }), &least);
 }
 
 #[test]
-fn ten_thousand_people_are_found() {
+fn duplicates_are_found_among_ten_thousand_people() {
     let plan = Plan { people: 10_000, copied_percent: 20, seed: 3, ..PLAN };
     let least = Least { pairs: 0.99, closed: 0.99, blocking: 0.995 };
     check("ten thousand", &invent(plan), &least);
 }
 
-/// Twins, fathers with sons of their name, and people who live together are not one person.
+/// Twins, fathers and sons with the same name, and household members are not matched as one person.
 #[test]
 fn relatives_are_kept_apart() {
     let plan = Plan { related_percent: 40, has_more: true, seed: 4, ..PLAN };
@@ -82,9 +83,9 @@ fn relatives_are_kept_apart() {
     check("with relatives, less known", &invent(Plan { has_more: false, ..plan }), &least);
 }
 
-/// Up to ten mistakes in each copy: two copies have little left in common.
+/// With up to ten errors per copy, two copies have little in common.
 #[test]
-fn very_poor_copies_are_found() {
+fn heavily_corrupted_duplicates_are_found() {
     let least = Least { pairs: 0.98, closed: 0.985, blocking: 0.985 };
     check("very poor copies", &invent(Plan { mistakes_max: 10, seed: 5, ..PLAN }), &least);
 }

@@ -1,4 +1,4 @@
-//! Single cases, each with the right answer.
+//! Individual record pairs with their expected verdicts.
 
 use actors_matching::{
     Agreement, Comparison, Features, Field, Person, Rule, Thresholds, Verdict, blocking_keys,
@@ -7,7 +7,8 @@ use actors_matching::{
 use schema_types::patient::{AdministrativeSex, Identifier};
 use schema_types::phi::Phi;
 
-/// `family | given | birth date | address | telephone | number`, the end left out at will.
+/// Parses `family | given | birth date | address | telephone | number`. Trailing fields may be
+/// omitted.
 fn person(text: &str) -> Person {
     let cells: Vec<&str> = text.split('|').map(str::trim).collect();
     let cell = |at: usize| cells.get(at).copied().unwrap_or_default().to_owned();
@@ -43,7 +44,7 @@ fn check(a: &str, b: &str, right: Verdict) {
 }
 
 #[test]
-fn one_person_in_other_words() {
+fn variant_spellings_match_as_the_same_person() {
     const HOME: &str = "12 Herschel Street, Lawrence, 2227, NSW";
     for (a, b) in [
         ("Müller | Jürgen | 1972-08-12", "MUELLER | JUERGEN | 19720812"),
@@ -73,7 +74,7 @@ fn different_people() {
         check(&format!("{a} | {HOME}"), &format!("{b} | {HOME}"), Verdict::Different);
     }
     check("Smith | John | 1972-08-12", "Smith | John | 1951-02-03", Verdict::Different);
-    // Neighbours with one given name.
+    // Neighbours with the same given name.
     check(
         &format!("Petrakis | Jasper | 1999-08-12 | {HOME}"),
         &format!("Castellan | Jasper | 1971-03-02 | {HOME}"),
@@ -83,10 +84,10 @@ fn different_people() {
 }
 
 #[test]
-fn somebody_should_look() {
-    // Two frequent names, and nothing else but a birth date.
+fn ambiguous_pairs_need_review() {
+    // Only a common family name, a common given name and the birth date agree.
     check("Smith | John | 1972-08-12", "Smith | John | 1972-08-12", Verdict::Review);
-    // One number, two given names.
+    // The same identifier with different given names.
     check(
         "Berrington | Eve | 2019-08-12 | | | 634217",
         "Berrington | Noah | 2019-08-12 | | | 634217",
@@ -95,20 +96,20 @@ fn somebody_should_look() {
 }
 
 #[test]
-fn numbers_decide_first() {
+fn identifiers_take_precedence_over_the_score() {
     let found = compared(
         "Smith | John | 1972-08-12 | 1 High Street | | 634217",
         "Smith | Jon | 1972-08-12 | 77 Mill Lane | | 634-217",
     );
     assert_eq!(found.rule, Some(Rule::NumberBirthAndName));
     assert_eq!(found.verdict(Thresholds::default()), Verdict::Same);
-    // What systems write for an unknown number is none.
+    // A placeholder identifier counts as missing.
     let found = compared("Smith | John | | | | 999999999", "Jones | Eve | | | | 999999999");
     assert_eq!(found.agreement(Field::Number), Agreement::Missing);
 }
 
 #[test]
-fn missing_is_no_disagreement() {
+fn missing_field_is_not_a_disagreement() {
     let whole = "Berrington | Eve | 1972-08-12 | 12 Herschel Street, Lawrence, 2227 | 0293557";
     let found = compared(whole, "Berrington | Eve | 1972-08-12 | 12 Herschel Street, Lawrence");
     assert!(found.evidence.iter().all(|one| one.weight >= 0), "{found:?}");
@@ -145,7 +146,7 @@ fn dates_of_any_precision() {
 }
 
 #[test]
-fn sexes_that_are_unknown_say_nothing() {
+fn unknown_sex_provides_no_evidence() {
     let mut a = person("Berrington | Eve | 1972-08-12");
     let mut b = a.clone();
     a.sex = Some(AdministrativeSex::Unknown);
@@ -154,9 +155,9 @@ fn sexes_that_are_unknown_say_nothing() {
     assert_eq!(found.agreement(Field::Sex), Agreement::Missing);
 }
 
-/// Keys are stored: they may change only together with the version in them.
+/// Blocking keys are stored, so they may change only together with their version.
 #[test]
-fn keys_stay_as_they_are() {
+fn blocking_keys_are_stable() {
     let keys =
         blocking_keys(&person("Müller | Eve | 1972-08-12 | 12 High Street, 2227 | | 634217"));
     assert_eq!(keys.len(), 14);

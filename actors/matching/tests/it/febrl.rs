@@ -1,12 +1,12 @@
-//! People of the FEBRL sets, which stay outside the repository: a record `rec-N-org` and its copies
-//! `rec-N-dup-K` are one person.
+//! Loads the FEBRL data sets, which are kept outside the repository. A record `rec-N-org` and its
+//! duplicates `rec-N-dup-K` are the same person.
 
 use std::io::Read;
 use std::path::PathBuf;
 
 use crate::people::{Labelled, Row};
 
-/// The people of a set, or none where the corpus is not at hand.
+/// Returns the records of a data set, or nothing if the corpus is not available.
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
 pub(crate) fn people(name: &str) -> Vec<Labelled> {
     let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {

@@ -1,4 +1,5 @@
-//! ID-1: the identity decision, and the pairs that duplicate detection never calls the same.
+//! ID-1: the identity decision, and the pairs that duplicate detection must never classify as the
+//! same person.
 
 use actors_matching::identity::{
     Candidate, Decision, Intent, PatientIdentifier, Subject, Traits, decide,
@@ -7,7 +8,8 @@ use actors_matching::{Features, Person, Thresholds, Verdict, compare};
 use schema_types::patient::{AdministrativeSex, Identifier, PersonName};
 use schema_types::phi::Phi;
 
-/// `value^authority^type ... | family^given [was family^given] | birth date | sex | birth order`
+/// Parses `value^authority^type ... | family^given [was family^given] | birth date | sex | birth
+/// order`.
 fn person(text: &str) -> Person {
     let cells: Vec<&str> = text.split('|').map(str::trim).collect();
     let cell = |at: usize| cells.get(at).copied().unwrap_or_default();
@@ -45,7 +47,7 @@ fn identifiers(person: &Person) -> Vec<PatientIdentifier> {
     person.identifiers.iter().map(|one| PatientIdentifier::new(one, one.system.clone())).collect()
 }
 
-/// `match N`, `new` or `conflict`.
+/// Returns the decision as `match N`, `new` or `conflict`.
 fn outcome(records: &[&str], intent: Intent, input: &str) -> String {
     let candidate = |text: &&str| {
         let record = person(text);
@@ -281,7 +283,7 @@ fn id_1_a_late_message_adds_no_other_person_as_a_former_name() {
 }
 
 #[test]
-fn id_1_newborns_of_one_day_are_told_apart() {
+fn id_1_newborns_with_the_same_birth_date_are_distinguished() {
     for (first, second) in [
         ("Hale^NorasBoy", "Pike^WendysBoy"),
         ("Hale^NorasBoy", "Hale^WendysBoy"),

@@ -1,4 +1,5 @@
-//! The engine on invented people, on the public sets when they are at hand, and on single cases.
+//! Tests the matching engine on synthetic people, on the public data sets if available, and on
+//! individual cases.
 
 #![cfg(test)]
 

@@ -1,5 +1,5 @@
-//! Finds the pairs of a set through blocking, compares them, closes links to groups, and counts
-//! what was right.
+//! Evaluates matching on a data set: finds candidate pairs by blocking, compares them, groups
+//! linked records and counts the correct results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use actors_matching::{Comparison, Features, Link, Thresholds, Verdict, compare, 
 
 use crate::people::Labelled;
 
-/// Right and wrong pairs.
+/// The counts of true positive, false positive and false negative pairs.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Figures {
     pub(crate) right: usize,
@@ -46,10 +46,10 @@ fn share(part: usize, whole: usize) -> f64 {
     if whole == 0 { 1.0 } else { count(part) / count(whole) }
 }
 
-/// What was found in a set.
+/// The matching results for a data set.
 pub(crate) struct Found {
     pub(crate) truth: BTreeSet<(usize, usize)>,
-    /// Pairs with a key in common.
+    /// The pairs that share a blocking key.
     pub(crate) candidates: BTreeMap<(usize, usize), Comparison>,
     pub(crate) keys_most: usize,
     features: Vec<Features>,
@@ -85,20 +85,21 @@ pub(crate) fn search(records: &[Labelled]) -> Found {
 }
 
 impl Found {
-    /// How many true pairs blocking finds.
+    /// Returns the fraction of true pairs that blocking finds.
     pub(crate) fn blocking_recall(&self) -> f64 {
         let found = self.truth.iter().filter(|pair| self.candidates.contains_key(pair)).count();
         share(found, self.truth.len())
     }
 
-    /// Pairs of at least this verdict.
+    /// Returns the pairs whose verdict is at least `least`.
     pub(crate) fn pairs(&self, least: Verdict) -> BTreeSet<(usize, usize)> {
         let thresholds = Thresholds::default();
         let is_found = |one: &Comparison| one.verdict(thresholds) >= least;
         self.candidates.iter().filter(|(_, one)| is_found(one)).map(|(pair, _)| *pair).collect()
     }
 
-    /// The same, and who is in one group with them.
+    /// Returns the pairs whose verdict is at least `least`, plus the pairs implied by grouping
+    /// them.
     pub(crate) fn closed(&self, records: usize, least: Verdict) -> BTreeSet<(usize, usize)> {
         let pairs = self.pairs(least);
         let link = |&(a, b): &(usize, usize)| Link { a, b, score: self.candidates[&(a, b)].score };

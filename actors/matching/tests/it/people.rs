@@ -1,17 +1,18 @@
-//! Invented people and poor copies of their records, the same for a seed: typing errors, scanner
-//! errors, missing and exchanged fields, values of somebody else, several copies of one person.
-//! Some live with others of their name, some are twins, some have their father's name.
+//! Generates synthetic people and error-laden duplicates of their records, deterministically from a
+//! seed. Errors include typing and OCR errors, missing and swapped fields, and another person's
+//! values; a person may have several duplicates. Some people share a household and family name,
+//! some are twins, and some have their father's name.
 
 use actors_matching::Person;
 use schema_types::patient::{AdministrativeSex, Identifier};
 use schema_types::phi::Phi;
 
-/// A record as a table has it.
+/// A record as a table row.
 #[derive(Clone)]
 pub(crate) struct Row {
     pub(crate) given: String,
     pub(crate) family: String,
-    /// House number, street, building, place, postcode, state.
+    /// House number, street, building, locality, postcode, state.
     pub(crate) address: [String; 6],
     /// `YYYYMMDD`.
     pub(crate) birth: String,
@@ -19,7 +20,7 @@ pub(crate) struct Row {
     pub(crate) number: String,
     pub(crate) sex: Option<AdministrativeSex>,
     pub(crate) phone: String,
-    /// Whether the number says that it is one of social security.
+    /// Whether the identifier is typed as a social security number.
     pub(crate) is_number_typed: bool,
 }
 
@@ -38,7 +39,7 @@ impl Default for Row {
     }
 }
 
-/// A record and whose it is.
+/// A record labelled with the person it belongs to.
 #[derive(Clone)]
 pub(crate) struct Labelled {
     pub(crate) of: usize,
@@ -46,7 +47,7 @@ pub(crate) struct Labelled {
 }
 
 impl Row {
-    /// The record as the engine gets it.
+    /// Converts the row to the matching engine's input.
     pub(crate) fn person(&self) -> Person {
         let address: Vec<&str> =
             self.address.iter().map(String::as_str).filter(|part| !part.is_empty()).collect();
@@ -68,7 +69,7 @@ impl Row {
     }
 }
 
-/// Numbers that are the same for a seed (SplitMix64).
+/// A seeded pseudo-random number generator (SplitMix64).
 pub(crate) struct Dice(pub(crate) u64);
 
 impl Dice {
@@ -90,24 +91,24 @@ impl Dice {
     }
 }
 
-/// What is invented.
+/// The parameters of a synthetic data set.
 #[derive(Clone, Copy)]
 pub(crate) struct Plan {
     pub(crate) people: usize,
-    /// How many in a hundred people have copies.
+    /// The percentage of people who have duplicates.
     pub(crate) copied_percent: usize,
-    /// Copies of one person at most.
+    /// Maximum number of duplicates per person.
     pub(crate) copies_max: usize,
-    /// Mistakes in one copy at most.
+    /// Maximum number of errors per duplicate.
     pub(crate) mistakes_max: usize,
-    /// How many in a hundred people live with somebody of their name.
+    /// The percentage of people who live with a person of the same family name.
     pub(crate) related_percent: usize,
-    /// Whether sex and telephone are known.
+    /// Whether records include sex and telephone number.
     pub(crate) has_more: bool,
     pub(crate) seed: u64,
 }
 
-/// Invents people, their copies behind each.
+/// Generates people, each followed by their duplicates.
 pub(crate) fn invent(plan: Plan) -> Vec<Labelled> {
     let dice = &mut Dice(plan.seed);
     let mut records: Vec<Labelled> = Vec::new();
@@ -132,7 +133,7 @@ pub(crate) fn invent(plan: Plan) -> Vec<Labelled> {
     records
 }
 
-/// What a first record knows: most of it.
+/// Returns a person's original record, with a few fields missing at random.
 fn seen(dice: &mut Dice, row: &Row, has_more: bool) -> Row {
     let mut row = row.clone();
     for (field, missing_percent) in [(0, 4), (1, 1), (3, 3), (4, 14), (8, 3)] {
@@ -216,7 +217,8 @@ fn person(dice: &mut Dice) -> Row {
     }
 }
 
-/// Somebody of the same household: a twin, a father's son of one name, or anybody else.
+/// Generates a member of the same household: a twin, a son with his father's name, or another
+/// relative.
 fn relative(dice: &mut Dice, other: &Row) -> Row {
     let mut row = person(dice);
     row.family.clone_from(&other.family);
@@ -242,7 +244,8 @@ fn relative(dice: &mut Dice, other: &Row) -> Row {
     row
 }
 
-/// Fields by number: given, family, six of the address, birth date, number, telephone.
+/// Returns a field by number: given name, family name, six address parts, birth date, identifier,
+/// telephone.
 fn field_of(row: &mut Row, field: usize) -> &mut String {
     match field {
         0 => &mut row.given,
@@ -254,7 +257,7 @@ fn field_of(row: &mut Row, field: usize) -> &mut String {
     }
 }
 
-/// A copy with one mistake or more.
+/// Returns a copy with one or more errors.
 pub(crate) fn poor_copy(dice: &mut Dice, row: &Row, mistakes_max: usize) -> Row {
     let mut copy = row.clone();
     for _ in 0..=dice.below(mistakes_max).min(dice.below(mistakes_max)) {
@@ -272,7 +275,7 @@ pub(crate) fn poor_copy(dice: &mut Dice, row: &Row, mistakes_max: usize) -> Row 
     copy
 }
 
-/// One mistake in a field; `other` is what somebody else has there.
+/// Introduces one error into a field. `other` is another person's value for that field.
 fn mistake(dice: &mut Dice, value: &mut String, field: usize, other: String) {
     if value.is_empty() {
         return;
@@ -289,7 +292,7 @@ fn mistake(dice: &mut Dice, value: &mut String, field: usize, other: String) {
     }
 }
 
-/// One typing or scanner error.
+/// Introduces one typing or OCR error.
 fn mistype(dice: &mut Dice, value: &mut String, is_digits: bool) {
     const LOOKS_LIKE: [(&str, &str); 10] = [
         ("m", "rn"),

@@ -1,4 +1,5 @@
-//! ADT messages: the person, and movements of stays in any order, late or repeated (PAT-1).
+//! Applies ADT messages: demographics, and ADT events that may be out of order, late or duplicated
+//! (PAT-1).
 
 use actors_core::Notice;
 use schema_types::clinical::{Movement, Observation, ResourceKey};
@@ -6,35 +7,37 @@ use schema_types::ids::EncounterId;
 use schema_types::patient::{DemographicsPatch, PatientNotice, Registration};
 use schema_types::privacy::AccessMarks;
 
-use super::draft::Draft;
 use super::observations::{self, Origin};
-use super::{Decided, Refusal, identity, parts, person, resources, scores, visit};
+use super::pending_decision::PendingDecision;
+use super::{CommandError, DecideResult, identity, merged_parts, person, resources, scores, visit};
 use crate::command::AdtReport;
 use crate::event::Event;
 use crate::evolve::is_rewritable;
 use crate::limits::{ENCOUNTERS_MAX, MOVEMENTS_MAX};
 
-pub(super) fn decide_apply_adt(draft: &mut Draft<'_>, report: AdtReport) -> Decided {
+pub(super) fn decide_apply_adt(draft: &mut PendingDecision<'_>, report: AdtReport) -> DecideResult {
     let registration =
         if report.registers { Registration::Registered } else { Registration::Provisional };
     let intent = AdtReport::intent_of(&report.operation);
-    identity::check(draft, &report.patch, (intent, report.stated_at))?;
-    let age_changed = person::state_person(draft, registration, report.patch, report.stated_at)?;
+    identity::check(draft, &report.patch, intent, report.stated_at)?;
+    let age_changed =
+        person::record_demographics(draft, registration, report.patch, report.stated_at)?;
     let mut about = ("Patient", draft.context.entity.key().to_owned());
     let mut stay = None;
     if let Some((encounter, movement)) = report.movement {
         if let Some((former, visit)) = report.former_visit {
-            let former = visit::stay_of(draft, former, Some(&visit), None);
+            let former = visit::resolve_encounter(draft, former, Some(&visit), None);
             visit::rename(draft, &former, &encounter)?;
         }
         let visit = report.visit.as_ref();
-        let encounter = visit::stay_of(draft, encounter, visit, Some(movement.kind));
+        let encounter = visit::resolve_encounter(draft, encounter, visit, Some(movement.kind));
         let is_own = draft.encounter(&encounter).is_some();
-        match parts::keeper(draft, &encounter, visit).filter(|_| !is_own) {
+        match merged_parts::encounter_owner(draft, &encounter, visit).filter(|_| !is_own) {
             None => record_movement(draft, &encounter, movement)?,
             Some((keeper, encounter)) => {
                 if draft.events().is_empty() {
-                    // A notice is named after an event (ONCE-1). This one changes nothing.
+                    // The `Notice` sent below takes its id from an event (ONCE-1), so emit an event
+                    // that changes nothing.
                     let (patch, stated_at) = (DemographicsPatch::default(), report.stated_at);
                     draft.emit(Event::DemographicsStated { registration, patch, stated_at });
                 }
@@ -50,7 +53,11 @@ pub(super) fn decide_apply_adt(draft: &mut Draft<'_>, report: AdtReport) -> Deci
     if !report.labels.is_empty() {
         let (resource_type, id) = about;
         let key = ResourceKey { resource_type: resource_type.to_owned(), id };
-        resources::mark(draft, &key, &AccessMarks { labels: report.labels, consent: None });
+        resources::record_access_marks(
+            draft,
+            &key,
+            &AccessMarks { labels: report.labels, consent: None },
+        );
     }
     if report.observations.is_empty() {
         if age_changed {
@@ -68,21 +75,21 @@ pub(super) fn decide_apply_adt(draft: &mut Draft<'_>, report: AdtReport) -> Deci
     Ok(())
 }
 
-/// Records a movement unless it is a repeat.
+/// Records an ADT event unless it is a duplicate.
 pub(super) fn record_movement(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     encounter: &EncounterId,
     mut movement: Movement,
-) -> Decided {
+) -> DecideResult {
     if draft.encounters_with(encounter) > ENCOUNTERS_MAX {
-        return Err(Refusal::limit("too many stays"));
+        return Err(CommandError::limit("too many encounters"));
     }
     let movements = draft.encounter(encounter).map_or(&[][..], |stay| &stay.movements);
-    if is_repeat(movements, &movement) {
+    if is_duplicate_adt_event(movements, &movement) {
         return Ok(());
     }
     if movements.len() >= MOVEMENTS_MAX {
-        return Err(Refusal::limit("too many movements of one stay"));
+        return Err(CommandError::limit("too many ADT events in one encounter"));
     }
     movement.arrival = draft.next_sequence();
     draft.emit(Event::MovementRecorded { encounter: encounter.clone(), movement });
@@ -90,9 +97,10 @@ pub(super) fn record_movement(
     Ok(())
 }
 
-/// Whether a movement was told before: by the same message, or as the last one of its instant under
-/// the same message id. The same again after another one is news: back and forth within a minute.
-fn is_repeat(movements: &[Movement], movement: &Movement) -> bool {
+/// Returns whether an ADT event is a duplicate: it was already recorded from the same message, or
+/// it equals the last event at that instant and has the same message id. An equal event that
+/// follows a different one is new, because a patient can move back and forth within a minute.
+fn is_duplicate_adt_event(movements: &[Movement], movement: &Movement) -> bool {
     let content = |one: &Movement| {
         let places = (one.location.clone(), one.prior_location.clone());
         (one.kind, one.at, one.class, one.message_id.clone(), places)

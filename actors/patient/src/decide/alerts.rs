@@ -1,6 +1,7 @@
-//! Alerts: one open per condition (PAT-2); further triggers are counted, never silent; calm results
-//! in a row end it; nobody's answer escalates it. A retired record raises none (PAT-7). What people
-//! do with one is elsewhere.
+//! The alert lifecycle. At most one alert is open per condition (PAT-2), and further triggers are
+//! always counted on it. Consecutive normal results resolve an alert, and it escalates if no one
+//! responds. A retired record raises no alerts (PAT-7). User actions on alerts are handled in a
+//! separate module.
 
 use actors_core::{Effect, LoadCount};
 use schema_types::Decimal;
@@ -8,86 +9,106 @@ use schema_types::ids::{AlertId, ObservationId};
 use schema_types::patient::{Alert, AlertCondition, AlertHandling, AlertStatus, Mute, Severity};
 use schema_types::time::Timestamp;
 
-use super::draft::Draft;
-use crate::calling::{self, Next, is_at_end, is_much_worse, patience};
+use super::pending_decision::PendingDecision;
+use crate::escalation::{
+    self, NextEscalation, escalation_timeout, is_escalation_exhausted, is_much_worse,
+};
 use crate::event::Event;
-use crate::limits::{calm_results_needed, escalation_micros};
+use crate::limits::{escalation_micros, normal_results_needed};
 use crate::state::{condition_label, timer_name};
 
-/// A result that may need somebody.
+/// A result that may require an alert.
 #[derive(Debug, Clone)]
-pub(super) struct Finding {
+pub(super) struct AlertInput {
     pub(super) condition: AlertCondition,
-    /// Absent: nobody needs to be told.
+    /// The alert severity, or `None` if the result requires no alert.
     pub(super) severity: Option<Severity>,
-    /// When it was true of the patient.
+    /// The effective time of the result.
     pub(super) observed_at: Timestamp,
-    /// The number.
+    /// The value or score that triggers the alert.
     pub(super) trigger: Decimal,
     pub(super) observation: Option<ObservationId>,
 }
 
-/// How a result stands to those before it.
+/// The recency of a result relative to earlier results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
-    /// The newest one: it can raise, and it can calm.
+pub(super) enum ResultRecency {
+    /// The latest result. It can raise an alert or count towards resolving one.
     Newest,
-    /// Older than the newest: it can raise, but says nothing about now.
+    /// Older than the latest result. It can raise an alert but cannot resolve one.
     Late,
-    /// Dated in the future: raises a marked alert, and calms only such a one.
+    /// Dated in the future. It raises an alert marked as future-dated, and counts towards resolving
+    /// only such an alert.
     Future,
-    /// Nothing was observed, the values that count became others: raises or ends, counts nothing.
+    /// There is no new observation, but the set of applicable values changed. It can raise or
+    /// resolve an alert, but is not counted as a trigger.
     Reinterpreted,
 }
 
-/// Raises, changes, suppresses, calms or ends the alert of the finding's condition.
-pub(super) fn judge(draft: &mut Draft<'_>, finding: Finding, standing: Standing) {
+/// Applies a result to the alert for its condition: raises it, changes its severity, counts a
+/// suppressed trigger or a normal result, or resolves it.
+pub(super) fn evaluate_alert(
+    draft: &mut PendingDecision<'_>,
+    finding: AlertInput,
+    standing: ResultRecency,
+) {
     if draft.merged_into().is_some() {
         return;
     }
     let open = draft.alerts().get(&finding.condition).cloned();
     match (open, finding.severity) {
         (None, None) => {}
-        (None, Some(severity)) => match worse_now(draft, &finding, severity) {
-            Some((now, severity)) if standing == Standing::Late => {
-                raise(draft, now, severity, Standing::Newest);
+        (None, Some(severity)) => match more_severe_latest_result(draft, &finding, severity) {
+            Some((now, severity)) if standing == ResultRecency::Late => {
+                raise(draft, now, severity, ResultRecency::Newest);
             }
             Some(_) | None => raise(draft, finding, severity, standing),
         },
         (Some(alert), Some(severity)) => {
-            if alert.future_dated && standing != Standing::Future {
-                // A present trigger does not hide behind an alert that is marked doubtful.
+            if alert.future_dated && standing != ResultRecency::Future {
+                // A current trigger must not be hidden behind an alert that is marked as
+                // future-dated.
                 end(draft, &finding.condition);
                 raise(draft, finding, severity, standing);
             } else {
-                fold_into(draft, &alert, severity, finding.trigger, standing);
+                apply_further_trigger(draft, &alert, severity, finding.trigger, standing);
             }
         }
         (Some(alert), None) => match standing {
-            Standing::Newest => calm(draft, &alert),
-            Standing::Future if alert.future_dated => calm(draft, &alert),
-            Standing::Reinterpreted if !alert.future_dated => end(draft, &finding.condition),
-            Standing::Late | Standing::Future | Standing::Reinterpreted => {}
+            ResultRecency::Newest => count_normal_result(draft, &alert),
+            ResultRecency::Future if alert.future_dated => count_normal_result(draft, &alert),
+            ResultRecency::Reinterpreted if !alert.future_dated => end(draft, &finding.condition),
+            ResultRecency::Late | ResultRecency::Future | ResultRecency::Reinterpreted => {}
         },
     }
 }
 
-/// The newest result if it is more severe than a finding: somebody may have ended its alert, and a
-/// milder result of the past must not hide it.
-fn worse_now(draft: &Draft<'_>, finding: &Finding, than: Severity) -> Option<(Finding, Severity)> {
+/// Returns the latest score result if it is more severe than `than`. A user may have resolved the
+/// alert for the latest result, and an alert raised by a milder, older result must not mask the
+/// latest result.
+fn more_severe_latest_result(
+    draft: &PendingDecision<'_>,
+    finding: &AlertInput,
+    than: Severity,
+) -> Option<(AlertInput, Severity)> {
     let AlertCondition::Score(model) = &finding.condition else { return None };
     let newest = draft.scores().get(model).filter(|result| !result.future_dated)?;
     let severity = actors_risk::alert_severity(newest).filter(|severity| *severity > than)?;
     let (observed_at, trigger) = (newest.as_of, newest.minimum);
-    let now = Finding { severity: Some(severity), observed_at, trigger, ..finding.clone() };
+    let now = AlertInput { severity: Some(severity), observed_at, trigger, ..finding.clone() };
     Some((now, severity))
 }
 
-fn raise(draft: &mut Draft<'_>, finding: Finding, severity: Severity, standing: Standing) {
+fn raise(
+    draft: &mut PendingDecision<'_>,
+    finding: AlertInput,
+    severity: Severity,
+    standing: ResultRecency,
+) {
     let now = draft.context.now;
     let number = draft.alerts_total().saturating_add(1);
     let id = AlertId::new(format!("{}-{number}", condition_label(&finding.condition)));
-    set_timer(draft, &finding.condition, (severity, 0));
+    set_timer(draft, &finding.condition, severity, 0);
     let alert = Alert {
         id,
         condition: finding.condition,
@@ -100,12 +121,12 @@ fn raise(draft: &mut Draft<'_>, finding: Finding, severity: Severity, standing: 
         suppressed: 0,
         calm_results: 0,
         acknowledged_by: None,
-        future_dated: standing == Standing::Future,
+        future_dated: standing == ResultRecency::Future,
         trigger: finding.trigger,
         observation: finding.observation,
         acknowledged_at: None,
         answered_at: None,
-        raised_in: draft.place(),
+        raised_in: draft.current_location(),
         muted: None,
         call_list: Vec::new(),
         calls: Vec::new(),
@@ -114,56 +135,58 @@ fn raise(draft: &mut Draft<'_>, finding: Finding, severity: Severity, standing: 
     draft.emit(Event::AlertRaised { alert });
 }
 
-/// A further trigger of an open alert. Less severe ones change it only once a calm result was seen.
-fn fold_into(
-    draft: &mut Draft<'_>,
+/// Applies a further trigger to an open alert. A less severe trigger lowers the severity only after
+/// a normal result.
+fn apply_further_trigger(
+    draft: &mut PendingDecision<'_>,
     alert: &Alert,
     severity: Severity,
     trigger: Decimal,
-    standing: Standing,
+    standing: ResultRecency,
 ) {
     let condition = alert.condition.clone();
     let at = draft.context.now;
     let is_less_after_calm =
-        severity < alert.severity && alert.calm_results > 0 && standing == Standing::Newest;
+        severity < alert.severity && alert.calm_results > 0 && standing == ResultRecency::Newest;
     let is_more = severity > alert.severity;
     if is_more || is_less_after_calm {
-        // The timer of a muted alert is the end of that, unless it gets worse.
+        // A muted alert's timer marks the end of the mute, so for a muted alert the timer is reset
+        // only if the severity increases.
         let waits = severity > alert.severity
             || (alert.muted.is_none() && alert.status != AlertStatus::Acknowledged);
         if waits {
             let escalations = if severity > alert.severity { 0 } else { alert.escalations };
-            set_timer(draft, &condition, (severity, escalations));
+            set_timer(draft, &condition, severity, escalations);
         }
         draft.emit(Event::AlertSeverityChanged { condition, severity, at, trigger });
-    } else if standing != Standing::Reinterpreted {
+    } else if standing != ResultRecency::Reinterpreted {
         draft.emit(Event::AlertSuppressed { condition: condition.clone(), at, trigger });
         let is_worse = |mute: &Mute| is_much_worse(&condition, trigger, mute.trigger);
-        if standing == Standing::Newest && alert.muted.as_ref().is_some_and(is_worse) {
+        if standing == ResultRecency::Newest && alert.muted.as_ref().is_some_and(is_worse) {
             unmute(draft, &condition);
         }
     }
 }
 
-/// Nobody wanted it so: its time has come.
-fn unmute(draft: &mut Draft<'_>, condition: &AlertCondition) {
+/// Unmutes an alert automatically, without a user action.
+fn unmute(draft: &mut PendingDecision<'_>, condition: &AlertCondition) {
     let (how, at) = (AlertHandling::Unmuted, draft.context.now);
     draft.emit(Event::AlertHandled { condition: condition.clone(), by: None, at, how });
     set_next_timer(draft, condition);
 }
 
-fn calm(draft: &mut Draft<'_>, alert: &Alert) {
+fn count_normal_result(draft: &mut PendingDecision<'_>, alert: &Alert) {
     let condition = alert.condition.clone();
     let at = draft.context.now;
     draft.emit(Event::AlertCalmed { condition: condition.clone(), at });
-    let is_calm = alert.calm_results.saturating_add(1) >= calm_results_needed(&condition);
+    let is_calm = alert.calm_results.saturating_add(1) >= normal_results_needed(&condition);
     if is_calm {
         end(draft, &condition);
     }
 }
 
 /// Resolves the alert of a condition, if one is open.
-pub(super) fn end(draft: &mut Draft<'_>, condition: &AlertCondition) {
+pub(super) fn end(draft: &mut PendingDecision<'_>, condition: &AlertCondition) {
     if draft.merged_into().is_none() && draft.alerts().contains_key(condition) {
         draft.push_effect(Effect::CancelTimer { name: timer_name(condition) });
         let at = draft.context.now;
@@ -171,14 +194,15 @@ pub(super) fn end(draft: &mut Draft<'_>, condition: &AlertCondition) {
     }
 }
 
-/// Sets the timer of an alert that waits for an answer from now on, after so many escalations.
+/// Restarts the escalation timer of an alert, for the given severity and number of escalations.
 fn set_timer(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     condition: &AlertCondition,
-    (severity, escalations): (Severity, u32),
+    severity: Severity,
+    escalations: u32,
 ) {
     let waits = match draft.alerts().get(condition) {
-        Some(alert) => patience(alert, severity, escalations),
+        Some(alert) => escalation_timeout(alert, severity, escalations),
         None => Some(escalation_micros(severity)),
     };
     match waits {
@@ -187,25 +211,31 @@ fn set_timer(
     }
 }
 
-pub(super) fn set_timer_at(draft: &mut Draft<'_>, condition: &AlertCondition, due: Timestamp) {
+pub(super) fn set_timer_at(
+    draft: &mut PendingDecision<'_>,
+    condition: &AlertCondition,
+    due: Timestamp,
+) {
     draft.push_effect(Effect::SetTimer { name: timer_name(condition), due });
 }
 
-/// Sets or removes the timer of an alert as it is by now.
-pub(super) fn set_next_timer(draft: &mut Draft<'_>, condition: &AlertCondition) {
+/// Sets or cancels the timer of an alert to match its current state.
+pub(super) fn set_next_timer(draft: &mut PendingDecision<'_>, condition: &AlertCondition) {
     if draft.merged_into().is_some() {
         return;
     }
-    match draft.alerts().get(condition).and_then(calling::next) {
-        Some(Next::Unmuted(due) | Next::Call(due, _)) => set_timer_at(draft, condition, due),
+    match draft.alerts().get(condition).and_then(escalation::next) {
+        Some(NextEscalation::Unmuted(due) | NextEscalation::Call(due, _)) => {
+            set_timer_at(draft, condition, due)
+        }
         None => draft.push_effect(Effect::CancelTimer { name: timer_name(condition) }),
     }
 }
 
-/// Escalates an alert that still waits, and ends the time for which one was muted. A timer that was
-/// moved or removed while it fired does nothing: the wait is measured from the last change of the
-/// alert.
-pub(super) fn decide_escalation(draft: &mut Draft<'_>, label: &str, due: Timestamp) {
+/// Handles an alert timer: escalates an unacknowledged alert, or ends an expired mute. The timeout
+/// is measured from the alert's last change, so a timer that was rescheduled or cancelled while
+/// firing has no effect.
+pub(super) fn decide_escalation(draft: &mut PendingDecision<'_>, label: &str, due: Timestamp) {
     let is_named = |alert: &&Alert| condition_label(&alert.condition) == label;
     let Some(alert) = draft.base.alerts.values().find(is_named) else { return };
     if let Some(mute) = &alert.muted {
@@ -218,15 +248,17 @@ pub(super) fn decide_escalation(draft: &mut Draft<'_>, label: &str, due: Timesta
         AlertStatus::Active | AlertStatus::Escalated => draft.base.merged_into.is_none(),
         AlertStatus::Acknowledged | AlertStatus::Resolved => false,
     };
-    let Some(patience) = patience(alert, alert.severity, alert.escalations) else { return };
+    let Some(patience) = escalation_timeout(alert, alert.severity, alert.escalations) else {
+        return;
+    };
     let patience_ends = alert.changed_at.plus_micros(patience);
     let is_due = due >= patience_ends;
-    if !waits || !is_due || is_at_end(alert, alert.escalations) {
+    if !waits || !is_due || is_escalation_exhausted(alert, alert.escalations) {
         return;
     }
     let escalations = alert.escalations.saturating_add(1);
-    if !is_at_end(alert, escalations) {
-        set_timer(draft, &alert.condition, (alert.severity, escalations));
+    if !is_escalation_exhausted(alert, escalations) {
+        set_timer(draft, &alert.condition, alert.severity, escalations);
     }
     let at = draft.context.now;
     draft.emit(Event::AlertEscalated { condition: alert.condition.clone(), at });

@@ -1,6 +1,6 @@
 //! Applies one record's part of a correction, and rejects resends of removed items (PAT-15).
 
-use actors_core::{Effect, IndexEntry, RecordForm};
+use actors_core::{Effect, IndexEntry, RecordFormat};
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue, ResultDetails};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::ObservationId;
@@ -9,23 +9,28 @@ use schema_types::patient::{
 };
 use schema_types::time::Timestamp;
 
-use super::draft::Draft;
 use super::observations::{self, Origin};
-use super::{Decided, Refusal, adt, resources, scores};
-use crate::command::{Command, ResourceWrite, WriteMode};
+use super::pending_decision::PendingDecision;
+use super::{CommandError, DecideResult, adt, resources, scores};
+use crate::command::{Command, WriteMode};
 use crate::corrections::{
     CorrectionCommand, content_removed_by, identity_fingerprint, observation_fingerprint,
     removed_by, resend_reason, resource_fingerprint,
 };
 use crate::event::Event;
 use crate::limits::{CORRECTED_ITEMS_MAX, CORRECTIONS_MAX, IDENTIFIERS_MAX};
+use crate::resource_write::ResourceWrite;
 
-pub(super) fn decide_correct(draft: &mut Draft<'_>, command: CorrectionCommand) -> Decided {
+pub(super) fn decide_correct(
+    draft: &mut PendingDecision<'_>,
+    command: CorrectionCommand,
+) -> DecideResult {
     check(draft, &command)?;
     let withdrawals = command.withdrawn.into_iter().map(withdrawal).collect();
     let batch = observations::record_all(draft, withdrawals, Origin::Fhir)?;
     observations::finish(draft, batch, false);
-    // The row of an observation in the journal would lead FHIR reads to this record.
+    // Remove the observation's journal index row, which would otherwise direct FHIR reads to this
+    // record.
     for deletion in command.deletions.iter().filter(|deletion| deletion.follows.is_some()) {
         let id = ObservationId::new(deletion.key.id.as_str());
         draft.push_effect(Effect::ClearIndex(IndexEntry::Observation { id }));
@@ -37,44 +42,47 @@ pub(super) fn decide_correct(draft: &mut Draft<'_>, command: CorrectionCommand) 
     }
     resources::decide_store_resources(draft, command.writes)?;
     for (key, marks) in &command.marks {
-        resources::mark(draft, key, marks);
+        resources::record_access_marks(draft, key, marks);
     }
     let batch = observations::record_all(draft, command.observations, Origin::Correction)?;
     observations::finish(draft, batch, false);
     Ok(())
 }
 
-fn check(draft: &Draft<'_>, command: &CorrectionCommand) -> Decided {
+fn check(draft: &PendingDecision<'_>, command: &CorrectionCommand) -> DecideResult {
     let (correction, stored) = (&command.correction, &draft.base.corrections);
-    if draft.form < RecordForm::Fourth {
-        let reason = "corrections wait until the upgrade of the cluster is finished";
-        return Err(Refusal::wrong(ErrorCode::ClusterRefused, reason));
+    if draft.form < RecordFormat::Fourth {
+        let reason = "corrections are unavailable until the cluster upgrade is finished";
+        return Err(CommandError::invalid(ErrorCode::ClusterRefused, reason));
     }
     if command.sequence != draft.context.sequence {
         let reason = "the record changed while the correction was being prepared";
-        return Err(Refusal::wrong(ErrorCode::FhirVersionConflict, reason));
+        return Err(CommandError::invalid(ErrorCode::FhirVersionConflict, reason));
     }
-    // The survivor of a merge has copies of the encounters, which it would keep.
+    // The survivor of a merge has copies of this record's encounters, which the correction would
+    // not remove, so this record must be unmerged first.
     let changes_person = command.identity.is_some() || !correction.encounters.is_empty();
     if changes_person && draft.merged_into().is_some() {
         let reason = "the record is merged into another one: unmerge it first";
-        return Err(Refusal::wrong(ErrorCode::CorrectionRefused, reason));
+        return Err(CommandError::invalid(ErrorCode::CorrectionRefused, reason));
     }
     let identifiers = command.identity.as_ref().map(|one| one.demographics.identifiers.len());
     if identifiers.is_some_and(|count| count > IDENTIFIERS_MAX) {
-        return Err(Refusal::limit("too many identifiers"));
+        return Err(CommandError::limit("too many identifiers"));
     }
-    // A revert is always possible, so the limits are exceeded by a factor of two at most.
+    // A revert is allowed even when the limits are reached. Reverts can therefore exceed the
+    // limits, but by at most a factor of two.
     let size = |one: &Correction| one.items.len() + one.messages.len();
     let items: usize = stored.iter().chain([correction]).map(size).sum();
     let is_full = stored.len() >= CORRECTIONS_MAX || items > CORRECTED_ITEMS_MAX;
     if is_full && correction.kind != CorrectionKind::Revert {
-        return Err(Refusal::limit("too many corrections of one record"));
+        return Err(CommandError::limit("too many corrections of one record"));
     }
     Ok(())
 }
 
-/// The withdrawal of an observation. It keeps the code, which identifies a flagged result's alert.
+/// Builds the withdrawal of an observation. It retains the code, which identifies the alert of a
+/// flagged result.
 fn withdrawal(observation: Observation) -> Observation {
     Observation {
         value: ObservationValue::Absent(MISFILED.to_owned()),
@@ -88,13 +96,18 @@ fn withdrawal(observation: Observation) -> Observation {
     }
 }
 
-/// Stores the entry, replaces the identity and updates the indexes that depend on it.
-fn record(draft: &mut Draft<'_>, mut correction: Correction, identity: Option<RecordIdentity>) {
+/// Stores the correction, replaces the identity and updates the indexes that depend on it.
+fn record(
+    draft: &mut PendingDecision<'_>,
+    mut correction: Correction,
+    identity: Option<RecordIdentity>,
+) {
     correction.by = draft.context.principal.clone();
     correction.at = draft.context.now;
     correction.sequence = draft.next_sequence();
     if let (Some(other), Some(_)) = (correction.other.clone(), &identity) {
-        // Duplicate detection must not propose to merge the two records of a split.
+        // Mark the two records that result from a split correction as different people, so that
+        // duplicate detection does not propose to merge them again.
         let entry = IndexEntry::Apart { other };
         draft.push_effect(match correction.kind {
             CorrectionKind::Revert => Effect::ClearIndex(entry),
@@ -107,15 +120,19 @@ fn record(draft: &mut Draft<'_>, mut correction: Correction, identity: Option<Re
     let registration = identity.as_ref().map(|identity| identity.registration);
     draft.emit(Event::CorrectionRecorded { correction, identity });
     let Some(registration) = registration else { return };
-    // Readers of the journal refresh their copy of the person when they see this event.
+    // Emit an empty demographics event, because readers of the journal refresh their copy of the
+    // demographics when they see one.
     let (patch, stated_at) = (DemographicsPatch::default(), Timestamp::MIN);
     draft.emit(Event::DemographicsStated { registration, patch, stated_at });
     scores::reinterpret(draft);
 }
 
-/// Rejects a command that would bring a removed item back. From a device's batch, which has no
-/// sender to reject it to, the removed values are dropped as duplicates.
-pub(super) fn screen(draft: &Draft<'_>, command: &mut Command) -> Decided {
+/// Rejects a command that would restore a removed item. A device batch has no sender to receive a
+/// rejection, so its removed values are dropped as duplicates.
+pub(super) fn reject_removed_items(
+    draft: &PendingDecision<'_>,
+    command: &mut Command,
+) -> DecideResult {
     if draft.base.corrections.is_empty() {
         return Ok(());
     }
@@ -123,7 +140,7 @@ pub(super) fn screen(draft: &Draft<'_>, command: &mut Command) -> Decided {
     if let Command::ApplyAdt(report) = command {
         found = report.observations.iter().find_map(|one| observation_removed_by(draft, one));
     } else if let Command::RecordObservations(report) = command {
-        let aliases = report.other_names.iter().filter(|(id, _)| draft.held(id).is_none());
+        let aliases = report.other_names.iter().filter(|(id, _)| draft.stored_value(id).is_none());
         let mut aliases = aliases.flat_map(|(_, aliases)| aliases);
         let corrections = &draft.base.corrections;
         found = (report.observations.iter().find_map(|one| observation_removed_by(draft, one)))
@@ -138,19 +155,25 @@ pub(super) fn screen(draft: &Draft<'_>, command: &mut Command) -> Decided {
     {
         observations.retain(|one| observation_removed_by(draft, one).is_none());
     }
-    let refusal = |one| Refusal::told(ErrorCode::CorrectionRefused, resend_reason(one));
+    let refusal = |one| CommandError::with_detail(ErrorCode::CorrectionRefused, resend_reason(one));
     found.map(refusal).map_or(Ok(()), Err)
 }
 
-fn observation_removed_by<'a>(draft: &Draft<'a>, one: &Observation) -> Option<&'a Correction> {
+fn observation_removed_by<'a>(
+    draft: &PendingDecision<'a>,
+    one: &Observation,
+) -> Option<&'a Correction> {
     let corrections = &draft.base.corrections;
-    let is_new = || draft.held(&one.id).is_none();
+    let is_new = || draft.stored_value(&one.id).is_none();
     removed_by(corrections, ("Observation", one.id.as_str())).or_else(|| {
         content_removed_by(corrections, observation_fingerprint(one)).filter(|_| is_new())
     })
 }
 
-fn resource_removed_by<'a>(draft: &Draft<'a>, write: &ResourceWrite) -> Option<&'a Correction> {
+fn resource_removed_by<'a>(
+    draft: &PendingDecision<'a>,
+    write: &ResourceWrite,
+) -> Option<&'a Correction> {
     if write.mode == WriteMode::Delete {
         return None;
     }

@@ -1,67 +1,69 @@
-//! Values that are critical by themselves: one alert per measure (PAT-2), ended by a later value
-//! that is not.
+//! Alerts for critical values: one alert per measure (PAT-2), resolved by a later value that is not
+//! critical.
 
 use actors_risk::History;
 use schema_types::measure::Measure;
 use schema_types::patient::{AlertCondition, MeasuredValue};
 use schema_types::time::Timestamp;
 
-use super::alerts::{self, Finding, Standing};
-use super::draft::Draft;
+use super::alerts::{self, AlertInput, ResultRecency};
 use super::observations::Batch;
+use super::pending_decision::PendingDecision;
 use crate::limits::LATE_ALERT_MICROS_MAX;
 use crate::person::person_at;
 use crate::view::{Timeline, View};
 
-/// Judges the values of one command: first what became of measures that lost a value, by correction
-/// or withdrawal, then the new ones in the order of their times.
-pub(super) fn judge_values(draft: &mut Draft<'_>, batch: &mut Batch) {
+/// Evaluates the values of one command: first the measures that lost a value through correction or
+/// withdrawal, then the new values in time order.
+pub(super) fn evaluate_values(draft: &mut PendingDecision<'_>, batch: &mut Batch) {
     batch.gained.sort_by_key(|(_, value)| value.effective_at);
     for measure in &batch.lost {
-        // A corrected value that is critical as well goes on with the same alert.
+        // If the corrected value is also critical, the same alert continues.
         let is_critical = batch.gained.iter().any(|(gained, value)| {
-            gained == measure && finding(draft, *gained, value).severity.is_some()
+            gained == measure && to_alert_input(draft, *gained, value).severity.is_some()
         });
         if !is_critical {
-            end_without_reason(draft, *measure);
+            resolve_if_unfounded(draft, *measure);
         }
     }
     for (measure, value) in &batch.gained {
-        judge_value(draft, *measure, value);
+        evaluate_value(draft, *measure, value);
     }
     for measure in &batch.lost {
         raise_again(draft, *measure);
     }
 }
 
-fn judge_value(draft: &mut Draft<'_>, measure: Measure, value: &MeasuredValue) {
+fn evaluate_value(draft: &mut PendingDecision<'_>, measure: Measure, value: &MeasuredValue) {
     let newest_at = |value: Option<&MeasuredValue>| value.map(|newest| newest.effective_at);
     let before =
         newest_at(draft.view_before(Timeline::Present).newest_value(measure, Timestamp::MAX));
     let standing = if value.future_dated {
-        Standing::Future
+        ResultRecency::Future
     } else if before.is_none_or(|before| value.effective_at >= before) {
-        Standing::Newest
+        ResultRecency::Newest
     } else {
-        Standing::Late
+        ResultRecency::Late
     };
     let newest = newest_at(draft.view(Timeline::Present).newest_value(measure, Timestamp::MAX));
     let age_micros = newest.map_or(0, |newest| newest.micros_since(value.effective_at));
-    if standing == Standing::Late && age_micros > LATE_ALERT_MICROS_MAX {
+    if standing == ResultRecency::Late && age_micros > LATE_ALERT_MICROS_MAX {
         return;
     }
-    let finding = finding(draft, measure, value);
+    let finding = to_alert_input(draft, measure, value);
     let is_of_same_draw = |trigger_at: Timestamp| trigger_at >= value.effective_at;
     let open = draft.alerts().get(&finding.condition);
     if finding.severity.is_none() && open.is_some_and(|alert| is_of_same_draw(alert.observed_at)) {
-        // Two results of one sample: the calm one says nothing of what comes after the other.
+        // Two results from the same sample: the normal result is not later than the critical one,
+        // so it cannot resolve the alert.
         return;
     }
-    alerts::judge(draft, finding, standing);
+    alerts::evaluate_alert(draft, finding, standing);
 }
 
-/// Whether the newest value of a measure is another one than before this decision, not older.
-pub(super) fn has_newer(draft: &Draft<'_>, measure: Measure) -> bool {
+/// Returns whether this decision replaced the latest value of a measure with a different value that
+/// is not older.
+pub(super) fn has_newer(draft: &PendingDecision<'_>, measure: Measure) -> bool {
     let newest = |view: View<'_>| {
         let value = view.newest_value(measure, Timestamp::MAX)?;
         Some((value.effective_at, value.observation.clone(), value.value))
@@ -70,24 +72,24 @@ pub(super) fn has_newer(draft: &Draft<'_>, measure: Measure) -> bool {
     newest(draft.view(Timeline::Present)) > before
 }
 
-/// Judges the newest value of a measure.
-pub(super) fn judge_newest(draft: &mut Draft<'_>, measure: Measure) {
+/// Evaluates the latest value of a measure.
+pub(super) fn evaluate_latest(draft: &mut PendingDecision<'_>, measure: Measure) {
     let newest = draft.view(Timeline::Present).newest_value(measure, Timestamp::MAX).cloned();
     if let Some(newest) = newest {
-        let finding = finding(draft, measure, &newest);
-        alerts::judge(draft, finding, Standing::Newest);
+        let finding = to_alert_input(draft, measure, &newest);
+        alerts::evaluate_alert(draft, finding, ResultRecency::Newest);
     }
 }
 
-/// A measure lost values, by correction or because they are of somebody else: its alert may have no
-/// reason any more, or may have been ended by what is gone.
-pub(super) fn judge_loss(draft: &mut Draft<'_>, measure: Measure) {
-    end_without_reason(draft, measure);
+/// Re-evaluates a measure after values were removed, by a correction or because they belong to
+/// another patient. Its alert may now be unfounded, or may have been resolved by a removed value.
+pub(super) fn evaluate_after_removal(draft: &mut PendingDecision<'_>, measure: Measure) {
+    resolve_if_unfounded(draft, measure);
     raise_again(draft, measure);
 }
 
-/// Raises an alert of the newest value when that is critical and was not the newest before.
-fn raise_again(draft: &mut Draft<'_>, measure: Measure) {
+/// Raises an alert if the latest value is critical and became the latest in this decision.
+fn raise_again(draft: &mut PendingDecision<'_>, measure: Measure) {
     let newest = |view: View<'_>| view.newest_value(measure, Timestamp::MAX).cloned();
     let now = newest(draft.view(Timeline::Present));
     let is_open = draft.alerts().contains_key(&AlertCondition::CriticalValue(measure));
@@ -95,14 +97,15 @@ fn raise_again(draft: &mut Draft<'_>, measure: Measure) {
         return;
     }
     if let Some(value) = now {
-        let finding = finding(draft, measure, &value);
-        alerts::judge(draft, finding, Standing::Reinterpreted);
+        let finding = to_alert_input(draft, measure, &value);
+        alerts::evaluate_alert(draft, finding, ResultRecency::Reinterpreted);
     }
 }
 
-/// Ends the alert of a measure when no critical value is held that is as new as its trigger. The
-/// trigger itself counts wherever it stands: values of one instant are told apart by moving them.
-pub(super) fn end_without_reason(draft: &mut Draft<'_>, measure: Measure) {
+/// Resolves a measure's alert if no critical value remains that is at least as recent as its
+/// trigger. The triggering observation counts regardless of its time, because values with equal
+/// times are shifted to keep them distinct.
+pub(super) fn resolve_if_unfounded(draft: &mut PendingDecision<'_>, measure: Measure) {
     let condition = AlertCondition::CriticalValue(measure);
     let Some(alert) = draft.alerts().get(&condition) else { return };
     let timeline = if alert.future_dated { Timeline::Future } else { Timeline::Present };
@@ -112,17 +115,21 @@ pub(super) fn end_without_reason(draft: &mut Draft<'_>, measure: Measure) {
             || alert.observation == Some(value.observation.clone())
     };
     let mut held = view.between(measure, Timestamp::MIN, Timestamp::MAX).filter(is_meant);
-    let has_reason = held.any(|value| finding(draft, measure, value).severity.is_some());
+    let has_reason = held.any(|value| to_alert_input(draft, measure, value).severity.is_some());
     if !has_reason {
         drop(held);
         alerts::end(draft, &condition);
     }
 }
 
-/// What a value means for the alert of its measure.
-pub(super) fn finding(draft: &Draft<'_>, measure: Measure, value: &MeasuredValue) -> Finding {
+/// Converts a value into the input for its measure's critical value alert.
+pub(super) fn to_alert_input(
+    draft: &PendingDecision<'_>,
+    measure: Measure,
+    value: &MeasuredValue,
+) -> AlertInput {
     let person = person_at(draft.demographics(), value.effective_at);
-    Finding {
+    AlertInput {
         condition: AlertCondition::CriticalValue(measure),
         severity: actors_risk::critical_statement(&person, measure, value),
         observed_at: value.effective_at,

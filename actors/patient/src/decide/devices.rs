@@ -1,37 +1,38 @@
-//! What devices tell: who measures this patient, and silence of a device that does.
+//! Handles notices from devices: association changes and inactivity of an associated device.
 
-use actors_core::{Notice, RecordForm};
+use actors_core::{Notice, RecordFormat};
 use schema_types::Decimal;
 use schema_types::ids::{EntityId, ObservationId};
 use schema_types::patient::{AlertCondition, Link, PatientNotice, Severity};
 use schema_types::time::Timestamp;
 
-use super::alerts::{self, Finding, Standing};
-use super::draft::Draft;
-use super::{Decided, Refusal, discharge, person};
-use crate::command::DeviceLink;
+use super::alerts::{self, AlertInput, ResultRecency};
+use super::pending_decision::PendingDecision;
+use super::{CommandError, DecideResult, discharge, person};
 use crate::event::Event;
 use crate::limits::{DEVICES_MAX, OPEN_ALERTS_MAX};
+use crate::resource_write::DeviceLink;
 
 pub(super) fn on_association(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     device: &EntityId,
     associated: bool,
     at: Timestamp,
-) -> Decided {
+) -> DecideResult {
     person::make_provisional(draft);
     let link = DeviceLink { device: device.clone(), associated, at };
     link_device(draft, &link)
 }
 
-/// Joins or parts a device. A statement older than the one that holds changes nothing.
-pub(super) fn link_device(draft: &mut Draft<'_>, link: &DeviceLink) -> Decided {
+/// Associates or dissociates a device. A dissociation dated before the current association started
+/// is ignored.
+pub(super) fn link_device(draft: &mut PendingDecision<'_>, link: &DeviceLink) -> DecideResult {
     let DeviceLink { device, associated, at } = link;
     let since = draft.devices().get(device).copied();
     match (associated, since) {
         (true, None) => {
             if draft.devices().len() >= DEVICES_MAX {
-                return Err(Refusal::limit("too many devices"));
+                return Err(CommandError::limit("too many devices"));
             }
             draft.emit(Event::DeviceAssociated { device: device.clone(), at: *at });
         }
@@ -45,45 +46,52 @@ pub(super) fn link_device(draft: &mut Draft<'_>, link: &DeviceLink) -> Decided {
 }
 
 pub(super) fn on_silence(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     device: &EntityId,
     silent: bool,
     at: Timestamp,
-) -> Decided {
+) -> DecideResult {
     person::make_provisional(draft);
     if draft.merged_into().is_some() {
-        forward_silence(draft, device, (silent, at));
+        forward_silence(draft, device, silent, at);
         return Ok(());
     }
     let condition = AlertCondition::DeviceSilent(device.clone());
     let is_new = !draft.alerts().contains_key(&condition);
     if silent && is_new && draft.alerts().len() >= OPEN_ALERTS_MAX {
-        return Err(Refusal::limit("too many open alerts"));
+        return Err(CommandError::limit("too many open alerts"));
     }
-    let finding = Finding {
+    let finding = AlertInput {
         condition,
         severity: silent.then_some(Severity::Warning),
         observed_at: at,
         trigger: Decimal::ZERO,
         observation: None,
     };
-    alerts::judge(draft, finding, Standing::Newest);
+    alerts::evaluate_alert(draft, finding, ResultRecency::Newest);
     Ok(())
 }
 
-/// A retired record raises no alerts (PAT-7), so its survivor is notified of a silent device. The
-/// event changes nothing: a notice is named after the event that it comes with (ONCE-1).
-fn forward_silence(draft: &mut Draft<'_>, device: &EntityId, (silent, at): (bool, Timestamp)) {
-    let since = draft.devices().get(device).copied().filter(|_| draft.form >= RecordForm::Fourth);
+/// Forwards a device's inactivity to the surviving record, because a retired record raises no
+/// alerts (PAT-7). The emitted event changes nothing; it exists because the forwarded `Notice`
+/// takes its id from an event (ONCE-1).
+fn forward_silence(
+    draft: &mut PendingDecision<'_>,
+    device: &EntityId,
+    silent: bool,
+    at: Timestamp,
+) {
+    let since = draft.devices().get(device).copied().filter(|_| draft.form >= RecordFormat::Fourth);
     let (Some(since), Some((into, _))) = (since, draft.merged_into().cloned()) else { return };
     draft.emit(Event::DeviceAssociated { device: device.clone(), at: since });
     let notice = PatientNotice::DeviceSilence { device: device.clone(), silent, at };
     draft.send(&into, Notice::Patient(notice));
 }
 
-/// Moves alerts about silent devices with a merge: a record that was just retired forwards its own,
-/// and a survivor ends those of devices that a merged record no longer contributes.
-fn follow_merges(draft: &mut Draft<'_>) {
+/// Updates device inactivity alerts after a merge or unmerge. A newly retired record forwards its
+/// alerts, and a survivor resolves the alerts of devices that a merged record no longer
+/// contributes.
+fn follow_merges(draft: &mut PendingDecision<'_>) {
     let mut silences = Vec::new();
     for alert in draft.alerts().values() {
         if let AlertCondition::DeviceSilent(device) = &alert.condition {
@@ -98,15 +106,16 @@ fn follow_merges(draft: &mut Draft<'_>) {
         if is_gone {
             alerts::end(draft, &AlertCondition::DeviceSilent(device));
         } else if draft.base.merged_into.is_none() {
-            forward_silence(draft, &device, (true, at));
+            forward_silence(draft, &device, true, at);
         }
     }
 }
 
-/// Ends the score and personal-limit alerts that rested on values which a device withdrew because
-/// they are another patient's. No calm result is awaited: the patient never had the condition.
+/// Resolves the score and personal-limit alerts based on values that a device withdrew because they
+/// belong to another patient. No normal result is required, because the patient never had the
+/// condition.
 pub(super) fn end_misattributed_alerts(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     withdrawn: &[(ObservationId, Timestamp)],
 ) {
     let Some(earliest) = withdrawn.iter().map(|(_, at)| *at).min() else { return };
@@ -129,8 +138,9 @@ pub(super) fn end_misattributed_alerts(
     }
 }
 
-/// Applies to devices what a command changed of stays, the person and merged records.
-pub(super) fn settle(draft: &mut Draft<'_>) {
+/// Updates device associations and alerts after a command has changed encounters, demographics or
+/// merged records.
+pub(super) fn reconcile_devices(draft: &mut PendingDecision<'_>) {
     let is_relevant = |event: &Event| {
         matches!(
             event,
@@ -142,7 +152,7 @@ pub(super) fn settle(draft: &mut Draft<'_>) {
                 | Event::LinkRemoved { .. }
         )
     };
-    if draft.form < RecordForm::Fourth || !draft.events().iter().any(is_relevant) {
+    if draft.form < RecordFormat::Fourth || !draft.events().iter().any(is_relevant) {
         return;
     }
     follow_merges(draft);

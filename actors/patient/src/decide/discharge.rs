@@ -1,7 +1,9 @@
-//! Discharge, death and a cancelled admission end the patient's device associations (PAT-14). The
-//! device owns the association: it ends it on a notice, and confirms that with one of its own.
+//! Ends a patient's device associations on discharge, death or a cancelled admission (PAT-14). The
+//! device entity owns the association: it ends the association when notified, and confirms with a
+//! `Notice` to the patient.
 //!
-//! The survivor of a merge decides for all its records, since only it has all their stays.
+//! The survivor of a merge decides for all merged records, because only the survivor has all their
+//! encounters.
 
 use std::collections::BTreeMap;
 
@@ -12,38 +14,39 @@ use schema_types::ids::EntityId;
 use schema_types::patient::{DECEASED_AT_UNKNOWN, Encounter, EncounterStatus, Link};
 use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, Timestamp};
 
-use super::draft::Draft;
-use crate::evolve::stay_of;
-use crate::limits::{CLOCK_AHEAD_MICROS, DEVICE_BEFORE_STAY_MICROS_MAX, STAY_GAP_MICROS_MAX};
+use super::pending_decision::PendingDecision;
+use crate::evolve::build_encounter;
+use crate::limits::{CLOCK_AHEAD_MICROS, DEVICE_LEAD_MICROS_MAX, ENCOUNTER_GAP_MICROS_MAX};
 
-/// The part of a stay that decides about devices.
+/// The encounter fields that determine when device associations end.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Stay {
+struct EncounterSpan {
     status: EncounterStatus,
     class: EncounterClass,
     started_at: Option<Timestamp>,
     ended_at: Option<Timestamp>,
 }
 
-impl Stay {
+impl EncounterSpan {
     const fn of(stay: &Encounter) -> Self {
         let Encounter { status, class, started_at, ended_at, .. } = *stay;
         Self { status, class, started_at, ended_at }
     }
 
-    /// Whether a device that was associated at `since` belongs to this stay.
+    /// Returns whether a device that was associated at `since` belongs to this encounter.
     fn includes(&self, since: Timestamp) -> bool {
         let lead_micros = match self.class {
             EncounterClass::Inpatient | EncounterClass::Emergency | EncounterClass::Unknown => {
-                DEVICE_BEFORE_STAY_MICROS_MAX
+                DEVICE_LEAD_MICROS_MAX
             }
-            EncounterClass::Outpatient => STAY_GAP_MICROS_MAX,
+            EncounterClass::Outpatient => ENCOUNTER_GAP_MICROS_MAX,
             EncounterClass::PreAdmission | EncounterClass::Virtual => return false,
         };
         self.started_at.is_none_or(|start| start.micros_since(since) <= lead_micros)
     }
 
-    /// Whether the patient is still in hospital under this stay after `other` ended at `at`.
+    /// Returns whether the patient is still in hospital under this encounter after `other` ended at
+    /// `at`.
     fn continues(&self, other: &Self, at: Timestamp) -> bool {
         let is_later = match self.status {
             EncounterStatus::Open => true,
@@ -51,34 +54,40 @@ impl Stay {
             EncounterStatus::Planned | EncounterStatus::Cancelled => false,
         };
         let is_in_hospital = match self.class {
-            // An earlier stay that is still open after a new admission has missed its discharge.
+            // An earlier inpatient encounter that is still open after a new admission is missing
+            // its discharge event, so it does not count as a continuation if it started more than a
+            // day earlier.
             EncounterClass::Inpatient => {
                 let lead = other.started_at.zip(self.started_at);
                 other.class != EncounterClass::Inpatient
                     || lead.is_none_or(|(later, own)| later.micros_since(own) <= MICROS_PER_DAY)
             }
-            // Emergency visits are often left open after the admission that followed them.
+            // Emergency visits are often left open after the admission that followed them, so they
+            // never count as continuing an inpatient encounter.
             EncounterClass::Emergency => other.class != EncounterClass::Inpatient,
             EncounterClass::Unknown
             | EncounterClass::Outpatient
             | EncounterClass::PreAdmission
             | EncounterClass::Virtual => false,
         };
-        let follows = |start: Timestamp| start.micros_since(at) <= STAY_GAP_MICROS_MAX;
+        let follows = |start: Timestamp| start.micros_since(at) <= ENCOUNTER_GAP_MICROS_MAX;
         is_later && is_in_hospital && self.started_at.is_some_and(follows)
     }
 }
 
-fn stays<'a>(
+fn encounter_spans<'a>(
     own: impl Iterator<Item = &'a Encounter>,
     links: &BTreeMap<EntityId, Link>,
-) -> Vec<Stay> {
+) -> Vec<EncounterSpan> {
     let merged = links.values().flat_map(|link| link.stays.values());
-    own.map(Stay::of).chain(merged.map(|movements| Stay::of(&stay_of(movements.clone())))).collect()
+    own.map(EncounterSpan::of)
+        .chain(merged.map(|movements| EncounterSpan::of(&build_encounter(movements.clone()))))
+        .collect()
 }
 
-/// The latest instant that a time of death can mean. A date without a time is stored as midnight in
-/// the sender's zone, so a full or half hour may stand for the whole day that follows it.
+/// Returns the latest instant that a time of death can represent. A date without a time is stored
+/// as midnight in the sender's zone, so a time on the hour or half hour may represent the entire
+/// following day.
 const fn latest_death(at: Timestamp, now: Timestamp) -> Timestamp {
     if at.unix_micros() == DECEASED_AT_UNKNOWN.unix_micros() {
         return now;
@@ -87,15 +96,17 @@ const fn latest_death(at: Timestamp, now: Timestamp) -> Timestamp {
     if may_be_date { at.plus_micros(MICROS_PER_DAY) } else { at }
 }
 
-/// Whether a command cancelled the open stay that a device belongs to, and no other continues.
-fn is_stay_cancelled(
-    (before, after): (&[Stay], &[Stay]),
+/// Returns whether a command cancelled the open encounter that a device belongs to, and no other
+/// encounter continues it.
+fn is_encounter_cancelled(
+    before: &[EncounterSpan],
+    after: &[EncounterSpan],
     since: Timestamp,
     now: Timestamp,
 ) -> bool {
     let is_cancellation =
-        |stay: &Stay| stay.status == EncounterStatus::Cancelled && !before.contains(stay);
-    let is_over = |stay: &Stay| {
+        |stay: &EncounterSpan| stay.status == EncounterStatus::Cancelled && !before.contains(stay);
+    let is_over = |stay: &EncounterSpan| {
         stay.status == EncounterStatus::Open
             && stay.includes(since)
             && !after.iter().any(|other| other == stay || other.continues(stay, now))
@@ -103,9 +114,9 @@ fn is_stay_cancelled(
     after.iter().any(is_cancellation) && before.iter().any(is_over)
 }
 
-/// Notifies each device whose association is over by what this command recorded: a discharge, a
-/// death, an association that was entered after one of them, or a cancelled admission.
-pub(super) fn end_associations(draft: &mut Draft<'_>) {
+/// Notifies each device whose association ends because of this command: a discharge, a death, an
+/// association entered after either of those, or a cancelled admission.
+pub(super) fn end_associations(draft: &mut PendingDecision<'_>) {
     let (this, base) = (draft.context.entity, draft.base);
     let own = draft.devices().iter().map(|(device, since)| (this, device, *since));
     let merged = draft.links().iter().flat_map(|(record, link)| {
@@ -115,8 +126,9 @@ pub(super) fn end_associations(draft: &mut Draft<'_>) {
     if associations.is_empty() {
         return;
     }
-    let before = stays(base.encounters.values().map(Box::as_ref), &base.links);
-    let stays = stays(draft.encounters().into_iter().map(|(_, stay)| stay), draft.links());
+    let before = encounter_spans(base.encounters.values().map(Box::as_ref), &base.links);
+    let stays =
+        encounter_spans(draft.encounters().into_iter().map(|(_, stay)| stay), draft.links());
     let died_at = draft.demographics().deceased_at.value;
     let is_death_new = died_at != base.demographics.deceased_at.value;
     let now = draft.context.now;
@@ -126,7 +138,8 @@ pub(super) fn end_associations(draft: &mut Draft<'_>) {
         let is_new = devices.get(device) != Some(&since);
         let discharges = stays.iter().filter_map(|stay| {
             let at = stay.ended_at.filter(|_| stay.status == EncounterStatus::Discharged)?;
-            // ADT times are often rounded down to the minute.
+            // ADT times are often rounded down to the minute, so a new discharge also applies to an
+            // association that started shortly after it.
             let applies = match before.contains(stay) {
                 true => is_new && at > since,
                 false => since.micros_since(at) <= CLOCK_AHEAD_MICROS,
@@ -136,7 +149,7 @@ pub(super) fn end_associations(draft: &mut Draft<'_>) {
         });
         let death = died_at.filter(|at| is_death_new || is_new && *at > since);
         let death = death.map(|at| latest_death(at, now));
-        let cancellation = is_stay_cancelled((&before, &stays), since, now).then_some(now);
+        let cancellation = is_encounter_cancelled(&before, &stays, since, now).then_some(now);
         if let Some(at) = discharges.chain(death).chain(cancellation).min() {
             let (patient, at) = (patient.clone(), at.min(now));
             notices.push((device.clone(), DeviceNotice::AssociationEnded { patient, since, at }));

@@ -1,16 +1,17 @@
-//! Erasure: the key of the record is destroyed and nothing of it can be read again (KEY-1). Refused
-//! while somebody may still need it (PAT-11).
+//! Erasure: destroys the record's encryption key, so that none of its data can be read again
+//! (KEY-1). Erasure is rejected while the record may still be needed (PAT-11).
 
 use actors_core::Effect;
 use schema_types::clinical::ResourceMeta;
 use schema_types::error_code::ErrorCode;
 use schema_types::patient::EncounterStatus;
 
-use super::draft::Draft;
-use super::{Decided, Refusal};
+use super::pending_decision::PendingDecision;
+use super::{CommandError, DecideResult};
 use crate::state::{MONITORING_TIMER, is_known, timer_name};
 
-/// Code of the FHIR `Flag` that forbids it, for example for a law suit or a retention period.
+/// The code of the FHIR `Flag` that prevents erasure, for example during a lawsuit or a retention
+/// period.
 pub const LEGAL_HOLD: &str = "legal-hold";
 
 fn is_hold(meta: &ResourceMeta) -> bool {
@@ -20,23 +21,26 @@ fn is_hold(meta: &ResourceMeta) -> bool {
         && meta.codes.iter().any(|code| code.code == LEGAL_HOLD)
 }
 
-pub(super) fn decide_erase(draft: &mut Draft<'_>) -> Decided {
+pub(super) fn decide_erase(draft: &mut PendingDecision<'_>) -> DecideResult {
     let state = draft.base;
     if !is_known(state) {
-        return Err(Refusal::wrong(ErrorCode::PatientUnknown, "there is no such patient"));
+        return Err(CommandError::invalid(ErrorCode::PatientUnknown, "there is no such patient"));
     }
     let is_open = |status| matches!(status, EncounterStatus::Open | EncounterStatus::Planned);
     let obstacles = [
         (state.resources.values().any(is_hold), "the record is under a legal hold"),
-        (state.encounters.values().any(|stay| is_open(stay.status)), "a stay is not over"),
-        (!state.devices.is_empty(), "a device measures the patient"),
+        (
+            state.encounters.values().any(|stay| is_open(stay.status)),
+            "an encounter is still open or planned",
+        ),
+        (!state.devices.is_empty(), "a device is still associated with the patient"),
         (
             !state.links.is_empty() || state.merged_into.is_some(),
-            "the record is joined to another one: separate them first",
+            "the record is merged with another one: unmerge them first",
         ),
     ];
     if let Some((_, reason)) = obstacles.into_iter().find(|(stands, _)| *stands) {
-        return Err(Refusal::wrong(ErrorCode::ErasureRefused, reason));
+        return Err(CommandError::invalid(ErrorCode::ErasureRefused, reason));
     }
     let monitoring = (!state.plans.is_empty()).then(|| MONITORING_TIMER.to_owned());
     let timers: Vec<_> = state.alerts.keys().map(timer_name).chain(monitoring).collect();

@@ -1,21 +1,21 @@
-//! Results that no limit here is known for, but that their sender flags as critical (`LL`, `HH`,
-//! `AA`): one alert per code (PAT-2), ended by a later result without such a flag. Values of known
-//! measures are judged in [`super::critical`].
+//! Alerts for results that have no built-in limit but that the sender flags as critical (`LL`,
+//! `HH`, `AA`). There is one alert per code (PAT-2), resolved by a later result without such a
+//! flag. Values of recognised measures are evaluated in [`super::critical`].
 
-use actors_core::RecordForm;
+use actors_core::RecordFormat;
 use schema_types::Decimal;
 use schema_types::clinical::{Code, Observation, ObservationStatus, ObservationValue};
 use schema_types::ids::ObservationId;
 use schema_types::patient::{AlertCondition, Severity};
 use schema_types::time::Timestamp;
 
-use super::alerts::{self, Finding, Standing};
-use super::draft::Draft;
+use super::alerts::{self, AlertInput, ResultRecency};
+use super::pending_decision::PendingDecision;
 use crate::limits::{FLAGGED_CODE_CHARACTERS_MAX, OPEN_ALERTS_MAX};
 
-/// A result without a measured value.
+/// A result that is not a value of a recognised measure.
 #[derive(Debug)]
-pub(super) struct Flagged {
+pub(super) struct FlaggedResult {
     condition: AlertCondition,
     observation: ObservationId,
     observed_at: Timestamp,
@@ -24,8 +24,9 @@ pub(super) struct Flagged {
     is_withdrawn: bool,
 }
 
-impl Flagged {
-    /// What there is to judge of an observation; nothing of one whose value is measured.
+impl FlaggedResult {
+    /// Extracts the data to evaluate from an observation. Returns `None` for a value of a
+    /// recognised measure.
     pub(super) fn of(observation: &Observation) -> Option<Self> {
         if observation.measured.is_some() {
             return None;
@@ -49,19 +50,21 @@ impl Flagged {
     }
 }
 
-/// The code, or what people call it, in letters that an alert's id may have.
+/// Returns the code, or its display text if the code is empty, restricted to the characters allowed
+/// in an alert id.
 fn name_of(code: &Code) -> String {
     let text = if code.code.is_empty() { &code.display } else { &code.code };
     let plain = |character: char| if character.is_ascii_alphanumeric() { character } else { '-' };
     text.chars().map(plain).take(FLAGGED_CODE_CHARACTERS_MAX).collect()
 }
 
-pub(super) fn judge(draft: &mut Draft<'_>, results: Vec<Flagged>) {
-    if draft.form < RecordForm::Second {
+pub(super) fn evaluate_flagged(draft: &mut PendingDecision<'_>, results: Vec<FlaggedResult>) {
+    if draft.form < RecordFormat::Second {
         return;
     }
     for result in results {
-        let Flagged { condition, observation, observed_at, trigger, is_critical, .. } = result;
+        let FlaggedResult { condition, observation, observed_at, trigger, is_critical, .. } =
+            result;
         let open = draft.alerts().get(&condition);
         let is_about = open.is_some_and(|alert| alert.observation.as_ref() == Some(&observation));
         let is_later = open.is_some_and(|alert| observed_at > alert.observed_at);
@@ -69,8 +72,8 @@ pub(super) fn judge(draft: &mut Draft<'_>, results: Vec<Flagged>) {
         if is_critical && has_room {
             let severity = Some(Severity::Critical);
             let observation = Some(observation);
-            let finding = Finding { condition, severity, observed_at, trigger, observation };
-            alerts::judge(draft, finding, Standing::Newest);
+            let finding = AlertInput { condition, severity, observed_at, trigger, observation };
+            alerts::evaluate_alert(draft, finding, ResultRecency::Newest);
         } else if is_about || (is_later && !result.is_withdrawn) {
             alerts::end(draft, &condition);
         }

@@ -1,44 +1,47 @@
-//! The identity check in the commit (ID-1, PAT-13). A gateway has made the same decision on a
-//! snapshot; this one sees the record as it is now, and applies to every caller.
+//! The identity check at commit time (ID-1, PAT-13). The gateway has already made the same decision
+//! on a snapshot; this check uses the current record and applies to every caller.
 
-use actors_core::RecordForm;
-use actors_matching::identity::{Contradiction, Intent, Traits};
+use actors_core::RecordFormat;
+use actors_matching::identity::demographics::Traits;
+use actors_matching::identity::{Contradiction, Intent};
 use schema_types::error_code::ErrorCode;
 use schema_types::patient::{
     Demographics, DemographicsPatch, FieldUpdate, IdentityDetails, Stated,
 };
 use schema_types::time::Timestamp;
 
-use super::draft::Draft;
-use super::{Decided, Refusal};
+use super::pending_decision::PendingDecision;
+use super::{CommandError, DecideResult};
 use crate::matching::{contradiction_for, intent_at, needs_survivor, person, person_of};
 
-/// Rejects a statement that describes another person than the record does.
+/// Rejects demographics that describe a different person from the record.
 pub(super) fn check(
-    draft: &Draft<'_>,
+    draft: &PendingDecision<'_>,
     patch: &DemographicsPatch,
-    (intent, stated_at): (Intent, Timestamp),
-) -> Decided {
+    intent: Intent,
+    stated_at: Timestamp,
+) -> DecideResult {
     let record = draft.demographics();
-    if repeats(record, patch) {
+    if adds_nothing_conflicting(record, patch) {
         return Ok(());
     }
     let stated = person_of(patch);
     let is_retired = draft.merged_into().is_some();
     if is_retired && intent == Intent::Reference && needs_survivor(record, &stated) {
-        return Err(Refusal::wrong(
+        return Err(CommandError::invalid(
             ErrorCode::PatientMismatch,
             Contradiction::Unconfirmed.reason(),
         ));
     }
     match contradiction_for(record, &stated, intent_at(record, intent, stated_at)) {
-        Some(found) => Err(Refusal::wrong(ErrorCode::PatientMismatch, found.reason())),
+        Some(found) => Err(CommandError::invalid(ErrorCode::PatientMismatch, found.reason())),
         None => Ok(()),
     }
 }
 
-/// Whether a statement has nothing that could contradict the record, as most results do.
-fn repeats(record: &Demographics, patch: &DemographicsPatch) -> bool {
+/// Returns whether a patch contains nothing that could contradict the record, as is true of most
+/// results.
+fn adds_nothing_conflicting(record: &Demographics, patch: &DemographicsPatch) -> bool {
     !differs(&record.name, &patch.name)
         && !differs(&record.birth_date, &patch.birth_date)
         && !differs(&record.sex, &patch.sex)
@@ -50,10 +53,15 @@ fn differs<T: PartialEq>(field: &Stated<T>, update: &FieldUpdate<T>) -> bool {
     matches!(update, FieldUpdate::Set(value) if field.value.as_ref() != Some(value))
 }
 
-/// Adds to a statement the names and birth dates that it replaces, so that later inputs which still
-/// use them match. They are part of the event: journals of earlier releases fold as before (DET-1).
-pub(super) fn keep_former(draft: &Draft<'_>, patch: &mut DemographicsPatch, stated_at: Timestamp) {
-    if draft.form < RecordForm::Fourth {
+/// Adds the names and birth dates that a patch replaces to the patch's list of former values, so
+/// that later inputs that still use them will match. The former values are stored in the event, so
+/// journals from earlier releases fold unchanged (DET-1).
+pub(super) fn retain_former_values(
+    draft: &PendingDecision<'_>,
+    patch: &mut DemographicsPatch,
+    stated_at: Timestamp,
+) {
+    if draft.form < RecordFormat::Fourth {
         patch.details = IdentityDetails::default();
         return;
     }
@@ -64,7 +72,7 @@ pub(super) fn keep_former(draft: &Draft<'_>, patch: &mut DemographicsPatch, stat
         && !Traits::from(&person(record)).is_unidentified();
     let details = &mut patch.details;
     if is_alias {
-        // A system that missed the identification must not undo it.
+        // A system that still sends the alias must not undo the patient's identification.
         if let FieldUpdate::Set(name) = std::mem::take(&mut patch.name) {
             details.other_names.push(name);
         }
@@ -78,7 +86,8 @@ pub(super) fn keep_former(draft: &Draft<'_>, patch: &mut DemographicsPatch, stat
     details.other_birth_dates.extend(displaced(&record.birth_date, &patch.birth_date, stated_at));
 }
 
-/// The value that is not current after a statement: the record's, or that of a late statement.
+/// Returns the value that is no longer current after an update: the record's value, or the update's
+/// value if the update is late.
 fn displaced<T: Clone + PartialEq>(
     field: &Stated<T>,
     update: &FieldUpdate<T>,

@@ -1,6 +1,7 @@
-//! Joined records: the survivor sees the values of a retired record as its own, under the link
-//! alone, so that separating leaves no trace (PAT-8). No circle closes (PAT-10): a retired record
-//! accepts no other, and two that cross are decided alike.
+//! Merged records. The survivor sees a retired record's values as its own, but stores them only
+//! under the link, so that an unmerge leaves no trace (PAT-8). Merges never form a cycle (PAT-10):
+//! nothing can be merged into a retired record, and both records resolve two opposing merges in the
+//! same way.
 
 use actors_core::Notice;
 use schema_types::Decimal;
@@ -11,23 +12,23 @@ use schema_types::measure::Measure;
 use schema_types::patient::{Link, MeasuredValue, PatientNotice};
 use schema_types::time::Timestamp;
 
-use super::alerts::{self, Finding, Standing};
-use super::draft::Draft;
-use super::scores::{self, Touched};
-use super::{Decided, Refusal, critical};
+use super::alerts::{self, AlertInput, ResultRecency};
+use super::pending_decision::PendingDecision;
+use super::scores::{self, ChangedInputs};
+use super::{CommandError, DecideResult, critical};
 use crate::event::{Event, LinkRole};
-use crate::evolve::measures::{WITHDRAWN_AT, says_the_same};
+use crate::evolve::measures::has_same_content;
 use crate::limits::{CONTRIBUTION_VALUES_MAX, LINK_DEPTH_MAX, LINKS_MAX};
-use crate::view::{Timeline, replay};
+use crate::view::{Timeline, WITHDRAWN_AT, replay};
 
 type Values = Vec<(Measure, MeasuredValue)>;
 
 pub(super) fn decide_merge(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     retired: &EntityId,
     at: Timestamp,
     provenance: Provenance,
-) -> Decided {
+) -> DecideResult {
     let this = draft.context.entity;
     if draft.links().contains_key(retired) {
         return Ok(());
@@ -36,17 +37,17 @@ pub(super) fn decide_merge(
         && retired.kind() == EntityKind::Patient
         && retired.tenant() == this.tenant();
     if !is_possible {
-        return Err(Refusal::wrong(
+        return Err(CommandError::invalid(
             ErrorCode::PatientMerge,
-            "a patient cannot be joined with that",
+            "a patient can only be merged with a different patient of the same tenant",
         ));
     }
     if draft.merged_into().is_some() {
-        let reason = "this record was itself retired into another";
-        return Err(Refusal::wrong(ErrorCode::PatientMerge, reason));
+        let reason = "this record was itself merged into another";
+        return Err(CommandError::invalid(ErrorCode::PatientMerge, reason));
     }
     if draft.links().len() >= LINKS_MAX {
-        return Err(Refusal::limit("too many records retired into one"));
+        return Err(CommandError::limit("too many records merged into one"));
     }
     let role = LinkRole::Survivor;
     let other = retired.clone();
@@ -56,53 +57,61 @@ pub(super) fn decide_merge(
     Ok(())
 }
 
-pub(super) fn decide_unmerge(draft: &mut Draft<'_>, retired: &EntityId, at: Timestamp) -> Decided {
+pub(super) fn decide_unmerge(
+    draft: &mut PendingDecision<'_>,
+    retired: &EntityId,
+    at: Timestamp,
+) -> DecideResult {
     if !draft.links().contains_key(retired) {
-        return Err(Refusal::wrong(ErrorCode::PatientLink, "there is no such link to undo"));
+        return Err(CommandError::invalid(ErrorCode::PatientLink, "there is no such link to undo"));
     }
     drop_link(draft, retired, at);
     separate(draft, retired, at);
     Ok(())
 }
 
-fn separate(draft: &mut Draft<'_>, other: &EntityId, at: Timestamp) {
+fn separate(draft: &mut PendingDecision<'_>, other: &EntityId, at: Timestamp) {
     let from = draft.context.entity.clone();
     draft.send(other, Notice::Patient(PatientNotice::Separated { from, at }));
 }
 
-/// Tells another record that there is no link. The event changes nothing here: messages are named
-/// by the event that they come with, and one without could take the place of another (ONCE-1).
-pub(super) fn refuse_link(draft: &mut Draft<'_>, other: &EntityId, at: Timestamp) {
+/// Notifies another record that no link exists. The emitted event changes nothing in this record.
+/// It is needed because a `Notice` takes its id from an event, and a `Notice` without its own event
+/// could be mistaken for an earlier one (ONCE-1).
+pub(super) fn reject_link(draft: &mut PendingDecision<'_>, other: &EntityId, at: Timestamp) {
     draft.emit(Event::LinkRemoved { other: other.clone(), at });
     separate(draft, other, at);
 }
 
-/// Removes a link of a survivor with all that came by it, there and further up.
-fn drop_link(draft: &mut Draft<'_>, other: &EntityId, at: Timestamp) {
+/// Removes a survivor's link and everything contributed through it, both here and in the record
+/// that this one is merged into.
+fn drop_link(draft: &mut PendingDecision<'_>, other: &EntityId, at: Timestamp) {
     let contributed: Values = draft.links().get(other).map(link_values).unwrap_or_default();
     draft.emit(Event::LinkRemoved { other: other.clone(), at });
     scores::reinterpret(draft);
     let mut measures: Vec<Measure> = contributed.iter().map(|(measure, _)| *measure).collect();
     measures.dedup();
     for measure in &measures {
-        critical::judge_loss(draft, *measure);
+        critical::evaluate_after_removal(draft, *measure);
     }
     if let Some((into, _)) = draft.merged_into().cloned() {
         let withdrawn = |(measure, mut value): (Measure, MeasuredValue)| {
             value.effective_at = WITHDRAWN_AT;
             value.value = Decimal::ZERO;
-            (measure, through(other, value))
+            (measure, with_source_prefix(other, value))
         };
         let withdrawn: Values = contributed.into_iter().map(withdrawn).collect();
-        // What is left here may be so old that what goes now had pushed it out there.
+        // Resend this record's own latest values: the withdrawn values may have displaced them from
+        // the survivor's bounded history.
         let left = newest_own(draft, &measures);
         contribute(draft, &into, withdrawn.into_iter().chain(left).collect());
     }
 }
 
-/// This record was retired. Of two statements into different records the earlier one holds.
+/// Handles the notice that this record was merged into another. Of two merges into different
+/// records, the earlier one wins.
 pub(super) fn on_retired(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     into: &EntityId,
     at: Timestamp,
     provenance: Provenance,
@@ -116,14 +125,15 @@ pub(super) fn on_retired(
             return;
         }
         if (since, &current) < (at, into) {
-            refuse_link(draft, into, at);
+            reject_link(draft, into, at);
             return;
         }
         draft.emit(Event::LinkRemoved { other: current.clone(), at });
         separate(draft, &current, at);
     }
     if let Some(link) = draft.links().get(into) {
-        // Each was to survive the other: the other record decides by the same comparison.
+        // Each record was merged into the other, so only one of the two merges can stand. The other
+        // record makes the same comparison and so chooses the same merge.
         if (link.since, this) < (at, into) {
             return;
         }
@@ -131,9 +141,10 @@ pub(super) fn on_retired(
     }
     let other = into.clone();
     draft.emit(Event::LinkAdded { other, role: LinkRole::Retired, at, provenance });
-    let values = everything(draft);
+    let values = own_and_merged_values(draft);
     if values.is_empty() {
-        // Even without values: a survivor that knows of no link answers by separating.
+        // Send a contribution even without values, so that a survivor with no such link replies
+        // with a separation notice.
         let from = this.clone();
         let notice = PatientNotice::Contribution { from, values: Vec::new() };
         draft.send(into, Notice::Patient(notice));
@@ -141,8 +152,8 @@ pub(super) fn on_retired(
     contribute(draft, into, values);
 }
 
-/// The link was undone, by whichever side knew first.
-pub(super) fn on_separated(draft: &mut Draft<'_>, from: &EntityId, at: Timestamp) {
+/// Handles the notice that the link was removed, from either side.
+pub(super) fn on_separated(draft: &mut PendingDecision<'_>, from: &EntityId, at: Timestamp) {
     let retired_at = match draft.merged_into() {
         Some((into, since)) if into == from => Some(*since),
         Some(_) | None => None,
@@ -151,83 +162,87 @@ pub(super) fn on_separated(draft: &mut Draft<'_>, from: &EntityId, at: Timestamp
         drop_link(draft, from, at);
     } else if let Some(retired_at) = retired_at {
         draft.emit(Event::LinkRemoved { other: from.clone(), at });
-        judge_returned(draft, retired_at);
+        reevaluate_after_unmerge(draft, retired_at);
     }
 }
 
-/// A record that comes back into use pages for what it learned while it was retired, or at the same
-/// instant, and for what is severe again since other results went: better twice than never.
-fn judge_returned(draft: &mut Draft<'_>, retired_at: Timestamp) {
+/// Re-evaluates alerts after an unmerge. It raises alerts for values recorded at or after the
+/// merge, and for results that are severe again because other results were removed. A duplicate
+/// alert is preferable to a missed one.
+fn reevaluate_after_unmerge(draft: &mut PendingDecision<'_>, retired_at: Timestamp) {
     let standing = |is_learned: bool| match is_learned {
-        true => Standing::Newest,
-        false => Standing::Reinterpreted,
+        true => ResultRecency::Newest,
+        false => ResultRecency::Reinterpreted,
     };
     for result in draft.scores().clone().values().filter(|result| !result.future_dated) {
         let view = draft.view(Timeline::Present);
         let found = replay(&view, draft.demographics(), result).map(|score| {
             let is_learned = score.inputs().any(|input| input.value.recorded_at >= retired_at);
-            (scores::finding(&score, result), standing(is_learned))
+            (scores::to_alert_input(&score, result), standing(is_learned))
         });
         if let Some((finding, standing)) = found {
-            judge_if_new(draft, finding, standing);
+            evaluate_if_new(draft, finding, standing);
         }
     }
-    // What an alert was about may have gone meanwhile, with another record or a correction.
+    // The values behind an alert may have been removed in the meantime, by an unmerge or a
+    // correction.
     scores::end_without_result(draft);
     for measure in Measure::ALL {
-        critical::end_without_reason(draft, *measure);
+        critical::resolve_if_unfounded(draft, *measure);
         let newest = draft.view(Timeline::Present).newest_value(*measure, Timestamp::MAX).cloned();
         if let Some(newest) = newest {
             let standing = standing(newest.recorded_at >= retired_at);
-            judge_if_new(draft, critical::finding(draft, *measure, &newest), standing);
+            evaluate_if_new(draft, critical::to_alert_input(draft, *measure, &newest), standing);
         }
     }
 }
 
-/// What is known since before the retirement ends no alert: nothing calm was observed.
-fn judge_if_new(draft: &mut Draft<'_>, finding: Finding, standing: Standing) {
-    if standing == Standing::Newest || finding.severity.is_some() {
-        alerts::judge(draft, finding, standing);
+/// Evaluates a result, except that a value recorded before the merge never resolves an alert,
+/// because it is not a new normal observation.
+fn evaluate_if_new(draft: &mut PendingDecision<'_>, finding: AlertInput, standing: ResultRecency) {
+    if standing == ResultRecency::Newest || finding.severity.is_some() {
+        alerts::evaluate_alert(draft, finding, standing);
     }
 }
 
-/// Values of a record that was retired into this one. Of two copies of a value the one that comes
-/// last holds: a record's notices arrive once and in their order (ORD-1), whereas the clocks by
-/// which they are stamped differ from node to node (TIME-1).
-pub(super) fn on_contribution(draft: &mut Draft<'_>, from: &EntityId, values: Values) {
+/// Handles values from a record that was merged into this one. Of two copies of a value, the later
+/// arrival wins. Arrival order is reliable, because a record's `Notice` messages arrive exactly
+/// once and in order (ORD-1), whereas their timestamps come from clocks that differ between nodes
+/// (TIME-1).
+pub(super) fn on_contribution(draft: &mut PendingDecision<'_>, from: &EntityId, values: Values) {
     if !draft.links().contains_key(from) {
-        refuse_link(draft, from, draft.context.now);
+        reject_link(draft, from, draft.context.now);
         return;
     }
-    let mut touched = Touched::default();
+    let mut touched = ChangedInputs::default();
     let mut lost = Vec::new();
     let mut onward = Values::new();
     for (measure, value) in values {
-        let held = held_copy(draft, from, measure, &value.observation);
-        if !may_pass(draft.context.entity, &value.observation) {
+        let held = stored_copy(draft, from, measure, &value.observation);
+        if !is_contribution_allowed(draft.context.entity, &value.observation) {
             continue;
         }
-        if !held.is_some_and(|held| says_the_same(held, &value)) {
+        if !held.is_some_and(|held| has_same_content(held, &value)) {
             if held.is_some() {
-                touched.lost(measure);
+                touched.record_removed(measure);
                 lost.push(measure);
             }
             if value.effective_at != WITHDRAWN_AT {
-                touched.gained(measure, value.effective_at, value.future_dated);
+                touched.record_added(measure, value.effective_at, value.future_dated);
             }
-            onward.push((measure, through(from, value.clone())));
+            onward.push((measure, with_source_prefix(from, value.clone())));
         }
         draft.emit(Event::ContributionReceived { from: from.clone(), measure, value });
     }
     scores::rescore(draft, &touched, 1);
     for measure in Measure::ALL {
         if lost.contains(measure) {
-            critical::end_without_reason(draft, *measure);
+            critical::resolve_if_unfounded(draft, *measure);
         }
         if critical::has_newer(draft, *measure) {
-            critical::judge_newest(draft, *measure);
+            critical::evaluate_latest(draft, *measure);
         } else if lost.contains(measure) {
-            critical::judge_loss(draft, *measure);
+            critical::evaluate_after_removal(draft, *measure);
         }
     }
     if let Some((into, _)) = draft.merged_into().cloned() {
@@ -235,8 +250,8 @@ pub(super) fn on_contribution(draft: &mut Draft<'_>, from: &EntityId, values: Va
     }
 }
 
-fn held_copy<'a>(
-    draft: &'a Draft<'_>,
+fn stored_copy<'a>(
+    draft: &'a PendingDecision<'_>,
     from: &EntityId,
     measure: Measure,
     observation: &ObservationId,
@@ -245,8 +260,8 @@ fn held_copy<'a>(
     values.iter().rfind(|value| value.observation == *observation)
 }
 
-/// Tells the surviving record values, stamped with the time of telling.
-pub(super) fn contribute(draft: &mut Draft<'_>, into: &EntityId, values: Values) {
+/// Sends values to the surviving record, with the current time as their recording time.
+pub(super) fn contribute(draft: &mut PendingDecision<'_>, into: &EntityId, values: Values) {
     let now = draft.context.now;
     let stamped = |(measure, mut value): (Measure, MeasuredValue)| {
         value.recorded_at = now;
@@ -260,26 +275,26 @@ pub(super) fn contribute(draft: &mut Draft<'_>, into: &EntityId, values: Values)
     }
 }
 
-fn newest_own(draft: &Draft<'_>, measures: &[Measure]) -> Values {
+fn newest_own(draft: &PendingDecision<'_>, measures: &[Measure]) -> Values {
     let view = draft.view(Timeline::Present);
     let newest = |measure: &Measure| Some((*measure, view.own(*measure).iter().last()?.clone()));
     measures.iter().filter_map(newest).collect()
 }
 
-/// Own values, and those of records retired into this one.
-fn everything(draft: &Draft<'_>) -> Values {
+/// Returns this record's own values and those of the records merged into it.
+fn own_and_merged_values(draft: &PendingDecision<'_>) -> Values {
     let view = draft.view(Timeline::Present);
     let own = Measure::ALL
         .iter()
         .flat_map(|measure| view.own(*measure).iter().map(|value| (*measure, value.clone())));
     let joined = draft.links().iter().flat_map(|(from, link)| {
         let values = link_values(link).into_iter();
-        values.map(move |(measure, value)| (measure, through(from, value)))
+        values.map(move |(measure, value)| (measure, with_source_prefix(from, value)))
     });
     own.chain(joined).collect()
 }
 
-/// The values that a link contributes, without those withdrawn.
+/// Returns the values that a link contributes, excluding withdrawn values.
 fn link_values(link: &Link) -> Values {
     let all = link
         .contributions
@@ -288,14 +303,16 @@ fn link_values(link: &Link) -> Values {
     all.filter(|(_, value)| value.effective_at != WITHDRAWN_AT).collect()
 }
 
-/// Names a value that came from `from`: ids are unique within one patient only.
-fn through(from: &EntityId, mut value: MeasuredValue) -> MeasuredValue {
+/// Prefixes a value's id with the hash of its source record, because ids are unique only within one
+/// patient.
+fn with_source_prefix(from: &EntityId, mut value: MeasuredValue) -> MeasuredValue {
     value.observation = ObservationId::new(format!("{:016x}/{}", from.hash(), value.observation));
     value
 }
 
-/// Whether a value may come here: it has not been here before and has not come too far.
-fn may_pass(this: &EntityId, observation: &ObservationId) -> bool {
+/// Returns whether a contributed value is accepted: it has not passed through this record before,
+/// and is within the link depth limit.
+fn is_contribution_allowed(this: &EntityId, observation: &ObservationId) -> bool {
     let here = format!("{:016x}", this.hash());
     let mut steps = observation.as_str().split('/');
     observation.as_str().matches('/').count() <= LINK_DEPTH_MAX && steps.all(|step| step != here)

@@ -1,5 +1,5 @@
-//! Observations: recorded once, corrected and withdrawn, then scored together at the end of the
-//! command. Values dated in the future are kept apart (PAT-4).
+//! Records, deduplicates, corrects and withdraws observations, then scores them together at the end
+//! of the command. Future-dated values are tracked separately (PAT-4).
 
 use std::collections::BTreeMap;
 
@@ -15,84 +15,88 @@ use schema_types::patient::{MeasuredValue, Registration};
 use schema_types::privacy::AccessMarks;
 use schema_types::time::Timestamp;
 
-use super::draft::Draft;
-use super::scores::{self, Touched};
+use super::pending_decision::PendingDecision;
+use super::scores::{self, ChangedInputs};
 use super::{
-    Decided, Refusal, critical, devices, flagged, identity, links, person, resources, visit,
+    CommandError, DecideResult, critical, devices, flagged, identity, links, person, resources,
+    visit,
 };
 use crate::command::ObservationReport;
 use crate::event::Event;
-use crate::evolve::measures::{WITHDRAWN_AT, measured_value};
+use crate::evolve::measures::measured_value;
 use crate::evolve::scores::overtaken;
-use crate::found::by_code;
 use crate::limits::{
     CLOCK_AHEAD_MICROS, FUTURE_TOLERANCE_MICROS, LATE_INSTANTS_MAX, OBSERVATIONS_MAX, RESOURCES_MAX,
 };
 use crate::matching::Intent;
+use crate::search_index::by_code;
 use crate::state::is_known;
-use crate::view::Timeline;
+use crate::view::{Timeline, WITHDRAWN_AT};
 
 /// How observations arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// In a message: they become resources of their own.
+    /// In a message. Each observation becomes a resource of its own.
     Message,
-    /// In FHIR resources, which are stored as such.
+    /// In FHIR resources, which are stored as sent.
     Fhir,
-    /// From a device entity, which knows of them.
+    /// From a device entity, which therefore does not need to be notified.
     Device,
-    /// From a correction: they become resources, and their device is not notified again.
+    /// From a correction. The observations become resources, and their device is not notified
+    /// again.
     Correction,
 }
 
-/// The observations of one command, until they are scored.
+/// The observations of one command, collected until they are scored.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
-    touched: Touched,
+    touched: ChangedInputs,
     /// New values in the order of arrival.
     pub(super) gained: Vec<(Measure, MeasuredValue)>,
-    /// Measures that lost a value.
+    /// The measures from which a value was removed.
     pub(super) lost: Vec<Measure>,
-    /// What the record into which this one was retired has to know, if it was.
+    /// The values to send to the surviving record, if this record is retired.
     outgoing: Vec<(Measure, MeasuredValue)>,
     seen: BTreeMap<EntityId, SampleSummary>,
-    /// Results without a known measure, for what their sender thinks of them.
-    flagged: Vec<flagged::Flagged>,
+    /// The results without a recognised measure, which are evaluated by their sender's abnormal
+    /// flags.
+    flagged: Vec<flagged::FlaggedResult>,
 }
 
 pub(super) fn decide_record_observations(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     report: ObservationReport,
-) -> Decided {
+) -> DecideResult {
     if !report.provisional && !is_known(draft.base) {
-        return Err(Refusal::wrong(ErrorCode::PatientUnknown, "there is no such patient"));
+        return Err(CommandError::invalid(ErrorCode::PatientUnknown, "there is no such patient"));
     }
     let mut age_changed = false;
     if let Some((patch, stated_at)) = report.patch {
-        identity::check(draft, &patch, (Intent::Reference, stated_at))?;
+        identity::check(draft, &patch, Intent::Reference, stated_at)?;
         let patch = match draft.registration() {
             Registration::Registered => person::additions(draft.demographics(), patch),
             Registration::Unknown | Registration::Provisional => patch,
         };
-        age_changed = person::state_person(draft, Registration::Provisional, patch, stated_at)?;
+        age_changed =
+            person::record_demographics(draft, Registration::Provisional, patch, stated_at)?;
     }
     person::make_provisional(draft);
     if !report.labels.is_empty() {
         if draft.base.marks.len() + report.observations.len() > RESOURCES_MAX {
-            return Err(Refusal::limit("too many results with a security label"));
+            return Err(CommandError::limit("too many results with a security label"));
         }
         for observation in &report.observations {
             let id = observation.id.as_str().to_owned();
             let key = ResourceKey { resource_type: "Observation".to_owned(), id };
             let marks = AccessMarks { labels: report.labels.clone(), consent: None };
-            resources::mark(draft, &key, &marks);
+            resources::record_access_marks(draft, &key, &marks);
         }
     }
     let mut observations = report.observations;
     for observation in &mut observations {
-        use_known_name(draft, observation, &report.other_names);
+        use_existing_id(draft, observation, &report.other_names);
         if let Some(named) = observation.encounter.take() {
-            let stay = visit::stay_of(draft, named, report.visit.as_ref(), None);
+            let stay = visit::resolve_encounter(draft, named, report.visit.as_ref(), None);
             observation.encounter = Some(stay);
         }
     }
@@ -101,18 +105,19 @@ pub(super) fn decide_record_observations(
     Ok(())
 }
 
-/// Gives a result the name under which it is known: by another number of its order, or, for a
-/// correction without any, as the one value of its source, measure and time.
-fn use_known_name(
-    draft: &Draft<'_>,
+/// Replaces a result's id with the id under which it is already stored. The stored result is found
+/// by the result's other order numbers. If that fails and the result is a correction or withdrawal,
+/// the match is the only stored value with the same source, measure and time.
+fn use_existing_id(
+    draft: &PendingDecision<'_>,
     observation: &mut Observation,
     other_names: &BTreeMap<ObservationId, Vec<ObservationId>>,
 ) {
-    if draft.held(&observation.id).is_some() {
+    if draft.stored_value(&observation.id).is_some() {
         return;
     }
     let others = other_names.get(&observation.id).into_iter().flatten();
-    if let Some(known) = others.into_iter().find(|other| draft.held(other).is_some()) {
+    if let Some(known) = others.into_iter().find(|other| draft.stored_value(other).is_some()) {
         observation.id = known.clone();
         return;
     }
@@ -133,10 +138,10 @@ fn use_known_name(
 }
 
 pub(super) fn on_device_observations(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     device: &EntityId,
     observations: Vec<Observation>,
-) -> Decided {
+) -> DecideResult {
     person::make_provisional(draft);
     let named = |mut observation: Observation| {
         observation.device.get_or_insert_with(|| device.clone());
@@ -145,9 +150,9 @@ pub(super) fn on_device_observations(
     let mut observations: Vec<Observation> = observations.into_iter().map(named).collect();
     let mut withdrawn = Vec::new();
     for observation in &mut observations {
-        // A batch that is sent again after its values were moved here is a repeat.
+        // A batch that is resent after its values were moved to this record is a duplicate.
         let moved = moved_observation_id(&observation.id, draft.context.entity);
-        if draft.held(&moved).is_some() {
+        if draft.stored_value(&moved).is_some() {
             observation.id = moved;
         }
         if observation.status == ObservationStatus::Withdrawn {
@@ -161,12 +166,12 @@ pub(super) fn on_device_observations(
 }
 
 pub(super) fn record_all(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     observations: Vec<Observation>,
     origin: Origin,
-) -> Decided<Batch> {
+) -> DecideResult<Batch> {
     if observations.len() > OBSERVATIONS_MAX {
-        return Err(Refusal::limit("too many observations in one command"));
+        return Err(CommandError::limit("too many observations in one command"));
     }
     let mut batch = Batch::default();
     for observation in observations {
@@ -175,21 +180,22 @@ pub(super) fn record_all(
     Ok(batch)
 }
 
-/// Records one observation: a repeat changes nothing, another content under a known id corrects.
+/// Records one observation. A duplicate changes nothing; different content with an existing id is a
+/// correction.
 pub(super) fn record(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     batch: &mut Batch,
     mut observation: Observation,
     origin: Origin,
 ) {
     let now = draft.context.now;
-    let held = draft.held(&observation.id);
+    let held = draft.stored_value(&observation.id);
     let known = held.map(|(measure, value)| (measure, value.clone()));
     let future_dated = observation.effective_at > now.plus_micros(FUTURE_TOLERANCE_MICROS);
     if !future_dated {
-        bring_to_now(&mut observation, known.as_ref().map(|(_, value)| value), now);
+        clamp_to_now(&mut observation, known.as_ref().map(|(_, value)| value), now);
     }
-    if known.as_ref().is_some_and(|(_, value)| is_overtaken(value, &observation)) {
+    if known.as_ref().is_some_and(|(_, value)| is_outdated_report(value, &observation)) {
         draft.changes().observations_repeated += 1;
         return;
     }
@@ -201,7 +207,7 @@ pub(super) fn record(
     } else if known.as_ref().is_some_and(|(measure, value)| {
         observation.measured == Some((*measure, value.value))
             && observation.details.bound == value.statement.bound
-            && is_settled(value, observation.status)
+            && is_status_redundant(value, observation.status)
             && observation.effective_at == value.effective_at
     }) {
         draft.changes().observations_repeated += 1;
@@ -218,10 +224,10 @@ pub(super) fn record(
     }
     let is_retired = draft.merged_into().is_some();
     let view = draft.view(Timeline::Present);
-    for (measure, _) in overtaken(&view, &observation, (now, future_dated)) {
-        batch.touched.lost(measure);
+    for (measure, _) in overtaken(&view, &observation, now, future_dated) {
+        batch.touched.record_removed(measure);
     }
-    note(batch, known, &observation, (now, future_dated, is_retired));
+    add_to_batch(batch, known, &observation, now, future_dated, is_retired);
     let as_resource = origin != Origin::Fhir;
     if as_resource {
         let id = observation.id.clone();
@@ -229,9 +235,9 @@ pub(super) fn record(
         draft.push_effect(Effect::PutIndex(IndexEntry::Found(by_code(&observation))));
     }
     if matches!(origin, Origin::Message | Origin::Fhir) {
-        note_device(batch, &observation, now);
+        add_to_device_summary(batch, &observation, now);
     }
-    batch.flagged.extend(flagged::Flagged::of(&observation));
+    batch.flagged.extend(flagged::FlaggedResult::of(&observation));
     let observation = Box::new(observation);
     draft.emit(Event::ObservationRecorded {
         observation,
@@ -242,14 +248,14 @@ pub(super) fn record(
     draft.changes().observations_recorded += 1;
 }
 
-/// A value ahead of now is of now, as nothing was measured that has not happened: a clock or a time
-/// zone is wrong at its source. It would hide what comes after it.
-fn bring_to_now(observation: &mut Observation, known: Option<&MeasuredValue>, now: Timestamp) {
+/// Clamps an effective time that is slightly in the future to the current time. Such a time comes
+/// from a wrong clock or time zone at the source, and would hide later values.
+fn clamp_to_now(observation: &mut Observation, known: Option<&MeasuredValue>, now: Timestamp) {
     let ahead_micros = observation.effective_at.micros_since(now);
     if ahead_micros <= CLOCK_AHEAD_MICROS {
         return;
     }
-    // By how much the clock is ahead: values of other clocks are ordered by that.
+    // Retain the original time, which orders these values relative to values from other clocks.
     let details = &mut observation.details;
     details.stated_at = details.stated_at.max(observation.effective_at);
     let before = known.map(|value| value.effective_at).filter(|at| *at <= now);
@@ -259,9 +265,9 @@ fn bring_to_now(observation: &mut Observation, known: Option<&MeasuredValue>, no
     }
 }
 
-/// A result that a joined record reported and that is stated again here counts as it is stated
-/// here: its copy goes.
-fn replace_copies(draft: &mut Draft<'_>, batch: &mut Batch, id: &ObservationId) {
+/// Withdraws a merged record's copy of a result that is now reported to this record, so that the
+/// version reported here applies.
+fn replace_copies(draft: &mut PendingDecision<'_>, batch: &mut Batch, id: &ObservationId) {
     let mut copies = Vec::new();
     for (from, link) in draft.links() {
         for (measure, values) in &link.contributions {
@@ -273,28 +279,28 @@ fn replace_copies(draft: &mut Draft<'_>, batch: &mut Batch, id: &ObservationId) 
         }
     }
     for (from, measure, value) in copies {
-        batch.touched.lost(measure);
+        batch.touched.record_removed(measure);
         batch.lost.push(measure);
         let value = MeasuredValue { effective_at: WITHDRAWN_AT, ..value };
         draft.emit(Event::ContributionReceived { from, measure, value });
     }
 }
 
-/// Whether the sender said something else about the result after this.
-fn is_overtaken(known: &MeasuredValue, observation: &Observation) -> bool {
+/// Returns whether the stored value has a later source timestamp than this observation.
+fn is_outdated_report(known: &MeasuredValue, observation: &Observation) -> bool {
     let stated_at = observation.details.stated_at;
     stated_at != Timestamp::default() && stated_at < known.stated_at()
 }
 
-/// Whether a statement of this status says nothing new of a value that is held.
-fn is_settled(known: &MeasuredValue, status: ObservationStatus) -> bool {
+/// Returns whether reporting a stored value again with this status adds nothing.
+fn is_status_redundant(known: &MeasuredValue, status: ObservationStatus) -> bool {
     status == ObservationStatus::Preliminary
         || known.statement.status != ObservationStatus::Preliminary
 }
 
-/// Withdraws an observation of which only the value is held.
-pub(super) fn withdraw(draft: &mut Draft<'_>, batch: &mut Batch, id: &ObservationId) {
-    let Some((measure, value)) = draft.held(id) else { return };
+/// Withdraws an observation for which only the value is stored.
+pub(super) fn withdraw(draft: &mut PendingDecision<'_>, batch: &mut Batch, id: &ObservationId) {
+    let Some((measure, value)) = draft.stored_value(id) else { return };
     let code = measure.loinc().map_or_else(Code::default, |code| Code {
         system: LOINC_SYSTEM.to_owned(),
         code: code.to_owned(),
@@ -317,8 +323,8 @@ pub(super) fn withdraw(draft: &mut Draft<'_>, batch: &mut Batch, id: &Observatio
     record(draft, batch, observation, Origin::Fhir);
 }
 
-/// The observations that are held for a FHIR resource.
-pub(super) fn held_for(draft: &Draft<'_>, key: &ResourceKey) -> Vec<ObservationId> {
+/// Returns the ids of the stored observations that belong to a FHIR resource.
+pub(super) fn stored_ids_for(draft: &PendingDecision<'_>, key: &ResourceKey) -> Vec<ObservationId> {
     let view = draft.view(Timeline::Present);
     let is_another_resource = |id: &ObservationId| {
         let other = ResourceKey { id: id.as_str().to_owned(), ..key.clone() };
@@ -333,15 +339,17 @@ pub(super) fn held_for(draft: &Draft<'_>, key: &ResourceKey) -> Vec<ObservationI
         .collect()
 }
 
-/// Notes what scores, alerts and the surviving record have to know of an observation.
-fn note(
+/// Adds an observation to the batch, for scoring, alerting and forwarding to the surviving record.
+fn add_to_batch(
     batch: &mut Batch,
     known: Option<(Measure, MeasuredValue)>,
     observation: &Observation,
-    (now, future_dated, is_retired): (Timestamp, bool, bool),
+    now: Timestamp,
+    future_dated: bool,
+    is_retired: bool,
 ) {
     if let Some((measure, mut value)) = known {
-        batch.touched.lost(measure);
+        batch.touched.record_removed(measure);
         batch.lost.push(measure);
         batch.gained.retain(|(_, earlier)| earlier.observation != observation.id);
         if is_retired && observation.measured.map(|(measure, _)| measure) != Some(measure) {
@@ -350,7 +358,7 @@ fn note(
         }
     }
     if let Some((measure, value)) = measured_value(observation, now, future_dated) {
-        batch.touched.gained(measure, value.effective_at, future_dated);
+        batch.touched.record_added(measure, value.effective_at, future_dated);
         if is_retired {
             batch.outgoing.push((measure, value.clone()));
         }
@@ -358,14 +366,15 @@ fn note(
     }
 }
 
-fn note_device(batch: &mut Batch, observation: &Observation, now: Timestamp) {
+fn add_to_device_summary(batch: &mut Batch, observation: &Observation, now: Timestamp) {
     let Some(device) = &observation.device else { return };
     let summary = batch.seen.entry(device.clone()).or_insert_with(|| SampleSummary {
         samples: 0,
         sequence: None,
         device_time: observation.effective_at,
         received_at: now,
-        // These times went through other systems and say nothing of the device's own clock.
+        // These timestamps passed through other systems, so they do not reflect the device's own
+        // clock.
         stored_and_forwarded: true,
         battery_percent: None,
         provenance: observation.provenance.clone(),
@@ -374,14 +383,15 @@ fn note_device(batch: &mut Batch, observation: &Observation, now: Timestamp) {
     summary.device_time = summary.device_time.max(observation.effective_at);
 }
 
-/// Scores what was recorded, judges single values, and tells those who have to know.
-pub(super) fn finish(draft: &mut Draft<'_>, mut batch: Batch, age_changed: bool) {
+/// Scores the recorded values, evaluates critical values and flags, and notifies the surviving
+/// record and the devices.
+pub(super) fn finish(draft: &mut PendingDecision<'_>, mut batch: Batch, age_changed: bool) {
     scores::rescore(draft, &batch.touched, LATE_INSTANTS_MAX);
     if age_changed {
         scores::reinterpret(draft);
     }
-    critical::judge_values(draft, &mut batch);
-    flagged::judge(draft, std::mem::take(&mut batch.flagged));
+    critical::evaluate_values(draft, &mut batch);
+    flagged::evaluate_flagged(draft, std::mem::take(&mut batch.flagged));
     if let Some((into, _)) = draft.merged_into().cloned() {
         links::contribute(draft, &into, batch.outgoing);
     }

@@ -1,36 +1,37 @@
-//! What is said about the person: recorded when it changes anything (PAT-6).
+//! Demographic updates, which are recorded only if they change something (PAT-6).
 
 use schema_types::patient::{
     Demographics, DemographicsPatch, FieldUpdate, IdentityDetails, Registration, Stated,
 };
 use schema_types::time::Timestamp;
 
-use super::draft::Draft;
-use super::{Decided, Refusal, identity};
+use super::pending_decision::PendingDecision;
+use super::{CommandError, DecideResult, identity};
 use crate::event::Event;
 use crate::evolve::apply_patch;
 use crate::limits::{FUTURE_TOLERANCE_MICROS, IDENTIFIERS_MAX, OTHER_NAMES_MAX};
 use crate::matching::Intent;
 
-/// Records a statement. A time further ahead than the tolerance counts as the tolerance's end, so
-/// that one wrong clock does not shut a field for years.
+/// Records a demographic update. A source timestamp beyond the future tolerance is clamped to that
+/// tolerance, so that one wrong clock cannot block updates to a field for years.
 ///
 /// Returns whether the birth date changed, and with it the age that models see.
-pub(super) fn state_person(
-    draft: &mut Draft<'_>,
+pub(super) fn record_demographics(
+    draft: &mut PendingDecision<'_>,
     registration: Registration,
     mut patch: DemographicsPatch,
     stated_at: Timestamp,
-) -> Decided<bool> {
+) -> DecideResult<bool> {
     let stated_at = stated_at.min(draft.context.now.plus_micros(FUTURE_TOLERANCE_MICROS));
-    // These are only for matching: the resource or message keeps all names.
+    // Truncating loses no data: these names are used only for matching, and the resource or message
+    // retains all names.
     patch.details.other_names.truncate(OTHER_NAMES_MAX);
-    identity::keep_former(draft, &mut patch, stated_at);
+    identity::retain_former_values(draft, &mut patch, stated_at);
     let before = draft.demographics();
     let mut after = before.clone();
     apply_patch(&mut after, &patch, stated_at);
     if after.identifiers.len() > IDENTIFIERS_MAX {
-        return Err(Refusal::limit("too many identifiers"));
+        return Err(CommandError::limit("too many identifiers"));
     }
     let changes_age = after.birth_date.value != before.birth_date.value;
     if after != *before || registration > draft.registration() {
@@ -39,8 +40,8 @@ pub(super) fn state_person(
     Ok(changes_age)
 }
 
-/// The part of a statement that a result may add to a registered person: the fields that the record
-/// lacks. A result does not rename its patient.
+/// Reduces a patch to what a result may add to a registered patient: the fields that the record
+/// lacks. A result never renames its patient.
 pub(super) fn additions(known: &Demographics, patch: DemographicsPatch) -> DemographicsPatch {
     fn unless<T, K>(known: &Stated<K>, update: FieldUpdate<T>) -> FieldUpdate<T> {
         if known.value.is_none() { update } else { FieldUpdate::Keep }
@@ -63,12 +64,15 @@ pub(super) fn additions(known: &Demographics, patch: DemographicsPatch) -> Demog
     }
 }
 
-/// Checks the patient that a document names. A record without a name or birth date gets those of
-/// the document, so that the next document is compared with them.
+/// Checks the patient described by a document. If the record has no name or birth date, it takes
+/// those of the document, so that the next document can be compared with them.
 ///
 /// Returns whether the birth date changed.
-pub(super) fn state_subject(draft: &mut Draft<'_>, subject: DemographicsPatch) -> Decided<bool> {
-    identity::check(draft, &subject, (Intent::Reference, Timestamp::MIN))?;
+pub(super) fn apply_document_subject(
+    draft: &mut PendingDecision<'_>,
+    subject: DemographicsPatch,
+) -> DecideResult<bool> {
+    identity::check(draft, &subject, Intent::Reference, Timestamp::MIN)?;
     let known = draft.demographics();
     if known.name.value.is_some() && known.birth_date.value.is_some() {
         return Ok(false);
@@ -76,11 +80,11 @@ pub(super) fn state_subject(draft: &mut Draft<'_>, subject: DemographicsPatch) -
     let DemographicsPatch { name, birth_date, sex, details, .. } = additions(known, subject);
     let patch =
         DemographicsPatch { name, birth_date, sex, details, ..DemographicsPatch::default() };
-    state_person(draft, Registration::Provisional, patch, Timestamp::MIN)
+    record_demographics(draft, Registration::Provisional, patch, Timestamp::MIN)
 }
 
-/// Makes a patient never heard of a provisional one.
-pub(super) fn make_provisional(draft: &mut Draft<'_>) {
+/// Marks an unknown patient as provisional.
+pub(super) fn make_provisional(draft: &mut PendingDecision<'_>) {
     if draft.registration() == Registration::Unknown {
         draft.emit(Event::DemographicsStated {
             registration: Registration::Provisional,

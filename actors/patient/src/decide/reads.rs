@@ -1,6 +1,6 @@
-//! Questions: they change nothing, need a purpose of use, and are audited (AUD-1).
+//! Read-only queries. They require a purpose of use and are audited (AUD-1).
 
-use actors_core::stay::fold_stay;
+use actors_core::encounter::fold_encounter;
 use actors_core::{Context, purpose, resource};
 use schema_types::clinical::{Provenance, ResourceKey};
 use schema_types::error_code::ErrorCode;
@@ -9,13 +9,13 @@ use schema_types::patient::AlertCondition;
 use schema_types::score::{Score, ScoreModel, ScorePart};
 use schema_types::time::Timestamp;
 
-use super::{Decided, Refusal};
+use super::{CommandError, DecideResult};
 use crate::command::{AsOfView, ExplainedInput, Explanation, Read, Reply, TimelineItem};
 use crate::person::person_at;
 use crate::state::{State, is_known};
-use crate::view::{Timeline, View, replayed, without_parts};
+use crate::view::{Timeline, View, recompute_score, without_parts};
 
-/// The operation for the audit log.
+/// Returns the operation name for the audit log.
 pub(super) fn operation(read: &Read) -> String {
     match read {
         Read::State => "show".to_owned(),
@@ -29,13 +29,13 @@ pub(super) fn operation(read: &Read) -> String {
     }
 }
 
-pub(super) fn decide_read(state: &State, context: &Context<'_>, read: Read) -> Decided<Reply> {
+pub(super) fn decide_read(state: &State, context: &Context<'_>, read: Read) -> DecideResult<Reply> {
     if purpose::check(context.purpose).is_err() {
         let reason = "the purpose of use is missing or not allowed";
-        return Err(Refusal::denied(ErrorCode::PurposeRefused, reason));
+        return Err(CommandError::denied(ErrorCode::PurposeRefused, reason));
     }
     if !is_known(state) {
-        return Err(Refusal::wrong(ErrorCode::PatientUnknown, "there is no such patient"));
+        return Err(CommandError::invalid(ErrorCode::PatientUnknown, "there is no such patient"));
     }
     match read {
         Read::State => Ok(Reply::State(Box::new(state.clone()))),
@@ -51,20 +51,20 @@ pub(super) fn decide_read(state: &State, context: &Context<'_>, read: Read) -> D
     }
 }
 
-fn read_resource(state: &State, key: ResourceKey, version: Option<u64>) -> Decided<Reply> {
+fn read_resource(state: &State, key: ResourceKey, version: Option<u64>) -> DecideResult<Reply> {
     match resource::find(&state.resources, &key, version) {
         Ok(meta) => {
             let version = version.or(Some(meta.version));
             Ok(Reply::Resource { key, version, current: Some(Box::new(meta.clone())) })
         }
-        // Versions of observations that did not arrive as FHIR are known to the store alone.
+        // Versions of observations that did not arrive as FHIR are tracked only in the store.
         Err(ErrorCode::FhirNotFound) if key.resource_type == "Observation" => {
             Ok(Reply::Resource { key, version, current: None })
         }
         Err(ErrorCode::FhirGone) => {
-            Err(Refusal::wrong(ErrorCode::FhirGone, "the resource was deleted"))
+            Err(CommandError::invalid(ErrorCode::FhirGone, "the resource was deleted"))
         }
-        Err(code) => Err(Refusal::wrong(code, "there is no such resource or version")),
+        Err(code) => Err(CommandError::invalid(code, "there is no such resource or version")),
     }
 }
 
@@ -99,15 +99,15 @@ fn explain(state: &State, model: Option<ScoreModel>, as_of: Option<Timestamp>) -
     let explanations = models.filter_map(|model| match as_of {
         None => {
             let result = state.scores.get(&model)?;
-            let score = replayed(state, result);
+            let score = recompute_score(state, result);
             let is_replayed = score.is_some();
             let score = score.unwrap_or_else(|| without_parts(result));
-            Some(explain_score(state, score, (result.complete, is_replayed)))
+            Some(explain_score(state, score, result.complete, is_replayed))
         }
         Some(at) => {
             let score = evaluate_at(state, model, at)?;
             let complete = score.is_complete();
-            Some(explain_score(state, score, (complete, true)))
+            Some(explain_score(state, score, complete, true))
         }
     });
     explanations.collect()
@@ -119,7 +119,7 @@ fn evaluate_at(state: &State, model: ScoreModel, at: Timestamp) -> Option<Score>
     actors_risk::evaluate(model, &view, at, &person).map(|score| score.to_score())
 }
 
-fn explain_score(state: &State, score: Score, (complete, replayed): (bool, bool)) -> Explanation {
+fn explain_score(state: &State, score: Score, complete: bool, replayed: bool) -> Explanation {
     let inputs = score.parts.iter().flat_map(|part| explain_part(state, part, score.as_of));
     let inputs = inputs.collect();
     let alert = state.alerts.get(&AlertCondition::Score(score.model)).cloned();
@@ -159,6 +159,8 @@ fn as_of_view(state: &State, at: Timestamp) -> AsOfView {
         demographics: state.demographics.clone(),
         values: Measure::ALL.iter().filter_map(newest).collect(),
         scores: ScoreModel::ALL.iter().filter_map(|model| evaluate_at(state, *model, at)).collect(),
-        stays: begun.map(|(id, stay)| (id.clone(), fold_stay(&stay.movements, Some(at)))).collect(),
+        stays: begun
+            .map(|(id, stay)| (id.clone(), fold_encounter(&stay.movements, Some(at))))
+            .collect(),
     }
 }

@@ -1,5 +1,6 @@
-//! FHIR resources: all writes of a command or none, versions that grow by one (PAT-9), and what the
-//! resources say of the person, stays, devices and observations.
+//! Stores FHIR resources. A command's writes are atomic and each increments the version by one
+//! (PAT-9). The demographics, encounters, devices and observations in the resources are applied to
+//! the record.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,30 +15,32 @@ use schema_types::patient::{DemographicsPatch, EncounterStatus, MonitoringPlan, 
 use schema_types::privacy::{AccessMarks, is_handling_code};
 use schema_types::time::Timestamp;
 
-use super::draft::Draft;
 use super::observations::{self, Batch, Origin};
-use super::{Decided, Refusal, adt, devices, identity, monitoring, person};
-use crate::command::{DeviceLink, EncounterFact, ResourceWrite, StoredVersion, WriteOutcome};
+use super::pending_decision::PendingDecision;
+use super::{CommandError, DecideResult, adt, devices, identity, monitoring, person};
+use crate::command::{StoredVersion, WriteOutcome};
 use crate::event::Event;
 use crate::limits::{OBSERVATIONS_MAX, RESOURCES_MAX, WRITES_MAX};
 use crate::matching::Intent;
+use crate::resource_write::{DeviceLink, EncounterFact, ResourceWrite};
 
 pub(super) fn decide_store_resources(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     mut writes: Vec<ResourceWrite>,
-) -> Decided<Vec<StoredVersion>> {
+) -> DecideResult<Vec<StoredVersion>> {
     let observations: usize = writes.iter().map(|write| write.observations.len()).sum();
     if observations > OBSERVATIONS_MAX {
-        return Err(Refusal::limit("too many observations in one command"));
+        return Err(CommandError::limit("too many observations in one command"));
     }
     let current = current(draft, &writes)?;
     let mut age_changed = false;
     if let Some(subject) = writes.iter_mut().find_map(|write| write.subject.take()) {
-        age_changed = person::state_subject(draft, *subject)?;
+        age_changed = person::apply_document_subject(draft, *subject)?;
     }
     let (writes, meanings): (Vec<_>, Vec<_>) = writes.into_iter().map(split).unzip();
     let limits = WriteLimits { resources_max: RESOURCES_MAX, writes_max: WRITES_MAX };
-    let plan = plan_writes(&current, writes, draft.context.now, limits).map_err(refusal)?;
+    let plan = plan_writes(&current, writes, draft.context.now, limits)
+        .map_err(write_error_to_rejection)?;
     for effect in plan.effects {
         draft.push_effect(effect);
     }
@@ -52,35 +55,36 @@ pub(super) fn decide_store_resources(
             draft.emit(Event::ResourceStored { meta });
         }
         if version.outcome == WriteOutcome::Deleted {
-            // Earlier versions stay readable, so their labels stay.
+            // Earlier versions remain readable, so their labels are retained.
             let labels = draft.marks(&version.key).map(|known| known.labels.clone());
             meaning.marks.labels = labels.unwrap_or_default();
         }
-        mark(draft, &version.key, &meaning.marks);
-        monitoring::state_plan(draft, &version.key, &meaning.plan)?;
+        record_access_marks(draft, &version.key, &meaning.marks);
+        monitoring::record_plan(draft, &version.key, &meaning.plan)?;
         age_changed |= apply(draft, &mut batch, &version.key, meaning)?;
     }
     observations::finish(draft, batch, age_changed);
     Ok(plan.versions)
 }
 
-/// The resources with those that another interface brought, as far as the writes follow them.
+/// Returns the current resources, plus any versions from non-FHIR interfaces that the writes
+/// replace.
 fn current<'a>(
-    draft: &mut Draft<'a>,
+    draft: &mut PendingDecision<'a>,
     writes: &[ResourceWrite],
-) -> Decided<Cow<'a, BTreeMap<ResourceKey, ResourceMeta>>> {
+) -> DecideResult<Cow<'a, BTreeMap<ResourceKey, ResourceMeta>>> {
     let mut current = Cow::Borrowed(&draft.base.resources);
     for write in writes {
         let Some(foreign) = write.follows else { continue };
         if foreign.sequence != draft.context.sequence {
-            return Err(refusal(WriteError::VersionConflict));
+            return Err(write_error_to_rejection(WriteError::VersionConflict));
         }
         let key = write.key.clone();
         let known = current.get(&key).map_or(0, |meta| meta.version);
         if known >= foreign.version {
             continue;
         }
-        // An observation has the row of its events already.
+        // An observation already has an index row, created with its events.
         if known == 0 && key.resource_type != "Observation" {
             let (resource_type, id) = (key.resource_type.clone(), key.id.clone());
             let row = IndexEntry::Resource { resource_type, id };
@@ -102,26 +106,30 @@ fn current<'a>(
     Ok(current)
 }
 
-fn refusal(error: WriteError) -> Refusal {
+fn write_error_to_rejection(error: WriteError) -> CommandError {
     let reason = match error {
         WriteError::VersionConflict => "the current version is not the expected one",
         WriteError::TooMany => "too many resources",
         WriteError::EmptyBody => "the body is empty",
     };
-    Refusal::wrong(error.code(), reason)
+    CommandError::invalid(error.code(), reason)
 }
 
-/// Notes what a resource says about access, when that is something else than before.
-pub(super) fn mark(draft: &mut Draft<'_>, key: &ResourceKey, marks: &AccessMarks) {
+/// Records a resource's `AccessMarks` (security labels and consent) if they have changed.
+pub(super) fn record_access_marks(
+    draft: &mut PendingDecision<'_>,
+    key: &ResourceKey,
+    marks: &AccessMarks,
+) {
     let known = draft.marks(key);
     if known.map_or(!marks.is_empty(), |known| known != marks) {
         draft.emit(Event::ResourceMarked { resource: key.clone(), marks: marks.clone() });
     }
 }
 
-/// Corrects the marks of an unchanged resource, which an earlier release may have read differently.
-/// A label that restricts is never removed.
-fn renew_marks(draft: &mut Draft<'_>, key: &ResourceKey, mut marks: AccessMarks) {
+/// Updates the `AccessMarks` of an unchanged resource, because an earlier release may have derived
+/// different ones from the same content. A restricting label is never removed.
+fn renew_marks(draft: &mut PendingDecision<'_>, key: &ResourceKey, mut marks: AccessMarks) {
     if draft.resource(key).is_none_or(|meta| meta.deleted) {
         return;
     }
@@ -129,11 +137,11 @@ fn renew_marks(draft: &mut Draft<'_>, key: &ResourceKey, mut marks: AccessMarks)
     marks.labels.extend(known.filter(|label| !is_handling_code(label)).cloned());
     marks.labels.sort_unstable();
     marks.labels.dedup();
-    mark(draft, key, &marks);
+    record_access_marks(draft, key, &marks);
 }
 
-/// What a resource says beside what is kept of every resource.
-struct Meaning {
+/// The data extracted from a resource, in addition to the metadata stored for every resource.
+struct ExtractedContent {
     observations: Vec<Observation>,
     demographics: Option<(DemographicsPatch, Timestamp)>,
     encounter: Option<EncounterFact>,
@@ -143,30 +151,38 @@ struct Meaning {
     is_deliberate: bool,
 }
 
-fn split(write: ResourceWrite) -> (resource::ResourceWrite, Meaning) {
+fn split(write: ResourceWrite) -> (resource::ResourceWrite, ExtractedContent) {
     let ResourceWrite { key, mode, body, if_match, facts, .. } = write;
     let (observations, demographics) = (write.observations, write.demographics);
     let (encounter, device_links) = (write.encounter, write.device_links);
     let (marks, plan) = (write.marks, write.plan);
     let is_deliberate = write.is_deliberate || if_match.is_some();
-    let meaning =
-        Meaning { observations, demographics, encounter, device_links, marks, plan, is_deliberate };
+    let meaning = ExtractedContent {
+        observations,
+        demographics,
+        encounter,
+        device_links,
+        marks,
+        plan,
+        is_deliberate,
+    };
     (resource::ResourceWrite { key, mode, body, if_match, facts }, meaning)
 }
 
-/// Returns whether the birth date changed.
+/// Applies the data extracted from a resource. Returns whether the birth date changed.
 fn apply(
-    draft: &mut Draft<'_>,
+    draft: &mut PendingDecision<'_>,
     batch: &mut Batch,
     key: &ResourceKey,
-    meaning: Meaning,
-) -> Decided<bool> {
+    meaning: ExtractedContent,
+) -> DecideResult<bool> {
     let mut age_changed = false;
     if let Some((patch, stated_at)) = meaning.demographics {
         if !meaning.is_deliberate {
-            identity::check(draft, &patch, (Intent::Update, stated_at))?;
+            identity::check(draft, &patch, Intent::Update, stated_at)?;
         }
-        age_changed = person::state_person(draft, Registration::Registered, patch, stated_at)?;
+        age_changed =
+            person::record_demographics(draft, Registration::Registered, patch, stated_at)?;
     }
     person::make_provisional(draft);
     if let Some(fact) = meaning.encounter {
@@ -178,7 +194,7 @@ fn apply(
         devices::link_device(draft, link)?;
     }
     if key.resource_type == "Observation" {
-        for id in observations::held_for(draft, key) {
+        for id in observations::stored_ids_for(draft, key) {
             if !meaning.observations.iter().any(|observation| observation.id == id) {
                 observations::withdraw(draft, batch, &id);
             }
@@ -190,10 +206,10 @@ fn apply(
     Ok(age_changed)
 }
 
-/// What an `Encounter` amounts to as movements: how it began and how it ended. Written again, they
-/// replace the earlier ones of the same resource.
+/// Converts an `Encounter` into ADT events for its start and end. When the resource is written
+/// again, the new events replace its earlier ones.
 fn movements_of(resource_id: &str, fact: &EncounterFact, now: Timestamp) -> Vec<Movement> {
-    let prefix = crate::evolve::REWRITABLE;
+    let prefix = crate::evolve::FHIR_ENCOUNTER_PREFIX;
     let movement = |kind: MovementKind, at: Timestamp, part: &str| Movement {
         kind,
         at,

@@ -1,5 +1,5 @@
-//! Models run again when their inputs changed: at the newest input, and at each late one. After a
-//! command, each current result is what its model says of the values held (PAT-5).
+//! Recomputes scores when their inputs change, at the latest input and at each late input. After
+//! every command, each current result equals its model's output for the stored values (PAT-5).
 
 use actors_risk::{Evaluation, Person};
 use schema_types::measure::Measure;
@@ -7,43 +7,45 @@ use schema_types::patient::AlertCondition;
 use schema_types::score::{ScoreModel, ScoreResult, Scores};
 use schema_types::time::Timestamp;
 
-use super::alerts::{self, Finding, Standing};
-use super::draft::Draft;
+use super::alerts::{self, AlertInput, ResultRecency};
+use super::pending_decision::PendingDecision;
 use crate::event::Event;
 use crate::evolve::scores::record;
 use crate::limits::{LATE_ALERT_MICROS_MAX, LATE_INSTANTS_MAX};
 use crate::person::person_at;
-use crate::view::{Newest, Timeline};
+use crate::view::{CachedView, Timeline};
 
-/// Why models run again.
+/// The reason that scores are recomputed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cause {
-    /// Something was observed or corrected.
+    /// A value was observed or corrected.
     NewValues,
-    /// Nothing was observed: records were joined or separated, or the age became another.
+    /// There is no new observation: records were merged or unmerged, or the patient's age changed.
     Reinterpreted,
 }
 
-/// What changed the inputs of models: measures, and the times of new values on each timeline.
+/// The changes to model inputs: the affected measures, and the times of new values on each
+/// timeline.
 #[derive(Debug, Default)]
-pub(super) struct Touched {
+pub(super) struct ChangedInputs {
     measures: Vec<Measure>,
     present: Vec<(Measure, Timestamp)>,
     future: Vec<Measure>,
-    /// Whether any value is gone: the fold may then have dropped the result of any model.
+    /// Whether any value was removed, in which case the fold may have dropped the result of any
+    /// model.
     has_lost: bool,
 }
 
-impl Touched {
-    /// A value of this measure is gone.
-    pub(super) fn lost(&mut self, measure: Measure) {
+impl ChangedInputs {
+    /// Records that a value of this measure was removed.
+    pub(super) fn record_removed(&mut self, measure: Measure) {
         self.has_lost = true;
-        self.note(measure);
+        self.record_measure(measure);
     }
 
-    /// There is a value of this measure and time.
-    pub(super) fn gained(&mut self, measure: Measure, at: Timestamp, future_dated: bool) {
-        self.note(measure);
+    /// Records that a value of this measure was added with the given time.
+    pub(super) fn record_added(&mut self, measure: Measure, at: Timestamp, future_dated: bool) {
+        self.record_measure(measure);
         if future_dated {
             self.future.push(measure);
         } else {
@@ -51,7 +53,7 @@ impl Touched {
         }
     }
 
-    fn note(&mut self, measure: Measure) {
+    fn record_measure(&mut self, measure: Measure) {
         if !self.measures.contains(&measure) {
             self.measures.push(measure);
         }
@@ -61,7 +63,7 @@ impl Touched {
         self.has_lost || reads_any(model, &self.measures)
     }
 
-    /// The times of new values that a model reads, before `newest`, oldest first.
+    /// Returns the times before `newest` of the new values that a model reads, oldest first.
     fn instants_before(&self, model: ScoreModel, newest: Timestamp) -> Vec<Timestamp> {
         let reads = actors_risk::depends_on(model);
         let late =
@@ -78,36 +80,37 @@ fn reads_any(model: ScoreModel, measures: &[Measure]) -> bool {
     measures.iter().any(|measure| reads.contains(measure))
 }
 
-/// Runs every model again at its newest input.
-pub(super) fn reinterpret(draft: &mut Draft<'_>) {
+/// Recomputes every model at its latest input.
+pub(super) fn reinterpret(draft: &mut PendingDecision<'_>) {
     let mut run = Run::of(draft);
     for model in ScoreModel::ALL {
-        run.now(*model, Cause::Reinterpreted);
+        run.evaluate_current(*model, Cause::Reinterpreted);
     }
     let found = run.found;
-    settle(draft, found);
+    apply_score_output(draft, found);
 }
 
-/// Runs the models that read what was touched, each once at its newest input and at up to
-/// `late_max` late ones.
-pub(super) fn rescore(draft: &mut Draft<'_>, touched: &Touched, late_max: usize) {
+/// Recomputes the models that read a changed measure, each at its latest input and at up to
+/// `late_max` late inputs.
+pub(super) fn rescore(draft: &mut PendingDecision<'_>, touched: &ChangedInputs, late_max: usize) {
     let mut models = ScoreModel::ALL.iter().copied().filter(|model| touched.touches(*model));
-    // Looking values up is most of the work, and many measures are read by no model.
+    // Return early if possible: looking up values is most of the cost, and many measures are not
+    // used by any model.
     let Some(first) = models.next().filter(|_| !touched.measures.is_empty()) else { return };
     let mut run = Run::of(draft);
     for model in std::iter::once(first).chain(models) {
-        run.late(model, touched, late_max.min(LATE_INSTANTS_MAX));
-        run.now(model, Cause::NewValues);
+        run.evaluate_late(model, touched, late_max.min(LATE_INSTANTS_MAX));
+        run.evaluate_current(model, Cause::NewValues);
         if reads_any(model, &touched.future) {
-            run.future(model);
+            run.evaluate_future(model);
         }
     }
     let found = run.found;
-    settle(draft, found);
+    apply_score_output(draft, found);
 }
 
-/// Ends the alerts of models that have no result any more.
-pub(super) fn end_without_result(draft: &mut Draft<'_>) {
+/// Resolves the alerts of models that no longer have a result.
+pub(super) fn end_without_result(draft: &mut PendingDecision<'_>) {
     for model in ScoreModel::ALL {
         if !draft.scores().contains_key(model) {
             alerts::end(draft, &AlertCondition::Score(*model));
@@ -115,49 +118,55 @@ pub(super) fn end_without_result(draft: &mut Draft<'_>) {
     }
 }
 
-/// Records what was found as one event, then tells the alerts.
-fn settle(draft: &mut Draft<'_>, found: Found) {
+/// Records the results as one event, then updates the alerts.
+fn apply_score_output(draft: &mut PendingDecision<'_>, found: ScoringOutput) {
     if !found.results.is_empty() {
         draft.emit(Event::ScoresRecorded { results: found.results });
     }
     for news in found.news {
         match news {
-            News::Found(finding, standing) => alerts::judge(draft, finding, standing),
-            News::Gone(model) => alerts::end(draft, &AlertCondition::Score(model)),
+            AlertUpdate::Found(finding, standing) => {
+                alerts::evaluate_alert(draft, finding, standing)
+            }
+            AlertUpdate::Gone(model) => alerts::end(draft, &AlertCondition::Score(model)),
         }
     }
 }
 
-/// What a run of models came to.
-struct Found {
-    /// In the order in which they were found.
+/// The output of a scoring run.
+struct ScoringOutput {
+    /// The new results, in the order they were computed.
     results: Vec<ScoreResult>,
-    /// Current results with the new ones.
+    /// The current results, including the new results.
     current: Scores,
-    /// What alerts have to know, in order.
-    news: Vec<News>,
+    /// The updates to apply to alerts, in order.
+    news: Vec<AlertUpdate>,
 }
 
-enum News {
-    Found(Finding, Standing),
-    /// What the alert rested on is gone, and no further result will come.
+enum AlertUpdate {
+    Found(AlertInput, ResultRecency),
+    /// The values behind the alert were removed, and the model has no result any more.
     Gone(ScoreModel),
 }
 
-/// A run of models over the values of a draft, which looks each newest value up once.
+/// A scoring run over the values of a pending decision. It looks up each latest value only once.
 struct Run<'a> {
-    draft: &'a Draft<'a>,
-    newest: Newest<'a>,
-    /// The person at the instant that was asked for last: mostly it is the same for all models.
+    draft: &'a PendingDecision<'a>,
+    newest: CachedView<'a>,
+    /// The cached person attributes for the most recently requested instant, which is usually the
+    /// same for all models.
     person: (Timestamp, Person),
-    found: Found,
+    found: ScoringOutput,
 }
 
 impl<'a> Run<'a> {
-    fn of(draft: &'a Draft<'a>) -> Self {
-        let found =
-            Found { results: Vec::new(), current: draft.scores().clone(), news: Vec::new() };
-        let newest = Newest::of(draft.view(Timeline::Present));
+    fn of(draft: &'a PendingDecision<'a>) -> Self {
+        let found = ScoringOutput {
+            results: Vec::new(),
+            current: draft.scores().clone(),
+            news: Vec::new(),
+        };
+        let newest = CachedView::of(draft.view(Timeline::Present));
         let person = (Timestamp::MIN, person_at(draft.demographics(), Timestamp::MIN));
         Self { draft, newest, person, found }
     }
@@ -169,8 +178,9 @@ impl<'a> Run<'a> {
         self.person.1
     }
 
-    /// At late inputs: older than the result that was current before, which they never replace.
-    fn late(&mut self, model: ScoreModel, touched: &Touched, late_max: usize) {
+    /// Evaluates a model at late inputs. These results are older than the previously current result
+    /// and never replace it.
+    fn evaluate_late(&mut self, model: ScoreModel, touched: &ChangedInputs, late_max: usize) {
         let Some(newest) = self.newest.trigger(model) else { return };
         let mut late = touched.instants_before(model, newest);
         if late.is_empty() {
@@ -186,78 +196,90 @@ impl<'a> Run<'a> {
                 continue;
             };
             let result = score.result(false);
-            let finding = finding(&score, &result);
-            self.found.take(result);
+            let finding = to_alert_input(&score, &result);
+            self.found.push_result(result);
             if newest.micros_since(at) <= LATE_ALERT_MICROS_MAX {
-                self.found.tell(self.draft, finding, Standing::Late);
+                self.found.queue_alert_update(self.draft, finding, ResultRecency::Late);
             }
         }
     }
 
-    fn now(&mut self, model: ScoreModel, cause: Cause) {
+    fn evaluate_current(&mut self, model: ScoreModel, cause: Cause) {
         let standing = match cause {
-            Cause::NewValues => Standing::Newest,
-            Cause::Reinterpreted => Standing::Reinterpreted,
+            Cause::NewValues => ResultRecency::Newest,
+            Cause::Reinterpreted => ResultRecency::Reinterpreted,
         };
         if let Some(at) = self.newest.trigger(model) {
             let person = self.person(at);
             if let Some(score) = actors_risk::evaluate(model, &self.newest, at, &person) {
-                self.found.take_if_changed(self.draft, &score, standing);
+                self.found.push_result_if_changed(self.draft, &score, standing);
                 return;
             }
         }
-        self.future(model);
+        self.evaluate_future(model);
         let was_known = self.draft.base.scores.contains_key(&model);
         if was_known && !self.found.current.contains_key(&model) {
-            self.found.news.push(News::Gone(model));
+            self.found.news.push(AlertUpdate::Gone(model));
         }
     }
 
-    /// Among future-dated values only (PAT-4). Present results stand before it.
-    fn future(&mut self, model: ScoreModel) {
+    /// Evaluates a model on future-dated values only (PAT-4). A result from present values takes
+    /// precedence.
+    fn evaluate_future(&mut self, model: ScoreModel) {
         let view = self.draft.view(Timeline::Future);
         let Some(at) = view.newest_trigger(model) else { return };
         let person = self.person(at);
         if let Some(score) = actors_risk::evaluate(model, &view, at, &person) {
-            self.found.take_if_changed(self.draft, &score, Standing::Future);
+            self.found.push_result_if_changed(self.draft, &score, ResultRecency::Future);
         }
     }
 }
 
-impl Found {
-    fn take(&mut self, result: ScoreResult) {
+impl ScoringOutput {
+    fn push_result(&mut self, result: ScoreResult) {
         record(&mut self.current, &result);
         self.results.push(result);
     }
 
-    fn take_if_changed(&mut self, draft: &Draft<'_>, score: &Evaluation<'_>, standing: Standing) {
-        let result = score.result(standing == Standing::Future);
+    fn push_result_if_changed(
+        &mut self,
+        draft: &PendingDecision<'_>,
+        score: &Evaluation<'_>,
+        standing: ResultRecency,
+    ) {
+        let result = score.result(standing == ResultRecency::Future);
         let is_known = self.current.get(&result.model) == Some(&result)
             || self.results.last() == Some(&result);
         if is_known {
             return;
         }
-        // The fold drops results that may rest on what is gone; the same one again is no news.
+        // The fold drops results that may depend on removed values, so a recomputed result may
+        // equal the one from before this command. Such a result must not update the alert.
         let is_news = draft.base.scores.get(&result.model) != Some(&result);
-        self.take(result);
+        self.push_result(result);
         if is_news {
-            self.tell(draft, finding(score, &result), standing);
+            self.queue_alert_update(draft, to_alert_input(score, &result), standing);
         }
     }
 
-    fn tell(&mut self, draft: &Draft<'_>, finding: Finding, standing: Standing) {
-        // Most results need nobody and calm nothing.
+    fn queue_alert_update(
+        &mut self,
+        draft: &PendingDecision<'_>,
+        finding: AlertInput,
+        standing: ResultRecency,
+    ) {
+        // Skip the update if possible: most results neither raise an alert nor affect an open one.
         let matters =
             finding.severity.is_some() || !self.news.is_empty() || !draft.alerts().is_empty();
         if matters {
-            self.news.push(News::Found(finding, standing));
+            self.news.push(AlertUpdate::Found(finding, standing));
         }
     }
 }
 
-/// What a result means for the alert of its model.
-pub(super) fn finding(score: &Evaluation<'_>, result: &ScoreResult) -> Finding {
-    Finding {
+/// Converts a score result into the input for its model's alert.
+pub(super) fn to_alert_input(score: &Evaluation<'_>, result: &ScoreResult) -> AlertInput {
+    AlertInput {
         condition: AlertCondition::Score(result.model),
         severity: actors_risk::alert_severity(result),
         observed_at: result.as_of,

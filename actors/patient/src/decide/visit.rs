@@ -1,17 +1,19 @@
-//! Which stay a message is about. Systems name the same stay with and without an assigner, or not
-//! at all; what they name never becomes a second stay beside the one that fits.
+//! Resolves which encounter a message refers to. Systems identify the same encounter with an
+//! assigning authority, without one, or not at all. If an existing encounter matches, no second
+//! encounter is created.
 
 use schema_types::clinical::{EncounterClass, Movement, MovementKind, VisitName};
 use schema_types::ids::EncounterId;
 use schema_types::patient::{Encounter, EncounterStatus};
 
-use super::draft::Draft;
-use super::{Decided, adt};
+use super::pending_decision::PendingDecision;
+use super::{DecideResult, adt};
 
-/// The stay that a message means: the one of the name that the gateway made, a known one with the
-/// same number, or without a number the one to which the movement can belong.
-pub(super) fn stay_of(
-    draft: &Draft<'_>,
+/// Returns the encounter that a message refers to: the one with the id built by the gateway, an
+/// existing one with the same visit number or, if there is no number, the one that the ADT event
+/// can apply to.
+pub(super) fn resolve_encounter(
+    draft: &PendingDecision<'_>,
     named: EncounterId,
     visit: Option<&VisitName>,
     kind: Option<MovementKind>,
@@ -47,9 +49,13 @@ pub(super) fn stay_of(
     best(draft, |_, stay| fits(stay)).unwrap_or(named)
 }
 
-/// Gives a stay another name: all that was told of it counts under the new one, and the former one
-/// is as if it had never been.
-pub(super) fn rename(draft: &mut Draft<'_>, from: &EncounterId, to: &EncounterId) -> Decided {
+/// Changes an encounter's id: copies all its ADT events to the new id and cancels the old
+/// encounter.
+pub(super) fn rename(
+    draft: &mut PendingDecision<'_>,
+    from: &EncounterId,
+    to: &EncounterId,
+) -> DecideResult {
     let Some(stay) = draft.encounter(from).filter(|_| from != to) else { return Ok(()) };
     let movements = stay.movements.clone();
     let Some(last) = movements.last().cloned() else { return Ok(()) };
@@ -59,8 +65,8 @@ pub(super) fn rename(draft: &mut Draft<'_>, from: &EncounterId, to: &EncounterId
     adt::record_movement(draft, from, Movement { kind: MovementKind::CancelAdmit, ..last })
 }
 
-/// Whether a stay has the visit's number from whoever assigned it, where one of the two does not
-/// say who that is.
+/// Returns whether an encounter has the visit's number and a compatible assigning authority: the
+/// same authority, or one of the two is unspecified.
 pub(super) fn has_number(id: &EncounterId, visit: &VisitName) -> bool {
     if visit.number.is_empty() {
         return false;
@@ -72,9 +78,12 @@ pub(super) fn has_number(id: &EncounterId, visit: &VisitName) -> bool {
     is_whole && (assigner == visit.assigner || visit.assigner.is_empty() || !is_assigned)
 }
 
-/// Of the stays that fit: an open one before others, an inpatient one before others, then the one
-/// that began last.
-fn best(draft: &Draft<'_>, fits: impl Fn(&EncounterId, &Encounter) -> bool) -> Option<EncounterId> {
+/// Returns the best matching encounter, preferring open encounters, then inpatient encounters, then
+/// the latest start.
+fn best(
+    draft: &PendingDecision<'_>,
+    fits: impl Fn(&EncounterId, &Encounter) -> bool,
+) -> Option<EncounterId> {
     let found = draft.encounters().into_iter().filter(|(id, stay)| fits(id, stay));
     let rank = |stay: &Encounter| {
         let is_open = stay.status == EncounterStatus::Open;

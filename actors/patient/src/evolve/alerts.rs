@@ -1,5 +1,6 @@
-//! Alerts: at most one open per condition (PAT-2); the recently resolved ones stay visible.
-//! `changed_at` moves only with status and severity: the escalation timer is measured from it.
+//! Folds alert events. At most one alert is open per condition (PAT-2), and recently resolved
+//! alerts remain visible. `changed_at` is updated only when the status or severity changes, because
+//! the escalation timer is measured from it.
 
 use schema_types::ids::PrincipalId;
 use schema_types::patient::{
@@ -7,7 +8,7 @@ use schema_types::patient::{
 };
 use schema_types::time::Timestamp;
 
-use crate::calling::call;
+use crate::escalation::call;
 use crate::event::Event;
 use crate::limits::RESOLVED_ALERTS_MAX;
 use crate::state::State;
@@ -46,7 +47,7 @@ pub(super) fn evolve_alert(state: &mut State, event: &Event) {
             call(alert, *at, None);
         }),
         Event::AlertHandled { condition, by, at, how } => with_open(state, condition, |alert| {
-            evolve_alert_handled(alert, (by.as_ref(), *at), how);
+            evolve_alert_handled(alert, by.as_ref(), *at, how);
         }),
         Event::AlertResolved { condition, at } => evolve_alert_resolved(state, condition, *at),
         Event::DemographicsStated { .. }
@@ -75,7 +76,8 @@ fn with_open(state: &mut State, condition: &AlertCondition, change: impl FnOnce(
 
 fn change_severity(alert: &mut Alert, severity: Severity, at: Timestamp) {
     if severity > alert.severity {
-        // Who took a lesser alert has not seen this one.
+        // The user who acknowledged the alert has not seen it at the higher severity, so the alert
+        // must be acknowledged again.
         alert.status = AlertStatus::Active;
         alert.acknowledged_by = None;
         alert.acknowledged_at = None;
@@ -93,7 +95,8 @@ fn change_severity(alert: &mut Alert, severity: Severity, at: Timestamp) {
 
 fn evolve_alert_handled(
     alert: &mut Alert,
-    (by, at): (Option<&PrincipalId>, Timestamp),
+    by: Option<&PrincipalId>,
+    at: Timestamp,
     how: &AlertHandling,
 ) {
     match how {

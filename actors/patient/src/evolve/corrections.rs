@@ -1,12 +1,12 @@
-//! Folds a correction: its entry, the replaced identity and the removed movements (PAT-15).
+//! Folds a correction: stores it, replaces the identity and removes ADT events (PAT-15).
 
 use schema_types::patient::{Correction, RecordIdentity};
 
-use super::stays::stay_of;
+use super::encounters::build_encounter;
 use crate::state::State;
 
-/// An encounter that loses all movements remains, empty, until [`drop_empty_encounters`]: a draft
-/// needs it to notify the facilities.
+/// Folds a recorded correction. An encounter that loses all its ADT events remains, empty, until
+/// [`drop_empty_encounters`], because the pending decision needs it to notify the facilities.
 pub(super) fn evolve_correction_recorded(
     state: &mut State,
     correction: &Correction,
@@ -16,7 +16,7 @@ pub(super) fn evolve_correction_recorded(
         let Some(encounter) = state.encounters.get_mut(id) else { continue };
         let mut movements = std::mem::take(&mut encounter.movements);
         movements.retain(|movement| !correction.removes_movement(id, &movement.provenance));
-        **encounter = stay_of(movements);
+        **encounter = build_encounter(movements);
     }
     if let Some(RecordIdentity { registration, demographics }) = identity {
         if demographics.birth_date.value != state.demographics.birth_date.value {

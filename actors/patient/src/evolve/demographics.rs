@@ -1,5 +1,5 @@
-//! Who the person is: each field keeps what was stated last, by the time of the statement and then
-//! by arrival (PAT-6).
+//! Folds demographics. Each field retains its latest value, ordered by source timestamp and then by
+//! arrival (PAT-6).
 
 use schema_types::patient::{Demographics, DemographicsPatch, FieldUpdate, Registration, Stated};
 use schema_types::time::Timestamp;
@@ -17,13 +17,13 @@ pub(super) fn evolve_demographics_stated(
     let birth_date = state.demographics.birth_date.value.clone();
     apply_patch(&mut state.demographics, patch, stated_at);
     if state.demographics.birth_date.value != birth_date {
-        // Models are for ages: with another age every result has to be found again.
+        // Scores depend on age, so all results must be recomputed.
         state.scores.clear();
     }
 }
 
-/// Folds what a message says about a person. Of two statements of the same time the one that came
-/// last holds.
+/// Applies a demographic patch. Of two updates with the same source timestamp, the later arrival
+/// wins.
 pub(crate) fn apply_patch(
     demographics: &mut Demographics,
     patch: &DemographicsPatch,
@@ -50,20 +50,24 @@ pub(crate) fn apply_patch(
         Some(order @ 1..) if is_current => Some(order),
         order => details.birth_order.filter(|order| *order > 0).or(order).or(details.birth_order),
     };
-    state_field(&mut demographics.name, &patch.name, stated_at);
-    state_field(&mut demographics.birth_date, &patch.birth_date, stated_at);
-    state_field(&mut demographics.sex, &patch.sex, stated_at);
-    state_field(&mut demographics.address, &patch.address, stated_at);
-    state_field(&mut demographics.phone, &patch.phone, stated_at);
-    state_field(&mut demographics.deceased_at, &patch.deceased_at, stated_at);
+    update_field(&mut demographics.name, &patch.name, stated_at);
+    update_field(&mut demographics.birth_date, &patch.birth_date, stated_at);
+    update_field(&mut demographics.sex, &patch.sex, stated_at);
+    update_field(&mut demographics.address, &patch.address, stated_at);
+    update_field(&mut demographics.phone, &patch.phone, stated_at);
+    update_field(&mut demographics.deceased_at, &patch.deceased_at, stated_at);
     let details = &mut demographics.details;
-    add_others(&mut details.other_names, &stated.other_names, &demographics.name);
-    add_others(&mut details.other_birth_dates, &stated.other_birth_dates, &demographics.birth_date);
+    add_former_values(&mut details.other_names, &stated.other_names, &demographics.name);
+    add_former_values(
+        &mut details.other_birth_dates,
+        &stated.other_birth_dates,
+        &demographics.birth_date,
+    );
 }
 
-/// Keeps the values other than the current one, sorted. Beyond the limit a value is not added; it
-/// remains in the journal, and an input that uses it is quarantined.
-fn add_others<T: Clone + Ord>(others: &mut Vec<T>, added: &[T], current: &Stated<T>) {
+/// Adds former values to a sorted list that excludes the current value. Beyond the limit a value is
+/// not added; it remains in the journal, and an input that uses it is quarantined.
+fn add_former_values<T: Clone + Ord>(others: &mut Vec<T>, added: &[T], current: &Stated<T>) {
     others.retain(|value| current.value.as_ref() != Some(value));
     for value in added.iter().filter(|value| current.value.as_ref() != Some(value)) {
         if let (Err(position), true) = (others.binary_search(value), others.len() < OTHER_NAMES_MAX)
@@ -73,7 +77,7 @@ fn add_others<T: Clone + Ord>(others: &mut Vec<T>, added: &[T], current: &Stated
     }
 }
 
-fn state_field<T: Clone>(field: &mut Stated<T>, update: &FieldUpdate<T>, stated_at: Timestamp) {
+fn update_field<T: Clone>(field: &mut Stated<T>, update: &FieldUpdate<T>, stated_at: Timestamp) {
     let value = match update {
         FieldUpdate::Keep => return,
         FieldUpdate::Clear => None,

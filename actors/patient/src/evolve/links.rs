@@ -1,5 +1,6 @@
-//! Joined records: what a retired record contributes lives under its link and goes with it, so that
-//! separating leaves no trace (PAT-8). Of two copies of a value the one that came last holds.
+//! Folds merge events. A retired record's contributions are stored under its link and removed with
+//! it, so that an unmerge leaves no trace (PAT-8). Of two copies of a value, the later arrival
+//! wins.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,8 @@ use schema_types::clinical::{Movement, Provenance};
 use schema_types::history::insert_in_order;
 use schema_types::ids::{EncounterId, EntityId};
 use schema_types::measure::Measure;
-use schema_types::patient::{Link, MeasuredValue};
+use schema_types::patient::Link;
+use schema_types::patient::MeasuredValue;
 use schema_types::time::Timestamp;
 
 use super::measures;
@@ -48,7 +50,7 @@ pub(super) fn evolve_contribution_received(
         values.remove(place);
     }
     insert_in_order(values, value.clone());
-    measures::bound(values, |_| {});
+    measures::enforce_history_limits(values, |_| {});
 }
 
 pub(super) fn evolve_parts_received(

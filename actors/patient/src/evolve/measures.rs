@@ -1,21 +1,19 @@
-//! Values of known measures: ordered, each observation once, bounded on each timeline (PAT-3). The
-//! journal keeps what leaves these histories.
+//! The histories of recognised measures: ordered, with one entry per observation, and bounded on
+//! each timeline (PAT-3). Values dropped from a history remain in the journal.
 
 use schema_types::clinical::{FactOrigin, Observation, ObservationStatus};
 use schema_types::history::Series;
 use schema_types::measure::Measure;
-use schema_types::patient::{MeasuredValue, ReferenceStanding, Statement};
+use schema_types::patient::ReferenceStanding;
+use schema_types::patient::{MeasuredValue, Statement};
 use schema_types::time::Timestamp;
 
 use crate::limits::{HISTORY_MICROS_MAX, HISTORY_VALUES_MAX};
 use crate::state::State;
+use crate::view::WITHDRAWN_AT;
 
-/// The time of a contributed value that was withdrawn at its source: it stands in no history, but
-/// outweighs earlier copies of the value that arrive after it.
-pub(crate) const WITHDRAWN_AT: Timestamp = Timestamp::MIN;
-
-/// Whether two values are shown and counted together: neither future-dated next to present ones,
-/// nor withdrawn.
+/// Returns whether two values are of the same kind and so are shown and counted together. Present,
+/// future-dated and withdrawn values are separate kinds.
 fn is_comparable(one: &MeasuredValue, other: &MeasuredValue) -> bool {
     let is_withdrawn = |value: &MeasuredValue| value.effective_at == WITHDRAWN_AT;
     one.future_dated == other.future_dated && is_withdrawn(one) == is_withdrawn(other)
@@ -32,9 +30,10 @@ pub(super) fn evolve_observation_recorded(
     if let Some((measure, value)) = measured_value(observation, recorded_at, future_dated) {
         state.measures.insert(measure, value, |series, index| {
             if index.has_future_dated() {
-                bound(series, |gone| index.forget(gone));
+                enforce_history_limits(series, |gone| index.forget(gone));
             } else if let Some(newest) = series.back() {
-                // Nothing in a series of one's own is withdrawn, so all values are of one kind.
+                // A record's own series never contains withdrawn values, so all values here are of
+                // one kind.
                 for _ in 0..surplus(&*series, newest, series.len()) {
                     series.pop_front().iter().for_each(|gone| index.forget(gone));
                 }
@@ -43,7 +42,7 @@ pub(super) fn evolve_observation_recorded(
     }
 }
 
-/// The value that an observation brings to a history.
+/// Returns the value that an observation adds to a history, if any.
 pub(crate) fn measured_value(
     observation: &Observation,
     recorded_at: Timestamp,
@@ -71,14 +70,15 @@ pub(crate) fn measured_value(
     Some((measure, value))
 }
 
-/// Whether two values of one observation say the same.
-pub(crate) fn says_the_same(one: &MeasuredValue, other: &MeasuredValue) -> bool {
+/// Returns whether two versions of an observation have the same value, bound and time.
+pub(crate) fn has_same_content(one: &MeasuredValue, other: &MeasuredValue) -> bool {
     (one.value, one.statement.bound, one.effective_at, one.future_dated)
         == (other.value, other.statement.bound, other.effective_at, other.future_dated)
 }
 
-/// Lets go of what is beyond the bounds of each kind of value; the newest of each stays.
-pub(crate) fn bound(series: &mut Series, mut gone: impl FnMut(&MeasuredValue)) {
+/// Drops the values that exceed the history limits, separately for each kind of value. The latest
+/// value of each kind is retained.
+pub(crate) fn enforce_history_limits(series: &mut Series, mut gone: impl FnMut(&MeasuredValue)) {
     let mut kinds: Vec<MeasuredValue> = Vec::new();
     for value in series.iter() {
         if !kinds.iter().any(|kind| is_comparable(kind, value)) {
@@ -101,8 +101,8 @@ pub(crate) fn bound(series: &mut Series, mut gone: impl FnMut(&MeasuredValue)) {
     }
 }
 
-/// How many of the oldest among comparable values, oldest first, are beyond the bounds when there
-/// are `count` with `newest`.
+/// Returns how many of the oldest values exceed the history limits. `values` are of one kind,
+/// oldest first, and `count` includes `newest`.
 pub(crate) fn surplus<'a>(
     values: impl IntoIterator<Item = &'a MeasuredValue>,
     newest: &MeasuredValue,

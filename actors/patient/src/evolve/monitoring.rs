@@ -1,5 +1,6 @@
-//! Plans for monitoring at home: what resources say, since when, and when results that are expected
-//! by their code came last. Values of known measures are found in their histories.
+//! Folds home monitoring plans: each resource's plan, its start time, and the latest time of each
+//! result that is expected by code. Values of recognised measures are looked up in their histories
+//! instead.
 
 use std::collections::BTreeMap;
 
@@ -20,15 +21,16 @@ pub(super) fn evolve_monitoring_stated(
     if plan.is_empty() {
         return;
     }
-    // Another word in the resource does not begin the time anew.
+    // The start time is reset only if the expected results change, not by other edits to the
+    // resource.
     let is_same = |known: &&KeptPlan| known.plan.expected == plan.expected;
     let since = known.as_ref().filter(is_same).map_or(at, |known| known.since);
     let mut seen = known.map(|known| known.seen).unwrap_or_default();
-    seen.retain(|code, _| awaits(plan, code));
+    seen.retain(|code, _| expects_code(plan, code));
     state.plans.insert(resource.clone(), KeptPlan { plan: plan.clone(), since, seen });
 }
 
-pub(super) fn evolve_joined_plans(
+pub(super) fn evolve_merged_plans(
     state: &mut State,
     from: &EntityId,
     plans: Option<&BTreeMap<ResourceKey, KeptPlan>>,
@@ -38,21 +40,21 @@ pub(super) fn evolve_joined_plans(
     }
 }
 
-/// Whether a plan expects results of a code.
-pub(crate) fn awaits(plan: &MonitoringPlan, code: &str) -> bool {
+/// Returns whether a plan expects results with the given code.
+pub(crate) fn expects_code(plan: &MonitoringPlan, code: &str) -> bool {
     let is_it = |what: &ResultKind| matches!(what, ResultKind::Code(one) if one == code);
     plan.expected.iter().any(|expected| is_it(&expected.what))
 }
 
-/// Notes when a result was true that is expected by its code.
-pub(crate) fn note_result(state: &mut State, observation: &Observation) {
+/// Records the effective time of a result that a plan expects by code.
+pub(crate) fn record_expected_result(state: &mut State, observation: &Observation) {
     if observation.status == ObservationStatus::Withdrawn {
         return;
     }
     let code = &observation.code.code;
     let joined = state.links.values_mut().flat_map(|link| link.plans.values_mut());
     for kept in state.plans.values_mut().chain(joined) {
-        if awaits(&kept.plan, code) {
+        if expects_code(&kept.plan, code) {
             let seen = kept.seen.entry(code.clone()).or_insert(Timestamp::MIN);
             *seen = (*seen).max(observation.effective_at);
         }

@@ -1,6 +1,7 @@
-//! Current results: the newest of each model. Present results stand before future-dated ones
-//! (PAT-4); a result is dropped with a value that it was made from, so that nothing rests on what
-//! was withdrawn (PAT-5). Which values those are is found again from the values still held.
+//! Maintains the current (latest) result of each model. Present results take precedence over
+//! future-dated results (PAT-4). A result is dropped when one of its inputs is removed, so that no
+//! result depends on a withdrawn value (PAT-5). A result's inputs are determined by recomputing it
+//! from the stored values.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +9,17 @@ use schema_types::clinical::Observation;
 use schema_types::history::IncomingValue;
 use schema_types::ids::EntityId;
 use schema_types::measure::Measure;
-use schema_types::patient::{Demographics, Link, MeasuredValue};
+use schema_types::patient::MeasuredValue;
+use schema_types::patient::{Demographics, Link};
 use schema_types::score::{ScoreModel, ScoreResult, Scores};
 use schema_types::time::Timestamp;
 
-use super::measures::says_the_same;
+use super::measures::has_same_content;
 use crate::event::Event;
 use crate::state::State;
 use crate::view::{Timeline, View, replay};
 
-/// Keeps `result` as the current one unless a newer one or a present one stands.
+/// Makes `result` the current result, unless a newer result or a present result takes precedence.
 pub(crate) fn record(scores: &mut Scores, result: &ScoreResult) {
     let replaces = match scores.get(&result.model) {
         None => true,
@@ -29,9 +31,9 @@ pub(crate) fn record(scores: &mut Scores, result: &ScoreResult) {
     }
 }
 
-/// What results rest on, before an event.
+/// The data that score results depend on, as it is before an event is folded.
 #[derive(Clone, Copy)]
-pub(crate) struct Ground<'a> {
+pub(crate) struct ScoreBasis<'a> {
     pub(crate) present: View<'a>,
     pub(crate) future: View<'a>,
     pub(crate) links: &'a BTreeMap<EntityId, Link>,
@@ -39,11 +41,13 @@ pub(crate) struct Ground<'a> {
     pub(crate) scores: &'a Scores,
 }
 
-/// Values of clocks that were ahead, which go before a new one.
+/// Returns the stored values that sort after the new observation because their source's clock was
+/// ahead. They must be moved before the new observation.
 pub(crate) fn overtaken<'a>(
     view: &View<'a>,
     observation: &Observation,
-    (recorded_at, future_dated): (Timestamp, bool),
+    recorded_at: Timestamp,
+    future_dated: bool,
 ) -> Vec<(Measure, &'a MeasuredValue)> {
     let Some((measure, _)) = observation.measured else { return Vec::new() };
     let effective_at = observation.effective_at;
@@ -58,7 +62,7 @@ pub(crate) fn overtaken<'a>(
     later.filter(|one| newcomer.overtakes(one)).map(|one| (measure, one)).collect()
 }
 
-impl<'a> Ground<'a> {
+impl<'a> ScoreBasis<'a> {
     pub(crate) const fn of(state: &'a State) -> Self {
         Self {
             present: View::of(state, Timeline::Present),
@@ -69,33 +73,33 @@ impl<'a> Ground<'a> {
         }
     }
 
-    /// The results that fall with the event: those that used a value which it takes away, or that
-    /// hold for the time of one, as the newest input of a model may be one that it does not use.
-    pub(crate) fn falls_with(&self, event: &Event) -> Vec<ScoreModel> {
+    /// Returns the models whose results the event invalidates: results that used a removed value,
+    /// or that have the same time as one. The time matters because a model's latest input may be a
+    /// value that it did not use.
+    pub(crate) fn invalidated_by(&self, event: &Event) -> Vec<ScoreModel> {
         if self.scores.is_empty() {
             return Vec::new();
         }
-        let gone = self.taken_away_by(event);
+        let gone = self.values_removed_by(event);
         if gone.is_empty() {
             return Vec::new();
         }
-        let falls = |result: &&ScoreResult| self.rests_on(result, &gone);
+        let falls = |result: &&ScoreResult| self.depends_on_removed(result, &gone);
         self.scores.values().filter(falls).map(|result| result.model).collect()
     }
 
-    pub(crate) fn taken_away_by(&self, event: &Event) -> Vec<(Measure, &'a MeasuredValue)> {
+    pub(crate) fn values_removed_by(&self, event: &Event) -> Vec<(Measure, &'a MeasuredValue)> {
         match event {
             Event::ObservationRecorded { observation, recorded_at, future_dated, .. } => {
                 let corrected = self.present.find_own(&observation.id);
-                let overtaken =
-                    overtaken(&self.present, observation, (*recorded_at, *future_dated));
+                let overtaken = overtaken(&self.present, observation, *recorded_at, *future_dated);
                 corrected.into_iter().chain(overtaken).collect()
             }
             Event::ContributionReceived { from, measure, value } => {
                 let series = self.links.get(from).and_then(|l| l.contributions.get(measure));
                 let held = series.into_iter().flatten();
                 let earlier = held.filter(|one| one.observation == value.observation);
-                let other = earlier.filter(|one| !says_the_same(one, value));
+                let other = earlier.filter(|one| !has_same_content(one, value));
                 other.map(|one| (*measure, one)).collect()
             }
             Event::LinkRemoved { other, .. } => {
@@ -125,13 +129,13 @@ impl<'a> Ground<'a> {
         }
     }
 
-    fn rests_on(&self, result: &ScoreResult, gone: &[(Measure, &MeasuredValue)]) -> bool {
+    fn depends_on_removed(&self, result: &ScoreResult, gone: &[(Measure, &MeasuredValue)]) -> bool {
         if gone.iter().any(|(_, value)| result.as_of == value.effective_at) {
             return true;
         }
         let view = if result.future_dated { &self.future } else { &self.present };
         let Some(again) = replay(view, self.demographics, result) else {
-            // It cannot be told what it was made from.
+            // The result's inputs cannot be determined, so assume that it is affected.
             return true;
         };
         again.inputs().any(|input| {

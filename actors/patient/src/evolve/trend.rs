@@ -1,20 +1,21 @@
-//! How NEWS2 went in the last hours. Results come in as they are found. Those that may rest on a
-//! value that was taken back go, and all of them when records are joined or parted: an empty hour
-//! says less than a wrong one.
+//! Maintains the NEWS2 trend of the last hours. Results are added as they are computed. Results
+//! that may depend on a withdrawn value are removed, and the entire trend is cleared on a merge or
+//! unmerge, because a missing hour is less misleading than a wrong one.
 
 use schema_types::clinical::ObservationStatus;
 use schema_types::measure::Measure;
-use schema_types::patient::{MeasuredValue, Trend};
+use schema_types::patient::MeasuredValue;
+use schema_types::patient::Trend;
 use schema_types::score::{ScoreModel, ScoreResult};
 use schema_types::time::Timestamp;
 
-use super::scores::Ground;
+use super::scores::ScoreBasis;
 use crate::event::{Event, LinkRole};
 use crate::state::State;
 use crate::view::{Timeline, View};
 
-/// Before the event is folded.
-pub(super) fn forget(state: &mut State, event: &Event) {
+/// Removes the trend entries that the event invalidates. Called before the event is folded.
+pub(super) fn drop_invalidated(state: &mut State, event: &Event) {
     if state.trend.is_empty() {
         return;
     }
@@ -24,9 +25,9 @@ pub(super) fn forget(state: &mut State, event: &Event) {
             state.trend = Trend::default();
         }
         Event::ObservationRecorded { .. } | Event::ContributionReceived { .. } => {
-            let ground = Ground::of(state);
-            let gone = ground.taken_away_by(event).into_iter();
-            let counted = gone.filter(|(measure, value)| counts((*measure, value), event));
+            let ground = ScoreBasis::of(state);
+            let gone = ground.values_removed_by(event).into_iter();
+            let counted = gone.filter(|(measure, value)| affects_trend(*measure, value, event));
             let spans: Vec<_> =
                 counted.map(|(measure, value)| span(state, measure, value)).collect();
             for (from, until) in spans {
@@ -57,8 +58,9 @@ pub(super) fn forget(state: &mut State, event: &Event) {
     }
 }
 
-/// Whether NEWS2 reads a value that goes, and the event does not say the same again.
-fn counts((measure, value): (Measure, &MeasuredValue), event: &Event) -> bool {
+/// Returns whether a removed value affects the trend: NEWS2 uses its measure, and the event does
+/// not record the same value again.
+fn affects_trend(measure: Measure, value: &MeasuredValue, event: &Event) -> bool {
     let is_said_again = matches!(event, Event::ObservationRecorded { observation, .. }
         if observation.id == value.observation
             && observation.status != ObservationStatus::Withdrawn
@@ -67,8 +69,8 @@ fn counts((measure, value): (Measure, &MeasuredValue), event: &Event) -> bool {
     actors_risk::depends_on(ScoreModel::News2).contains(&measure) && !is_said_again
 }
 
-/// From when until when results may rest on a value: until the next one of its measure, or as long
-/// as it is valid.
+/// Returns the interval in which results may depend on a value: until the measure's next value or
+/// the end of the value's validity, whichever is earlier.
 fn span(state: &State, measure: Measure, value: &MeasuredValue) -> (Timestamp, Timestamp) {
     let from = value.effective_at;
     let until = from.plus_micros(measure.validity_micros().saturating_add(1));
@@ -77,17 +79,17 @@ fn span(state: &State, measure: Measure, value: &MeasuredValue) -> (Timestamp, T
     (from, next.map_or(until, |next| next.min(until)))
 }
 
-/// After the event was folded.
-pub(super) fn note(state: &mut State, event: &Event) {
+/// Adds new NEWS2 results to the trend. Called after the event is folded.
+pub(super) fn update_trend(state: &mut State, event: &Event) {
     if let Event::ScoresRecorded { results } = event {
-        results.iter().for_each(|result| take(&mut state.trend, result));
+        results.iter().for_each(|result| add_to_trend(&mut state.trend, result));
     }
     if let Some(current) = state.scores.get(&ScoreModel::News2) {
-        take(&mut state.trend, current);
+        add_to_trend(&mut state.trend, current);
     }
 }
 
-fn take(trend: &mut Trend, result: &ScoreResult) {
+fn add_to_trend(trend: &mut Trend, result: &ScoreResult) {
     if result.model == ScoreModel::News2 && !result.future_dated {
         trend.note(result.as_of, result.minimum);
     }

@@ -1,7 +1,7 @@
-//! PAT-1: movements in any order, late and repeated, fold to the same stay, and every facility that
-//! is named hears of the whole stay.
+//! PAT-1: ADT events fold to the same encounter in any order, including late and duplicate events,
+//! and every facility involved receives the complete encounter.
 
-use actors_core::stay::fold_stay;
+use actors_core::encounter::fold_encounter;
 use actors_core::{Effect, Entity, IndexEntry, Notice};
 use actors_patient::limits::MOVEMENTS_MAX;
 use actors_patient::{Event, Patient, State};
@@ -32,7 +32,8 @@ fn told_in(order: &[usize]) -> State {
         world.run(&patient("p1"), adt(STORY[*index], &format!("m{index}")));
     }
     let mut state = world.state(&patient("p1"));
-    // What was told of one instant is ordered by its arrival; these instants differ.
+    // Clear the arrival numbers: they only break ties between events at the same instant, and all
+    // these instants differ.
     for stay in state.encounters.values_mut() {
         stay.movements.iter_mut().for_each(|movement| movement.arrival = 0);
     }
@@ -43,7 +44,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn pat_1_any_order_and_repeats_give_the_same_stay(
+    fn pat_1_any_order_and_duplicates_give_the_same_encounter(
         order in Just((0..STORY.len()).collect::<Vec<usize>>()).prop_shuffle(),
         repeats in prop::collection::vec(0..STORY.len(), 0..6),
     ) {
@@ -68,19 +69,19 @@ proptest! {
                 movement(&format!("{label}@{at}>{ward}"), &format!("m{}", index / 2))
             })
             .collect();
-        let expected = fold_stay(&movements, None);
+        let expected = fold_encounter(&movements, None);
         let mut turned = movements.clone();
         turned.rotate_left(if movements.is_empty() { 0 } else { seed.index(movements.len()) });
-        prop_assert_eq!(&fold_stay(&turned, None), &expected);
+        prop_assert_eq!(&fold_encounter(&turned, None), &expected);
         turned.reverse();
-        prop_assert_eq!(&fold_stay(&turned, None), &expected);
+        prop_assert_eq!(&fold_encounter(&turned, None), &expected);
         turned.extend(movements);
-        prop_assert_eq!(&fold_stay(&turned, None), &expected);
+        prop_assert_eq!(&fold_encounter(&turned, None), &expected);
     }
 }
 
 #[test]
-fn story_ends_where_it_should() {
+fn adt_sequence_ends_in_the_expected_state() {
     let state = told_in(&[0, 1, 2, 3, 4, 5, 6, 7]);
     let stay = &state.encounters[&EncounterId::new("V1")];
     assert_eq!(stay.status, EncounterStatus::Open);
@@ -94,7 +95,7 @@ fn story_ends_where_it_should() {
 }
 
 #[test]
-fn every_named_facility_hears_the_whole_stay_with_growing_revisions() {
+fn each_facility_receives_the_full_encounter_with_rising_revisions() {
     let mut world = World::new();
     let mut last_revision = 0;
     for (index, text) in ["admit@5>A", "transfer@9>BB", "discharge@40"].iter().enumerate() {
@@ -121,7 +122,7 @@ fn every_named_facility_hears_the_whole_stay_with_growing_revisions() {
 }
 
 #[test]
-fn first_contact_makes_the_patient_known() {
+fn first_message_indexes_the_patient() {
     let mut world = World::new();
     let first = world.run(&patient("p1"), adt("admit@5>A", "m0"));
     assert!(first.indexed(&IndexEntry::Known));
@@ -131,7 +132,7 @@ fn first_contact_makes_the_patient_known() {
 }
 
 #[test]
-fn lim_1_a_stay_has_a_limit() {
+fn lim_1_adt_events_per_encounter_are_limited() {
     let mut world = World::new();
     let id = patient("p1");
     let record = world.records.entry(id.clone()).or_default();
@@ -148,7 +149,7 @@ fn lim_1_a_stay_has_a_limit() {
 }
 
 #[test]
-fn once_1_a_movement_for_a_merged_record_comes_with_an_event() {
+fn once_1_adt_event_forwarded_to_a_merged_record_emits_an_event() {
     let (mut world, survivor, retired) = (World::new(), patient("a"), patient("b"));
     world.run(&survivor, crate::support::report(Vec::new()));
     world.run(&retired, adt("admit@0>A", "m1"));
@@ -159,7 +160,7 @@ fn once_1_a_movement_for_a_merged_record_comes_with_an_event() {
         actors_patient::Command::Merge { retired: retired.clone(), at, provenance },
     );
     world.deliver_all();
-    // The second one states nothing new about the person.
+    // The second message contains no new demographics.
     for (text, id) in [("transfer@2>B", "m2"), ("discharge@3", "m3")] {
         let outcome = world.run(&survivor, adt(text, id));
         assert!(!outcome.events.is_empty(), "{text}");

@@ -1,5 +1,5 @@
-//! PAT-2: one open alert per condition under any triggers; raise, suppress, calm, escalate,
-//! acknowledge, resolve.
+//! PAT-2: at most one alert is open per condition, whatever the triggers. Covers raising,
+//! suppression, normal results, escalation, acknowledgement and resolution.
 
 use actors_core::{Effect, Entity, IndexEntry};
 use actors_patient::command::Reply;
@@ -18,7 +18,8 @@ use schema_types::time::Timestamp;
 use crate::support::{Outcome, World, device, minute, patient, report, value, vitals};
 
 const NEWS2: AlertCondition = AlertCondition::Score(ScoreModel::News2);
-/// Respiratory and heart rates of a NEWS2 of 0, 5 (warning) and 6 with red, then 8 (critical).
+/// Respiratory and heart rates that give a NEWS2 of 0, 5 (warning), and 6 with a red score. Fever
+/// then raises the score to a critical level.
 const CALM: (&str, &str) = ("16", "70");
 const WARNING: (&str, &str) = ("22", "131");
 const MEDIUM: (&str, &str) = ("25", "112");
@@ -30,7 +31,7 @@ fn one_vital(world: &mut World, minutes: i64, rates: (&str, &str)) -> Outcome {
     world.observe(&patient("p1"), set)
 }
 
-/// NEWS2 of at least 7: as [`MEDIUM`], with fever.
+/// Reports vital signs with a NEWS2 of at least 7: similar to [`MEDIUM`], with fever.
 fn critical(world: &mut World, minutes: i64) -> Outcome {
     world.now = minute(minutes);
     let mut set = vitals(&format!("v{minutes}"), minutes, "26", "135");
@@ -50,7 +51,7 @@ fn timer(outcome: &Outcome, condition: &str) -> Option<Timestamp> {
 }
 
 #[test]
-fn life_of_an_alert() {
+fn alert_lifecycle() {
     let mut world = World::new();
     let raised = one_vital(&mut world, 0, WARNING);
     let alert = open(&world).unwrap();
@@ -122,7 +123,7 @@ fn fire(world: &mut World, due: Timestamp) -> Outcome {
 }
 
 #[test]
-fn unanswered_alerts_are_escalated_to_a_limit() {
+fn unacknowledged_alerts_escalate_up_to_a_limit() {
     let mut world = World::new();
     let raised = one_vital(&mut world, 0, WARNING);
     let mut due = timer(&raised, "news2");
@@ -140,7 +141,7 @@ fn unanswered_alerts_are_escalated_to_a_limit() {
 }
 
 #[test]
-fn timers_that_were_moved_or_answered_do_nothing() {
+fn timers_of_rescheduled_or_acknowledged_alerts_do_nothing() {
     let mut world = World::new();
     let first = timer(&one_vital(&mut world, 0, WARNING), "news2").unwrap();
     critical(&mut world, 29);
@@ -154,7 +155,7 @@ fn timers_that_were_moved_or_answered_do_nothing() {
 }
 
 #[test]
-fn critical_values_page_and_one_good_laboratory_value_ends_it() {
+fn critical_value_alerts_and_one_normal_laboratory_value_resolves_it() {
     let mut world = World::new();
     let id = patient("p1");
     world.now = minute(10);
@@ -177,7 +178,7 @@ fn critical_values_page_and_one_good_laboratory_value_ends_it() {
 }
 
 #[test]
-fn silent_devices_page_until_they_speak() {
+fn inactive_device_alerts_until_it_sends_data() {
     let mut world = World::new();
     let id = patient("p1");
     let told = |world: &mut World, silent, at| {
@@ -208,7 +209,7 @@ fn silent_devices_page_until_they_speak() {
 }
 
 #[test]
-fn resolved_alerts_are_remembered_to_a_limit() {
+fn resolved_alerts_are_retained_up_to_a_limit() {
     let mut world = World::new();
     let id = patient("p1");
     for index in 0..40_i64 {

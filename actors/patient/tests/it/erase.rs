@@ -1,8 +1,9 @@
-//! PAT-11: a record is erased only when nobody may still need it.
+//! PAT-11: a record is erased only if it is no longer needed.
 
 use actors_core::Effect;
 use actors_patient::Command;
-use actors_patient::command::{EncounterFact, ResourceFacts, ResourceWrite, WriteMode};
+use actors_patient::command::{ResourceFacts, WriteMode};
+use actors_patient::resource_write::{EncounterFact, ResourceWrite};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{Code, EncounterClass};
 use schema_types::error_code::ErrorCode;
@@ -56,7 +57,7 @@ fn refusal(world: &mut World) -> Option<(ErrorCode, String)> {
 }
 
 #[test]
-fn pat_11_what_is_held_or_in_use_is_not_erased() {
+fn pat_11_record_under_legal_hold_or_in_use_is_not_erased() {
     let mut world = World::new();
     let id = patient("p1");
     assert_eq!(refusal(&mut world).map(|(code, _)| code), Some(ErrorCode::PatientUnknown));

@@ -1,5 +1,5 @@
-//! PAT-7, PAT-8 and PAT-10: a retired record pages nobody, separating leaves no trace, notices of
-//! several records converge in any order, and no circle closes.
+//! PAT-7, PAT-8 and PAT-10: a retired record pages no one, an unmerge leaves no trace, notices from
+//! several records converge in any order, and merges never form a cycle.
 
 use actors_core::{Effect, Entity, IndexEntry};
 use actors_patient::{Command, Event, Patient, State};
@@ -29,7 +29,7 @@ fn creatinine(id: &str, text: &str, minutes: i64) -> schema_types::clinical::Obs
 }
 
 #[test]
-fn a_correction_under_the_survivors_number_reaches_a_result_of_the_retired_record() {
+fn correction_sent_to_the_survivor_reaches_the_retired_record() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.observe(&a, vec![creatinine("a1", "1.0", 0)]);
     world.observe(&b, vec![value("k", Measure::Potassium, "7.3", 5)]);
@@ -61,7 +61,7 @@ fn survivor_sees_the_values_of_the_retired_record() {
 }
 
 #[test]
-fn pat_7_a_retired_record_pages_nobody() {
+fn pat_7_retired_record_does_not_page() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.observe(&b, vitals("b", 0, "30", "140"));
     world.observe(&a, vitals("a", -5, "16", "70"));
@@ -92,9 +92,10 @@ fn pat_7_a_retired_record_pages_nobody() {
     assert!(survivor.alerts.is_empty(), "nothing of it is left there: {:?}", survivor.alerts);
 }
 
-/// Found by simulation: nobody was paged for a value that came in the instant of the retirement.
+/// Regression test for a bug found by simulation: no alert was raised for a value that arrived at
+/// the instant of the merge.
 #[test]
-fn pat_7_what_came_with_the_retirement_pages_once_the_record_is_back() {
+fn pat_7_value_received_at_merge_time_alerts_after_unmerge() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.observe(&a, vitals("a", -5, "16", "70"));
     world.now = minute(5);
@@ -106,10 +107,10 @@ fn pat_7_what_came_with_the_retirement_pages_once_the_record_is_back() {
     assert!(world.state(&b).alerts.contains_key(&critical));
 }
 
-/// Found by simulation: values of a third person stayed at a survivor after they had been taken
-/// back by a node whose clock was late.
+/// Regression test for a bug found by simulation: a third person's values remained on a survivor
+/// after being withdrawn by a node whose clock was behind.
 #[test]
-fn pat_8_what_goes_under_a_late_clock_is_gone_all_the_same() {
+fn pat_8_withdrawal_applies_even_from_a_node_with_a_slow_clock() {
     let (mut world, a, b, c) = (World::new(), patient("a"), patient("b"), patient("c"));
     let critical = AlertCondition::CriticalValue(Measure::Potassium);
     world.now = minute(60);
@@ -122,10 +123,10 @@ fn pat_8_what_goes_under_a_late_clock_is_gone_all_the_same() {
     assert!(world.state(&a).alerts.is_empty(), "{:?}", world.state(&a).alerts);
 }
 
-/// Found by simulation: nobody was paged for a value that was the newest again because, while the
-/// record was retired, a later one of somebody else had gone.
+/// Regression test for a bug found by simulation: no alert was raised for a value that became the
+/// latest again when another person's later value was removed while the record was retired.
 #[test]
-fn pat_7_what_is_severe_again_pages_once_the_record_is_back() {
+fn pat_7_value_that_is_severe_again_alerts_after_unmerge() {
     let (mut world, a, b, c) = (World::new(), patient("a"), patient("b"), patient("c"));
     let critical = AlertCondition::CriticalValue(Measure::Potassium);
     world.now = minute(60);
@@ -144,10 +145,10 @@ fn pat_7_what_is_severe_again_pages_once_the_record_is_back() {
     assert!(world.state(&b).alerts.contains_key(&critical), "that value was somebody else's");
 }
 
-/// Found by simulation: an alert of a score escalated although all of its values had been taken
-/// back while the record was retired.
+/// Regression test for a bug found by simulation: a score alert escalated although all its values
+/// had been withdrawn while the record was retired.
 #[test]
-fn pat_7_what_rested_on_withdrawn_values_pages_nobody_once_the_record_is_back() {
+fn pat_7_alert_on_withdrawn_values_does_not_page_after_unmerge() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.observe(&b, vitals("b", 0, "30", "140"));
     world.run(&a, merge(&b, 1));
@@ -158,9 +159,10 @@ fn pat_7_what_rested_on_withdrawn_values_pages_nobody_once_the_record_is_back() 
     assert!(world.state(&b).alerts.is_empty(), "{:?}", world.state(&b).alerts);
 }
 
-/// Found by simulation: an alert that the results of another person had ended stayed ended.
+/// Regression test for a bug found by simulation: an alert resolved by another person's results was
+/// not raised again when they were removed.
 #[test]
-fn pat_2_an_alert_returns_when_what_ended_it_is_gone() {
+fn pat_2_alert_returns_when_the_resolving_value_is_removed() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     let critical = AlertCondition::CriticalValue(Measure::Potassium);
     let potassium = |id: &str, text: &str, minutes| value(id, Measure::Potassium, text, minutes);
@@ -180,9 +182,10 @@ fn pat_2_an_alert_returns_when_what_ended_it_is_gone() {
     assert!(world.state(&a).alerts.contains_key(&critical), "that value was none");
 }
 
-/// Found by simulation: vital signs need two good values in a row, but not to end a mistake.
+/// Regression test for a bug found by simulation: a vital sign alert needs two consecutive normal
+/// values to resolve, but not if its triggering value was a mistake.
 #[test]
-fn pat_2_an_alert_ends_with_the_value_that_it_was_about() {
+fn pat_2_alert_resolves_when_its_trigger_is_removed() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     let critical = AlertCondition::CriticalValue(Measure::HeartRate);
     let pulse = |id: &str, text: &str| value(id, Measure::HeartRate, text, 0);
@@ -218,7 +221,7 @@ fn corrections_and_withdrawals_reach_the_survivor() {
 }
 
 #[test]
-fn wrong_merges_are_refused() {
+fn invalid_merges_are_rejected() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     assert_eq!(world.refused(&a, merge(&a, 1)).code, ErrorCode::PatientMerge);
     let device = crate::support::device("m1");
@@ -234,7 +237,7 @@ fn wrong_merges_are_refused() {
 }
 
 #[test]
-fn a_merge_makes_known_and_its_undoing_unknown() {
+fn merge_creates_an_unknown_survivor_and_unmerge_removes_it() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.observe(&b, vec![value("h", Measure::HeartRate, "80", 0)]);
     assert!(world.run(&a, merge(&b, 1)).indexed(&IndexEntry::Known));
@@ -243,7 +246,7 @@ fn a_merge_makes_known_and_its_undoing_unknown() {
 }
 
 #[test]
-fn chains_pass_values_on_and_take_them_back() {
+fn merge_chains_forward_and_withdraw_values() {
     let (mut world, a, b, c) = (World::new(), patient("a"), patient("b"), patient("c"));
     world.observe(&a, vec![creatinine("x", "1.0", 0)]);
     world.observe(&b, vec![creatinine("x", "1.1", 1)]);
@@ -275,7 +278,7 @@ fn chains_pass_values_on_and_take_them_back() {
 }
 
 #[test]
-fn pat_8_an_old_value_returns_when_what_had_pushed_it_out_is_taken_back() {
+fn pat_8_displaced_old_value_returns_after_unmerge() {
     const DAY: i64 = 24 * 60;
     let (mut world, a, b, c) = (World::new(), patient("a"), patient("b"), patient("c"));
     world.now = minute(20 * DAY);
@@ -296,7 +299,7 @@ fn pat_8_an_old_value_returns_when_what_had_pushed_it_out_is_taken_back() {
 }
 
 #[test]
-fn pat_10_merges_that_cross_are_decided_alike() {
+fn pat_10_opposing_merges_resolve_identically_on_both_records() {
     for (first, second) in [(1, 2), (2, 1), (1, 1)] {
         for order in [[0, 0, 0, 0], [1, 0, 1, 0], [0, 1, 0, 1]] {
             let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
@@ -320,7 +323,7 @@ fn pat_10_merges_that_cross_are_decided_alike() {
 }
 
 #[test]
-fn a_record_retired_twice_follows_the_earlier_statement() {
+fn record_merged_twice_follows_the_earlier_merge() {
     let told = |order: [usize; 2]| {
         let (mut world, a, b, c) = (World::new(), patient("a"), patient("b"), patient("c"));
         world.observe(&c, vec![creatinine("c1", "1.0", 0)]);
@@ -338,20 +341,21 @@ fn a_record_retired_twice_follows_the_earlier_statement() {
 }
 
 #[test]
-fn a_contribution_without_a_link_is_answered_by_separating() {
+fn contribution_without_a_link_triggers_a_separation_notice() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.observe(&b, vec![creatinine("b1", "1.0", 0)]);
     let alone = world.state(&b);
     world.step(&a, merge(&b, 1)).unwrap();
     world.step(&a, unmerge(&b, 2)).unwrap();
-    // The separation overtakes the retirement.
+    // Deliver the separation notice ahead of the retirement notice.
     world.deliver(1);
     world.deliver_all();
     assert_eq!(world.state(&b), alone);
     assert!(world.state(&a).links.is_empty());
 }
 
-/// Without what is a fact of the journal: alerts raised while joined, and how the score went.
+/// Encodes a state without its history-dependent parts: the alerts raised while merged, and the
+/// score trend.
 fn without_alerts(mut state: State) -> Vec<u8> {
     state.alerts.clear();
     state.resolved_alerts.clear();
@@ -380,13 +384,12 @@ fn tell(world: &mut World, index: usize, told: &Told) {
         (Measure::RespiratoryRate, 10, 40),
     ][told.measure];
     let text = (low + (high - low) * told.share / 100).to_string();
-    let id = if told.to { patient("a") } else { patient("b") };
     let command = report(vec![value(&format!("o{index}"), measure, &text, told.at)]);
-    world.step(&id, command).unwrap();
+    world.step(&patient(if told.to { "a" } else { "b" }), command).unwrap();
 }
 
 #[test]
-fn pat_8_an_older_value_behind_a_newer_one_leaves_no_trace() {
+fn pat_8_late_older_value_leaves_no_trace_after_unmerge() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.run(&a, adt("admit@0>A", "m1"));
     for (index, (share, at)) in [(90, 195), (0, 3)].into_iter().enumerate() {
@@ -432,9 +435,10 @@ proptest! {
         }
     }
 
-    /// Whatever arrives in between, on either record: both are as if they had never been joined.
+    /// Whatever either record receives while merged, after the unmerge both are as if they had
+    /// never been merged.
     #[test]
-    fn pat_8_what_arrives_while_joined_stays_where_it_was_told(
+    fn pat_8_data_received_while_merged_remains_with_its_record(
         all in prop::collection::vec(told(), 1..14),
         joined_at in any::<prop::sample::Index>(),
         order in prop::collection::vec(any::<prop::sample::Index>(), 0..40),
@@ -446,7 +450,7 @@ proptest! {
         let joined_at = joined_at.index(all.len());
         let mut order = order.into_iter();
         for (index, one) in all.iter().enumerate() {
-            // Half of the ids come again: corrections, and ids that both records use.
+            // Half of the ids are reused, producing corrections and ids that both records share.
             tell(&mut never, index / 2, one);
             if index == joined_at {
                 world.step(&a, merge(&b, 2_000)).unwrap();
@@ -478,7 +482,7 @@ proptest! {
             world.run(&a, merge(&b, 0));
             for (index, one) in all.iter().enumerate() {
                 world.now = world.now.plus_micros(1);
-                // Half of the ids come again: corrections.
+                // Half of the ids are reused, producing corrections.
                 tell(world, index / 2, &Told { to: false, ..one.clone() });
             }
         }

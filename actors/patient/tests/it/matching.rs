@@ -1,4 +1,4 @@
-//! The rows by which records of people who may be one are found follow what is known of the person.
+//! Tests that the blocking key rows for duplicate detection track the current demographics.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +33,7 @@ fn named(family: &str, at: i64) -> Command {
     }))
 }
 
-/// Applies what a command does to the rows.
+/// Applies a command's effects to the rows.
 fn follow(rows: &mut BTreeSet<String>, effects: &[Effect]) -> usize {
     let mut changes = 0;
     for effect in effects {
@@ -48,7 +48,7 @@ fn follow(rows: &mut BTreeSet<String>, effects: &[Effect]) -> usize {
 }
 
 #[test]
-fn rows_are_those_of_the_person_as_known_now() {
+fn blocking_key_rows_match_the_current_demographics() {
     let (mut world, a) = (World::new(), patient("a"));
     let mut rows = BTreeSet::new();
     for (family, at, changes) in
@@ -63,7 +63,7 @@ fn rows_are_those_of_the_person_as_known_now() {
 }
 
 #[test]
-fn two_people_are_told_apart_and_nobody_from_himself() {
+fn only_two_different_records_can_be_marked_as_not_duplicates() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     let apart = |other: &EntityId| Command::TellApart { other: other.clone() };
     assert_eq!(world.step(&a, apart(&b)).unwrap_err().code, ErrorCode::PatientUnknown);

@@ -1,9 +1,10 @@
-//! PAT-12: what is expected at home and missing raises one alert until it comes, personal limits
-//! likewise, and nothing is expected of who is in a hospital.
+//! PAT-12: an overdue home monitoring result raises one alert until it arrives, personal limits
+//! raise alerts too, and no results are expected while the patient is in hospital.
 
 use actors_core::{Effect, Entity};
-use actors_patient::command::{ResourceFacts, ResourceWrite, WriteMode};
+use actors_patient::command::{ResourceFacts, WriteMode};
 use actors_patient::limits::PLANS_MAX;
+use actors_patient::resource_write::ResourceWrite;
 use actors_patient::{Command, Patient};
 use schema_types::clinical::{Observation, ObservationValue, ResourceKey};
 use schema_types::error_code::ErrorCode;
@@ -21,7 +22,8 @@ const HOUR: i64 = 60;
 const DAY: i64 = 24 * HOUR;
 const SYSTOLIC: Measure = Measure::SystolicPressure;
 
-/// Minutes of a day of March 2026, which begins on a Sunday; the plans begin on Monday the second.
+/// Converts a day and hour of March 2026 to test minutes. The month starts on a Sunday, and the
+/// plans start on Monday the 2nd.
 fn on(day: i64, hour: i64) -> i64 {
     (day - 2) * DAY + hour * HOUR
 }
@@ -44,7 +46,7 @@ fn expected(what: ResultKind, weekdays: u8, parts: &[(u16, u16)]) -> ExpectedRes
     }
 }
 
-/// Blood pressure every morning, by 12 o'clock.
+/// Returns a plan that expects a blood pressure every morning by 12:00.
 fn mornings() -> MonitoringPlan {
     MonitoringPlan {
         zone: "UTC".to_owned(),
@@ -62,7 +64,7 @@ fn overdue(measure: Measure) -> AlertCondition {
     AlertCondition::OverdueResult(measure.label().to_owned())
 }
 
-/// A patient whose timer for monitoring fires when it is due.
+/// A test patient whose monitoring timer fires when it is due.
 struct Home {
     world: World,
     id: EntityId,
@@ -103,7 +105,7 @@ impl Home {
         self.run(Command::StoreResources { operation: "fhir-update".into(), writes: vec![write] });
     }
 
-    /// Lets time pass until then.
+    /// Advances time to the given minute, firing the timer whenever it is due.
     fn until(&mut self, minutes: i64) {
         while let Some(due) = self.due.filter(|due| *due <= minute(minutes)) {
             self.world.now = due;
@@ -113,7 +115,7 @@ impl Home {
         self.world.now = minute(minutes);
     }
 
-    /// A blood pressure that is measured and reported then.
+    /// Measures and reports a blood pressure at the given minute.
     fn measure(&mut self, text: &str, minutes: i64) {
         self.until(minutes);
         let id = format!("bp-{minutes}");
@@ -150,7 +152,7 @@ fn a_missing_result_raises_one_alert_until_it_comes() {
 }
 
 #[test]
-fn a_result_that_was_taken_in_time_and_comes_late_ends_it() {
+fn timely_measurement_that_arrives_late_resolves_the_alert() {
     let mut home = Home::with(mornings());
     home.until(on(2, 14));
     assert!(home.is_missing());
@@ -192,7 +194,7 @@ fn an_ended_plan_expects_nothing() {
 }
 
 #[test]
-fn another_word_in_a_plan_does_not_begin_anew() {
+fn unrelated_plan_edit_does_not_restart_the_schedule() {
     let mut home = Home::with(mornings());
     home.until(on(2, 13));
     let mut plan = mornings();
@@ -203,7 +205,7 @@ fn another_word_in_a_plan_does_not_begin_anew() {
 }
 
 #[test]
-fn the_patients_own_zone_goes_before_an_assumed_one() {
+fn patients_own_zone_overrides_an_assumed_zone() {
     let mut home = Home::with(mornings());
     let zone = "America/New_York".to_owned();
     home.state(&key("Patient", "p1"), MonitoringPlan { zone, ..MonitoringPlan::default() });
@@ -246,7 +248,7 @@ fn weights_on_mondays_and_scores_by_their_code() {
 }
 
 #[test]
-fn one_of_three_is_not_all() {
+fn one_of_three_expected_results_is_not_enough() {
     let mut plan = mornings();
     plan.expected = vec![expected(ResultKind::Measure(SYSTOLIC), 0, &[])];
     let Rhythm::Calendar(calendar) = &mut plan.expected[0].rhythm else { panic!("a calendar") };
@@ -266,7 +268,7 @@ fn one_of_three_is_not_all() {
 }
 
 #[test]
-fn a_personal_limit_is_crossed_as_often_as_it_says() {
+fn personal_limit_alerts_after_the_specified_number_of_crossings() {
     let mut plan = mornings();
     plan.expected.clear();
     plan.limits = vec![limit(LimitSign::Above, 160, 2), limit(LimitSign::Below, 100, 1)];
@@ -292,7 +294,7 @@ fn a_personal_limit_is_crossed_as_often_as_it_says() {
 }
 
 #[test]
-fn the_survivor_goes_on_with_the_plan_of_a_retired_record() {
+fn survivor_continues_the_plan_of_a_retired_record() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     let mut write = ResourceWrite::new(
         key("CarePlan", "c1"),

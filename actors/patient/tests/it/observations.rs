@@ -1,5 +1,5 @@
-//! PAT-3 and PAT-4: histories are ordered and bounded, repeats change nothing, corrections and
-//! withdrawals take effect, and future-dated values keep to themselves.
+//! PAT-3 and PAT-4: histories are ordered and bounded, duplicates change nothing, corrections and
+//! withdrawals take effect, and future-dated values are not mixed with present values.
 
 use actors_core::{Effect, Entity, IndexEntry, Notice};
 use actors_patient::command::Reply;
@@ -24,7 +24,7 @@ const RATE: Measure = Measure::HeartRate;
 const TOLERANCE_MINUTES: i64 = FUTURE_TOLERANCE_MICROS / MICROS_PER_MINUTE;
 
 #[test]
-fn a_repeat_changes_nothing() {
+fn duplicate_changes_nothing() {
     let mut world = World::new();
     let id = patient("p1");
     let first = world.observe(&id, vec![value("o1", RATE, "80", 0)]);
@@ -121,7 +121,7 @@ fn pat_4_future_values_do_not_displace_present_ones() {
 }
 
 #[test]
-fn pat_4_future_results_stand_until_a_present_one_comes() {
+fn pat_4_future_result_applies_until_a_present_one_arrives() {
     let mut world = World::new();
     let id = patient("p1");
     world.observe(&id, vitals("later", TOLERANCE_MINUTES + 5, "30", "140"));
@@ -133,7 +133,8 @@ fn pat_4_future_results_stand_until_a_present_one_comes() {
     assert_eq!(state.scores[&ScoreModel::News2].as_of, minute(0));
     let alert = &state.alerts[&AlertCondition::Score(ScoreModel::News2)];
     assert!(!alert.future_dated && alert.id != first.id, "a present trigger pages anew");
-    // Exactly at the tolerance is present still: the clock of the sender is ahead.
+    // A value exactly at the tolerance still counts as present: the sender's clock is assumed to be
+    // ahead.
     world.run(&id, report(vec![value("edge", RATE, "80", TOLERANCE_MINUTES)]));
     let state = world.state(&id);
     assert_eq!(state.scores[&ScoreModel::News2].as_of, minute(0));
@@ -146,7 +147,8 @@ fn pat_4_future_results_stand_until_a_present_one_comes() {
 
 #[test]
 fn a_clock_that_is_ahead_does_not_hide_what_comes_after_it() {
-    // Three hours ahead; then a monitor whose clock is right, or an hour behind.
+    // The first source is three hours ahead. The second is a monitor whose clock is correct or an
+    // hour behind.
     for behind in [0, 60] {
         let mut world = World::new();
         let id = patient("p1");
@@ -157,7 +159,7 @@ fn a_clock_that_is_ahead_does_not_hide_what_comes_after_it() {
         let newest = state.measures[&RATE].back().unwrap();
         assert_eq!(newest.observation.as_str(), "right", "{behind} minutes behind");
         assert_eq!(state.scores[&ScoreModel::News2].minimum.to_string(), "3");
-        // What the first one says next is newer again.
+        // The next value from the first source is the latest again.
         world.now = minute(2);
         world.run(&id, report(vec![value("next", RATE, "73", 182)]));
         let state = world.state(&id);
@@ -215,7 +217,8 @@ proptest! {
                 world.step(&patient("p1"), report(vec![one])).unwrap();
             }
             let mut state = world.state(&patient("p1"));
-            // Alerts are what was known when; values and current results converge.
+            // Alerts depend on arrival order, so clear them. Values and current results must
+            // converge.
             state.alerts.clear();
             state.resolved_alerts.clear();
             state.alerts_total = 0;
@@ -231,7 +234,7 @@ proptest! {
 }
 
 #[test]
-fn devices_hear_of_samples_that_came_another_way() {
+fn devices_are_notified_of_samples_from_other_interfaces() {
     let mut world = World::new();
     let id = patient("p1");
     let mut observation = value("o1", RATE, "80", 3);
@@ -262,7 +265,8 @@ fn lim_1_one_command_has_a_limit() {
     assert_eq!(refused.code, ErrorCode::EntityLimit);
 }
 
-/// Labels are kept as long as the record, so there can be so many only; what carries none is taken.
+/// Labels are retained for the life of the record, so their number is limited. Unlabelled results
+/// are still accepted.
 #[test]
 fn lim_1_labelled_results_have_a_limit() {
     let (mut world, id) = (World::new(), patient("p1"));

@@ -1,4 +1,5 @@
-//! PAT-6: of each field the newest statement holds, whatever the order; identifiers only grow.
+//! PAT-6: the latest update of each field applies regardless of arrival order, and identifiers only
+//! accumulate.
 
 use actors_core::{Entity, IndexEntry};
 use actors_patient::command::{AdtReport, ObservationReport};
@@ -33,7 +34,7 @@ fn state_at(minutes: i64, patch: DemographicsPatch) -> Command {
 }
 
 #[test]
-fn labels_without_a_stay_are_of_the_person() {
+fn labels_without_an_encounter_apply_to_the_patient() {
     let (mut world, a) = (World::new(), patient("a"));
     let Command::ApplyAdt(mut report) = state_at(1, patch(1)) else { panic!() };
     report.labels = vec!["PSY".into()];
@@ -74,7 +75,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
-    fn pat_6_statements_converge_in_any_order(
+    fn pat_6_demographic_updates_converge_in_any_order(
         said in prop::collection::btree_map(0_i64..20, 0_u8..6, 1..8),
         turn in any::<prop::sample::Index>(),
     ) {
@@ -94,7 +95,7 @@ proptest! {
 }
 
 #[test]
-fn of_two_statements_of_one_instant_the_last_told_holds() {
+fn last_received_update_wins_on_equal_timestamps() {
     let mut world = World::new();
     let id = patient("p1");
     world.run(&id, state_at(1, patch(1)));
@@ -135,7 +136,7 @@ fn identifiers_are_indexed_once() {
 }
 
 #[test]
-fn one_wrong_clock_does_not_shut_a_field() {
+fn one_wrong_clock_does_not_block_updates_to_a_field() {
     let mut world = World::new();
     let id = patient("p1");
     world.run(&id, state_at(1_000_000, patch(0)));
@@ -146,7 +147,7 @@ fn one_wrong_clock_does_not_shut_a_field() {
 }
 
 #[test]
-fn registration_only_rises() {
+fn registration_status_never_decreases() {
     let mut world = World::new();
     let id = patient("p1");
     let refused = world.refused(
@@ -171,7 +172,7 @@ fn registration_only_rises() {
 }
 
 #[test]
-fn another_age_means_other_results() {
+fn changed_age_recomputes_results() {
     let mut world = World::new();
     let id = patient("p1");
     world.observe(&id, vitals("a", 0, "30", "140"));

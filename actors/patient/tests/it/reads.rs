@@ -1,4 +1,5 @@
-//! Reads change nothing, need a purpose, and explain every input to its source (AUD-1).
+//! Reads change nothing and require a purpose of use (AUD-1), and explanations trace every input to
+//! its source.
 
 use actors_patient::Command;
 use actors_patient::command::{Read, Reply, TimelineItem};
@@ -60,7 +61,7 @@ fn aud_1_reads_without_a_purpose_are_denied() {
 }
 
 #[test]
-fn nobody_reads_an_unknown_patient() {
+fn reading_an_unknown_patient_is_rejected() {
     let mut world = World::new();
     for (read, _) in reads() {
         let refused = world.refused(&patient("nobody"), Command::Read(read));

@@ -1,11 +1,11 @@
-//! PAT-9: FHIR resources by version, all or nothing, and what they say of person, stays, devices
-//! and observations.
+//! PAT-9: versioned, atomic writes of FHIR resources, and their effect on demographics, encounters,
+//! devices and observations.
 
 use actors_core::{Effect, IndexEntry, ResourceBody};
 use actors_patient::command::{
-    DeviceLink, EncounterFact, Read, Reply, ResourceFacts, ResourceWrite, StoredVersion, WriteMode,
-    WriteOutcome, observation_id,
+    Read, Reply, ResourceFacts, StoredVersion, WriteMode, WriteOutcome, observation_id,
 };
+use actors_patient::resource_write::{DeviceLink, EncounterFact, ResourceWrite};
 use actors_patient::{Command, Event};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{
@@ -41,7 +41,7 @@ fn versions(outcome: &Outcome) -> Vec<(u64, WriteOutcome)> {
 }
 
 #[test]
-fn pat_9_versions_grow_by_one_and_repeats_keep_them() {
+fn pat_9_versions_increase_by_one_and_duplicates_keep_them() {
     use WriteMode::{Create, Delete, Update};
     use WriteOutcome::{Created, Deleted, Unchanged, Updated};
     let mut world = World::new();
@@ -98,7 +98,7 @@ fn all_or_nothing_with_version_check() {
 }
 
 #[test]
-fn reads_tell_missing_from_gone() {
+fn reads_distinguish_missing_from_deleted() {
     let mut world = World::new();
     let id = patient("p1");
     let resource = key("Condition", "c1");
@@ -219,7 +219,7 @@ fn encounters_are_rewritten_as_a_whole() {
 }
 
 #[test]
-fn pat_1_a_place_that_an_encounter_left_is_told() {
+fn pat_1_facility_that_an_encounter_left_is_notified() {
     let mut world = World::new();
     let told = |world: &mut World, body: &str, facility: &str| {
         let mut write = encounter(body, EncounterStatus::Open, None);
@@ -238,7 +238,7 @@ fn pat_1_a_place_that_an_encounter_left_is_told() {
 }
 
 #[test]
-fn a_patient_resource_registers_and_devices_join() {
+fn patient_resource_registers_and_devices_are_associated() {
     let mut world = World::new();
     let id = patient("p1");
     let mut write = write(&key("Patient", "p1"), WriteMode::Update, "1");

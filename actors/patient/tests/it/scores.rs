@@ -1,8 +1,8 @@
-//! PAT-5: a current result is what its model says of the values held, is made once per command, and
-//! late values are judged at their own time without displacing it.
+//! PAT-5: a current result equals its model's output for the stored values and is computed once per
+//! command. Late values are evaluated at their own time and do not displace it.
 
 use actors_patient::limits::LATE_ALERT_MICROS_MAX;
-use actors_patient::view::replayed;
+use actors_patient::view::recompute_score;
 use actors_patient::{Command, Event};
 use proptest::prelude::*;
 use schema_types::clinical::ObservationStatus;
@@ -24,7 +24,7 @@ fn recorded(events: &[Event], model: ScoreModel) -> Vec<ScoreResult> {
 }
 
 #[test]
-fn news2_is_made_once_per_command() {
+fn news2_is_computed_once_per_command() {
     let mut world = World::new();
     let outcome = world.observe(&patient("p1"), vitals("a", 0, "24", "112"));
     let scores = recorded(&outcome.events, ScoreModel::News2);
@@ -46,13 +46,13 @@ fn missing_and_stale_are_not_zero() {
     world.now = minute(13 * 60);
     world.observe(&id, vec![value("h", Measure::HeartRate, "80", 13 * 60)]);
     let state = world.state(&id);
-    let score = replayed(&state, &state.scores[&ScoreModel::News2]).unwrap();
+    let score = recompute_score(&state, &state.scores[&ScoreModel::News2]).unwrap();
     let rate = score.parts.iter().find(|part| part.parameter == "respiratory-rate").unwrap();
     assert_eq!(rate.points, Err(Missing::Stale));
 }
 
 #[test]
-fn late_values_are_judged_at_their_time() {
+fn late_values_are_evaluated_at_their_own_time() {
     let mut world = World::new();
     let id = patient("p1");
     world.now = minute(60);
@@ -68,7 +68,7 @@ fn late_values_are_judged_at_their_time() {
 }
 
 #[test]
-fn a_milder_late_result_does_not_hide_what_is_known_of_now() {
+fn milder_late_result_does_not_hide_the_current_result() {
     let mut world = World::new();
     let id = patient("p1");
     world.now = minute(60);
@@ -101,7 +101,7 @@ fn a_late_value_that_the_current_result_lacked_changes_it() {
 }
 
 #[test]
-fn very_late_values_page_nobody() {
+fn very_late_values_raise_no_alert() {
     let mut world = World::new();
     let id = patient("p1");
     let now = LATE_ALERT_MICROS_MAX / MICROS_PER_MINUTE + 1;
@@ -136,7 +136,7 @@ const MEASURES: [Measure; 4] =
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
-    /// The world checks PAT-5, DET-1 and the rules of the state after every step.
+    /// The test harness checks PAT-5, DET-1 and the state invariants after every step.
     #[test]
     fn pat_5_holds_under_corrections_withdrawals_and_lateness(steps in steps()) {
         let mut world = World::new();

@@ -1,20 +1,21 @@
-//! A small world of patients that deliver each other's notices. After every command it checks what
-//! must always hold: stored forms, replay (DET-1), the rules of the state, and current results.
+//! A test harness of patient entities that deliver notices to each other. After every command it
+//! checks the storage encodings, replay (DET-1), the state invariants and the current results.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use actors_core::{AuditNote, Context, Effect, Entity, IndexEntry, Notice, RecordForm, Rejection};
+use actors_core::{
+    AuditNote, Context, Effect, Entity, IndexEntry, Notice, RecordFormat, Rejection,
+};
 use actors_patient::command::{ObservationReport, Reply};
+use actors_patient::evolve::validate::validate;
 use actors_patient::person::person_at;
-use actors_patient::validate::validate;
-use actors_patient::view::{Timeline, View, replayed};
+use actors_patient::view::{Timeline, View, recompute_score};
 use actors_patient::{Command, Event, Patient, State};
 use schema_types::Decimal;
 use schema_types::clinical::{
-    Code, Location, Movement, MovementKind, Observation, ObservationStatus, ObservationValue,
-    Provenance,
+    Code, EncounterClass, Location, Movement, MovementKind, Observation, ObservationStatus,
+    ObservationValue, Provenance, ResourceKey,
 };
-use schema_types::clinical::{EncounterClass, ResourceKey};
 use schema_types::ids::{
     CommandId, EncounterId, EntityId, EntityKind, MessageDigest, ObservationId, PrincipalId,
     SourceId, TenantId,
@@ -36,7 +37,7 @@ pub(crate) fn device(key: &str) -> EntityId {
     EntityId::new(tenant(), EntityKind::Device, key)
 }
 
-/// Minutes since an arbitrary day in 2026.
+/// Returns the time `minutes` after an arbitrary day in 2026.
 pub(crate) fn minute(minutes: i64) -> Timestamp {
     Timestamp::from_unix_seconds(1_772_409_600).plus_micros(minutes * MICROS_PER_MINUTE)
 }
@@ -47,7 +48,7 @@ pub(crate) struct Record {
     pub(crate) journal: Vec<Event>,
 }
 
-/// What one command led to.
+/// The outcome of one command.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) events: Vec<Event>,
@@ -71,22 +72,22 @@ pub(crate) struct World {
     pub(crate) records: BTreeMap<EntityId, Record>,
     pub(crate) now: Timestamp,
     pub(crate) purpose: &'static str,
-    pub(crate) form: RecordForm,
-    /// Notices between patients that are under way: sender, receiver and what it says.
+    pub(crate) form: RecordFormat,
+    /// The notices in transit between patients: sender, recipient and notice.
     pub(crate) outbox: VecDeque<(EntityId, EntityId, Notice)>,
 }
 
 impl World {
     pub(crate) fn new() -> Self {
         let (records, outbox) = (BTreeMap::new(), VecDeque::new());
-        Self { records, now: minute(0), purpose: "TREAT", form: RecordForm::NEWEST, outbox }
+        Self { records, now: minute(0), purpose: "TREAT", form: RecordFormat::NEWEST, outbox }
     }
 
     pub(crate) fn state(&self, id: &EntityId) -> State {
         self.records.get(id).map(|record| record.state.clone()).unwrap_or_default()
     }
 
-    /// One command; notices to patients stay in the outbox.
+    /// Runs one command, leaving its notices to patients in the outbox.
     pub(crate) fn step(&mut self, id: &EntityId, command: Command) -> Result<Outcome, Rejection> {
         let record = self.records.entry(id.clone()).or_default();
         let context = Context {
@@ -119,7 +120,7 @@ impl World {
         Ok(Outcome { events, effects, reply: decision.reply, audit: decision.audit })
     }
 
-    /// One command and all notices that follow from it, in order.
+    /// Runs one command and delivers all resulting notices in order.
     pub(crate) fn run(&mut self, id: &EntityId, command: Command) -> Outcome {
         let outcome = self.step(id, command).expect("accepted");
         self.deliver_all();
@@ -139,7 +140,7 @@ impl World {
         }
     }
 
-    /// Delivers the first notice under way of whoever sent this one (ORD-1).
+    /// Delivers the oldest pending notice from the sender of the notice at `index` (ORD-1).
     pub(crate) fn deliver(&mut self, index: usize) {
         let sender = self.outbox[index].0.clone();
         let first = self.outbox.iter().position(|(from, ..)| *from == sender).unwrap_or(index);
@@ -148,7 +149,8 @@ impl World {
         self.step(&to, command).expect("notices are accepted");
     }
 
-    /// Reports values when they are measured, unless they claim another day.
+    /// Reports values, first advancing the clock to their measurement time unless it is more than a
+    /// day ahead.
     pub(crate) fn observe(&mut self, id: &EntityId, observations: Vec<Observation>) -> Outcome {
         let latest = self.now.plus_micros(MICROS_PER_DAY);
         let times = observations.iter().map(|observation| observation.effective_at);
@@ -158,7 +160,7 @@ impl World {
 }
 
 impl Drop for World {
-    /// DET-1: replay gives the same state, of every record that any test leaves behind.
+    /// DET-1: checks that replay reproduces the state of every record at the end of each test.
     fn drop(&mut self) {
         if std::thread::panicking() {
             return;
@@ -174,7 +176,7 @@ impl Drop for World {
     }
 }
 
-/// What must hold after every command.
+/// Checks the invariants that apply after every command.
 fn check(record: &Record) {
     assert_eq!(validate(&record.state), Ok(()));
     let bytes = Patient::encode_state(&record.state);
@@ -182,12 +184,13 @@ fn check(record: &Record) {
     for model in ScoreModel::ALL {
         let current = record.state.scores.get(model).copied();
         assert_eq!(current, expected_score(&record.state, *model), "PAT-5: {model:?}");
-        let replayed = current.and_then(|result| replayed(&record.state, &result));
+        let replayed = current.and_then(|result| recompute_score(&record.state, &result));
         assert_eq!(replayed.is_some(), current.is_some(), "found again: {model:?}");
     }
 }
 
-/// What a model says of the values held: present ones if there are any, else future-dated ones.
+/// Computes a model's result from the stored values: present values if there are any, otherwise
+/// future-dated values.
 fn expected_score(state: &State, model: ScoreModel) -> Option<ScoreResult> {
     [Timeline::Present, Timeline::Future].into_iter().find_map(|timeline| {
         let view = View::of(state, timeline);
@@ -217,7 +220,7 @@ pub(crate) fn provenance(position: &str) -> Provenance {
     }
 }
 
-/// An observation of a measure: id, value in the measure's unit, minute.
+/// Builds an observation from an id, a measure, a value in the measure's unit and a minute.
 pub(crate) fn value(id: &str, measure: Measure, value: &str, minutes: i64) -> Observation {
     let value: Decimal = value.parse().unwrap();
     Observation {
@@ -240,7 +243,7 @@ pub(crate) fn value(id: &str, measure: Measure, value: &str, minutes: i64) -> Ob
     }
 }
 
-/// One set of NEWS2 vital signs; `heart_rate` and `respiratory_rate` steer the total.
+/// Builds one set of NEWS2 vital signs. `heart_rate` and `respiratory_rate` control the total.
 pub(crate) fn vitals(
     prefix: &str,
     minutes: i64,
@@ -261,7 +264,7 @@ pub(crate) fn vitals(
     .collect()
 }
 
-/// A movement told in one word: `kind@minute>ward`.
+/// Parses an ADT event written as `kind@minute>ward`.
 pub(crate) fn movement(text: &str, message_id: &str) -> Movement {
     let (head, ward) = text.split_once('>').unwrap_or((text, ""));
     let (label, time) = head.split_once('@').unwrap();

@@ -1,7 +1,7 @@
-//! The Charlson index: how much other diseases shorten life, 0 to 29 points.
+//! The Charlson comorbidity index, which predicts mortality from comorbidities (0 to 29 points).
 //!
-//! The weights of Charlson 1987 on the diseases of Quan 2005. Of two stages of one disease only the
-//! more serious one counts.
+//! It applies the weights of Charlson 1987 to the disease categories of Quan 2005. If two stages of
+//! one disease are present, only the more severe counts.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ const SCORE: Score = Score {
         id: "charlson",
         title: "Charlson comorbidity index",
         version: 1,
-        purpose: "adults: how much their other diseases shorten life",
+        purpose: "adults: mortality risk from comorbidities",
         source: "Charlson ME et al. J Chronic Dis 1987;40:373-383; codes: Quan H et al. Med Care \
             2005;43:1130-1139",
     },
@@ -36,9 +36,9 @@ const fn band(from: i32, word: &'static str, meaning: &'static str) -> BedsideBa
     BedsideBand { from, word, meaning, source: CHARLSON }
 }
 
-/// The diseases that coded diagnoses name, from pairs of code system and code. Every spelling of
-/// ICD-10, ICD-10-GM and ICD-10-CM that hospitals use is read; whatever is not counted is listed
-/// with its reason. SNOMED CT is not read: there is no mapping that may be passed on.
+/// Maps coded diagnoses, given as pairs of code system and code, to comorbidities. It accepts the
+/// notations of ICD-10, ICD-10-GM and ICD-10-CM that hospitals use, and lists every skipped code
+/// with the reason. SNOMED CT is not supported, because no redistributable mapping exists.
 pub fn comorbidities<'a>(codes: impl Iterator<Item = (&'a str, &'a str)>) -> Comorbidities {
     let mut comorbidities = Comorbidities::default();
     for (system, code) in codes {
@@ -47,11 +47,11 @@ pub fn comorbidities<'a>(codes: impl Iterator<Item = (&'a str, &'a str)>) -> Com
     comorbidities
 }
 
-/// The Charlson index, without points for age.
+/// Computes the Charlson index, without the age adjustment.
 #[must_use]
 pub fn charlson(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(ADULT_YEARS_MIN) {
-        return SCORE.not_for("made for adults");
+        return SCORE.inapplicable("made for adults");
     }
     let Some(known) = &inputs.comorbidities else {
         return SCORE.sum(vec![Part::one("diagnoses", Finding::absent("diagnoses", points_max()))]);
@@ -68,7 +68,7 @@ pub fn charlson(inputs: &Inputs) -> BedsideResult {
     SCORE.sum(parts)
 }
 
-/// Somebody with every disease.
+/// Returns the score of a patient who has every listed disease.
 fn points_max() -> i32 {
     let found: BTreeMap<_, _> = Comorbidity::ALL.iter().map(|all| (*all, String::new())).collect();
     Comorbidities { found, not_counted: Vec::new() }.counted().map(weight).sum()

@@ -1,5 +1,5 @@
-//! Diagnosis codes as hospitals write them: with or without dot, in small letters, with the marks
-//! of the German modification and with the certainty that a diagnosis is coded with.
+//! Parses diagnosis codes as hospitals write them: with or without the dot, in either case, and
+//! with the markers of the German modification, including diagnostic certainty.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use serde::Serialize;
 
 use super::groups::{Comorbidity, diseases};
 
-/// Diseases that codes name, and the codes that could not be counted.
+/// The comorbidities found in diagnosis codes, and the codes that could not be counted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct Comorbidities {
-    /// Every disease with the first code that names it, as written.
+    /// Each disease, with the first code that indicates it, as written.
     pub found: BTreeMap<Comorbidity, String>,
-    /// Codes that were left out, with the reason. Codes that were read and name no disease of the
-    /// list are not among them.
+    /// The skipped codes, with the reason. Valid codes that indicate no listed disease are not
+    /// included.
     pub not_counted: Vec<NotCounted>,
 }
 
 impl Comorbidities {
-    /// The diseases that add points: without those that a more serious one includes.
+    /// Returns the diseases that add points, excluding those superseded by a more severe disease.
     pub fn counted(&self) -> impl Iterator<Item = Comorbidity> {
         let is_included = |disease: &Comorbidity| {
             disease.included_in().is_some_and(|worse| self.found.contains_key(&worse))
@@ -34,17 +34,17 @@ impl Comorbidities {
         let Some(edition) = Edition::of(system) else {
             return leave_out(text, WhyNotCounted::UnknownSystem);
         };
-        let written = written(edition, text);
+        let written = parse_codes(edition, text);
         if written.is_empty() {
             leave_out(text, WhyNotCounted::NotACode);
         }
-        for Written { text, code, certainty } in written {
+        for ParsedCode { text, code, certainty } in written {
             match certainty {
                 Certainty::Suspected => leave_out(text, WhyNotCounted::Suspected),
                 Certainty::Excluded => leave_out(text, WhyNotCounted::Excluded),
                 Certainty::Certain | Certainty::Over => {
                     for disease in diseases(&code) {
-                        if certainty == Certainty::Certain || disease.counts_when_over() {
+                        if certainty == Certainty::Certain || disease.counts_as_history() {
                             self.found.entry(disease).or_insert_with(|| text.to_owned());
                         } else {
                             leave_out(text, WhyNotCounted::Over);
@@ -56,45 +56,45 @@ impl Comorbidities {
     }
 }
 
-/// A code that was left out.
+/// A skipped code.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct NotCounted {
     /// The code system as it was given.
     pub system: String,
     /// The code as it was written.
     pub code: String,
-    /// Why.
+    /// The reason the code was skipped.
     pub why: WhyNotCounted,
 }
 
-/// Why a code was left out.
+/// The reason a code was skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WhyNotCounted {
-    /// No edition of ICD-10.
+    /// The code system is not an edition of ICD-10.
     UnknownSystem,
-    /// Cannot be read as a code of ICD-10.
+    /// The text is not a valid ICD-10 code.
     NotACode,
-    /// Only suspected (V).
+    /// The diagnosis is only suspected (V).
     Suspected,
-    /// Excluded (A).
+    /// The diagnosis was ruled out (A).
     Excluded,
-    /// State after a disease (Z) that counts only while it lasts.
+    /// A past diagnosis (Z) of a disease that counts only while it is active.
     Over,
 }
 
-/// Editions differ in what letters at the end mean.
+/// An edition of ICD-10. Editions differ in the meaning of trailing letters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Edition {
-    /// ICD-10 of the WHO and the German modification: letters at the end are marks.
+    /// WHO ICD-10 and the German modification: trailing letters are markers.
     Who,
-    /// ICD-10-CM of the United States: letters belong to the code.
+    /// US ICD-10-CM: trailing letters are part of the code.
     Clinical,
 }
 
-/// Procedures are coded in systems whose names look alike.
+/// Substrings that identify procedure code systems, whose names resemble those of ICD-10.
 const PROCEDURES: &[&str] = &["pcs", "cmsgov", "i10p"];
-/// Object identifiers, compared at the end of a name such as `urn:oid:2.16.840.1.113883.6.3`.
+/// Object identifiers, matched against the end of a name such as `urn:oid:2.16.840.1.113883.6.3`.
 const OID_WHO: &str = "2.16.840.1.113883.6.3";
 const OID_CLINICAL: &str = "2.16.840.1.113883.6.90";
 
@@ -115,7 +115,7 @@ impl Edition {
     }
 }
 
-/// How sure a diagnosis is.
+/// The certainty of a diagnosis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Certainty {
     Certain,
@@ -124,17 +124,17 @@ enum Certainty {
     Over,
 }
 
-/// One code of a text.
+/// One code parsed from a text.
 #[derive(Debug)]
-struct Written<'a> {
+struct ParsedCode<'a> {
     text: &'a str,
-    /// Upper-case and without dot.
+    /// The code in upper case, without the dot.
     code: String,
     certainty: Certainty,
 }
 
-/// The codes of a text. Two that belong together are often written together: `E11.74+ I79.2*`.
-fn written(edition: Edition, text: &str) -> Vec<Written<'_>> {
+/// Parses all codes in a text. Related codes are often written as a pair: `E11.74+ I79.2*`.
+fn parse_codes(edition: Edition, text: &str) -> Vec<ParsedCode<'_>> {
     let is_letter = |at: usize| text.as_bytes().get(at).is_some_and(u8::is_ascii_alphabetic);
     let is_digit = |at: usize| text.as_bytes().get(at).is_some_and(u8::is_ascii_digit);
     let is_inside = |at: usize| {
@@ -146,13 +146,13 @@ fn written(edition: Edition, text: &str) -> Vec<Written<'_>> {
         .collect();
     let ends = starts.iter().copied().skip(1).chain([text.len()]);
     let pieces = starts.iter().zip(ends).filter_map(|(start, end)| text.get(*start..end));
-    pieces.filter_map(|piece| one(edition, piece)).collect()
+    pieces.filter_map(|piece| parse_single_code(edition, piece)).collect()
 }
 
 /// The shortest code is a category, such as `I50`.
 const CATEGORY_CHARS: usize = 3;
 
-fn one(edition: Edition, text: &str) -> Option<Written<'_>> {
+fn parse_single_code(edition: Edition, text: &str) -> Option<ParsedCode<'_>> {
     let is_code = |letter: char| letter.is_ascii_alphanumeric() || letter == '.';
     let end = text.find(|letter| !is_code(letter)).unwrap_or(text.len());
     let (code, marks) = text.split_at(end);
@@ -167,11 +167,11 @@ fn one(edition: Edition, text: &str) -> Option<Written<'_>> {
         Edition::Clinical => Certainty::Certain,
     };
     let text = text.trim();
-    (code.len() >= CATEGORY_CHARS).then_some(Written { text, code, certainty })
+    (code.len() >= CATEGORY_CHARS).then_some(ParsedCode { text, code, certainty })
 }
 
-/// Marks are single letters, of which the side comes first: `RG` is a certain disease on the right.
-/// Longer words are a text that somebody wrote behind the code.
+/// Markers are single letters, with laterality first: `RG` is a confirmed diagnosis on the right
+/// side. Longer words are free text after the code.
 const MARK_CHARS_MAX: usize = 2;
 
 fn certainty(marks: &str) -> Certainty {

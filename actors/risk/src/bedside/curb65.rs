@@ -1,4 +1,4 @@
-//! CURB-65: how serious a pneumonia from outside hospital is, 0 to 5 points.
+//! CURB-65: the severity of community-acquired pneumonia (0 to 5 points).
 
 use rust_decimal::Decimal;
 use schema_types::measure::Measure;
@@ -17,7 +17,7 @@ const SCORE: Score = Score {
         id: "curb-65",
         title: "CURB-65",
         version: 1,
-        purpose: "adults who arrive with pneumonia caught outside hospital: risk of death",
+        purpose: "adults presenting with community-acquired pneumonia: risk of death",
         source: LIM,
     },
     bands: &[
@@ -34,23 +34,23 @@ const fn band(from: i32, word: &'static str, meaning: &'static str) -> BedsideBa
     BedsideBand { from, word, meaning, source: LIM }
 }
 
-/// New confusion, or less awake than that: 0 is alert.
+/// New confusion or a lower level of consciousness; 0 means alert.
 const CONFUSION: Scale = Scale { decimals: 0, rows: &[(0, 0)], above: 1 };
-/// Tenths of mmol/L of urea: more than 7.
+/// Urea in tenths of mmol/L. More than 7 mmol/L scores a point.
 const UREA: Scale = Scale { decimals: 1, rows: &[(70, 0)], above: 1 };
 const RESPIRATORY_RATE: Scale = Scale { decimals: 0, rows: &[(29, 0)], above: 1 };
 const SYSTOLIC: Scale = Scale { decimals: 0, rows: &[(89, 1)], above: 0 };
 const DIASTOLIC: Scale = Scale { decimals: 0, rows: &[(60, 1)], above: 0 };
 const AGE: Scale = Scale { decimals: 0, rows: &[(64, 0)], above: 1 };
 
-/// Thousandths of mg/dL of urea nitrogen in 1 mmol/L of urea, which has two atoms of it.
+/// The urea nitrogen in 1 mmol/L of urea, in thousandths of mg/dL. Urea has two nitrogen atoms.
 const UREA_NITROGEN_PER_MMOL: i64 = 2_801;
 
-/// CURB-65 from the values of the day.
+/// Computes CURB-65 from the values of the last 24 hours.
 #[must_use]
 pub fn curb65(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(ADULT_YEARS_MIN) {
-        return SCORE.not_for("made for adults");
+        return SCORE.inapplicable("made for adults");
     }
     let reader = Reader { inputs, age_micros_max: DAY_MICROS_MAX };
     let urea = reader.value(Measure::UreaNitrogen);

@@ -1,5 +1,5 @@
-//! From inputs to parts: values that are fresh and plausible, tables that turn them into points,
-//! and findings that are joined into a part.
+//! Converts inputs into the components of a score. It selects recent, plausible values, looks up
+//! the points of each in a table (a `Finding`), and combines the findings into components (`Part`).
 
 use rust_decimal::Decimal;
 use schema_types::measure::Measure;
@@ -15,18 +15,18 @@ use super::result::{
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reader<'a> {
     pub(super) inputs: &'a Inputs,
-    /// How old a value may be, in microseconds, inclusive.
+    /// The maximum age of a value, in microseconds, inclusive.
     pub(super) age_micros_max: i64,
 }
 
 impl Reader<'_> {
-    /// A value that may be used.
+    /// Returns a measure's value if it is present, recent enough and plausible.
     pub(super) fn value(&self, measure: Measure) -> Result<Decimal, MissingInput> {
         let missing = |why| MissingInput { input: measure.label(), why };
         let measured = self.inputs.values.get(&measure).ok_or(missing(WhyMissing::Absent))?;
         let age = self.inputs.as_of.zip(measured.measured_at);
         let age_micros = age.map_or(0, |(as_of, at)| as_of.micros_since(at));
-        // A value from after the question was not known then.
+        // A value measured after the requested instant was not available at that instant.
         if age_micros < 0 {
             return Err(missing(WhyMissing::Absent));
         }
@@ -39,7 +39,8 @@ impl Reader<'_> {
         Ok(measured.value)
     }
 
-    /// Mean arterial pressure: as measured, else a third of the way from diastolic to systolic.
+    /// Returns the measured mean arterial pressure or, failing that, the diastolic pressure plus a
+    /// third of the pulse pressure.
     pub(super) fn mean_pressure(&self) -> Result<Decimal, MissingInput> {
         self.value(Measure::MeanPressure).or_else(|missing| {
             let systolic = self.value(Measure::SystolicPressure).map_err(|_| missing)?;
@@ -48,15 +49,15 @@ impl Reader<'_> {
         })
     }
 
-    /// A pressure or saturation over the inspired fraction of oxygen.
+    /// Returns an oxygen pressure or saturation divided by the fraction of inspired oxygen.
     pub(super) fn over_inspired_oxygen(&self, measure: Measure) -> Result<Decimal, MissingInput> {
         let value = self.value(measure)?;
         let percent = self.value(Measure::InspiredOxygen)?;
         Ok(value * Decimal::ONE_HUNDRED / percent)
     }
 
-    /// Oxygenation by blood gas; by saturation where there is none and it is low enough to say
-    /// something, at most `saturation_max` percent.
+    /// Scores oxygenation by blood gas. Without a blood gas it uses the saturation, provided that
+    /// this is low enough to be informative (at most `saturation_max` percent).
     pub(super) fn oxygenation(
         &self,
         by_gas: &Scale,
@@ -76,7 +77,7 @@ impl Reader<'_> {
     }
 }
 
-/// What something known or unknown adds, with the value as shown.
+/// The points that one input contributes, whether present or missing, and its display text.
 #[derive(Debug, Clone)]
 pub(super) struct Finding {
     pub(super) points: Points,
@@ -98,7 +99,7 @@ impl Finding {
         Self::missing(missing, Points::up_to(points_max))
     }
 
-    /// Something that gives its points when it is true.
+    /// Creates the finding for a yes/no input that scores its points if true.
     pub(super) fn fact(input: &'static str, fact: Option<bool>, points: i32) -> Self {
         let Some(is_true) = fact else {
             return Self::absent(input, points);
@@ -109,14 +110,15 @@ impl Finding {
 }
 
 impl Finding {
-    /// Help that gives its points while it runs; it is shown only then.
+    /// Creates the finding for a support therapy that scores its points while active. It is
+    /// displayed only while active.
     pub(super) fn support(input: &'static str, is_running: Option<bool>, points: i32) -> Self {
         let found = Self::fact(input, is_running, points);
         if is_running == Some(false) { Self { shown: None, ..found } } else { found }
     }
 
-    /// Points that only count as far as help with breathing allows. `points_max` is a range while
-    /// that help is unknown.
+    /// Caps the points at the maximum for the level of respiratory support. `points_max` is a range
+    /// if that level is unknown.
     pub(super) fn limited_by_support(self, points_max: Points) -> [Self; 2] {
         let Points { low, high } = self.points;
         let points = Points { low: low.min(points_max.low), high: high.min(points_max.high) };
@@ -126,16 +128,16 @@ impl Finding {
     }
 }
 
-/// Rows of a published table for one value.
+/// The rows of a published scoring table for one value.
 #[derive(Debug)]
 pub(super) struct Scale {
-    /// Decimals of the table; values are rounded to them, half away from zero, before they are
-    /// scored.
+    /// The table's number of decimal places. Values are rounded to it, half away from zero, before
+    /// they are scored.
     pub(super) decimals: u32,
-    /// `(largest value that still belongs to the row, points)`, ascending, in units of the last
-    /// decimal.
+    /// `(inclusive upper bound, points)` pairs in ascending order, in units of the last decimal
+    /// place.
     pub(super) rows: &'static [(i64, i32)],
-    /// Points above the last row.
+    /// The points for values above the last row.
     pub(super) above: i32,
 }
 
@@ -146,7 +148,7 @@ impl Scale {
         row.map_or(self.above, |(_, points)| *points)
     }
 
-    /// All that a value could get.
+    /// Returns the range of points that any value could score.
     pub(super) fn range(&self) -> Points {
         let all = self.rows.iter().map(|(_, points)| Points::exactly(*points));
         all.fold(Points::exactly(self.above), Points::or)
@@ -160,10 +162,10 @@ impl Scale {
     }
 
     pub(super) fn of(&self, reader: &Reader<'_>, measure: Measure) -> Finding {
-        self.finding(reader.value(measure), shown_unit(measure))
+        self.finding(reader.value(measure), display_unit(measure))
     }
 
-    /// For an input that is no measure.
+    /// Scores an input that is not a measure.
     pub(super) fn of_input(
         &self,
         name: &'static str,
@@ -182,14 +184,14 @@ impl Scale {
     }
 }
 
-/// A value as people read it: at most two decimals, as ratios have more.
+/// Formats a value for display, with at most two decimal places because ratios can have more.
 pub(super) fn quantity(value: Decimal, unit: &str) -> String {
     let value = round(value, 2).normalize();
     if unit.is_empty() { value.to_string() } else { format!("{value} {unit}") }
 }
 
-/// The unit of a measure as people write it; scores and ratios have none.
-pub(super) fn shown_unit(measure: Measure) -> &'static str {
+/// Returns the display unit of a measure. Scores and ratios have none.
+pub(super) fn display_unit(measure: Measure) -> &'static str {
     match measure.unit() {
         "mm[Hg]" => "mmHg",
         "10*9/L" => "10\u{2079}/L",
@@ -198,7 +200,7 @@ pub(super) fn shown_unit(measure: Measure) -> &'static str {
     }
 }
 
-/// A part with what could still change it.
+/// A component of a score, with the missing inputs that could still change it.
 #[derive(Debug, Clone)]
 pub(super) struct Part {
     name: &'static str,
@@ -215,7 +217,7 @@ impl Part {
         Self { name, points: Some(points), shown: shown.join(", "), missing }
     }
 
-    /// The most serious finding counts.
+    /// Creates a part that scores its most severe finding.
     pub(super) fn worst(name: &'static str, findings: impl Into<Vec<Finding>>) -> Self {
         let findings = findings.into();
         let points = findings.iter().map(|found| found.points).fold(Points::NONE, Points::worst);
@@ -227,14 +229,14 @@ impl Part {
         Self::of(name, vec![finding], points)
     }
 
-    /// The points of all findings together, but no more than `points_max`.
+    /// Creates a part that scores the sum of its findings, capped at `points_max`.
     pub(super) fn sum(name: &'static str, findings: Vec<Finding>, points_max: i32) -> Self {
         let sum = findings.iter().map(|found| found.points).fold(Points::NONE, Points::plus);
         let points = Points { low: sum.low.min(points_max), high: sum.high.min(points_max) };
         Self::of(name, findings, points)
     }
 
-    /// A value that goes into a formula.
+    /// Creates a part for a value that is a term in a formula.
     pub(super) fn term(name: &'static str, value: Result<String, MissingInput>) -> Self {
         let (shown, missing) = match value {
             Ok(shown) => (shown, Vec::new()),
@@ -252,18 +254,18 @@ impl Part {
 #[derive(Debug)]
 pub(super) struct Score {
     pub(super) name: ScoreName,
-    /// Ascending.
+    /// The bands, in ascending order.
     pub(super) bands: &'static [BedsideBand],
 }
 
 impl Score {
-    /// The sum of the parts.
+    /// Builds a result whose total is the sum of the parts.
     pub(super) fn sum(&self, parts: Vec<Part>) -> BedsideResult {
         let total = parts.iter().map(Part::points).fold(Points::NONE, Points::plus);
         self.total(parts, total)
     }
 
-    /// A total that was made otherwise.
+    /// Builds a result with a total that was computed separately.
     pub(super) fn total(&self, parts: Vec<Part>, total: Points) -> BedsideResult {
         let mut missing: Vec<MissingInput> = Vec::new();
         for input in parts.iter().flat_map(|part| &part.missing) {
@@ -289,8 +291,8 @@ impl Score {
         }
     }
 
-    /// The score was not made for this person.
-    pub(super) fn not_for(&self, why: &'static str) -> BedsideResult {
+    /// Builds the result for a patient to whom the score does not apply.
+    pub(super) fn inapplicable(&self, why: &'static str) -> BedsideResult {
         BedsideResult {
             score: self.name,
             points: None,

@@ -1,8 +1,8 @@
 //! The diseases of the Charlson index by ICD-10 code.
 //!
-//! Quan 2005, table 1, the coding algorithm for ICD-10. The lists agree with those of the public
-//! implementations `comorbidipy` and that of MIT-LCP/mimic-code. A code belongs to every disease
-//! that lists its beginning. `A-B` stands for all beginnings from A to B.
+//! This is the ICD-10 coding algorithm of Quan 2005, table 1. The lists agree with the public
+//! implementations in `comorbidipy` and MIT-LCP/mimic-code. A code belongs to every disease that
+//! lists one of its prefixes. `A-B` stands for all prefixes from A to B.
 
 use serde::Serialize;
 
@@ -10,7 +10,7 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Comorbidity {
-    /// Myocardial infarction, also an old one.
+    /// Myocardial infarction, including an old infarction.
     MyocardialInfarction,
     /// Congestive heart failure.
     HeartFailure,
@@ -34,12 +34,12 @@ pub enum Comorbidity {
     DiabetesWithComplications,
     /// Hemiplegia or paraplegia.
     Paralysis,
-    /// Chronic kidney disease of stage 1 or 2. Quan does not tell it from [`Self::Kidney`]; LACE
-    /// does.
+    /// Chronic kidney disease of stage 1 or 2. Quan does not distinguish it from [`Self::Kidney`],
+    /// but LACE does.
     MildKidney,
-    /// Any other kidney disease of the list.
+    /// Any other listed kidney disease.
     Kidney,
-    /// Any malignancy, leukaemia and lymphoma among them, but not of the skin other than melanoma.
+    /// Any malignancy, including leukaemia and lymphoma, except non-melanoma skin cancer.
     Cancer,
     /// Moderate or severe liver disease.
     SevereLiver,
@@ -72,7 +72,7 @@ impl Comorbidity {
         Self::Hiv,
     ];
 
-    /// Lower-case name with hyphens.
+    /// Returns the lower-case, hyphenated name.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -97,7 +97,7 @@ impl Comorbidity {
         }
     }
 
-    /// The more serious disease that counts instead of this one.
+    /// Returns the more severe disease that supersedes this one, if any.
     pub(super) const fn included_in(self) -> Option<Self> {
         match self {
             Self::MildLiver => Some(Self::SevereLiver),
@@ -121,13 +121,13 @@ impl Comorbidity {
         }
     }
 
-    /// Whether Charlson counts it also when it is over: a history of infarction, stroke or ulcer.
-    pub(super) const fn counts_when_over(self) -> bool {
+    /// Returns whether Charlson also counts a history of this disease: infarction, stroke or ulcer.
+    pub(super) const fn counts_as_history(self) -> bool {
         matches!(self, Self::MyocardialInfarction | Self::Cerebrovascular | Self::PepticUlcer)
     }
 }
 
-/// Beginnings of codes, without dot.
+/// The code prefixes of each disease, without the dot.
 const CODES: &[(Comorbidity, &[&str])] = &[
     (Comorbidity::MyocardialInfarction, &["I21-I22", "I252"]),
     (
@@ -225,7 +225,7 @@ const CODES: &[(Comorbidity, &[&str])] = &[
     (Comorbidity::Hiv, &["B20-B22", "B24"]),
 ];
 
-/// The diseases of a code without its dot, upper-case.
+/// Returns the diseases indicated by an upper-case code without its dot.
 pub(super) fn diseases(code: &str) -> impl Iterator<Item = Comorbidity> {
     let listed = CODES.iter().filter(|(_, beginnings)| begins_with(code, beginnings));
     let listed: Vec<Comorbidity> = listed.map(|(disease, _)| *disease).collect();
@@ -237,7 +237,8 @@ fn begins_with(code: &str, beginnings: &[&str]) -> bool {
     beginnings.iter().any(|listed| {
         let (from, to) = listed.split_once('-').unwrap_or((listed, listed));
         let beginning = code.get(..from.len());
-        // Clinical modifications have letters here: C4A is no code between C45 and C58.
+        // Clinical modifications of ICD-10 can have a letter in place of a digit. Such a code must
+        // not match: C4A sorts between C45 and C58 but is not in that range.
         let is_number = |text: &str| text.bytes().skip(1).all(|byte| byte.is_ascii_digit());
         beginning.is_some_and(|text| from <= text && text <= to && is_number(text))
     })

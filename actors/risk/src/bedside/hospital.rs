@@ -1,9 +1,9 @@
-//! HOSPITAL: who comes back to hospital within 30 days although it could be avoided; 0 to 13
-//! points.
+//! The HOSPITAL score: the risk of potentially avoidable readmission within 30 days (0 to 13
+//! points).
 //!
-//! Two scales for earlier admissions are in use. The derivation of 2013 is printed with 0, 1 to 5
-//! and more than 5; the international validation of 2016 with 0 to 1, 2 to 5 and more than 5.
-//! Everything else is the same, so each is a score of its own here, with its own name.
+//! Two scales for previous admissions are in use. The 2013 derivation study has the categories 0, 1
+//! to 5, and more than 5; the 2016 international validation has 0 to 1, 2 to 5, and more than 5.
+//! The scores are otherwise identical, and each is provided under its own name.
 
 use schema_types::measure::Measure;
 use schema_types::time::MICROS_PER_DAY;
@@ -19,17 +19,22 @@ const DONZE_2013: &str = "Donz\u{e9} J et al. Potentially avoidable 30-day hospi
 const DONZE_2016: &str = "Donz\u{e9} JD et al. International validity of the HOSPITAL score to \
     predict 30-day potentially avoidable hospital readmissions. JAMA Intern Med 2016;176:496-502";
 
-const PURPOSE: &str = "adults who go home from a medical ward: avoidable return within 30 days";
+const PURPOSE: &str = "adults discharged from a medical ward: avoidable readmission within 30 days";
 
 const BANDS: &[BedsideBand] = &[
-    BedsideBand { from: 0, word: "low risk", meaning: "5.8 % came back", source: DONZE_2016 },
+    BedsideBand { from: 0, word: "low risk", meaning: "5.8 % were readmitted", source: DONZE_2016 },
     BedsideBand {
         from: 5,
         word: "intermediate risk",
-        meaning: "11.9 % came back",
+        meaning: "11.9 % were readmitted",
         source: DONZE_2016,
     },
-    BedsideBand { from: 7, word: "high risk", meaning: "22.8 % came back", source: DONZE_2016 },
+    BedsideBand {
+        from: 7,
+        word: "high risk",
+        meaning: "22.8 % were readmitted",
+        source: DONZE_2016,
+    },
 ];
 
 const SCORE_2013: Score = Score {
@@ -53,20 +58,20 @@ const SCORE_2016: Score = Score {
     bands: BANDS,
 };
 
-/// Tenths of g/dL: below 12.
+/// Haemoglobin in tenths of g/dL. Below 12 g/dL scores a point.
 const HAEMOGLOBIN: Scale = Scale { decimals: 1, rows: &[(119, 1)], above: 0 };
 const SODIUM: Scale = Scale { decimals: 0, rows: &[(134, 1)], above: 0 };
 const LENGTH_OF_STAY: Scale = Scale { decimals: 0, rows: &[(4, 0)], above: 2 };
 const ADMISSIONS_2013: Scale = Scale { decimals: 0, rows: &[(0, 0), (5, 2)], above: 5 };
 const ADMISSIONS_2016: Scale = Scale { decimals: 0, rows: &[(1, 0), (5, 2)], above: 5 };
 
-/// HOSPITAL with the scale of earlier admissions of 2013.
+/// Computes the HOSPITAL score with the 2013 scale for previous admissions.
 #[must_use]
 pub fn hospital_2013(inputs: &Inputs) -> BedsideResult {
     hospital(&SCORE_2013, &ADMISSIONS_2013, inputs)
 }
 
-/// HOSPITAL with the scale of earlier admissions of 2016.
+/// Computes the HOSPITAL score with the 2016 scale for previous admissions.
 #[must_use]
 pub fn hospital_2016(inputs: &Inputs) -> BedsideResult {
     hospital(&SCORE_2016, &ADMISSIONS_2016, inputs)
@@ -74,12 +79,12 @@ pub fn hospital_2016(inputs: &Inputs) -> BedsideResult {
 
 fn hospital(score: &Score, admissions: &Scale, inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(ADULT_YEARS_MIN) {
-        return score.not_for("made for adults");
+        return score.inapplicable("made for adults");
     }
     if inputs.setting == Some(Setting::Outpatient) {
-        return score.not_for("made for the end of a stay in hospital");
+        return score.inapplicable("made for the end of a stay in hospital");
     }
-    let reader = Reader { inputs, age_micros_max: stay_micros(inputs) };
+    let reader = Reader { inputs, age_micros_max: value_age_limit_micros(inputs) };
     let days = inputs.length_of_stay_days;
     let earlier = inputs.admissions_in_year;
     score.sum(vec![
@@ -96,9 +101,9 @@ fn hospital(score: &Score, admissions: &Scale, inputs: &Inputs) -> BedsideResult
     ])
 }
 
-/// The last value of the stay counts, however old it is. A stay of unknown length is taken as
-/// short.
-fn stay_micros(inputs: &Inputs) -> i64 {
+/// Returns the maximum age of a value: the last value of the encounter counts, however old it is.
+/// An encounter of unknown length is assumed to be short.
+fn value_age_limit_micros(inputs: &Inputs) -> i64 {
     let days = inputs.length_of_stay_days.map(|days| i64::from(days).saturating_add(1));
     days.map_or(STAY_MICROS_MAX, |days| days.saturating_mul(MICROS_PER_DAY))
 }

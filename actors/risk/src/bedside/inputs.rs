@@ -1,4 +1,4 @@
-//! What somebody knows when they ask for a score. Everything may be unknown.
+//! The inputs of on-demand scores. Any input may be missing.
 
 use std::collections::BTreeMap;
 
@@ -15,22 +15,23 @@ use super::limits::MONTHS_PER_YEAR;
 /// A value with the time at which it was measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Measured {
-    /// In the unit of its measure, [`Measure::unit`].
+    /// The value, in the unit of its measure ([`Measure::unit`]).
     pub value: Decimal,
-    /// When; `None` when somebody typed the value in for this question, which counts as fresh.
+    /// The time of measurement. `None` if the value was entered for this request, in which case it
+    /// counts as current.
     pub measured_at: Option<Timestamp>,
 }
 
-/// Where somebody is treated.
+/// The care setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Setting {
-    /// In hospital, for at least a night or about to leave.
+    /// In hospital for at least one night, or about to be discharged.
     Inpatient,
-    /// Anywhere else, an emergency department among them.
+    /// Any other setting, including an emergency department.
     Outpatient,
 }
 
-/// Help with breathing, the least first.
+/// The level of respiratory support, lowest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RespiratorySupport {
     /// Room air.
@@ -39,25 +40,25 @@ pub enum RespiratorySupport {
     Oxygen,
     /// High-flow nasal oxygen.
     HighFlow,
-    /// Continuous or bilevel pressure by mask, or ventilation at home.
+    /// Continuous or bilevel positive airway pressure by mask, or home ventilation.
     NonInvasive,
-    /// Ventilation through a tube in the windpipe.
+    /// Ventilation through a tracheal tube.
     Invasive,
 }
 
 /// Extracorporeal membrane oxygenation (ECMO).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExtracorporealOxygenation {
-    /// None.
+    /// No ECMO.
     None,
-    /// Because the lungs fail.
+    /// ECMO for respiratory failure.
     ForLungs,
-    /// Because the circulation fails.
+    /// ECMO for circulatory failure.
     ForCirculation,
 }
 
-/// Drugs that hold up the circulation, given for at least an hour, in micrograms per kilogram and
-/// minute; noradrenaline as base. Zero means that it is not given.
+/// The doses of vasoactive drugs given for at least an hour, in micrograms per kilogram per minute,
+/// with noradrenaline expressed as base. Zero means that the drug is not given.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Vasoactives {
     /// Dopamine.
@@ -68,12 +69,12 @@ pub struct Vasoactives {
     pub adrenaline: Decimal,
     /// Noradrenaline (norepinephrine).
     pub noradrenaline: Decimal,
-    /// How many others: vasopressin, milrinone, phenylephrine and the like.
+    /// The number of other vasoactive drugs, such as vasopressin, milrinone or phenylephrine.
     pub others: u32,
 }
 
 impl Vasoactives {
-    /// How many run.
+    /// Returns the number of drugs being given.
     #[must_use]
     pub fn count(&self) -> u32 {
         let doses = [self.dopamine, self.dobutamine, self.adrenaline, self.noradrenaline];
@@ -81,20 +82,20 @@ impl Vasoactives {
     }
 }
 
-/// How a child behaves, the best first.
+/// A child's behaviour, best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Behaviour {
-    /// Plays, or behaves as expected.
+    /// Playing, or behaving appropriately.
     Playing,
-    /// Sleeps.
+    /// Sleeping.
     Sleeping,
     /// Irritable.
     Irritable,
-    /// Lethargic or confused, or reacts less to pain.
+    /// Lethargic or confused, or with a reduced response to pain.
     Lethargic,
 }
 
-/// The colour of a child's skin, the best first.
+/// A child's skin colour, best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SkinColour {
     /// Pink.
@@ -107,109 +108,113 @@ pub enum SkinColour {
     Mottled,
 }
 
-/// How hard a child works to breathe, the least first.
+/// A child's work of breathing, lowest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BreathingEffort {
-    /// Breathes easily.
+    /// Normal breathing.
     Normal,
-    /// Uses accessory muscles.
+    /// Use of accessory muscles.
     AccessoryMuscles,
-    /// The chest wall is drawn in.
+    /// Chest wall retractions.
     Retractions,
-    /// Grunts.
+    /// Grunting.
     Grunting,
 }
 
-/// What is known of a person at an instant. Measured values are kept by [`Measure`], which fixes
-/// their units and plausible ranges; what no device or laboratory says has a field of its own.
+/// The score inputs for a patient at an instant. Measured values are keyed by [`Measure`], which
+/// defines their units and plausible ranges. Inputs that no device or laboratory reports have their
+/// own fields.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Inputs {
-    /// The instant of the question. `None`: no value is too old.
+    /// The instant for which scores are computed. If `None`, no value counts as stale.
     pub as_of: Option<Timestamp>,
-    /// Completed months of life.
+    /// Age in completed months.
     pub age_months: Option<u32>,
     /// Administrative sex.
     pub sex: Option<AdministrativeSex>,
-    /// Where the person is treated.
+    /// The care setting.
     pub setting: Option<Setting>,
-    /// Measured values. Each in the unit of its measure.
+    /// Measured values, each in the unit of its measure.
     pub values: BTreeMap<Measure, Measured>,
 
-    /// Help with breathing.
+    /// The level of respiratory support.
     pub respiratory_support: Option<RespiratorySupport>,
     /// ECMO.
     pub extracorporeal_oxygenation: Option<ExtracorporealOxygenation>,
-    /// A pump that supports the heart: balloon, microaxial pump, ventricular assist device.
+    /// Whether the patient has mechanical circulatory support: a balloon pump, microaxial pump or
+    /// ventricular assist device.
     pub has_circulatory_device: Option<bool>,
-    /// Drugs that hold up the circulation.
+    /// The doses of vasoactive drugs.
     pub vasoactives: Option<Vasoactives>,
-    /// Such drugs cannot be given here, or are not to be: SOFA-2 then goes by pressure alone.
+    /// Whether vasoactive drugs are unavailable or withheld. SOFA-2 then uses blood pressure alone.
     pub are_vasoactives_unavailable: bool,
-    /// Dialysis or filtration, or the criteria for it are fulfilled (SOFA-2).
+    /// Whether the patient receives, or meets the criteria for, renal replacement therapy (SOFA-2).
     pub has_renal_replacement: Option<bool>,
-    /// Dialysis at least twice in the last week, or 24 hours of filtration (MELD).
+    /// Whether the patient had dialysis at least twice in the last week, or 24 hours of filtration
+    /// (MELD).
     pub was_dialysed_twice_in_week: Option<bool>,
-    /// Gets a drug against delirium (SOFA-2).
+    /// Whether the patient receives a drug for delirium (SOFA-2).
     pub gets_delirium_drug: Option<bool>,
-    /// Motor response of the Glasgow coma scale, 1 to 6: SOFA-2 uses it where the total cannot be
-    /// assessed, as under sedation.
+    /// The motor response of the Glasgow coma scale, 1 to 6. SOFA-2 uses it if the total cannot be
+    /// assessed, for example under sedation.
     pub motor_response: Option<u32>,
-    /// Both pupils are fixed (Phoenix).
+    /// Whether both pupils are fixed (Phoenix).
     pub has_fixed_pupils: Option<bool>,
-    /// Fibrin degradation: D-dimer, mg/L of fibrinogen equivalent units.
+    /// D-dimer, in mg/L of fibrinogen equivalent units.
     pub d_dimer_mg_per_litre: Option<Decimal>,
     /// Fibrinogen, mg/dL.
     pub fibrinogen_mg_per_dl: Option<Decimal>,
 
-    /// Urine of the last 24 hours, mL.
+    /// Urine output in the last 24 hours, in mL.
     pub urine_24_hours_ml: Option<Decimal>,
-    /// Urine over the last 6 hours, mL per kilogram and hour.
+    /// Urine output over the last 6 hours, in mL per kilogram per hour.
     pub urine_rate_6_hours: Option<Decimal>,
-    /// Urine over the last 12 hours, mL per kilogram and hour.
+    /// Urine output over the last 12 hours, in mL per kilogram per hour.
     pub urine_rate_12_hours: Option<Decimal>,
-    /// Urine over the last 24 hours, mL per kilogram and hour.
+    /// Urine output over the last 24 hours, in mL per kilogram per hour.
     pub urine_rate_24_hours: Option<Decimal>,
 
-    /// Diseases from coded diagnoses: [`super::comorbidities`]. `None`: nobody coded any.
+    /// The comorbidities from coded diagnoses; see [`super::comorbidities`]. `None` if no diagnoses
+    /// are coded.
     pub comorbidities: Option<Comorbidities>,
-    /// Completed days of the stay.
+    /// The length of stay, in completed days.
     pub length_of_stay_days: Option<u32>,
-    /// The stay began as an emergency.
+    /// Whether the encounter started as an emergency.
     pub is_emergency_admission: Option<bool>,
-    /// Visits to an emergency department in the six months before the stay, without the one that
-    /// led to it.
+    /// The number of emergency department visits in the six months before the encounter, excluding
+    /// the visit that led to it.
     pub emergency_visits_in_6_months: Option<u32>,
-    /// Stays in hospital in the year before this one.
+    /// The number of hospital admissions in the year before this one.
     pub admissions_in_year: Option<u32>,
-    /// Leaves from an oncology service.
+    /// Whether the patient is discharged from an oncology service.
     pub is_from_oncology: Option<bool>,
-    /// Any coded procedure during the stay.
+    /// Whether any procedure was coded during the encounter.
     pub had_procedure: Option<bool>,
 
-    /// How a child behaves.
+    /// The child's behaviour.
     pub behaviour: Option<Behaviour>,
-    /// The colour of a child's skin.
+    /// The child's skin colour.
     pub skin_colour: Option<SkinColour>,
-    /// Capillary refill, seconds.
+    /// Capillary refill time, in seconds.
     pub capillary_refill_seconds: Option<Decimal>,
-    /// How hard a child works to breathe.
+    /// The child's work of breathing.
     pub breathing_effort: Option<BreathingEffort>,
-    /// Nebulisers every quarter of an hour.
+    /// Whether nebulisers are given every 15 minutes.
     pub has_frequent_nebulisers: Option<bool>,
-    /// Vomits again and again after an operation.
+    /// Whether there is persistent vomiting after surgery.
     pub has_persistent_vomiting: Option<bool>,
 }
 
 impl Inputs {
-    /// With a value that somebody gives for this question.
+    /// Adds a value that was entered for this request.
     #[must_use]
     pub fn with(mut self, measure: Measure, value: Decimal) -> Self {
         self.values.insert(measure, Measured { value, measured_at: None });
         self
     }
 
-    /// With the newest value of every measure that a history holds at an instant, whatever its age:
-    /// each score decides what is too old for it.
+    /// Adds the latest value of every measure in a history at an instant, regardless of age. Each
+    /// score applies its own age limit.
     #[must_use]
     pub fn with_history(mut self, history: &dyn History, as_of: Timestamp) -> Self {
         self.as_of = Some(as_of);
@@ -222,8 +227,9 @@ impl Inputs {
         self
     }
 
-    /// States that no organ is supported by a machine or by vasoactive drugs: true of every ward
-    /// that cannot do it. What is already stated stays.
+    /// Sets the unspecified organ support inputs to "none", meaning no machine support and no
+    /// vasoactive drugs. This is true on any ward that cannot provide them. Inputs that are already
+    /// set are unchanged.
     #[must_use]
     pub fn without_organ_support(mut self) -> Self {
         self.extracorporeal_oxygenation.get_or_insert(ExtracorporealOxygenation::None);
@@ -234,14 +240,14 @@ impl Inputs {
         self
     }
 
-    /// Completed years of life.
+    /// Returns the age in completed years.
     #[must_use]
     pub fn age_years(&self) -> Option<u32> {
         self.age_months.map(|months| months / MONTHS_PER_YEAR)
     }
 
-    /// Whether the person is known to be younger. Unknown age counts as adult, as in the live
-    /// models.
+    /// Returns whether the patient is younger than `years`. An unknown age counts as adult, as in
+    /// the live models.
     pub(super) fn is_younger_than(&self, years: u32) -> bool {
         self.age_years().is_some_and(|age| age < years)
     }

@@ -1,8 +1,8 @@
-//! LACE: who comes back after a stay, or dies, within 30 days; 0 to 19 points.
+//! The LACE index: the risk of death or readmission within 30 days of discharge (0 to 19 points).
 //!
-//! van Walraven 2010, table 3. Comorbidity is counted by weights of its own, which differ from
-//! those of the Charlson index: with that index a heart failure would get 1 point instead of 2. A
-//! "modified LACE" that gives 6 points for two weeks is another score.
+//! This follows van Walraven 2010, table 3. Comorbidity has its own weights, which differ from
+//! those of the Charlson index: heart failure scores 2 points in LACE and 1 in Charlson. The
+//! "modified LACE", which gives 6 points for a stay of two weeks, is a different score.
 
 use super::codes::Comorbidities;
 use super::finding::{Finding, Part, Scale, Score};
@@ -20,7 +20,7 @@ const SCORE: Score = Score {
         id: "lace",
         title: "LACE",
         version: 1,
-        purpose: "adults who go home from hospital: death or unplanned return within 30 days",
+        purpose: "adults discharged from hospital: death or unplanned readmission within 30 days",
         source: LACE,
     },
     bands: &[
@@ -36,14 +36,14 @@ const COMORBIDITY: Scale = Scale { decimals: 0, rows: &[(0, 0), (1, 1), (2, 2), 
 const EMERGENCY_VISITS: Scale =
     Scale { decimals: 0, rows: &[(0, 0), (1, 1), (2, 2), (3, 3)], above: 4 };
 
-/// LACE at the end of a stay.
+/// Computes the LACE index at discharge.
 #[must_use]
 pub fn lace(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(ADULT_YEARS_MIN) {
-        return SCORE.not_for("made for adults");
+        return SCORE.inapplicable("made for adults");
     }
     if inputs.setting == Some(Setting::Outpatient) {
-        return SCORE.not_for("made for the end of a stay in hospital");
+        return SCORE.inapplicable("made for the end of a stay in hospital");
     }
     let visits = inputs.emergency_visits_in_6_months;
     SCORE.sum(vec![
@@ -65,7 +65,8 @@ fn comorbidity(known: Option<&Comorbidities>) -> Finding {
     COMORBIDITY.of_count("diagnoses", weight, "by the weights of LACE")
 }
 
-/// Weights of the LACE tool; two public descriptions of it agree. Paralysis and ulcers have none.
+/// Returns a disease's weight in the LACE tool, on which two public descriptions agree. Paralysis
+/// and ulcers have no weight.
 const fn weight(disease: Comorbidity) -> u32 {
     match disease {
         Comorbidity::PepticUlcer | Comorbidity::Paralysis => 0,

@@ -1,15 +1,16 @@
-//! The natural logarithm in whole numbers: the same digits on every machine (DET-1).
+//! The natural logarithm in integer arithmetic, which gives the same digits on every machine
+//! (DET-1).
 
 use rust_decimal::Decimal;
 
 use crate::table::round;
 
-/// Decimals of the calculation; the last two or three may be off.
+/// The number of decimal places in the calculation. The last two or three may be inaccurate.
 const DECIMALS: u32 = 18;
 const ONE: i128 = 10_i128.pow(DECIMALS);
 const LN_2: i128 = 693_147_180_559_945_309;
 
-/// The natural logarithm of a value; 0 for anything below 1, where MELD has no use for it.
+/// Returns the natural logarithm of a value, or 0 for values below 1, which MELD does not need.
 pub(super) fn ln(value: Decimal) -> Decimal {
     let value = round(value, DECIMALS);
     let mut rest = value.mantissa() * 10_i128.pow(DECIMALS - value.scale());
@@ -21,7 +22,7 @@ pub(super) fn ln(value: Decimal) -> Decimal {
         rest /= 2;
         logarithm += LN_2;
     }
-    // ln m = 2 (z + z^3/3 + z^5/5 + ..) with z = (m - 1) / (m + 1), at most a third.
+    // ln m = 2 (z + z^3/3 + z^5/5 + ..) with z = (m - 1) / (m + 1), which is at most 1/3.
     let ratio = (rest - ONE) * ONE / (rest + ONE);
     let square = ratio * ratio / ONE;
     let (mut power, mut odd) = (ratio, 1);

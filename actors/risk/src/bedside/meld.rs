@@ -1,9 +1,9 @@
-//! MELD, MELD-Na and MELD 3.0: how soon somebody with a failing liver needs another one.
+//! MELD, MELD-Na and MELD 3.0: the urgency of transplantation in end-stage liver disease.
 //!
-//! These are formulas with logarithms. Logarithms are taken in whole numbers and the sum is rounded
-//! once, half away from zero, where OPTN policy 9 rounds: MELD to a whole number before sodium is
-//! added, and the total at the end. A missing value is replaced by the least and by the most that
-//! it can add; in these formulas the extremes of the total lie at extremes of the values.
+//! These formulas use logarithms, which are computed in integer arithmetic. Rounding is half away
+//! from zero and happens only where OPTN policy 9 rounds: MELD to an integer before sodium is
+//! added, and the final total. A missing value is replaced by its minimum and maximum, because in
+//! these formulas the extremes of the total occur at the extremes of the values.
 
 use rust_decimal::Decimal;
 use schema_types::measure::Measure;
@@ -11,14 +11,14 @@ use schema_types::patient::AdministrativeSex;
 
 use crate::table::round;
 
-use super::finding::{Part, Reader, Score, quantity, shown_unit};
+use super::finding::{Part, Reader, Score, display_unit, quantity};
 use super::inputs::Inputs;
 use super::limits::{ADULT_YEARS_MIN, MELD_MICROS_MAX, MELD_YEARS_MIN};
 use super::logarithm::ln;
 use super::result::{BedsideBand, BedsideResult, MissingInput, Points, ScoreName, WhyMissing};
 
 const PURPOSE: &str =
-    "people from 12 years with a chronic liver disease: risk of death in 3 months";
+    "patients aged 12 or over with chronic liver disease: risk of death within 3 months";
 const TOO_YOUNG: &str = "made for people from 12 years; PELD is the score for children";
 const WIESNER: &str = "Wiesner R et al. Gastroenterology 2003;124:91-96";
 
@@ -60,7 +60,8 @@ const MELD_3: Score = Score {
     bands: WITHOUT_FIGURES,
 };
 
-/// The figures of MELD do not carry over to its successors; its steps serve as words.
+/// The mortality figures of MELD do not apply to its successors, so these bands reuse only its
+/// thresholds and labels.
 const WITHOUT_FIGURES: &[BedsideBand] = &[
     BedsideBand { from: 6, word: "low", meaning: "", source: "" },
     BedsideBand { from: 10, word: "moderate", meaning: "", source: "" },
@@ -73,28 +74,28 @@ const fn band(from: i32, word: &'static str, meaning: &'static str) -> BedsideBa
     BedsideBand { from, word, meaning, source: WIESNER }
 }
 
-/// MELD and MELD-Na end here; the publication of MELD 3.0 sets no end.
+/// The maximum of MELD and MELD-Na. The MELD 3.0 publication sets no maximum.
 const POINTS_MAX: Decimal = Decimal::from_parts(40, 0, 0, false, 0);
-/// Up to this MELD, sodium adds nothing.
+/// Sodium is not added to a MELD score at or below this value.
 const WITHOUT_SODIUM_MAX: Decimal = Decimal::from_parts(11, 0, 0, false, 0);
 const SODIUM_MAX: Decimal = Decimal::from_parts(137, 0, 0, false, 0);
 
-/// MELD of the newest values.
+/// Computes MELD from the latest values.
 #[must_use]
 pub fn meld(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(MELD_YEARS_MIN) {
-        return MELD.not_for(TOO_YOUNG);
+        return MELD.inapplicable(TOO_YOUNG);
     }
     let terms = Terms::read(inputs, 4);
     let totals = terms.logarithms().into_iter().map(|logs| logs.meld().min(POINTS_MAX));
     MELD.total(terms.parts(), range(totals))
 }
 
-/// MELD with sodium.
+/// Computes MELD-Na, which adds sodium.
 #[must_use]
 pub fn meld_na(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(MELD_YEARS_MIN) {
-        return MELD_NA.not_for(TOO_YOUNG);
+        return MELD_NA.inapplicable(TOO_YOUNG);
     }
     let terms = Terms::read(inputs, 4);
     let sodium = Term::sodium(inputs);
@@ -106,11 +107,11 @@ pub fn meld_na(inputs: &Inputs) -> BedsideResult {
     MELD_NA.total([terms.parts(), vec![sodium.part()]].concat(), total)
 }
 
-/// MELD 3.0, with albumin and sex.
+/// Computes MELD 3.0, which adds albumin and sex.
 #[must_use]
 pub fn meld_3(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(MELD_YEARS_MIN) {
-        return MELD_3.not_for(TOO_YOUNG);
+        return MELD_3.inapplicable(TOO_YOUNG);
     }
     let terms = Terms::read(inputs, 3);
     let (sodium, albumin) = (Term::sodium(inputs), Term::albumin(inputs));
@@ -128,7 +129,7 @@ pub fn meld_3(inputs: &Inputs) -> BedsideResult {
     MELD_3.total(parts, range(totals.into_iter()))
 }
 
-/// A value that goes into a formula, or the least and the most that it could be.
+/// A value in a formula or, if it is missing, its minimum and maximum.
 #[derive(Debug)]
 struct Term {
     measure: Measure,
@@ -140,11 +141,11 @@ impl Term {
     fn read(inputs: &Inputs, measure: Measure, low: Decimal, high: Decimal) -> Self {
         let value = Reader { inputs, age_micros_max: MELD_MICROS_MAX }.value(measure);
         let values = value.map_or(vec![low, high], |value| vec![value.clamp(low, high)]);
-        let shown = value.map(|value| quantity(value, shown_unit(measure)));
+        let shown = value.map(|value| quantity(value, display_unit(measure)));
         Self { measure, values, shown }
     }
 
-    /// No upper limit but that of living people.
+    /// Reads a value with a lower bound of 1 and no upper bound other than plausibility.
     fn from_one(inputs: &Inputs, measure: Measure) -> Self {
         Self::read(inputs, measure, Decimal::ONE, Decimal::from(measure.plausible().1))
     }
@@ -162,7 +163,7 @@ impl Term {
     }
 }
 
-/// What all three formulas need.
+/// The terms common to all three formulas.
 #[derive(Debug)]
 struct Terms {
     creatinine: Term,
@@ -172,7 +173,7 @@ struct Terms {
 }
 
 impl Terms {
-    /// Somebody who is dialysed counts as having the highest creatinine of the formula.
+    /// Reads the terms. A patient on dialysis is given the formula's maximum creatinine.
     fn read(inputs: &Inputs, creatinine_max: i64) -> Self {
         let highest = Decimal::from(creatinine_max);
         let mut creatinine = Term::read(inputs, Measure::Creatinine, Decimal::ONE, highest);
@@ -193,7 +194,7 @@ impl Terms {
         vec![self.creatinine.part(), dialysis, self.bilirubin.part(), self.inr.part()]
     }
 
-    /// Every combination of the values that are possible.
+    /// Returns the logarithms of every combination of possible values.
     fn logarithms(&self) -> Vec<Logarithms> {
         let mut all = Vec::new();
         for creatinine in &self.creatinine.values {
@@ -215,7 +216,7 @@ struct Logarithms {
 }
 
 impl Logarithms {
-    /// OPTN policy 9: rounded to a tenth, then times ten.
+    /// Computes MELD as in OPTN policy 9: rounded to a tenth, then multiplied by ten.
     fn meld(&self) -> Decimal {
         let sum = Decimal::new(957, 3) * self.creatinine
             + Decimal::new(378, 3) * self.bilirubin
@@ -224,7 +225,7 @@ impl Logarithms {
         round(sum, 1) * Decimal::TEN
     }
 
-    /// Before sex is added and the total rounded.
+    /// Computes MELD 3.0 before the adjustment for sex and the final rounding.
     fn meld_3(&self, sodium: Decimal, albumin: Decimal) -> Decimal {
         let below_sodium = SODIUM_MAX - sodium;
         let below_albumin = Decimal::new(35, 1) - albumin;
@@ -247,7 +248,8 @@ fn with_sodium(meld: Decimal, sodium: Decimal) -> Decimal {
     round(meld + added, 0)
 }
 
-/// What MELD 3.0 adds for women, and by OPTN policy 9 for everybody under 18.
+/// Returns the points that MELD 3.0 adds for women and, under OPTN policy 9, for all patients under
+/// 18.
 fn extra_for_sex(inputs: &Inputs) -> (Vec<Decimal>, Part) {
     let extra = Decimal::new(133, 2);
     if inputs.is_younger_than(ADULT_YEARS_MIN) {
@@ -267,7 +269,7 @@ fn extra_for_sex(inputs: &Inputs) -> (Vec<Decimal>, Part) {
     }
 }
 
-/// From the least to the most of whole numbers.
+/// Returns the range from the lowest to the highest total, rounded to integers.
 fn range(totals: impl Iterator<Item = Decimal>) -> Points {
     let whole = totals.map(|total| i32::try_from(round(total, 0).mantissa()).unwrap_or(i32::MAX));
     whole.map(Points::exactly).reduce(Points::or).unwrap_or(Points::NONE)

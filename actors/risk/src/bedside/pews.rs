@@ -1,9 +1,11 @@
-//! The Brighton Paediatric Early Warning Score: how ill a child is, 0 to 13 points.
+//! The Brighton Paediatric Early Warning Score, which detects deterioration in children (0 to 13
+//! points).
 //!
-//! Monaghan 2005, as two public descriptions of it print it. It speaks of heart and respiratory
-//! rates above and below normal and leaves to the reader what is normal at an age. Those ranges are
-//! here from table 1 of Parshuram 2009 (Crit Care 13:R135, CC BY 2.0). National systems with charts
-//! of their own are not rebuilt: their terms do not allow single parts of the chart.
+//! This follows Monaghan 2005, as reproduced in two public descriptions. It scores heart and
+//! respiratory rates above and below normal without defining the normal range for each age, so
+//! those ranges are taken from table 1 of Parshuram 2009 (Crit Care 13:R135, CC BY 2.0). National
+//! systems with their own charts are not implemented, because their terms do not allow parts of a
+//! chart to be used separately.
 
 use schema_types::measure::Measure;
 
@@ -19,7 +21,7 @@ const SCORE: Score = Score {
         id: "pews-brighton",
         title: "Brighton PEWS",
         version: 1,
-        purpose: "children in hospital: who is getting worse",
+        purpose: "children in hospital: early detection of deterioration",
         source: "Monaghan A. Detecting and managing deterioration in children. Paediatr Nurs \
             2005;17:32-35",
     },
@@ -34,19 +36,19 @@ const SCORE: Score = Score {
     ],
 };
 
-/// What is normal until an age.
-struct Normal {
-    /// Months of life at which the next row begins.
+/// The normal ranges for one age group.
+struct NormalRanges {
+    /// The age in months at which the next row starts.
     until_months: u32,
-    /// Below normal: bradycardia.
+    /// The highest heart rate that counts as bradycardia.
     heart_rate_low_max: i64,
     heart_rate_max: i64,
     respiratory_rate_min: i64,
     respiratory_rate_max: i64,
 }
 
-const fn normal(until_months: u32, heart: (i64, i64), breaths: (i64, i64)) -> Normal {
-    Normal {
+const fn normal(until_months: u32, heart: (i64, i64), breaths: (i64, i64)) -> NormalRanges {
+    NormalRanges {
         until_months,
         heart_rate_low_max: heart.0,
         heart_rate_max: heart.1,
@@ -55,9 +57,10 @@ const fn normal(until_months: u32, heart: (i64, i64), breaths: (i64, i64)) -> No
     }
 }
 
-/// Bradycardia begins where Parshuram gives 2 points: a sleeping child is often a little slower
-/// than the normal range.
-const NORMAL: &[Normal] = &[
+/// The normal ranges by age. Bradycardia starts at the heart rate to which Parshuram gives 2
+/// points, rather than just below the normal range, because a sleeping child's heart rate is often
+/// slightly below that range.
+const NORMAL: &[NormalRanges] = &[
     normal(3, (90, 149), (30, 60)),
     normal(12, (80, 149), (25, 50)),
     normal(48, (70, 119), (20, 40)),
@@ -65,21 +68,21 @@ const NORMAL: &[Normal] = &[
     normal(u32::MAX, (49, 99), (12, 16)),
 ];
 
-/// Seconds.
+/// Capillary refill time, in seconds.
 const CAPILLARY_REFILL: Scale = Scale { decimals: 0, rows: &[(2, 0), (3, 1), (4, 2)], above: 3 };
-/// Percent.
+/// Inspired oxygen, in percent.
 const INSPIRED_OXYGEN: Scale = Scale { decimals: 0, rows: &[(29, 0), (39, 1), (49, 2)], above: 3 };
-/// Litres a minute.
+/// Oxygen flow, in tenths of a litre per minute.
 const OXYGEN_FLOW: Scale = Scale { decimals: 1, rows: &[(29, 0), (59, 1), (79, 2)], above: 3 };
-/// For what is missing.
+/// The maximum points that a missing input could add.
 const POINTS_MAX: i32 = 3;
 
-/// Brighton PEWS of the newest observations.
+/// Computes the Brighton PEWS from the latest observations.
 #[must_use]
 pub fn pews_brighton(inputs: &Inputs) -> BedsideResult {
     let Some(age_months) = inputs.age_months.filter(|_| inputs.is_younger_than(PEWS_YEARS_END))
     else {
-        return SCORE.not_for("made for people known to be under 16; others have NEWS2");
+        return SCORE.inapplicable("made for people known to be under 16; others have NEWS2");
     };
     let reader = Reader { inputs, age_micros_max: PEWS_MICROS_MAX };
     let normal = NORMAL.iter().find(|row| age_months < row.until_months);
@@ -142,8 +145,8 @@ fn breathing_effort(effort: Option<BreathingEffort>) -> Finding {
 fn rate(
     reader: &Reader<'_>,
     measure: Measure,
-    normal: Option<&Normal>,
-    points: fn(i64, &Normal) -> i32,
+    normal: Option<&NormalRanges>,
+    points: fn(i64, &NormalRanges) -> i32,
 ) -> Finding {
     let absent = MissingInput { input: measure.label(), why: WhyMissing::Absent };
     let rate = reader.value(measure).and_then(|rate| normal.map(|row| (rate, row)).ok_or(absent));
@@ -156,7 +159,7 @@ fn rate(
     }
 }
 
-const fn heart_rate_points(rate: i64, normal: &Normal) -> i32 {
+const fn heart_rate_points(rate: i64, normal: &NormalRanges) -> i32 {
     if rate <= normal.heart_rate_low_max || rate >= normal.heart_rate_max + 30 {
         3
     } else if rate >= normal.heart_rate_max + 20 {
@@ -166,7 +169,7 @@ const fn heart_rate_points(rate: i64, normal: &Normal) -> i32 {
     }
 }
 
-const fn respiratory_rate_points(rate: i64, normal: &Normal) -> i32 {
+const fn respiratory_rate_points(rate: i64, normal: &NormalRanges) -> i32 {
     if rate <= normal.respiratory_rate_min - 5 {
         3
     } else if rate > normal.respiratory_rate_max + 20 {
@@ -178,7 +181,8 @@ const fn respiratory_rate_points(rate: i64, normal: &Normal) -> i32 {
     }
 }
 
-/// By fraction or by flow, whichever is known; the more serious one if both are.
+/// Scores oxygen therapy by inspired fraction or by flow, using the more severe if both are
+/// available.
 fn oxygen(reader: &Reader<'_>) -> Finding {
     let by_fraction = INSPIRED_OXYGEN.of(reader, Measure::InspiredOxygen);
     let by_flow = OXYGEN_FLOW.of(reader, Measure::OxygenFlow);

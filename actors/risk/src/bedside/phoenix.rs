@@ -1,8 +1,8 @@
-//! The Phoenix Sepsis Score: life-threatening organ dysfunction of children with an infection, 0 to
-//! 13 points.
+//! The Phoenix Sepsis Score: life-threatening organ dysfunction in children with an infection (0 to
+//! 13 points).
 //!
-//! The rubric that the authors publish with their software (CU-DBMI-Peds/phoenix). Vasoactive drugs
-//! are counted, not dosed.
+//! This follows the rubric that the authors publish with their software (CU-DBMI-Peds/phoenix).
+//! Vasoactive drugs are scored by number, not by dose.
 
 use schema_types::measure::Measure;
 
@@ -10,7 +10,7 @@ use super::finding::{Finding, Part, Reader, Scale, Score};
 use super::inputs::{Inputs, RespiratorySupport, Vasoactives};
 use super::limits::{ADULT_YEARS_MIN, DAY_MICROS_MAX};
 use super::result::{BedsideBand, BedsideResult, Points, ScoreName};
-use super::sofa::shown_drugs;
+use super::sofa::format_drugs;
 
 const SCHLAPBACH: &str = "Schlapbach LJ et al. International consensus criteria for pediatric \
     sepsis and septic shock. JAMA 2024;331:665-674";
@@ -37,24 +37,24 @@ const SCORE: Score = Score {
     ],
 };
 
-/// Arterial oxygen pressure over inspired fraction, mmHg.
+/// The PaO2/FiO2 ratio, in mmHg.
 const OXYGENATION: Scale = Scale { decimals: 0, rows: &[(99, 3), (199, 2), (399, 1)], above: 0 };
-/// Saturation over inspired fraction, where there is no blood gas.
+/// The SpO2/FiO2 ratio, used if there is no blood gas.
 const SATURATION: Scale = Scale { decimals: 0, rows: &[(147, 3), (219, 2), (291, 1)], above: 0 };
-/// The ratio is only valid up to this saturation, percent.
+/// The SpO2/FiO2 ratio is valid only up to this saturation, in percent.
 const SATURATION_MAX: i64 = 97;
-/// Tenths of mmol/L.
+/// Lactate, in tenths of mmol/L.
 const LACTATE: Scale = Scale { decimals: 1, rows: &[(49, 0), (109, 1)], above: 2 };
 const DRUGS: Scale = Scale { decimals: 0, rows: &[(0, 0), (1, 1)], above: 2 };
 const PLATELETS: Scale = Scale { decimals: 0, rows: &[(99, 1)], above: 0 };
-/// Tenths.
+/// INR, in tenths.
 const INR: Scale = Scale { decimals: 1, rows: &[(13, 0)], above: 1 };
-/// Hundredths of mg/L.
+/// D-dimer, in hundredths of mg/L.
 const D_DIMER: Scale = Scale { decimals: 2, rows: &[(200, 0)], above: 1 };
 const FIBRINOGEN: Scale = Scale { decimals: 0, rows: &[(99, 1)], above: 0 };
 const COMA: Scale = Scale { decimals: 0, rows: &[(10, 1)], above: 0 };
 
-/// Mean arterial pressure until an age in months.
+/// The mean arterial pressure scales, each with the age in months below which it applies.
 const MEAN_PRESSURE: &[(u32, Scale)] = &[
     (1, Scale { decimals: 0, rows: &[(16, 2), (30, 1)], above: 0 }),
     (12, Scale { decimals: 0, rows: &[(24, 2), (38, 1)], above: 0 }),
@@ -64,13 +64,13 @@ const MEAN_PRESSURE: &[(u32, Scale)] = &[
     (216, Scale { decimals: 0, rows: &[(37, 2), (51, 1)], above: 0 }),
 ];
 
-/// The Phoenix Sepsis Score of the last day, from the newest values.
+/// Computes the Phoenix Sepsis Score from the latest values of the last 24 hours.
 #[must_use]
 pub fn phoenix(inputs: &Inputs) -> BedsideResult {
     let by_age = inputs.age_months.filter(|_| inputs.is_younger_than(ADULT_YEARS_MIN));
     let row = by_age.and_then(|age| MEAN_PRESSURE.iter().find(|(until, _)| age < *until));
     let Some((_, mean_pressure)) = row else {
-        return SCORE.not_for("made for people known to be under 18; others have SOFA");
+        return SCORE.inapplicable("made for people known to be under 18; others have SOFA");
     };
     let reader = Reader { inputs, age_micros_max: DAY_MICROS_MAX };
     let pressure = mean_pressure.finding(reader.mean_pressure(), "mmHg");
@@ -116,5 +116,5 @@ fn drugs(given: Option<Vasoactives>) -> Finding {
         return Finding::absent("vasoactives", 2);
     };
     let count = DRUGS.of_count("vasoactives", Some(given.count()), "");
-    Finding { shown: shown_drugs(&given), ..count }
+    Finding { shown: format_drugs(&given), ..count }
 }

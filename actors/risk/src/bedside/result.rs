@@ -1,13 +1,13 @@
-//! What a score says, ready for an API: points as a range, parts, bands and what is missing.
+//! The result of a score in API form: the points as a range, parts, bands and missing inputs.
 
 use serde::Serialize;
 
-/// Points as far as they are known: one number when nothing is missing.
+/// A range of points. It is a single number if no input is missing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Points {
-    /// The fewest that what is known allows.
+    /// The minimum possible, given the available inputs.
     pub low: i32,
-    /// The most.
+    /// The maximum possible, given the available inputs.
     pub high: i32,
 }
 
@@ -22,117 +22,117 @@ impl Points {
         Self { low: 0, high: points }
     }
 
-    /// Whether it is one number.
+    /// Returns whether the range is a single number.
     #[must_use]
     pub const fn is_exact(self) -> bool {
         self.low == self.high
     }
 
-    /// Both count.
+    /// Adds two ranges.
     pub(super) const fn plus(self, other: Self) -> Self {
         Self { low: self.low + other.low, high: self.high + other.high }
     }
 
-    /// The more serious one counts.
+    /// Returns the range of the higher of two scores.
     pub(super) fn worst(self, other: Self) -> Self {
         Self { low: self.low.max(other.low), high: self.high.max(other.high) }
     }
 
-    /// Either may be true.
+    /// Returns the smallest range that contains both.
     pub(super) fn or(self, other: Self) -> Self {
         Self { low: self.low.min(other.low), high: self.high.max(other.high) }
     }
 }
 
-/// A score and where its rules come from.
+/// The identity of a score and the source of its rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct ScoreName {
-    /// Stable lower-case name with hyphens.
+    /// The stable, lower-case, hyphenated name.
     pub id: &'static str,
-    /// As people write it.
+    /// The display name.
     pub title: &'static str,
-    /// Version of the tables and rules built in here; a change of any edge takes a new number.
+    /// The version of the built-in tables and rules. Changing any threshold requires a new version.
     pub version: u16,
-    /// For whom it was made and what it says.
+    /// The target population and what the score measures.
     pub purpose: &'static str,
-    /// The publication of its tables.
+    /// The publication that defines the tables.
     pub source: &'static str,
 }
 
-/// What a total means.
+/// The interpretation of a range of totals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct BedsideBand {
     /// The lowest total of the band.
     pub from: i32,
-    /// In a few words.
+    /// A short label.
     pub word: &'static str,
-    /// What was seen in people with this total; empty where no publication says it.
+    /// The outcomes observed in patients with this total. Empty if none are published.
     pub meaning: &'static str,
-    /// The publication of the figure; empty without one.
+    /// The publication that reports the outcomes. Empty if there is none.
     pub source: &'static str,
 }
 
-/// Why an input could not be used.
+/// The reason an input could not be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WhyMissing {
-    /// Nobody knows it.
+    /// No value is available.
     Absent,
-    /// Older than the score allows.
+    /// The value is older than the score allows.
     Stale,
-    /// No living person has such a value.
+    /// The value is physiologically implausible.
     Implausible,
 }
 
-/// An input that could still change the result.
+/// A missing input that could still change the result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct MissingInput {
-    /// Its name; measured values have that of their measure.
+    /// The input's name. A measured value has the name of its measure.
     pub input: &'static str,
-    /// Why it was not used.
+    /// The reason the input was not used.
     pub why: WhyMissing,
 }
 
-/// What one part of a score got.
+/// The result of one component of a score.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BedsidePart {
-    /// Lower-case name with hyphens.
+    /// The lower-case, hyphenated name.
     pub name: &'static str,
-    /// Its points; `None` where the value goes into a formula and has no points of its own.
+    /// The part's points. `None` if the value is a term in a formula and has no points of its own.
     pub points: Option<Points>,
-    /// The values that it was made from, with units; empty when there are none.
+    /// The values used, with units. Empty if there are none.
     pub shown: String,
-    /// Whether something is missing that could change it.
+    /// Whether a missing input could change this part.
     pub is_missing: bool,
 }
 
-/// What a score says of somebody.
+/// The result of a score for a patient.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BedsideResult {
-    /// Which score.
+    /// The score.
     pub score: ScoreName,
-    /// The total; `None` when the score is not for this person.
+    /// The total, or `None` if the score does not apply to this patient.
     pub points: Option<Points>,
-    /// In the order of the publication.
+    /// The parts, in the order of the publication.
     pub parts: Vec<BedsidePart>,
-    /// What the lower end of the total means: at least this.
+    /// The band of the lower end of the total.
     pub band: Option<BedsideBand>,
-    /// What the upper end means, when that is another band.
+    /// The band of the upper end of the total, if it differs.
     pub band_at_most: Option<BedsideBand>,
-    /// Every input that could still change the total, each once.
+    /// Every missing input that could still change the total, without duplicates.
     pub missing: Vec<MissingInput>,
-    /// Why the score is not for this person.
+    /// The reason the score does not apply to this patient.
     pub not_applicable: Option<&'static str>,
 }
 
 impl BedsideResult {
-    /// Whether the total is one number.
+    /// Returns whether the total is a single number.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.points.is_some_and(Points::is_exact)
     }
 
-    /// Whether anything at all was known. A list for people leaves out a score without.
+    /// Returns whether any input was available. Lists shown to users omit scores with no input.
     #[must_use]
     pub fn has_input(&self) -> bool {
         self.parts.iter().any(|part| !part.shown.is_empty())

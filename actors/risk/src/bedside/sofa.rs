@@ -1,7 +1,7 @@
-//! SOFA: how far six organs fail, 0 to 24 points.
+//! SOFA: the degree of dysfunction in six organ systems (0 to 24 points).
 //!
-//! Vincent 1996, table 3. The edges agree with the public implementation for MIMIC
-//! (MIT-LCP/mimic-code, `sofa.sql`), which also settles what the printed table leaves open: a
+//! This follows Vincent 1996, table 3. The thresholds agree with the public implementation for
+//! MIMIC (MIT-LCP/mimic-code, `sofa.sql`), which also resolves an ambiguity in the printed table: a
 //! bilirubin of exactly 12.0 mg/dL gives 4 points.
 
 use rust_decimal::Decimal;
@@ -17,7 +17,7 @@ const SCORE: Score = Score {
         id: "sofa",
         title: "SOFA (1996)",
         version: 1,
-        purpose: "adults who are seriously ill: how far six organs fail",
+        purpose: "seriously ill adults: degree of dysfunction in six organ systems",
         source: "Vincent JL et al. The SOFA (Sepsis-related Organ Failure Assessment) score to \
             describe organ dysfunction/failure. Intensive Care Med 1996;22:707-710",
     },
@@ -39,30 +39,30 @@ const SCORE: Score = Score {
     ],
 };
 
-/// Points without help with breathing end here, however low the ratio is.
+/// The maximum points without ventilatory support, however low the ratio is.
 const UNVENTILATED_POINTS_MAX: i32 = 2;
 
-/// Arterial oxygen pressure over inspired fraction, mmHg.
+/// The PaO2/FiO2 ratio, in mmHg.
 const OXYGENATION: Scale =
     Scale { decimals: 0, rows: &[(99, 4), (199, 3), (299, 2), (399, 1)], above: 0 };
 const PLATELETS: Scale =
     Scale { decimals: 0, rows: &[(19, 4), (49, 3), (99, 2), (149, 1)], above: 0 };
-/// Tenths of mg/dL.
+/// Bilirubin, in tenths of mg/dL.
 const BILIRUBIN: Scale =
     Scale { decimals: 1, rows: &[(11, 0), (19, 1), (59, 2), (119, 3)], above: 4 };
 const MEAN_PRESSURE: Scale = Scale { decimals: 0, rows: &[(69, 1)], above: 0 };
 const COMA: Scale = Scale { decimals: 0, rows: &[(5, 4), (9, 3), (12, 2), (14, 1)], above: 0 };
-/// Tenths of mg/dL.
+/// Creatinine, in tenths of mg/dL.
 const CREATININE: Scale =
     Scale { decimals: 1, rows: &[(11, 0), (19, 1), (34, 2), (49, 3)], above: 4 };
-/// mL a day.
+/// Urine output, in mL per day.
 const URINE: Scale = Scale { decimals: 0, rows: &[(199, 4), (499, 3)], above: 0 };
 
-/// SOFA of the last day, from the newest values.
+/// Computes SOFA from the latest values of the last 24 hours.
 #[must_use]
 pub fn sofa(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(ADULT_YEARS_MIN) {
-        return SCORE.not_for("made for adults; Phoenix is the score for children");
+        return SCORE.inapplicable("made for adults; Phoenix is the score for children");
     }
     let reader = Reader { inputs, age_micros_max: DAY_MICROS_MAX };
     SCORE.sum(vec![
@@ -108,11 +108,11 @@ fn drugs(given: Option<Vasoactives>) -> Finding {
     } else {
         0
     };
-    Finding { shown: shown_drugs(&given), ..Finding::known(points, String::new()) }
+    Finding { shown: format_drugs(&given), ..Finding::known(points, String::new()) }
 }
 
-/// The doses that run, as people read them.
-pub(super) fn shown_drugs(given: &Vasoactives) -> Option<String> {
+/// Formats the doses of the drugs being given, for display.
+pub(super) fn format_drugs(given: &Vasoactives) -> Option<String> {
     let doses = [
         ("dopamine", given.dopamine),
         ("dobutamine", given.dobutamine),

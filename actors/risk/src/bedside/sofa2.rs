@@ -1,9 +1,10 @@
-//! SOFA-2 (2025): six organs by the treatment of today, 0 to 24 points.
+//! SOFA-2 (2025): scores six organ systems, taking current forms of treatment into account, from 0
+//! to 24 points.
 //!
-//! The table of Ranzani 2025. Its edges were compared in four independent public descriptions (the
-//! calculator of EBMcalc, two implementations for MIMIC, one for other intensive care databases),
-//! which agree. Unlike in SOFA the edge itself belongs to the more serious row. Pages that print
-//! the edges of 1996 under this name are wrong.
+//! Implements the table in Ranzani 2025. The thresholds were checked against four independent
+//! public descriptions (the EBMcalc calculator, two implementations for MIMIC and one for other
+//! intensive care databases), which agree. Unlike in SOFA, a value equal to a threshold belongs to
+//! the more severe row. Sources that list the 1996 thresholds under the name SOFA-2 are wrong.
 
 use schema_types::measure::Measure;
 
@@ -11,63 +12,67 @@ use super::finding::{Finding, Part, Reader, Scale, Score};
 use super::inputs::{ExtracorporealOxygenation, Inputs, RespiratorySupport, Vasoactives};
 use super::limits::{ADULT_YEARS_MIN, DAY_MICROS_MAX};
 use super::result::{BedsideBand, BedsideResult, Points, ScoreName};
-use super::sofa::shown_drugs;
+use super::sofa::format_drugs;
 
 const SCORE: Score = Score {
     name: ScoreName {
         id: "sofa-2",
         title: "SOFA-2 (2025)",
         version: 1,
-        purpose: "adults in intensive care: how far six organs fail",
+        purpose: "adults in intensive care: severity of dysfunction in six organ systems",
         source: "Ranzani OT et al. Development and validation of the Sequential Organ Failure \
             Assessment (SOFA)-2 score. JAMA 2025, doi:10.1001/jama.2025.20516",
     },
-    // Figures for SOFA do not carry over: the same person gets other points.
+    // Published figures for SOFA do not apply, because the same patient scores differently in
+    // SOFA-2.
     bands: &[
         BedsideBand { from: 0, word: "no organ dysfunction", meaning: "", source: "" },
         BedsideBand { from: 1, word: "organ dysfunction", meaning: "", source: "" },
     ],
 };
 
-/// Points without advanced support end here, however low the ratio is.
+/// The maximum respiration points without advanced support, however low the ratio is.
 const UNSUPPORTED_POINTS_MAX: i32 = 2;
 
 const COMA: Scale = Scale { decimals: 0, rows: &[(5, 4), (8, 3), (12, 2), (14, 1)], above: 0 };
-/// Obeys 0, localises 1, withdraws 2, abnormal flexion 3, extension or nothing 4.
+/// Motor response points: obeys 0, localises 1, withdraws 2, abnormal flexion 3, extension or no
+/// response 4.
 const MOTOR: Scale = Scale { decimals: 0, rows: &[(2, 4), (3, 3), (4, 2), (5, 1)], above: 0 };
-/// Arterial oxygen pressure over inspired fraction, mmHg.
+/// The ratio of arterial oxygen pressure to inspired oxygen fraction (PaO2/FiO2), in mmHg.
 const OXYGENATION: Scale =
     Scale { decimals: 0, rows: &[(75, 4), (150, 3), (225, 2), (300, 1)], above: 0 };
-/// Saturation over inspired fraction.
+/// The ratio of oxygen saturation to inspired oxygen fraction (SpO2/FiO2).
 const SATURATION: Scale =
     Scale { decimals: 0, rows: &[(120, 4), (200, 3), (250, 2), (300, 1)], above: 0 };
-/// Above this saturation, percent, the ratio says nothing.
+/// The highest saturation, in percent, at which the SpO2/FiO2 ratio is informative.
 const SATURATION_MAX: i64 = 97;
 const MEAN_PRESSURE: Scale = Scale { decimals: 0, rows: &[(69, 1)], above: 0 };
-/// Where no vasoactive drug can be given.
+/// The mean pressure scale for settings where vasoactive drugs are unavailable.
 const PRESSURE_ALONE: Scale =
     Scale { decimals: 0, rows: &[(39, 4), (49, 3), (59, 2), (69, 1)], above: 0 };
-/// Adrenaline and noradrenaline together, thousandths of a microgram per kilogram and minute.
+/// The combined adrenaline and noradrenaline dose, in thousandths of a microgram per kilogram per
+/// minute.
 const CATECHOLAMINES: Scale = Scale { decimals: 3, rows: &[(200, 2), (400, 3)], above: 4 };
-/// Dopamine without either of them, thousandths of a microgram per kilogram and minute.
+/// The dopamine dose when neither adrenaline nor noradrenaline is given, in thousandths of a
+/// microgram per kilogram per minute.
 const DOPAMINE: Scale = Scale { decimals: 3, rows: &[(0, 0), (20_000, 2), (40_000, 3)], above: 4 };
-/// Hundredths of mg/dL.
+/// Bilirubin, in hundredths of mg/dL.
 const BILIRUBIN: Scale =
     Scale { decimals: 2, rows: &[(120, 0), (300, 1), (600, 2), (1200, 3)], above: 4 };
-/// Hundredths of mg/dL.
+/// Creatinine, in hundredths of mg/dL.
 const CREATININE: Scale = Scale { decimals: 2, rows: &[(120, 0), (200, 1), (350, 2)], above: 3 };
-/// Hundredths of mL per kilogram and hour; the limits are "below 0.5" and "below 0.3".
+/// Urine output, in hundredths of mL/kg/h. The thresholds are "below 0.5" and "below 0.3".
 const URINE_6_HOURS: Scale = Scale { decimals: 2, rows: &[(49, 1)], above: 0 };
 const URINE_12_HOURS: Scale = Scale { decimals: 2, rows: &[(0, 3), (49, 2)], above: 0 };
 const URINE_24_HOURS: Scale = Scale { decimals: 2, rows: &[(29, 3)], above: 0 };
 const PLATELETS: Scale =
     Scale { decimals: 0, rows: &[(50, 4), (80, 3), (100, 2), (150, 1)], above: 0 };
 
-/// SOFA-2 of the last day, from the newest values.
+/// Computes SOFA-2 from the latest values of the past day.
 #[must_use]
 pub fn sofa2(inputs: &Inputs) -> BedsideResult {
     if inputs.is_younger_than(ADULT_YEARS_MIN) {
-        return SCORE.not_for("made for adults; Phoenix is the score for children");
+        return SCORE.inapplicable("intended for adults; use the Phoenix score for children");
     }
     let reader = Reader { inputs, age_micros_max: DAY_MICROS_MAX };
     SCORE.sum(vec![
@@ -101,7 +106,7 @@ fn respiration(reader: &Reader<'_>) -> Part {
     Part::worst("respiration", [ratio, support, lung_support(reader.inputs)])
 }
 
-/// ECMO for whichever reason gives the points of the lungs.
+/// Scores ECMO in the respiration component, regardless of its indication.
 fn lung_support(inputs: &Inputs) -> Finding {
     let ecmo = inputs.extracorporeal_oxygenation;
     let is_running = ecmo.map(|ecmo| ecmo != ExtracorporealOxygenation::None);
@@ -140,7 +145,7 @@ fn drugs(given: Option<Vasoactives>) -> Finding {
         let is_joined = has_other || !given.dopamine.is_zero();
         (CATECHOLAMINES.points(sum) + i32::from(is_joined)).min(4)
     };
-    Finding { shown: shown_drugs(&given), ..Finding::known(points, String::new()) }
+    Finding { shown: format_drugs(&given), ..Finding::known(points, String::new()) }
 }
 
 fn kidneys(reader: &Reader<'_>) -> Part {

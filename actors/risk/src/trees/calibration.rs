@@ -1,21 +1,22 @@
-//! From the sum of the trees to a share of patients: a table fitted to held-out patients.
+//! Probability calibration: maps the summed tree outputs to an outcome rate, using a curve fitted
+//! to held-out patients.
 
-use super::arithmetic::chance;
+use super::arithmetic::sigmoid;
 
-/// The curve of a file.
+/// The calibration curve in a model file.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Calibration {
     /// A logistic curve over the log-odds (Platt 1999).
     Platt { slope: f64, intercept: f64 },
-    /// Points of log-odds and probability that both rise, with straight lines between them
-    /// (Zadrozny and Elkan 2002). Before the first and after the last it is flat.
+    /// Linear interpolation between points that increase in both log-odds and probability (Zadrozny
+    /// and Elkan 2002). The curve is flat before the first point and after the last.
     Isotonic(Vec<(f64, f64)>),
 }
 
 impl Calibration {
     pub(super) fn probability(&self, margin: f64) -> f64 {
         let points = match self {
-            Self::Platt { slope, intercept } => return chance(slope * margin + intercept),
+            Self::Platt { slope, intercept } => return sigmoid(slope * margin + intercept),
             Self::Isotonic(points) => points,
         };
         let after = points.partition_point(|(at, _)| *at <= margin);
@@ -25,7 +26,7 @@ impl Calibration {
                 low + (high - low) * ((margin - low_at) / (high_at - low_at))
             }
             (Some((_, only)), None) | (None, Some((_, only))) => *only,
-            (None, None) => chance(margin),
+            (None, None) => sigmoid(margin),
         }
     }
 }

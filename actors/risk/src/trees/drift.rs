@@ -1,5 +1,5 @@
-//! Whether the patients of today are those that a model learned from: distributions by counted
-//! bins, and how often the outcome came beside how often it was foretold.
+//! Model drift detection. Compares binned distributions of current patients with the training
+//! population, and observed outcomes with predicted outcomes.
 
 use schema_types::ids::MessageDigest;
 
@@ -7,22 +7,24 @@ use super::arithmetic::logarithm;
 use super::limits::DRIFT_ROWS_MIN;
 use super::{Model, Prediction};
 
-/// Counted with each bin, so that an empty one does not make a difference infinite.
+/// The count added to each bin, so that an empty bin does not make the index infinite.
 const SMOOTHING: f64 = 0.5;
-/// Probabilities are added in whole millionths: sums of several nodes do not depend on the order.
+/// Probabilities are summed as integer millionths, so that totals across nodes do not depend on the
+/// order of addition.
 const MILLION: f64 = 1_000_000.0;
 
-/// How often values fell between given limits.
+/// A histogram of values.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Distribution {
-    /// Rising; a value that equals a limit belongs to the bin that ends there.
+    /// The bin edges in ascending order. A value equal to an edge belongs to the bin that ends at
+    /// that edge.
     pub(super) edges: Vec<f64>,
-    /// Missing values, then one count for each bin.
+    /// The count of missing values, followed by the count for each bin.
     pub(super) counts: Vec<u64>,
 }
 
 impl Distribution {
-    fn place(&self, value: Option<f64>) -> usize {
+    fn bin_index(&self, value: Option<f64>) -> usize {
         let known = value.filter(|value| value.is_finite());
         known.map_or(0, |value| 1 + self.edges.partition_point(|edge| *edge < value))
     }
@@ -42,7 +44,7 @@ fn shares(counts: &[u64]) -> Option<Vec<f64>> {
     (total >= DRIFT_ROWS_MIN).then(|| smoothed.map(|count| count / whole).collect())
 }
 
-/// Counts of what a model was given and what it said, for one period.
+/// Counts of a model's inputs and outputs over one period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tally {
     model: MessageDigest,
@@ -51,19 +53,19 @@ pub struct Tally {
     outcomes: Outcomes,
 }
 
-/// Predictions of which it is known whether the outcome came.
+/// Totals for predictions whose outcome is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Outcomes {
-    /// How many are known.
+    /// The number of predictions with a known outcome.
     pub known: u64,
-    /// For how many it came.
+    /// The number of predictions for which the outcome occurred.
     pub happened: u64,
-    /// For how many it should have come: the sum of the calibrated probabilities, in millionths.
+    /// The expected number of outcomes: the sum of the calibrated probabilities, in millionths.
     pub foretold_millionths: u64,
 }
 
 impl Tally {
-    /// Nothing counted yet.
+    /// Creates an empty tally.
     #[must_use]
     pub fn new(model: &Model) -> Self {
         let features = model.expected.iter().map(|expected| vec![0; expected.counts.len()]);
@@ -76,19 +78,20 @@ impl Tally {
         }
     }
 
-    /// Counts one prediction and its inputs. Training looked at whole hours of each stay: count one
-    /// an hour too, or patients with many values weigh more.
+    /// Records one prediction and its inputs. Training sampled each encounter once per hour, so
+    /// callers should also record one prediction per hour. Otherwise patients with many values are
+    /// overweighted.
     pub fn add(&mut self, model: &Model, values: &[Option<f64>], prediction: &Prediction) {
         let expected = model.expected.iter().zip(&mut self.features);
         for (place, (expected, counts)) in expected.enumerate() {
             let value = values.get(place).copied().flatten();
-            increase(counts, expected.place(value));
+            increase(counts, expected.bin_index(value));
         }
-        increase(&mut self.output, model.output.place(Some(prediction.margin)));
+        increase(&mut self.output, model.output.bin_index(Some(prediction.margin)));
     }
 
-    /// Counts what became of a prediction, once its hours have passed.
-    pub fn judge(&mut self, calibrated: f64, has_happened: bool) {
+    /// Records the outcome of a prediction after its prediction horizon has passed.
+    pub fn record_outcome(&mut self, calibrated: f64, has_happened: bool) {
         let outcomes = &mut self.outcomes;
         outcomes.known = outcomes.known.saturating_add(1);
         outcomes.happened = outcomes.happened.saturating_add(u64::from(has_happened));
@@ -96,8 +99,8 @@ impl Tally {
         outcomes.foretold_millionths = outcomes.foretold_millionths.saturating_add(foretold);
     }
 
-    /// Adds the counts of another period or node. `false`, and nothing is added, when they are
-    /// those of another model.
+    /// Adds the counts from another period or node. Returns `false` and adds nothing if they belong
+    /// to a different model.
     #[must_use]
     pub fn merge(&mut self, other: &Self) -> bool {
         if self.model != other.model {
@@ -115,7 +118,7 @@ impl Tally {
         true
     }
 
-    /// How many predictions were counted.
+    /// Returns the number of recorded predictions.
     #[must_use]
     pub fn predictions(&self) -> u64 {
         self.output.iter().fold(0, |sum, count| sum.saturating_add(*count))
@@ -139,23 +142,24 @@ fn millionths(probability: f64) -> u64 {
     (probability.clamp(0.0, 1.0) * MILLION + 0.5) as u64
 }
 
-/// How far today is from the training.
+/// The drift of current data from the training data.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Drift {
     /// Stability index of each feature, in the order of [`Model::features`]: 0 is unchanged; see
     /// [`super::limits::DRIFT_WATCH`] and [`super::limits::DRIFT_CHANGED`]. `None` while either
     /// side has fewer than [`super::limits::DRIFT_ROWS_MIN`] rows.
     pub features: Vec<Option<f64>>,
-    /// The same of what the model says.
+    /// The stability index of the model's output.
     pub output: Option<f64>,
-    /// Calibration in the large: outcomes that came for each one foretold. Above 1 the model says
-    /// too little. `None` until an outcome is known.
+    /// Calibration in the large: the ratio of observed to expected outcomes. A value above 1 means
+    /// that the model underestimates risk. `None` until an outcome is known.
     pub happened_per_foretold: Option<f64>,
-    /// What that is made of.
+    /// The totals from which the ratio is computed.
     pub outcomes: Outcomes,
 }
 
-/// Compares counts with the expectations of the model; `None` when they are those of another one.
+/// Compares a tally with the model's training distributions. Returns `None` if the tally belongs to
+/// a different model.
 #[must_use]
 pub fn drift(model: &Model, tally: &Tally) -> Option<Drift> {
     if tally.model != model.fingerprint {

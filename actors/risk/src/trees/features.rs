@@ -1,4 +1,4 @@
-//! What a model looks at, made from a patient's values. `deploy/models/chart.py` has the same
+//! Model features, computed from a patient's values. `deploy/models/chart.py` has the same
 //! definitions; both are checked against `tests/it/trees/examples.txt`.
 
 use std::fmt;
@@ -9,38 +9,39 @@ use schema_types::score::ScoreModel;
 use schema_types::time::{MICROS_PER_HOUR, Timestamp};
 
 use super::Model;
-use super::arithmetic::double;
+use super::arithmetic::decimal_to_f64;
 use super::limits::{CHANGE_DECIMALS, VALUES_MAX};
 use crate::{History, Observed, Person, evaluate};
 
 /// One input of a model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
-    /// Completed years of life.
+    /// The age in completed years.
     Years,
-    /// The points of NEWS2 that are certain: the lower end of its range.
+    /// The lower bound of the NEWS2 range.
     News2,
-    /// A number made of the values of a measure in the last hours.
+    /// An aggregate of a measure's recent values.
     Of {
-        /// Which number.
+        /// The aggregate function.
         window: Window,
-        /// Of which measure.
+        /// The measure to aggregate.
         measure: Measure,
-        /// Of how many hours: (now - hours, now].
+        /// The window length in hours. The window is (now - hours, now].
         hours: u32,
     },
 }
 
-/// A number made of the values of a window.
+/// An aggregate function over the values in a time window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Window {
-    /// The newest value.
+    /// The latest value.
     Last,
-    /// Hours since the newest value. It tells what staff did, not how the patient is.
+    /// The hours since the latest value. This reflects staff activity rather than the patient's
+    /// condition.
     Age,
-    /// The newest value less the oldest one; missing with fewer than two.
+    /// The latest value minus the oldest value. Missing if there are fewer than two values.
     Change,
-    /// How many values there are; never missing. It tells what staff did too.
+    /// The number of values, which is never missing. This also reflects staff activity.
     Count,
     /// The smallest value.
     Minimum,
@@ -49,11 +50,11 @@ pub enum Window {
 }
 
 impl Window {
-    /// All of them.
+    /// All aggregate functions.
     pub const ALL: [Self; 6] =
         [Self::Last, Self::Age, Self::Change, Self::Count, Self::Minimum, Self::Maximum];
 
-    /// The word in files.
+    /// Returns the keyword used in model files.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -67,15 +68,15 @@ impl Window {
     }
 
     fn number(self, values: &[&MeasuredValue], as_of: Timestamp) -> Option<f64> {
-        let numbers = || values.iter().filter_map(|value| double(value.value));
+        let numbers = || values.iter().filter_map(|value| decimal_to_f64(value.value));
         let newest = values.last();
         match self {
-            Self::Last => double(newest?.value),
+            Self::Last => decimal_to_f64(newest?.value),
             Self::Age => Some(hours(as_of.micros_since(newest?.effective_at))),
             Self::Change if values.len() < 2 => None,
             Self::Change => {
                 let moved = newest?.value.checked_sub(values.first()?.value)?;
-                double(moved.round_dp(CHANGE_DECIMALS))
+                decimal_to_f64(moved.round_dp(CHANGE_DECIMALS))
             }
             Self::Count => u32::try_from(values.len()).ok().map(f64::from),
             Self::Minimum => numbers().reduce(f64::min),
@@ -116,7 +117,8 @@ impl Feature {
     }
 }
 
-/// The inputs of a model from what was known at `as_of`, in the order of [`Model::features`].
+/// Computes a model's inputs from the values available at `as_of`, in the order of
+/// [`Model::features`].
 #[must_use]
 pub fn features(
     model: &Model,
@@ -127,6 +129,6 @@ pub fn features(
     let observed = Observed::new(history, as_of);
     let score = || evaluate(ScoreModel::News2, history, as_of, person);
     let is_asked = model.features().contains(&Feature::News2);
-    let news2 = is_asked.then(score).flatten().and_then(|found| double(found.minimum));
+    let news2 = is_asked.then(score).flatten().and_then(|found| decimal_to_f64(found.minimum));
     model.features().iter().map(|feature| feature.value(&observed, news2, person)).collect()
 }

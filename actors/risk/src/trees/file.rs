@@ -1,4 +1,5 @@
-//! The file of a model: text, one fact a line, words with spaces between. Blank lines are skipped.
+//! The model file format: text with one entry per line and space-separated fields. Blank lines are
+//! skipped.
 //!
 //! ```text
 //! medulla-trees 1                       the format and its version
@@ -32,32 +33,32 @@ use schema_types::measure::Measure;
 
 use super::calibration::Calibration;
 use super::drift::Distribution;
+use super::error::{ModelFileError, Reason};
 use super::features::{Feature, Window};
 use super::limits::{
     EDGES_MAX, FEATURES_MAX, FILE_BYTES_MAX, POINTS_MAX, TREES_MAX, WINDOW_HOURS_MAX,
 };
 use super::model::{Model, Status};
-use super::refused::{Reason, Refused};
 use super::tree::read_tree;
 
 const FORMAT: &str = "medulla-trees 1";
 
-pub(super) fn read(bytes: &[u8]) -> Result<Model, Refused> {
-    let whole = |reason| Refused { line: 0, reason };
+pub(super) fn read(bytes: &[u8]) -> Result<Model, ModelFileError> {
+    let whole = |reason| ModelFileError { line: 0, reason };
     if bytes.len() > FILE_BYTES_MAX {
         return Err(whole(Reason::TooLarge));
     }
     let text = std::str::from_utf8(bytes).map_err(|_| whole(Reason::NotText))?;
     let mut lines = Lines::new(text.trim_start_matches('\u{feff}'));
     if lines.next()?.join(" ") != FORMAT {
-        return Err(lines.refused(Reason::NotThisFormat));
+        return Err(lines.error_at_line(Reason::NotThisFormat));
     }
-    let name = lines.one("name")?;
+    let name = lines.parse_single_value("name")?;
     let status = status(&mut lines)?;
-    let within_hours = lines.one("within_hours")?;
+    let within_hours = lines.parse_single_value("within_hours")?;
     let outcome = lines.rest("outcome")?;
-    let years_min = lines.one("years_min")?;
-    lines.one::<String>("data")?;
+    let years_min = lines.parse_single_value("years_min")?;
+    lines.parse_single_value::<String>("data")?;
     let mut observed = lines.line("observed")?;
     let (rows, events) = (observed.number("rows")?, observed.number("outcomes")?);
     observed.end()?;
@@ -70,7 +71,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<Model, Refused> {
     let trees = trees?;
     lines.line("end")?.end()?;
     if lines.next().is_ok() {
-        return Err(lines.refused(Reason::Surplus));
+        return Err(lines.error_at_line(Reason::Surplus));
     }
     let fingerprint = MessageDigest::of(bytes);
     Ok(Model {
@@ -90,17 +91,17 @@ pub(super) fn read(bytes: &[u8]) -> Result<Model, Refused> {
     })
 }
 
-fn status(lines: &mut Lines<'_>) -> Result<Status, Refused> {
-    match lines.one::<String>("status")?.as_str() {
+fn status(lines: &mut Lines<'_>) -> Result<Status, ModelFileError> {
+    match lines.parse_single_value::<String>("status")?.as_str() {
         "trial" => Ok(Status::Trial),
         "usable" => Ok(Status::Usable),
-        _ => Err(lines.refused(Reason::Expected("status trial, or status usable"))),
+        _ => Err(lines.error_at_line(Reason::Expected("status trial, or status usable"))),
     }
 }
 
 type Features = (Vec<Feature>, Vec<Distribution>);
 
-fn features(lines: &mut Lines<'_>) -> Result<Features, Refused> {
+fn features(lines: &mut Lines<'_>) -> Result<Features, ModelFileError> {
     let count = lines.count("features", FEATURES_MAX)?;
     let (mut features, mut expected) = (Vec::with_capacity(count), Vec::with_capacity(count));
     for _ in 0..count {
@@ -110,24 +111,24 @@ fn features(lines: &mut Lines<'_>) -> Result<Features, Refused> {
     Ok((features, expected))
 }
 
-fn feature(mut line: Line<'_>) -> Result<Feature, Refused> {
+fn feature(mut line: Line<'_>) -> Result<Feature, ModelFileError> {
     let word = line.word()?;
     let found = match word {
         "years" => Feature::Years,
         "news2" => Feature::News2,
         _ => {
-            let unknown = line.refused(Reason::UnknownFeature);
+            let unknown = line.error_at_line(Reason::UnknownFeature);
             let window = Window::ALL.into_iter().find(|window| window.label() == word);
             let window = window.ok_or(unknown)?;
             let code = line.word()?;
             let setting = || Measure::ALL.iter().copied().find(|one| one.label() == code);
             let measure = Measure::from_loinc(code).or_else(setting).ok_or(unknown)?;
             if line.word()? != measure.unit() {
-                return Err(line.refused(Reason::Unit(measure.unit())));
+                return Err(line.error_at_line(Reason::Unit(measure.unit())));
             }
             let hours = line.number("hours")?;
             if !(1..=WINDOW_HOURS_MAX).contains(&hours) {
-                return Err(line.refused(Reason::Number("hours")));
+                return Err(line.error_at_line(Reason::Number("hours")));
             }
             Feature::Of { window, measure, hours }
         }
@@ -136,56 +137,56 @@ fn feature(mut line: Line<'_>) -> Result<Feature, Refused> {
     Ok(found)
 }
 
-fn distribution(lines: &mut Lines<'_>) -> Result<Distribution, Refused> {
+fn distribution(lines: &mut Lines<'_>) -> Result<Distribution, ModelFileError> {
     let mut line = lines.line("bins")?;
-    let edges: Vec<f64> = line.doubles("a limit of bins", EDGES_MAX)?;
+    let edges: Vec<f64> = line.parse_finite_list("a bin edge", EDGES_MAX)?;
     if !edges.is_sorted_by(|one, next| one < next) {
-        return Err(line.refused(Reason::Order("limits of bins")));
+        return Err(line.error_at_line(Reason::Order("bin edges")));
     }
     let mut line = lines.line("counts")?;
-    // One for missing values, and one bin more than there are limits.
+    // There is one more bin than there are edges, plus one count for missing values.
     let counts = (0..edges.len() + 2).map(|_| line.number("a count")).collect::<Result<_, _>>()?;
     line.end()?;
     Ok(Distribution { edges, counts })
 }
 
-fn calibration(lines: &mut Lines<'_>) -> Result<Calibration, Refused> {
-    let mut line = lines.any()?;
+fn calibration(lines: &mut Lines<'_>) -> Result<Calibration, ModelFileError> {
+    let mut line = lines.next_line()?;
     let kind = line.word()?;
     if kind == "platt" {
-        let (slope, intercept) = (line.double("slope")?, line.double("intercept")?);
+        let (slope, intercept) = (line.parse_finite("slope")?, line.parse_finite("intercept")?);
         line.end()?;
-        // A falling curve would turn the model upside down.
+        // A decreasing curve would invert the model's ranking.
         if slope <= 0.0 {
-            return Err(line.refused(Reason::Number("slope")));
+            return Err(line.error_at_line(Reason::Number("slope")));
         }
         return Ok(Calibration::Platt { slope, intercept });
     }
     if kind != "isotonic" {
-        return Err(line.refused(Reason::Expected("platt or isotonic")));
+        return Err(line.error_at_line(Reason::Expected("platt or isotonic")));
     }
     let count: usize = line.number("points")?;
     line.end()?;
     if !(1..=POINTS_MAX).contains(&count) {
-        return Err(line.refused(Reason::Number("points")));
+        return Err(line.error_at_line(Reason::Number("points")));
     }
     let mut points: Vec<(f64, f64)> = Vec::with_capacity(count);
     for _ in 0..count {
         let mut line = lines.line("point")?;
-        let (margin, share) = (line.double("margin")?, line.double("probability")?);
+        let (margin, share) = (line.parse_finite("margin")?, line.parse_finite("probability")?);
         line.end()?;
         if !(0.0..=1.0).contains(&share) {
-            return Err(line.refused(Reason::Number("probability")));
+            return Err(line.error_at_line(Reason::Number("probability")));
         }
         if points.last().is_some_and(|(before, lower)| *before >= margin || *lower > share) {
-            return Err(line.refused(Reason::Order("points")));
+            return Err(line.error_at_line(Reason::Order("points")));
         }
         points.push((margin, share));
     }
     Ok(Calibration::Isotonic(points))
 }
 
-/// The lines that are left, and where the last one taken was.
+/// The remaining lines of a model file, and the number of the last line read.
 pub(super) struct Lines<'a> {
     lines: std::iter::Enumerate<std::str::Lines<'a>>,
     number: usize,
@@ -196,56 +197,63 @@ impl<'a> Lines<'a> {
         Self { lines: text.lines().enumerate(), number: 0 }
     }
 
-    pub(super) const fn refused(&self, reason: Reason) -> Refused {
-        Refused { line: self.number, reason }
+    pub(super) const fn error_at_line(&self, reason: Reason) -> ModelFileError {
+        ModelFileError { line: self.number, reason }
     }
 
-    fn next(&mut self) -> Result<Vec<&'a str>, Refused> {
-        Ok(self.any()?.words.collect())
+    fn next(&mut self) -> Result<Vec<&'a str>, ModelFileError> {
+        Ok(self.next_line()?.words.collect())
     }
 
-    /// The next line that is not blank.
-    pub(super) fn any(&mut self) -> Result<Line<'a>, Refused> {
+    /// Returns the next non-blank line.
+    pub(super) fn next_line(&mut self) -> Result<Line<'a>, ModelFileError> {
         let found = self.lines.find(|(_, text)| !text.trim().is_empty());
         let Some((index, text)) = found else {
             self.number += 1;
-            return Err(self.refused(Reason::CutOff));
+            return Err(self.error_at_line(Reason::CutOff));
         };
         self.number = index + 1;
         Ok(Line { keyword: "", words: text.split_whitespace(), number: self.number })
     }
 
-    /// The next line, which begins with this word.
-    pub(super) fn line(&mut self, keyword: &'static str) -> Result<Line<'a>, Refused> {
-        let mut line = self.any()?;
+    /// Returns the next line, which must start with `keyword`.
+    pub(super) fn line(&mut self, keyword: &'static str) -> Result<Line<'a>, ModelFileError> {
+        let mut line = self.next_line()?;
         line.keyword = keyword;
         match line.words.next() {
             Some(word) if word == keyword => Ok(line),
-            Some(_) | None => Err(line.refused(Reason::Expected(keyword))),
+            Some(_) | None => Err(line.error_at_line(Reason::Expected(keyword))),
         }
     }
 
-    /// The only value of a line.
-    fn one<T: FromStr>(&mut self, keyword: &'static str) -> Result<T, Refused> {
+    /// Parses the next line as `keyword` followed by a single value.
+    fn parse_single_value<T: FromStr>(
+        &mut self,
+        keyword: &'static str,
+    ) -> Result<T, ModelFileError> {
         let mut line = self.line(keyword)?;
         let value = line.number(keyword)?;
         line.end()?;
         Ok(value)
     }
 
-    /// The words of a line as one text.
-    fn rest(&mut self, keyword: &'static str) -> Result<String, Refused> {
+    /// Returns the fields after `keyword` on the next line, joined into one string.
+    fn rest(&mut self, keyword: &'static str) -> Result<String, ModelFileError> {
         Ok(self.line(keyword)?.words.collect::<Vec<_>>().join(" "))
     }
 
-    /// How many of something follow.
-    pub(super) fn count(&mut self, what: &'static str, max: usize) -> Result<usize, Refused> {
-        let count = self.one(what)?;
-        if count > max { Err(self.refused(Reason::TooMany(what))) } else { Ok(count) }
+    /// Parses a line that gives the number of items that follow, which must not exceed `max`.
+    pub(super) fn count(
+        &mut self,
+        what: &'static str,
+        max: usize,
+    ) -> Result<usize, ModelFileError> {
+        let count = self.parse_single_value(what)?;
+        if count > max { Err(self.error_at_line(Reason::TooMany(what))) } else { Ok(count) }
     }
 }
 
-/// The words of one line that are left.
+/// The remaining fields of one line.
 pub(super) struct Line<'a> {
     keyword: &'static str,
     words: SplitWhitespace<'a>,
@@ -253,41 +261,45 @@ pub(super) struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    pub(super) const fn refused(&self, reason: Reason) -> Refused {
-        Refused { line: self.number, reason }
+    pub(super) const fn error_at_line(&self, reason: Reason) -> ModelFileError {
+        ModelFileError { line: self.number, reason }
     }
 
-    pub(super) fn word(&mut self) -> Result<&'a str, Refused> {
-        self.words.next().ok_or(self.refused(Reason::Words(self.keyword)))
+    pub(super) fn word(&mut self) -> Result<&'a str, ModelFileError> {
+        self.words.next().ok_or(self.error_at_line(Reason::Words(self.keyword)))
     }
 
-    pub(super) fn number<T: FromStr>(&mut self, what: &'static str) -> Result<T, Refused> {
-        self.word()?.parse().map_err(|_| self.refused(Reason::Number(what)))
+    pub(super) fn number<T: FromStr>(&mut self, what: &'static str) -> Result<T, ModelFileError> {
+        self.word()?.parse().map_err(|_| self.error_at_line(Reason::Number(what)))
     }
 
-    /// Infinity and "not a number" are words that parse, and no possible values.
-    pub(super) fn double(&mut self, what: &'static str) -> Result<f64, Refused> {
+    /// Parses the next field as a finite number. Infinity and NaN parse as `f64` but are rejected.
+    pub(super) fn parse_finite(&mut self, what: &'static str) -> Result<f64, ModelFileError> {
         let value: f64 = self.number(what)?;
-        if value.is_finite() { Ok(value) } else { Err(self.refused(Reason::Number(what))) }
+        if value.is_finite() { Ok(value) } else { Err(self.error_at_line(Reason::Number(what))) }
     }
 
-    fn doubles(&mut self, what: &'static str, max: usize) -> Result<Vec<f64>, Refused> {
+    fn parse_finite_list(
+        &mut self,
+        what: &'static str,
+        max: usize,
+    ) -> Result<Vec<f64>, ModelFileError> {
         let mut found = Vec::new();
         while self.words.clone().next().is_some() {
-            found.push(self.double(what)?);
+            found.push(self.parse_finite(what)?);
         }
-        if found.len() > max { Err(self.refused(Reason::TooMany(what))) } else { Ok(found) }
+        if found.len() > max { Err(self.error_at_line(Reason::TooMany(what))) } else { Ok(found) }
     }
 
-    /// Where it stands in the file.
-    pub(super) const fn place(&self) -> usize {
+    /// Returns the line number in the file.
+    pub(super) const fn line_number(&self) -> usize {
         self.number
     }
 
-    pub(super) fn end(&mut self) -> Result<(), Refused> {
+    pub(super) fn end(&mut self) -> Result<(), ModelFileError> {
         match self.words.next() {
             None => Ok(()),
-            Some(_) => Err(self.refused(Reason::Words(self.keyword))),
+            Some(_) => Err(self.error_at_line(Reason::Words(self.keyword))),
         }
     }
 }

@@ -1,45 +1,45 @@
-//! Named limits of learned models.
+//! Limits for machine-learning models.
 
-/// Bytes of a file: a thousand trees of 31 leaves take two megabytes.
+/// The maximum size of a model file. For comparison, 1,000 trees of 31 leaves need 2 MB.
 pub const FILE_BYTES_MAX: usize = 8 << 20;
 
-/// Features of a model.
+/// The maximum number of features in a model.
 pub const FEATURES_MAX: usize = 512;
 
-/// Trees of a model.
+/// The maximum number of trees in a model.
 pub const TREES_MAX: usize = 2_000;
 
-/// Nodes of one tree, leaves too.
+/// The maximum number of nodes in a tree, including leaves.
 pub const NODES_MAX: usize = 1_023;
 
-/// Splits on the way from the root of a tree to a leaf.
+/// The maximum number of splits between the root of a tree and a leaf.
 pub const DEPTH_MAX: usize = 64;
 
-/// Limits between the bins of a distribution.
+/// The maximum number of bin edges in a distribution.
 pub const EDGES_MAX: usize = 64;
 
-/// Points of an isotonic curve.
+/// The maximum number of points in an isotonic curve.
 pub const POINTS_MAX: usize = 1_000;
 
-/// Longest window of a feature, hours: a patient's record holds 8 days at hand, and a creatinine
-/// baseline reaches back 7.
+/// The longest feature window, in hours. A patient's state retains 8 days of values, and a
+/// creatinine baseline needs 7.
 pub const WINDOW_HOURS_MAX: u32 = 168;
 
-/// Values of a measure that a window looks at, the newest ones: as many as a patient's record holds
-/// at hand. Training leaves out the others too.
+/// The maximum number of values in a window; the latest ones are used. It equals the number of
+/// values that a patient's state retains per measure. Training applies the same limit.
 pub const VALUES_MAX: usize = 64;
 
-/// Decimals of a change; no measurement has more. Training subtracts doubles and rounds them to the
-/// same.
+/// The number of decimal places in a change feature. No measurement has more. Training subtracts
+/// floating-point values and rounds the result to the same precision.
 pub const CHANGE_DECIMALS: u32 = 6;
 
-/// Predictions below which a comparison of distributions says nothing: with ten bins the index of
-/// 500 unchanged ones is 0.02 by chance.
+/// The minimum number of predictions for a meaningful comparison of distributions. With ten bins,
+/// 500 samples from an unchanged distribution give an index of 0.02 by chance.
 pub const DRIFT_ROWS_MIN: u64 = 500;
 
-/// Stability index from which a distribution is worth a look, by convention.
+/// The conventional stability index at which a distribution should be reviewed.
 pub const DRIFT_WATCH: f64 = 0.1;
 
-/// Stability index from which a model no longer sees the patients that it learned from, by
-/// convention.
+/// The conventional stability index at which the population is considered different from the
+/// training population.
 pub const DRIFT_CHANGED: f64 = 0.25;

@@ -1,21 +1,22 @@
-//! A model in memory and what it says of a patient.
+//! The in-memory model and its predictions.
 
 use schema_types::ids::MessageDigest;
 use schema_types::measure::Measure;
 use schema_types::score::ScoreModel;
 
-use super::arithmetic::chance;
+use super::arithmetic::sigmoid;
 use super::calibration::Calibration;
 use super::drift::Distribution;
-use super::{Feature, Refused, file};
+use super::{Feature, ModelFileError, file};
 use crate::{Person, depends_on};
 
-/// What a model may be used for.
+/// The permitted use of a model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Status {
-    /// Computed and judged, shown to nobody who treats the patient.
+    /// Shadow mode: predictions are computed and evaluated, but not shown to the treating
+    /// clinicians.
     Trial,
-    /// Better than NEWS2 alone on patients that it had not seen.
+    /// The model outperformed NEWS2 alone on held-out patients.
     Usable,
 }
 
@@ -31,44 +32,45 @@ pub struct Model {
     pub(super) rows: u64,
     pub(super) events: u64,
     pub(super) features: Vec<Feature>,
-    /// One for each feature.
+    /// The training distribution of each feature.
     pub(super) expected: Vec<Distribution>,
     pub(super) output: Distribution,
     pub(super) calibration: Calibration,
     pub(super) trees: Vec<Tree>,
 }
 
-/// What a model says of one patient at one instant.
+/// A model's prediction for one patient at one point in time.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Prediction {
-    /// The sum of the trees: log-odds.
+    /// The sum of the tree outputs, in log-odds.
     pub margin: f64,
-    /// The probability that the trees give.
+    /// The uncalibrated probability.
     pub probability: f64,
-    /// The share of held-out patients with such a margin for whom the outcome came. This is the
-    /// number to show.
+    /// The calibrated probability: the outcome rate among held-out patients with a similar margin.
+    /// This is the value to display.
     pub calibrated: f64,
-    /// By how much each feature moved the margin on its way through the trees, in the order of
-    /// [`Model::features`]. It explains the model, not the patient.
+    /// The contribution of each feature to the margin, in the order of [`Model::features`]. It
+    /// explains the model's output, not the patient's condition.
     pub contributions: Vec<f64>,
 }
 
 impl Model {
-    /// Reads a file; `file.rs` describes the format.
+    /// Parses a model file. See `file.rs` for the format.
     ///
     /// # Errors
-    /// [`Refused`], with the line, when it is not a whole model.
-    pub fn read(bytes: &[u8]) -> Result<Self, Refused> {
+    /// Returns [`ModelFileError`], with the line number, if the file is not a complete, valid
+    /// model.
+    pub fn read(bytes: &[u8]) -> Result<Self, ModelFileError> {
         file::read(bytes)
     }
 
-    /// What it looks at, in the order in which [`Model::predict`] takes the values.
+    /// Returns the features, in the order in which [`Model::predict`] expects their values.
     #[must_use]
     pub fn features(&self) -> &[Feature] {
         &self.features
     }
 
-    /// The measures that it reads; a change of any other cannot change what it says.
+    /// Returns the measures that the model reads. Other measures cannot affect its predictions.
     #[must_use]
     pub fn depends_on(&self) -> Vec<Measure> {
         let mut measures: Vec<Measure> = Vec::new();
@@ -84,74 +86,75 @@ impl Model {
         measures
     }
 
-    /// SHA-256 of the file: the version that results name.
+    /// Returns the SHA-256 digest of the file, which results record as the model version.
     #[must_use]
     pub const fn fingerprint(&self) -> MessageDigest {
         self.fingerprint
     }
 
-    /// One word.
+    /// Returns the model's name, which is a single word.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// What it may be used for.
+    /// Returns the permitted use of the model.
     #[must_use]
     pub const fn status(&self) -> Status {
         self.status
     }
 
-    /// What it foretells, in words.
+    /// Returns a description of the predicted outcome.
     #[must_use]
     pub fn outcome(&self) -> &str {
         &self.outcome
     }
 
-    /// How far ahead, hours.
+    /// Returns the prediction horizon, in hours.
     #[must_use]
     pub const fn within_hours(&self) -> u32 {
         self.within_hours
     }
 
-    /// Instants of stays that it learned from.
+    /// Returns the number of training rows. Each row is one point in time in an encounter.
     #[must_use]
     pub const fn rows(&self) -> u64 {
         self.rows
     }
 
-    /// How many of them came before the outcome.
+    /// Returns the number of training rows that were followed by the outcome.
     #[must_use]
     pub const fn events(&self) -> u64 {
         self.events
     }
 
-    /// Whether it learned from people of this age; who is of unknown age counts as adult.
+    /// Returns whether the model was trained on people of this age. A person of unknown age is
+    /// treated as an adult.
     #[must_use]
     pub fn is_for(&self, person: &Person) -> bool {
         person.age_years.is_none_or(|age| age >= self.years_min)
     }
 
-    /// What the trees say. A value that is missing, not finite or beyond the end of the list takes
-    /// the side that each split names for it.
+    /// Computes a prediction. If a value is missing, not finite or beyond the end of `values`, each
+    /// split sends it to the branch for missing values.
     #[must_use]
     pub fn predict(&self, values: &[Option<f64>]) -> Prediction {
         let mut contributions = vec![0.0; self.features.len()];
-        // From the first tree to the last: sums of doubles depend on their order.
+        // Sum the trees in a fixed order, because floating-point addition is not associative.
         let margin = self
             .trees
             .iter()
             .fold(0.0, |margin, tree| margin + tree.leaf(values, &mut contributions));
         Prediction {
             margin,
-            probability: chance(margin),
+            probability: sigmoid(margin),
             calibrated: self.calibration.probability(margin),
             contributions,
         }
     }
 }
 
-/// One tree; the root comes first, and every node before its children.
+/// A decision tree. The root is the first node, and every node precedes its children.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Tree {
     pub(super) nodes: Vec<Node>,
@@ -159,7 +162,7 @@ pub(super) struct Tree {
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Node {
-    /// The mean margin of the rows that came here in training.
+    /// The mean margin of the training rows that reached this node.
     pub(super) mean: f64,
     /// `None` for a leaf.
     pub(super) split: Option<Split>,
@@ -168,7 +171,7 @@ pub(super) struct Node {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Split {
     pub(super) feature: usize,
-    /// Values up to this one go left.
+    /// Values less than or equal to the threshold go left.
     pub(super) threshold: f64,
     pub(super) is_missing_left: bool,
     pub(super) left: usize,
@@ -184,7 +187,8 @@ impl Split {
 }
 
 impl Tree {
-    /// The margin of the leaf where the values end, and the step of each split on the way.
+    /// Returns the margin of the leaf that `values` reach, and adds the effect of each split on the
+    /// path to `contributions`.
     fn leaf(&self, values: &[Option<f64>], contributions: &mut [f64]) -> f64 {
         let mut node = &self.nodes[0];
         while let Some(split) = &node.split {

@@ -1,27 +1,27 @@
-//! One tree of a file: read, and refused unless every node is reached in exactly one way.
+//! Parses one tree of a model file and checks that every node is reachable by exactly one path.
 
+use super::error::{ModelFileError, Reason};
 use super::file::Lines;
 use super::limits::{DEPTH_MAX, NODES_MAX};
 use super::model::{Node, Split, Tree};
-use super::refused::{Reason, Refused};
 
-/// A node with the rows that came to it in training, and its line for messages.
-struct Draft {
+/// A parsed node with its training row count, and its line number for error messages.
+struct ParsedNode {
     node: Node,
     rows: f64,
     line: usize,
 }
 
-pub(super) fn read_tree(lines: &mut Lines<'_>, features: usize) -> Result<Tree, Refused> {
+pub(super) fn read_tree(lines: &mut Lines<'_>, features: usize) -> Result<Tree, ModelFileError> {
     let count = lines.count("tree", NODES_MAX)?;
     if count == 0 {
-        return Err(lines.refused(Reason::Number("nodes")));
+        return Err(lines.error_at_line(Reason::Number("nodes")));
     }
     let mut nodes = Vec::with_capacity(count);
     for place in 0..count {
-        nodes.push(read_node(lines, place, (count, features))?);
+        nodes.push(read_node(lines, place, count, features)?);
     }
-    check_ways(&nodes)?;
+    check_tree_structure(&nodes)?;
     fill_means(&mut nodes);
     Ok(Tree { nodes: nodes.into_iter().map(|draft| draft.node).collect() })
 }
@@ -29,22 +29,23 @@ pub(super) fn read_tree(lines: &mut Lines<'_>, features: usize) -> Result<Tree, 
 fn read_node(
     lines: &mut Lines<'_>,
     place: usize,
-    (count, features): (usize, usize),
-) -> Result<Draft, Refused> {
-    let mut line = lines.any()?;
-    let refused = |reason| lines.refused(reason);
+    count: usize,
+    features: usize,
+) -> Result<ParsedNode, ModelFileError> {
+    let mut line = lines.next_line()?;
+    let refused = |reason| lines.error_at_line(reason);
     let draft = match line.word()? {
         "leaf" => {
-            let mean = line.double("log-odds")?;
+            let mean = line.parse_finite("log-odds")?;
             let rows: u32 = line.number("rows")?;
-            Draft { node: Node { mean, split: None }, rows: f64::from(rows), line: 0 }
+            ParsedNode { node: Node { mean, split: None }, rows: f64::from(rows), line: 0 }
         }
         "split" => {
             let feature = line.number("feature")?;
             if feature >= features {
                 return Err(refused(Reason::NoSuchFeature));
             }
-            let threshold = line.double("threshold")?;
+            let threshold = line.parse_finite("threshold")?;
             let is_missing_left = match line.word()? {
                 "left" => true,
                 "right" => false,
@@ -58,20 +59,21 @@ fn read_node(
                 return Err(refused(Reason::Number("node")));
             }
             let split = Split { feature, threshold, is_missing_left, left, right };
-            Draft { node: Node { mean: 0.0, split: Some(split) }, rows: 0.0, line: 0 }
+            ParsedNode { node: Node { mean: 0.0, split: Some(split) }, rows: 0.0, line: 0 }
         }
         _ => return Err(refused(Reason::Expected("split or leaf"))),
     };
     line.end()?;
-    Ok(Draft { line: line.place(), ..draft })
+    Ok(ParsedNode { line: line.line_number(), ..draft })
 }
 
-/// Children come after their parents, so one pass finds each node's depth.
-fn check_ways(nodes: &[Draft]) -> Result<(), Refused> {
+/// Validates the shape and depth of the tree. Children follow their parents, so one pass finds the
+/// depth of every node.
+fn check_tree_structure(nodes: &[ParsedNode]) -> Result<(), ModelFileError> {
     let mut depths: Vec<Option<usize>> = vec![None; nodes.len()];
     depths[0] = Some(0);
     for (place, draft) in nodes.iter().enumerate() {
-        let refused = |reason| Refused { line: draft.line, reason };
+        let refused = |reason| ModelFileError { line: draft.line, reason };
         let depth = depths[place].ok_or(refused(Reason::Unreached))?;
         let Some(split) = &draft.node.split else { continue };
         if depth >= DEPTH_MAX {
@@ -86,8 +88,9 @@ fn check_ways(nodes: &[Draft]) -> Result<(), Refused> {
     Ok(())
 }
 
-/// The mean of a split is that of its children by their rows; from the last node to the root.
-fn fill_means(nodes: &mut [Draft]) {
+/// Sets the mean of each split to the row-weighted mean of its children, working from the last node
+/// to the root.
+fn fill_means(nodes: &mut [ParsedNode]) {
     for place in (0..nodes.len()).rev() {
         let Some(split) = &nodes[place].node.split else { continue };
         let (left, right) = (&nodes[split.left], &nodes[split.right]);

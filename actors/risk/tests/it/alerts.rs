@@ -1,4 +1,4 @@
-//! Who is told about what: thresholds of the models and critical values.
+//! Tests of model alert thresholds and critical values.
 
 use actors_risk::{
     CRITICAL_LIMITS, CriticalBound, Person, alert_severity, critical_value, critical_value_for,
@@ -59,7 +59,7 @@ fn scores_alert_at_their_thresholds() {
     }
 }
 
-/// Every measure with the last values that are not critical; `-` where there is no limit.
+/// The lowest and highest non-critical values of each measure, or `-` where there is no limit.
 const NOT_YET_CRITICAL: &[(Measure, &str, &str)] = &[
     (Measure::Potassium, "2.5", "6.5"),
     (Measure::Sodium, "120", "160"),

@@ -1,5 +1,5 @@
-//! Scores that somebody asks for: every edge of their tables, the published examples, codes as
-//! hospitals write them, and what must hold for any input.
+//! Tests of on-demand bedside scores: table boundaries, published examples, real-world diagnosis
+//! code formats, and properties that hold for any input.
 
 mod charlson;
 mod corpus;

@@ -1,4 +1,4 @@
-//! A small patient history for tests: values by age.
+//! A small patient history for tests, with values specified by their age.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use schema_types::patient::MeasuredValue;
 use schema_types::score::{Score, ScoreModel, ScorePart};
 use schema_types::time::{MICROS_PER_MINUTE, Timestamp};
 
-/// The instant at which every test evaluates.
+/// The evaluation time for all tests.
 pub(crate) const NOW: Timestamp = Timestamp::from_unix_seconds(1_700_000_000);
 
 pub(crate) fn decimal(text: &str) -> Decimal {
@@ -29,7 +29,7 @@ impl Chart {
         values.iter().fold(Self::default(), |chart, (measure, text)| chart.with(*measure, text))
     }
 
-    /// Everything that NEWS2 reads, without points.
+    /// Returns a chart that has every NEWS2 input and scores zero.
     pub(crate) fn news2_baseline() -> Self {
         Self::new(&[
             (Measure::RespiratoryRate, "16"),
@@ -42,13 +42,13 @@ impl Chart {
         ])
     }
 
-    /// Replaces whatever was known of the measure by one value of this minute.
+    /// Replaces all values of the measure with one current value.
     pub(crate) fn with(mut self, measure: Measure, text: &str) -> Self {
         self.values.remove(&measure);
         self.and(measure, text, 0)
     }
 
-    /// Adds a value observed some minutes ago.
+    /// Adds a value observed `minutes_ago` minutes ago.
     pub(crate) fn and(self, measure: Measure, text: &str, minutes_ago: i64) -> Self {
         self.and_value(measure, decimal(text), -minutes_ago * MICROS_PER_MINUTE)
     }
@@ -81,7 +81,7 @@ impl Chart {
         evaluate(model, &self.values, NOW, &Person::default()).map(|found| found.to_score())
     }
 
-    /// The total of a complete result.
+    /// Returns the total, asserting that the result is complete.
     pub(crate) fn total(&self, model: ScoreModel) -> Decimal {
         let score = self.score(model).unwrap();
         assert!(score.is_complete(), "{score:?}");
@@ -94,7 +94,7 @@ pub(crate) fn part<'a>(score: &'a Score, parameter: &str) -> &'a ScorePart {
     score.parts.iter().find(|part| part.parameter == parameter).unwrap()
 }
 
-/// Minimum and maximum as text.
+/// Returns the minimum and maximum as strings.
 pub(crate) fn range(score: &Score) -> (String, String) {
     (score.minimum.to_string(), score.maximum.to_string())
 }

@@ -1,5 +1,5 @@
-//! Independent vectors, written from the published tables by somebody else, outside the
-//! repository.
+//! Tests against vectors derived independently from the published tables. The vectors are stored
+//! outside the repository.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use schema_types::score::{Band, Score, ScoreModel};
 
 use crate::chart::{Chart, decimal, part};
 
-/// The text of a vector file, or nothing where the corpus is not at hand.
+/// Reads a vector file. Returns `None` if the corpus is unavailable.
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
 fn vectors(name: &str) -> Option<String> {
     let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
@@ -21,7 +21,7 @@ fn vectors(name: &str) -> Option<String> {
     Some(std::fs::read_to_string(path).unwrap())
 }
 
-/// Rows by column name.
+/// Parses each row into a map keyed by column name.
 fn rows(text: &str, separator: char) -> Vec<BTreeMap<&str, &str>> {
     let mut lines = text.lines();
     let header: Vec<&str> = lines.next().unwrap().split(separator).collect();
@@ -33,7 +33,7 @@ fn news2(row: &BTreeMap<&str, &str>, columns: &[(&str, Measure)]) -> Chart {
     Chart::new(&values)
 }
 
-/// The files call a total of 0 low.
+/// Returns the band name used in the vector files, which classify a total of 0 as low.
 fn band_name(band: Band) -> &'static str {
     match band {
         Band::Normal | Band::Low => "low",
@@ -116,7 +116,7 @@ fn news2_of_synthetic_ward_vitals() {
     println!("ward vitals: {} rows agree", rows.len());
 }
 
-/// The values of a flat JSON object of numbers, booleans and nulls.
+/// Parses a flat JSON object of numbers, booleans and nulls.
 fn flat_json(text: &str) -> BTreeMap<&str, &str> {
     let inner = text.trim().trim_start_matches('{').trim_end_matches('}');
     let fields = inner.split(", ").map(|field| field.split_once(": ").unwrap());

@@ -1,5 +1,5 @@
-//! Both sides of every edge of the tables, and the composite examples. Vectors are
-//! `value points`, one parameter away from a baseline without points.
+//! Tests of both sides of every table threshold, and of the composite examples. Each vector is
+//! `value points` and changes one parameter of a baseline that scores zero.
 
 use actors_risk::{AlteredMentation, Options, Person, evaluate_with};
 use rust_decimal::Decimal;
@@ -46,7 +46,7 @@ fn news2_oxygen_scale_2_edges() {
 }
 
 #[test]
-fn news2_oxygen_by_fraction_and_by_the_newer_of_the_two() {
+fn news2_oxygen_uses_the_later_of_flow_and_fraction() {
     let model = ScoreModel::News2;
     let none = Chart::news2_baseline().without(Measure::OxygenFlow);
     for (fraction, points) in [("21", 0), ("20.9", 0), ("21.4", 0), ("21.5", 2), ("28", 2)] {
@@ -115,7 +115,7 @@ fn news2_composites_and_bands() {
 }
 
 #[test]
-fn news2_names_what_it_used_and_in_which_order() {
+fn news2_lists_its_inputs_in_order() {
     let chart = Chart::news2_baseline().with(Measure::OxygenScale, "2");
     let score = chart.score(ScoreModel::News2).unwrap();
     let names: Vec<_> = score.parts.iter().map(|part| part.parameter).collect();

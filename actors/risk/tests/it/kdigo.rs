@@ -1,4 +1,5 @@
-//! KDIGO AKI: exact edges of creatinine and urine output, decimals that floats get wrong.
+//! Tests of KDIGO AKI: exact creatinine and urine output thresholds, including decimals that
+//! floating point would misclassify.
 
 use actors_risk::{Person, evaluate};
 use rust_decimal::Decimal;
@@ -38,8 +39,8 @@ fn creatinine_edges() {
         ("3.7", 49, "4.0", 0),
         ("3.69", 24, "3.99", 1),
         ("2.6", 72, "4.0", 3),
-        // In floats 1.2 - 0.9 is below 0.3, and 1.5 times each of these baselines is above its
-        // exact product.
+        // In floating point, 1.2 - 0.9 is below 0.3, and 1.5 times each of these baselines exceeds
+        // the exact product.
         ("0.9", 24, "1.2", 1),
         ("1.1", 72, "1.65", 1),
         ("0.4", 72, "0.6", 1),
@@ -75,7 +76,7 @@ fn creatinine_window_ends_to_the_microsecond() {
     assert_eq!(before(48 * MICROS_PER_HOUR + 1, "1.0", "1.3"), Ok(0));
     assert_eq!(before(168 * MICROS_PER_HOUR, "1.0", "2.0"), Ok(2));
     assert_eq!(before(168 * MICROS_PER_HOUR + 1, "1.0", "2.0"), Err(Missing::Absent));
-    // Two results of one instant are two samples of the same moment, not a rise.
+    // Two results with the same time are duplicate samples, not a rise.
     assert_eq!(before(0, "1.0", "2.0"), Err(Missing::Absent));
 }
 
@@ -124,7 +125,8 @@ fn creatinine_inputs_are_current_baseline_and_recent() {
     assert_eq!(values, ["1.5", "1.0", "1.2"]);
 }
 
-/// A body of 100 kg with `hours` volumes of the same size, one every `spacing_minutes`.
+/// Builds a chart for a 100 kg patient with `hours` equal urine volumes, one every
+/// `spacing_minutes`.
 fn urine(volume: &str, hours: i64, spacing_minutes: i64) -> Chart {
     (0..hours).fold(Chart::new(&[(Measure::BodyWeight, "100")]), |chart, hour| {
         chart.and(Measure::UrineOutput, volume, hour * spacing_minutes)
@@ -196,7 +198,7 @@ fn old_urine_and_old_creatinine_are_stale() {
 }
 
 #[test]
-fn the_worse_part_is_the_stage() {
+fn the_stage_is_the_higher_of_the_two_components() {
     let stage = |chart: Chart| {
         let score: Score = chart.score(MODEL).unwrap();
         (score.minimum, score.maximum, score.band)
@@ -231,7 +233,7 @@ fn children_are_staged_too() {
 }
 
 #[test]
-fn the_stage_holds_while_no_new_creatinine_arrives() {
+fn the_stage_persists_until_a_new_creatinine_arrives() {
     let chart = Chart::default().and(Measure::Creatinine, "1.0", 96 * 60).and(
         Measure::Creatinine,
         "1.3",

@@ -1,5 +1,5 @@
-//! The models against every edge of their tables, written vectors, missing and stale input, and
-//! properties that must hold for any input.
+//! Tests of the risk models: table thresholds, test vectors, missing and stale inputs, and
+//! properties that hold for any input.
 
 #![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
 #![expect(clippy::print_stdout, reason = "tests say how many vectors agreed, or were skipped")]

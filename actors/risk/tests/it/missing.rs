@@ -1,4 +1,5 @@
-//! Missing is not zero, old is not fresh, and nothing is not a score.
+//! Tests that missing values are not treated as zero, stale values are not scored, and no
+//! observations produce no score.
 
 use actors_risk::{History, Person, evaluate};
 use schema_types::measure::Measure;
@@ -10,7 +11,7 @@ use crate::chart::{Chart, NOW, part, range};
 const HOUR: i64 = 60;
 
 #[test]
-fn nothing_observed_is_no_score() {
+fn no_observations_produce_no_score() {
     let settings = Chart::new(&[(Measure::OxygenScale, "2"), (Measure::BodyWeight, "80")]);
     let unrelated = Chart::new(&[(Measure::Sodium, "140")]);
     for model in ScoreModel::ALL {
@@ -44,7 +45,7 @@ fn one_input_gives_the_range_of_all_others() {
 }
 
 #[test]
-fn stale_values_are_named_and_not_scored() {
+fn stale_values_are_reported_but_not_scored() {
     let respiratory_rate = Measure::RespiratoryRate;
     let fresh =
         Chart::news2_baseline().without(respiratory_rate).and(respiratory_rate, "30", 12 * HOUR);
@@ -64,7 +65,7 @@ fn stale_values_are_named_and_not_scored() {
 }
 
 #[test]
-fn only_stale_input_is_still_a_result() {
+fn stale_inputs_alone_still_produce_a_result() {
     let chart = Chart::default().and(Measure::HeartRate, "140", 13 * HOUR).and(
         Measure::SystolicPressure,
         "80",
@@ -110,7 +111,7 @@ fn oxygen_unknown_on_scale_2_gives_a_range() {
 }
 
 #[test]
-fn the_oxygen_scale_of_last_year_no_longer_holds() {
+fn the_oxygen_scale_setting_expires_after_a_year() {
     let on_scale = |days: i64| {
         Chart::news2_baseline()
             .with(Measure::OxygenSaturation, "90")
@@ -142,7 +143,7 @@ fn either_fresh_input_of_a_shared_part_is_enough() {
 }
 
 #[test]
-fn what_came_later_is_not_seen() {
+fn values_after_the_evaluation_time_are_ignored() {
     let chart = Chart::news2_baseline().and(Measure::HeartRate, "140", -1);
     assert_eq!(chart.total(ScoreModel::News2), 0.into());
     let after = NOW.plus_micros(MICROS_PER_MINUTE);

@@ -1,5 +1,6 @@
-//! What must hold for any input: ranges are ranges, completeness means one number, and learning
-//! what was missing never leaves the range that was given before (DET-1: and twice is the same).
+//! Property tests: ranges are well formed, a complete result is a single number, supplying a
+//! missing value keeps the result within the previous range, and evaluation is deterministic
+//! (DET-1).
 
 use actors_risk::{Observed, depends_on};
 use proptest::prelude::{ProptestConfig, Strategy, any, prop_assert, prop_assert_eq, proptest};
@@ -11,7 +12,7 @@ use schema_types::time::{MICROS_PER_HOUR, MICROS_PER_MINUTE};
 
 use crate::chart::{Chart, NOW};
 
-/// Any plausible value with two decimals, mostly near the edges of the tables.
+/// Generates plausible values with two decimal places, mostly near the table thresholds.
 fn value_of(measure: Measure) -> impl Strategy<Value = Decimal> {
     let (low, high) = measure.plausible();
     let (low, high) = (low * 100 + 1, high * 100);
@@ -22,7 +23,7 @@ fn value_of(measure: Measure) -> impl Strategy<Value = Decimal> {
     })
 }
 
-/// Where the edges lie, in hundredths.
+/// Returns the range that contains the thresholds, in hundredths.
 fn typical(measure: Measure) -> (i64, i64) {
     let (low, high) = measure.plausible();
     let (from, to) = if measure == Measure::BodyTemperature {
@@ -41,7 +42,7 @@ fn typical(measure: Measure) -> (i64, i64) {
     (from * 100, to * 100)
 }
 
-/// Ages from fresh to stale for every measure.
+/// Generates value ages that range from fresh to stale for every measure.
 fn age_micros() -> impl Strategy<Value = i64> {
     select(vec![0, 1, 6, 12, 13, 25, 60, 170, 9_000]).prop_map(|hours: i64| hours * MICROS_PER_HOUR)
 }
@@ -78,7 +79,7 @@ fn case() -> impl Strategy<Value = Case> {
     })
 }
 
-/// The measures that a part without points waits for.
+/// Returns the measures that an unscored component needs.
 fn inputs_of(model: ScoreModel, parameter: &str) -> Vec<Measure> {
     match parameter {
         "respiratory-rate" => vec![Measure::RespiratoryRate],
@@ -98,8 +99,8 @@ fn inputs_of(model: ScoreModel, parameter: &str) -> Vec<Measure> {
     }
 }
 
-/// Whether the value itself is there and the part waits for another one. One creatinine and a few
-/// urine volumes still wait for more of the same.
+/// Returns whether the measure has a fresh value, so that the component must be missing a different
+/// measure. Always false for KDIGO AKI, which may need more values of the same measure.
 fn is_known(model: ScoreModel, chart: &Chart, measure: Measure) -> bool {
     let reading = Observed::new(&chart.values, NOW).reading(measure);
     model != ScoreModel::KdigoAki && reading.fresh().is_ok()
@@ -109,7 +110,7 @@ fn is_within(inner: &Score, outer: &Score) -> bool {
     outer.minimum <= inner.minimum && inner.maximum <= outer.maximum
 }
 
-/// Adds a fresh value; creatinine and urine need earlier ones beside it.
+/// Adds a fresh value, plus the earlier values that creatinine and urine output need.
 fn filled(chart: Chart, measure: Measure, value: Decimal) -> Chart {
     let chart = chart.and_value(measure, value, 0);
     if measure == Measure::UrineOutput {
@@ -128,7 +129,7 @@ proptest! {
     })]
 
     #[test]
-    fn a_range_is_a_range_and_complete_is_one_number(case in case()) {
+    fn ranges_are_ordered_and_complete_results_are_exact(case in case()) {
         let Some(score) = case.chart.score(case.model) else {
             return Ok(());
         };

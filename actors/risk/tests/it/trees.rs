@@ -1,19 +1,19 @@
-//! Learned models: the same bits as the library that trained them, files that are refused with the
-//! place, calibration and drift on made-up numbers.
+//! Tests of the machine-learning models: bit-exact agreement with the training library, parse
+//! errors with line numbers, and calibration and drift on synthetic data.
 
 mod agreement;
+mod calibration_and_drift;
 mod definitions;
-mod judging;
-mod refusals;
+mod invalid_files;
 
 use actors_risk::trees::Model;
 use proptest::prelude::ProptestConfig;
 use proptest::test_runner::RngSeed;
 
-/// A model of a few trees that learned from made-up patients (`deploy/models/made_up.py`).
+/// A small model trained on synthetic patients (`deploy/models/made_up.py`).
 const SMALL: &str = include_str!("trees/small.trees");
 
-/// One tree that asks for one feature, to be changed by tests.
+/// A model with one tree and one feature, for tests to modify.
 const TINY: &str = "medulla-trees 1
 name tiny
 status trial
@@ -44,7 +44,7 @@ fn read(text: &str) -> Model {
     Model::read(text.as_bytes()).unwrap()
 }
 
-/// The same cases in every run.
+/// Returns a configuration with a fixed seed, so that every run generates the same cases.
 fn seeded(cases: u32) -> ProptestConfig {
     let rng_seed = RngSeed::Fixed(1);
     ProptestConfig { cases, rng_seed, failure_persistence: None, ..ProptestConfig::default() }

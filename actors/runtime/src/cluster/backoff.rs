@@ -1,4 +1,4 @@
-//! Waiting for an owner: growing pauses up to a deadline.
+//! Exponential backoff with a deadline, used while waiting for a shard owner.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use crate::commit::core::Core;
 use crate::error::SubmitError;
 use crate::limits::{FORWARD_PAUSE_MS, FORWARD_PAUSE_MS_MAX};
 
-/// How long a caller still waits, and in which pauses.
+/// A caller's deadline and current backoff interval.
 pub(crate) struct Backoff {
     deadline: Instant,
     pause_ms: u64,
 }
 
 impl Backoff {
-    /// Until the deadline that the node gives to its callers.
-    pub(crate) fn of_caller(core: &Core) -> Self {
+    /// Creates a backoff that uses the node's configured request deadline.
+    pub(crate) fn with_caller_deadline(core: &Core) -> Self {
         Self::until(Instant::now() + Duration::from_millis(core.config.deadline_ms))
     }
 
@@ -25,27 +25,27 @@ impl Backoff {
         Self { deadline, pause_ms: FORWARD_PAUSE_MS }
     }
 
-    pub(crate) fn left_ms(&self) -> u64 {
+    pub(crate) fn remaining_ms(&self) -> u64 {
         let left = self.deadline.saturating_duration_since(Instant::now());
         u64::try_from(left.as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Waits until those that came before may be through.
+    /// Waits for a notification that earlier commands may have finished.
     ///
     /// # Errors
-    /// [`SubmitError::Overloaded`] at the deadline.
-    pub(crate) async fn turn(&self, turn: &Notify) -> Result<(), SubmitError> {
-        tokio::time::timeout_at(self.deadline, turn.notified()).await.map_err(|_| too_late())
+    /// Returns [`SubmitError::Overloaded`] at the deadline.
+    pub(crate) async fn wait_for_turn(&self, turn: &Notify) -> Result<(), SubmitError> {
+        tokio::time::timeout_at(self.deadline, turn.notified()).await.map_err(|_| deadline_error())
     }
 
-    /// Waits until it is time for another try.
+    /// Waits until the next attempt is due.
     ///
     /// # Errors
-    /// [`SubmitError::Overloaded`] at the deadline, [`SubmitError::ShuttingDown`] when the node
-    /// ends.
+    /// Returns [`SubmitError::Overloaded`] at the deadline, or [`SubmitError::ShuttingDown`] if the
+    /// node is shutting down.
     pub(crate) async fn pause(&mut self, core: &Core) -> Result<(), SubmitError> {
         if Instant::now() >= self.deadline {
-            return Err(too_late());
+            return Err(deadline_error());
         }
         if !core.lifecycle.wait_ms(self.pause_ms).await {
             return Err(SubmitError::ShuttingDown);
@@ -55,7 +55,7 @@ impl Backoff {
     }
 }
 
-fn too_late() -> SubmitError {
+fn deadline_error() -> SubmitError {
     let what = "shards on the move";
     SubmitError::Overloaded { what, retry_after_ms: FORWARD_PAUSE_MS_MAX }
 }

@@ -1,6 +1,6 @@
-//! Commands for entities that another node owns: sent there, and sent again while their shard
-//! moves, so that a move fails no call and none overtakes another (ORD-1). Callers wait with the
-//! permits that admission gave them (LIM-1).
+//! Forwards commands to the node that owns their entity. Commands are retried while their shard
+//! moves, so a move neither fails calls nor reorders them (ORD-1). Callers keep their admission
+//! permits while they wait (LIM-1).
 
 use actors_core::Envelope;
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use schema_types::ids::EntityId;
 
 use crate::cluster::backoff::Backoff;
 use crate::cluster::node::Node;
-use crate::cluster::order::{Ticket, Way};
+use crate::cluster::order::{CommandDestination, Ticket};
 use crate::cluster::peers::{Forward, ForwardError};
 use crate::cluster::remote;
 use crate::entity::command::{Attachments, Outcome, PendingCommand};
@@ -17,19 +17,19 @@ use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
 use crate::limits::RETRY_AFTER_MS;
 
-/// A command that comes back to be tried again.
-struct Returned<E: HostedEntity> {
+/// A command that was returned for a retry.
+struct RetryCommand<E: HostedEntity> {
     pending: Box<PendingCommand<E>>,
-    /// Whether nobody knows what its last try did.
+    /// Whether the outcome of the last attempt is unknown.
     is_unsure: bool,
 }
 
 impl Node {
-    /// Submits a command of the node's own, which needs no permit: it is bounded where it comes
-    /// from.
+    /// Submits an internal command. It needs no admission permit, because the code that produces
+    /// internal commands limits their number itself.
     ///
     /// # Errors
-    /// [`SubmitError`].
+    /// Returns [`SubmitError`] if the submission fails.
     pub(crate) async fn submit<E: HostedEntity>(
         &self,
         envelope: Envelope<E::Command>,
@@ -38,41 +38,46 @@ impl Node {
         self.submit_anywhere::<E>(PendingCommand::new(envelope, attachments, None)).await
     }
 
-    /// Submits here or at the owner, until there is an answer or the deadline is over.
+    /// Submits a command locally or to the shard owner, retrying until there is a response or the
+    /// deadline passes.
     ///
     /// # Errors
-    /// [`SubmitError`]; see its variants for what is known about the effect.
+    /// Returns [`SubmitError`] on failure. The variant indicates whether the command may have taken
+    /// effect.
     pub(crate) async fn submit_anywhere<E: HostedEntity>(
         &self,
         pending: Box<PendingCommand<E>>,
     ) -> Result<Outcome<E::Reply>, SubmitError> {
         let hash = pending.entity().hash();
-        let Some(forward) = self.peers.forward() else { return self.submit_alone(pending).await };
+        let Some(forward) = self.peers.forward() else {
+            return self.submit_standalone(pending).await;
+        };
         let names = (&pending.envelope.header.source, pending.entity());
         let ticket = self.peers.order.enter(names, pending.attachments.once)?;
         let ticket = ticket.as_ref();
-        let is_first = ticket.is_none_or(|ticket| ticket.turn(Way::Here).is_ok());
-        let mut returned = Returned { pending, is_unsure: false };
+        let is_first = ticket.is_none_or(|ticket| ticket.turn(CommandDestination::Here).is_ok());
+        let mut returned = RetryCommand { pending, is_unsure: false };
         if is_first && self.core.served.admit(hash).is_ok() {
-            match self.submit_while_ours(returned.pending, ticket).await {
+            match self.submit_while_owner(returned.pending, ticket).await {
                 Ok(result) => return result,
                 Err(again) => returned = again,
             }
         }
-        let Returned { pending, mut is_unsure } = returned;
-        // Large, and not the usual case: on the heap.
+        let RetryCommand { pending, mut is_unsure } = returned;
+        // Box the future, because it is large and this path is uncommon.
         let served = self.submit_until_served(&**forward, pending, ticket, &mut is_unsure);
         let result = Box::pin(served).await;
-        // One of the tries may have done what the last one could not do.
+        // An earlier attempt may have taken effect even though the last one did not.
         result.map_err(|error| match error {
-            error if is_unsure && error.says_nothing_was_done() => SubmitError::OutcomeUnknown,
+            error if is_unsure && error.guarantees_no_effect() => SubmitError::OutcomeUnknown,
             error => error,
         })
     }
 
-    /// Submits where there are no other nodes. Nothing keeps commands of one source in order then,
-    /// so only reads are tried again; who sends the others knows what comes after them.
-    async fn submit_alone<E: HostedEntity>(
+    /// Submits a command on a standalone node. Nothing orders the commands of a source in this
+    /// mode, so only reads are retried. Retrying a write is left to the sender, which knows the
+    /// commands that follow it and can keep them in order.
+    async fn submit_standalone<E: HostedEntity>(
         &self,
         pending: Box<PendingCommand<E>>,
     ) -> Result<Outcome<E::Reply>, SubmitError> {
@@ -84,11 +89,11 @@ impl Node {
         };
         let first = self.entities.submit(pending, || {}).await.unwrap_or_else(not_served);
         let Some(read) = read else { return first };
-        let (mut result, mut backoff) = (first, Backoff::of_caller(&self.core));
+        let (mut result, mut backoff) = (first, Backoff::with_caller_deadline(&self.core));
         let is_to_repeat = |result: &Result<_, SubmitError>| {
             let error = result.as_ref().err();
             error.is_some_and(|error| {
-                matches!(error, SubmitError::Overloaded { .. }) && error.was_given_back()
+                matches!(error, SubmitError::Overloaded { .. }) && error.should_resubmit()
             })
         };
         while is_to_repeat(&result) {
@@ -103,41 +108,42 @@ impl Node {
         result
     }
 
-    /// Submits here. Gives the command back also when the shard was lost before the command was
-    /// committed: then nothing was done, and its callers are sent on instead of failed (OWN-1). So
-    /// is one whose outcome nobody knows, if its name is remembered (ONCE-1).
-    async fn submit_while_ours<E: HostedEntity>(
+    /// Submits a command locally. If the shard is lost before the commit, the command has had no
+    /// effect and is returned so that it can be forwarded instead of failing (OWN-1). A command
+    /// with an unknown outcome is also returned if it is deduplicated by its idempotency key
+    /// (ONCE-1).
+    async fn submit_while_owner<E: HostedEntity>(
         &self,
         pending: Box<PendingCommand<E>>,
         ticket: Option<&Ticket>,
-    ) -> Result<Result<Outcome<E::Reply>, SubmitError>, Returned<E>> {
+    ) -> Result<Result<Outcome<E::Reply>, SubmitError>, RetryCommand<E>> {
         let mut again = pending.copy();
         let (had_permit, has_effect) = (pending.permits.node.is_some(), again.attachments.once);
-        let in_mailbox = || ticket.into_iter().for_each(|ticket| ticket.set_handed(true));
+        let in_mailbox = || ticket.into_iter().for_each(|ticket| ticket.set_in_mailbox(true));
         let submitted = match self.entities.submit(pending, in_mailbox).await {
             Ok(Err(error))
-                if error.was_given_back()
+                if error.should_resubmit()
                     || (has_effect && error == SubmitError::OutcomeUnknown) =>
             {
                 let is_unsure = error == SubmitError::OutcomeUnknown;
-                // Its permit went with the first try; it waits with another one (LIM-1).
+                // The first attempt consumed the permit, so acquire a new one for the wait (LIM-1).
                 let urgency = again.attachments.urgency;
                 match had_permit.then(|| self.core.admit(urgency)).transpose() {
                     Ok(permit) => {
                         again.permits.node = permit;
-                        Err(Returned { pending: again, is_unsure })
+                        Err(RetryCommand { pending: again, is_unsure })
                     }
                     Err(overloaded) => Ok(Err(if is_unsure { error } else { overloaded })),
                 }
             }
             Ok(result) => Ok(result),
-            Err(pending) => Err(Returned { pending, is_unsure: false }),
+            Err(pending) => Err(RetryCommand { pending, is_unsure: false }),
         };
         if let Some(ticket) = ticket {
             match &submitted {
-                Err(_) => ticket.set_handed(false),
-                Ok(Err(error)) if error.says_nothing_was_done() => {}
-                Ok(_) if has_effect => ticket.note_effect(),
+                Err(_) => ticket.set_in_mailbox(false),
+                Ok(Err(error)) if error.guarantees_no_effect() => {}
+                Ok(_) if has_effect => ticket.record_effect(),
                 Ok(_) => {}
             }
         }
@@ -153,13 +159,18 @@ impl Node {
     ) -> Result<Outcome<E::Reply>, SubmitError> {
         let hash = pending.entity().hash();
         let mut encoded: Option<Bytes> = None;
-        // What is remembered by its name has one effect however often it is sent (ONCE-1).
+        // A command deduplicated by its idempotency key takes effect once, however often it is sent
+        // (ONCE-1).
         let may_repeat = pending.attachments.once;
-        let mut backoff = Backoff::of_caller(&self.core);
+        let mut backoff = Backoff::with_caller_deadline(&self.core);
         loop {
-            let way = if self.core.served.admit(hash).is_ok() { Way::Here } else { Way::There };
+            let way = if self.core.served.admit(hash).is_ok() {
+                CommandDestination::Here
+            } else {
+                CommandDestination::There
+            };
             if let Some(turn) = ticket.and_then(|ticket| ticket.turn(way).err()) {
-                backoff.turn(&turn).await?;
+                backoff.wait_for_turn(&turn).await?;
                 continue;
             }
             let is_late = ticket.is_some_and(Ticket::is_overtaken);
@@ -167,8 +178,8 @@ impl Node {
                 let what = "commands of one source whose shard moves";
                 return Err(SubmitError::Overloaded { what, retry_after_ms: RETRY_AFTER_MS });
             }
-            if way == Way::Here {
-                match self.submit_while_ours(pending, ticket).await {
+            if way == CommandDestination::Here {
+                match self.submit_while_owner(pending, ticket).await {
                     Ok(result) => return result,
                     Err(returned) => {
                         *is_unsure |= returned.is_unsure;
@@ -183,11 +194,11 @@ impl Node {
                     }
                 };
                 encoded = Some(Bytes::clone(&call));
-                let asked = forward.call(hash, call, backoff.left_ms()).await;
-                let tried = asked.map(|answer| remote::decode_answer::<E>(&answer));
+                let asked = forward.call(hash, call, backoff.remaining_ms()).await;
+                let tried = asked.map(|answer| remote::decode_submit_response::<E>(&answer));
                 *is_unsure |=
                     matches!(tried, Err(ForwardError::Lost) | Ok(Err(SubmitError::OutcomeUnknown)));
-                if let Some(result) = settled(tried, may_repeat) {
+                if let Some(result) = final_result(tried, may_repeat) {
                     return result;
                 }
             }
@@ -195,11 +206,11 @@ impl Node {
         }
     }
 
-    /// Keeps a record here or has the owner keep it, until there is an answer or the deadline is
-    /// over.
+    /// Stores a record locally or on the shard owner, retrying until there is a response or the
+    /// deadline passes.
     ///
     /// # Errors
-    /// Like [`Node::submit_anywhere`].
+    /// Fails under the same conditions as [`Node::submit_anywhere`].
     pub(crate) async fn record_anywhere<'a>(
         &self,
         about: &EntityId,
@@ -208,7 +219,7 @@ impl Node {
     ) -> Result<(), SubmitError> {
         let Some(forward) = self.peers.forward() else { return here().await };
         let (hash, mut encoded) = (about.hash(), None);
-        let mut backoff = Backoff::of_caller(&self.core);
+        let mut backoff = Backoff::with_caller_deadline(&self.core);
         loop {
             let tried = if self.core.served.admit(hash).is_ok() {
                 Ok(here().await)
@@ -218,10 +229,10 @@ impl Node {
                     None => Bytes::from(encode()?),
                 };
                 encoded = Some(Bytes::clone(&call));
-                let asked = forward.call(hash, call, backoff.left_ms()).await;
-                asked.map(|answer| remote::decode_record_answer(&answer))
+                let asked = forward.call(hash, call, backoff.remaining_ms()).await;
+                asked.map(|answer| remote::decode_record_response(&answer))
             };
-            if let Some(result) = settled(tried, false) {
+            if let Some(result) = final_result(tried, false) {
                 return result;
             }
             backoff.pause(&self.core).await?;
@@ -229,13 +240,13 @@ impl Node {
     }
 }
 
-/// The result of a try, if there is nothing more to try.
-fn settled<T>(
+/// Returns the result of an attempt, or `None` if it should be retried.
+fn final_result<T>(
     tried: Result<Result<T, SubmitError>, ForwardError>,
     may_repeat: bool,
 ) -> Option<Result<T, SubmitError>> {
     match tried {
-        Ok(Err(error)) if error.was_given_back() => None,
+        Ok(Err(error)) if error.should_resubmit() => None,
         Err(ForwardError::Unreached) => None,
         Ok(Err(SubmitError::OutcomeUnknown)) if may_repeat => None,
         Ok(result) => Some(result),

@@ -1,20 +1,21 @@
-//! Atomic groups: what must take effect on several entities or on none, wherever they live.
+//! Atomic groups: commands that take effect on several entities or on none, even when the entities
+//! are on different nodes.
 //!
-//! A group holds its members one after the other, in ascending order so that no two groups wait
-//! for each other: each entity's actor decides and takes nothing else. Then one transaction of the
-//! shared store commits what all of them decided, every audit record with its effect (AUD-1), and
-//! the members go on. On one node that is all.
+//! A group locks ("holds") its members one at a time, in ascending order to prevent deadlock. Each
+//! entity's actor decides its command and then accepts no other commands. One transaction on the
+//! shared store commits all decisions, each audit record together with its effect (AUD-1), and the
+//! members are released. A single node needs nothing more.
 //!
-//! A member on another node is held there, and what it decided comes here as bytes. The commit
-//! reads what the store says of the shard of each such member (OWN-1): its owner and epoch, and a
-//! mark, must be those that held it. The record of such a member goes into the log of a shard of
-//! the committing node and is found by its entity like any other. A node that has no member itself
-//! hands all of it to the owner of the first member.
+//! A remote member is held on its own node, which returns the serialised decision. The commit reads
+//! the stored ownership of each remote member's shard (OWN-1): the owner, epoch and fencing mark
+//! must be unchanged since the hold began. A remote member's audit record is appended to the log of
+//! a shard on the committing node and is indexed by entity as usual. If none of the members is
+//! local, the node delegates the commit to the owner of the first member.
 //!
-//! There is no state to recover. An owner waits for the verdict for a limited time. Then it renews
-//! the mark of the shard (`commit/marks.rs`): the group took effect before or never will, and the
-//! entity starts over from what the store has. The next owner of a shard does the same with its
-//! claim.
+//! A failure leaves no group state to recover. An owner waits a limited time for the verdict
+//! (whether the group committed) and then renews the shard's fencing mark (`commit/marks.rs`). At
+//! that point the group has either committed or can never commit, and the entity reloads from the
+//! store. If the shard moves, the next owner's claim has the same effect.
 
 mod settle;
 
@@ -42,44 +43,44 @@ use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
 use crate::limits::{GROUP_BYTES_MAX, GROUP_MEMBERS_MAX, GROUP_PREPARE_MS_MAX};
 
-/// A hold on another node: the hash by which its owner is found, and its name.
-type Named = (u64, String);
+/// A hold on another node: the entity hash that locates its owner, and the name of the hold.
+type RemoteHold = (u64, String);
 
-/// Told to a member's waiter.
-type Answer = Box<dyn FnOnce(Result<(), CommitFailure>) + Send>;
+/// A callback that delivers the commit result to the caller waiting on a member.
+type ResultCallback = Box<dyn FnOnce(Result<(), CommitFailure>) + Send>;
 
 /// A member that is held on another node.
-struct Elsewhere {
+struct RemoteMember {
     /// The name of the hold.
     hold: String,
     unit: HeldUnit,
-    answer: Answer,
+    answer: ResultCallback,
     _until_settled: Permit,
 }
 
-/// An atomic group being put together.
+/// An atomic group under construction.
 pub struct Group {
     node: Arc<Node>,
     units: Vec<Unit>,
     verdicts: Vec<oneshot::Sender<Result<(), CommitFailure>>>,
-    elsewhere: Vec<Elsewhere>,
+    elsewhere: Vec<RemoteMember>,
     last: Option<EntityId>,
-    /// A hold that may have begun on another node.
-    asking: Option<Named>,
-    /// Until when all members must be held, once one of them is on another node.
+    /// A requested hold that may already have started on another node.
+    asking: Option<RemoteHold>,
+    /// The deadline for holding all members. Set once the group has a remote member.
     deadline: Option<Instant>,
 }
 
-/// A member's answer, to be awaited after the group was committed.
+/// A handle to a member's outcome, to be awaited after the group has committed.
 pub struct Member<R> {
     settled: oneshot::Receiver<Result<Outcome<R>, SubmitError>>,
 }
 
 impl<R> Member<R> {
-    /// The member's outcome.
+    /// Waits for the member's outcome.
     ///
     /// # Errors
-    /// What the group failed with.
+    /// Returns the group's error if the group failed.
     pub async fn outcome(self) -> Result<Outcome<R>, SubmitError> {
         let outcome = self.settled.await.unwrap_or(Err(SubmitError::EntityFailed));
         outcome.map_err(SubmitError::for_callers)
@@ -99,12 +100,13 @@ impl Group {
         }
     }
 
-    /// Decides a command as a member. The entity takes nothing else until the group is settled.
+    /// Adds a command to the group and has its entity decide it. The entity accepts no other
+    /// commands until the group commits or aborts.
     ///
     /// # Errors
-    /// The refusal of this member: the group must be given up then. [`SubmitError::Overloaded`]
-    /// when there is no room, or another group holds the entity for too long. Members out of order
-    /// are refused as a programming error.
+    /// Fails if this member rejects the command, in which case the group must be aborted. Returns
+    /// [`SubmitError::Overloaded`] if there is no capacity or another group holds the entity for
+    /// too long. Adding members out of order is a programming error and is rejected.
     pub async fn prepare<E: HostedEntity>(
         &mut self,
         envelope: Envelope<E::Command>,
@@ -134,7 +136,7 @@ impl Group {
         let member = match self.prepare_here::<E>(&node, pending).await {
             Ok(member) => member?,
             Err(pending) => match node.peers.forward() {
-                // Large, and not the usual case: on the heap.
+                // Box the future, because it is large and this path is uncommon.
                 Some(forward) => Box::pin(self.prepare_until_held(&**forward, pending)).await?,
                 None => {
                     let shard = node.core.served.shard_of(entity.hash()).map(|shard| shard.0);
@@ -146,7 +148,7 @@ impl Group {
         Ok(member)
     }
 
-    /// Holds an entity of this node. Gives the command back when its shard is not served here.
+    /// Holds a local entity. Returns the command if this node does not serve its shard.
     async fn prepare_here<E: HostedEntity>(
         &mut self,
         node: &Node,
@@ -166,7 +168,7 @@ impl Group {
             },
         };
         let Ok(Prepared { unit, verdict }) = prepared else {
-            // Refused: the reason is in the reply.
+            // The command was rejected; the reply contains the reason.
             return Ok(match node.entities.await_outcome(settled).await {
                 Err(error) => Err(error),
                 Ok(_) => Err(SubmitError::OutcomeUnknown),
@@ -177,7 +179,7 @@ impl Group {
         Ok(Ok(Member { settled }))
     }
 
-    /// Holds an entity at its owner, wherever that is, while its shard may move.
+    /// Holds an entity on its owner, retrying while its shard moves.
     async fn prepare_until_held<E: HostedEntity>(
         &mut self,
         forward: &dyn Forward,
@@ -198,7 +200,8 @@ impl Group {
                     Err(returned) => pending = returned,
                 }
             } else {
-                // Before anything is held: a node without room must not leave a hold behind.
+                // Acquire the permit first, so that a node without capacity does not leave a hold
+                // behind.
                 let permit = match pending.permits.node.take() {
                     Some(permit) => permit,
                     None => node.core.admit(pending.attachments.urgency)?,
@@ -207,19 +210,23 @@ impl Group {
                 let call =
                     remote::encode_prepare::<E>(&hold, &pending.envelope, &pending.attachments)?;
                 self.asking = Some((entity.hash(), hold.clone()));
-                let wait_ms = backoff.left_ms();
+                let wait_ms = backoff.remaining_ms();
                 let asked = forward.call(entity.hash(), Bytes::from(call), wait_ms).await;
                 let tried = asked.map(|answer| remote::decode_prepared::<E>(&answer, &entity));
                 let asking = self.asking.take();
                 if let Ok(Ok((outcome, unit))) = tried {
-                    return Ok(self.take_held(hold, (outcome, unit), permit));
+                    return Ok(self.add_remote_member(hold, outcome, unit, permit));
                 }
                 pending.permits.node = Some(permit);
                 if may_be_held(&tried) {
                     let given_up = asking.into_iter().collect();
-                    tokio::spawn(settle::tell(Arc::clone(&node), given_up, Verdict::GivenUp));
+                    tokio::spawn(settle::send_verdicts(
+                        Arc::clone(&node),
+                        given_up,
+                        Verdict::GivenUp,
+                    ));
                 }
-                if let Some(error) = refusal(tried) {
+                if let Some(error) = non_retryable_error(tried) {
                     return Err(error);
                 }
             }
@@ -230,27 +237,29 @@ impl Group {
         }
     }
 
-    fn take_held<R: Send + 'static>(
+    fn add_remote_member<R: Send + 'static>(
         &mut self,
         hold: String,
-        (outcome, unit): (Outcome<R>, HeldUnit),
+        outcome: Outcome<R>,
+        unit: HeldUnit,
         permit: Permit,
     ) -> Member<R> {
         let (reply, settled) = oneshot::channel();
-        let answer: Answer = Box::new(move |result| {
-            // Who does not wait any more needs no answer; the commit stands either way.
+        let answer: ResultCallback = Box::new(move |result| {
+            // The caller may have stopped waiting, which does not affect the commit.
             drop(reply.send(result.map(|()| outcome).map_err(SubmitError::from)));
         });
-        self.elsewhere.push(Elsewhere { hold, unit, answer, _until_settled: permit });
+        self.elsewhere.push(RemoteMember { hold, unit, answer, _until_settled: permit });
         Member { settled }
     }
 
-    /// Commits all members in one transaction; afterwards each [`Member`] has its outcome. What was
-    /// begun ends also when nobody waits for it any more.
+    /// Commits all members in one transaction, after which each [`Member`] has its outcome. A
+    /// commit that has started runs to completion even if the caller stops waiting.
     ///
     /// # Errors
-    /// Why nothing took effect. [`SubmitError::Overloaded`] also when a member's shard has another
-    /// owner than the one that held it, or that owner waits no longer (OWN-1).
+    /// Fails if the group could not be committed. [`SubmitError::Overloaded`] is also returned if a
+    /// member's shard has changed owner since the hold began, or if the owner has stopped waiting
+    /// (OWN-1).
     pub async fn commit(self) -> Result<(), SubmitError> {
         self.commit_once().await.map_err(SubmitError::for_callers)
     }
@@ -269,30 +278,30 @@ impl Group {
         }
         let elsewhere = std::mem::take(&mut self.elsewhere);
         match units.is_empty() {
-            true => settle::commit_elsewhere(&node, elsewhere).await,
-            false => settle::commit_across(&node, (units, verdicts), elsewhere).await,
+            true => settle::commit_remotely(&node, elsewhere).await,
+            false => settle::commit_across(&node, units, verdicts, elsewhere).await,
         }
     }
 }
 
 impl Drop for Group {
-    /// Given up: the members elsewhere need not wait for it.
+    /// Aborts the group and releases its remote members.
     fn drop(&mut self) {
         let elsewhere = std::mem::take(&mut self.elsewhere);
         let held = elsewhere.into_iter().map(|one| (one.unit.entity.hash(), one.hold));
-        let holds: Vec<Named> = held.chain(self.asking.take()).collect();
+        let holds: Vec<RemoteHold> = held.chain(self.asking.take()).collect();
         if holds.is_empty() {
             return;
         }
-        // Without an executor the node is gone, and owners stop waiting by themselves.
+        // Without an executor the node has shut down, and the owners time out on their own.
         if let Ok(executor) = tokio::runtime::Handle::try_current() {
             let node = Arc::clone(&self.node);
-            executor.spawn(settle::tell(node, holds, Verdict::GivenUp));
+            executor.spawn(settle::send_verdicts(node, holds, Verdict::GivenUp));
         }
     }
 }
 
-/// Whether an entity may be held under a name, or be about to, after a try that failed.
+/// Returns whether a failed attempt may have created a hold, or may still create one.
 const fn may_be_held<T>(tried: &Result<Result<T, SubmitError>, ForwardError>) -> bool {
     matches!(
         tried,
@@ -301,13 +310,15 @@ const fn may_be_held<T>(tried: &Result<Result<T, SubmitError>, ForwardError>) ->
     )
 }
 
-/// Why a try to hold an entity elsewhere is not repeated, if it is not.
-fn refusal<T>(tried: Result<Result<T, SubmitError>, ForwardError>) -> Option<SubmitError> {
+/// Returns the error that ends the attempts to hold a remote entity, or `None` to retry.
+fn non_retryable_error<T>(
+    tried: Result<Result<T, SubmitError>, ForwardError>,
+) -> Option<SubmitError> {
     match tried {
         Ok(Err(SubmitError::NotServed { .. } | SubmitError::OutcomeUnknown))
         | Err(ForwardError::Unreached | ForwardError::Lost) => None,
         Ok(Err(error)) => Some(error),
-        // Taken before.
+        // The caller has already handled success.
         Ok(Ok(_)) => None,
         Err(ForwardError::Overloaded { retry_after_ms }) => {
             let what = "calls to another node";

@@ -1,9 +1,10 @@
-//! Which hashes each shard of a store has, read from the store alone: for a node that has it for
-//! itself, and for a plan that is made anew because the last one is lost.
+//! Derives each shard's hash range from the store alone. Used by a node that has exclusive use of
+//! the store, and to rebuild a lost shard plan.
 //!
-//! Each claim writes the hashes of its shard. The upper half of a split is claimed after the lower
-//! one, so a plan that was lost in between leaves hashes that nobody claimed. They belong to the
-//! shard before them again: what is kept by shard and not by hash is still there.
+//! Each claim stores its shard's hash range. When a shard is split, the upper half is claimed after
+//! the lower half, so losing the shard plan between the two claims leaves a range unclaimed. That
+//! range is reassigned to the preceding shard, which still has the range's data that is keyed by
+//! shard rather than by hash.
 
 use std::collections::BTreeMap;
 
@@ -16,29 +17,29 @@ use crate::cluster::timer_rows;
 use crate::error::SubmitError;
 use crate::rows::owners::{StoredShard, shards, stored_shards};
 
-/// The shards of a store as it knows them.
+/// The shard layout recorded in a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
-    /// Every shard in the order of the hashes, none of which is missing.
+    /// All shards in hash order. The ranges cover the entire hash space.
     pub ranges: Vec<(ShardId, HashRange)>,
-    /// Above every epoch in which one was claimed, or the same.
+    /// An epoch greater than or equal to every epoch in which a shard was claimed.
     pub epoch: Epoch,
-    /// Above every id that was ever given out.
+    /// An id greater than every shard id assigned so far.
     pub next_id: u32,
-    /// Nothing was ever split or merged.
+    /// Whether the layout is still the initial one, with no shard ever split or merged.
     pub is_as_at_first: bool,
 }
 
 impl Layout {
-    /// The shards that a snapshot shows, of data that began with `count` equal ones.
+    /// Reads the layout from a snapshot of a store that was created with `count` equal shards.
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when shards were split or merged by an earlier version, which did
-    /// not write down their hashes.
+    /// Returns [`SubmitError::Damaged`] if shards were split or merged by an earlier release, which
+    /// did not store their hash ranges.
     pub async fn read(snapshot: &dyn Snapshot, count: ShardCount) -> Result<Self, SubmitError> {
         let stored = stored_shards(snapshot).await?;
         let ranges = ranges(&stored, count).ok_or_else(|| SubmitError::Damaged {
-            place: "the hashes of shards that an earlier version split or merged".to_owned(),
+            place: "the hash ranges of shards that an earlier release split or merged".to_owned(),
         })?;
         let owned = stored.iter().filter(|stored| stored.owner.is_some());
         let epoch = owned.map(|stored| stored.epoch).max().unwrap_or(Epoch(0));
@@ -58,11 +59,11 @@ fn are_all_owned(stored: &[StoredShard]) -> bool {
     stored.iter().all(|stored| stored.owner.is_some())
 }
 
-/// Nothing when it is not known which hashes a shard has.
+/// Returns the hash range of each shard, or `None` if a range cannot be determined.
 fn ranges(stored: &[StoredShard], count: ShardCount) -> Option<Vec<(ShardId, HashRange)>> {
     let equal = |shard| HashRange::equal(count, shard);
     let is_changed = stored.iter().any(|it| it.shard >= count.0) || !are_all_owned(stored);
-    // Those that nobody claimed yet are as they were at first.
+    // Shards that have never been claimed keep their initial range.
     let mut first: BTreeMap<ShardId, u64> =
         (0..count.0).filter_map(|id| Some((ShardId(id), equal(ShardId(id))?.first()))).collect();
     for StoredShard { shard, owner, range, .. } in stored {
@@ -78,19 +79,21 @@ fn ranges(stored: &[StoredShard], count: ShardCount) -> Option<Vec<(ShardId, Has
 }
 
 impl Node {
-    /// The shards as the store knows them now.
+    /// Returns the current layout recorded in the store.
     ///
     /// # Errors
-    /// Like [`Layout::read`]; [`SubmitError`] when the store cannot be used.
+    /// Fails under the same conditions as [`Layout::read`], or with [`SubmitError`] if the store is
+    /// unavailable.
     pub(crate) async fn layout(&self) -> Result<Layout, SubmitError> {
         Layout::read(&*self.core.store.begin().await?, self.shard_count).await
     }
 
-    /// The shards of the store, for a plan that is made anew over it, and everything that is kept
-    /// by shard in its place. No node may have a shard of the store open.
+    /// Reads the layout in order to rebuild the shard plan, and moves data keyed by shard to the
+    /// correct shard. No node may have a shard of the store open.
     ///
     /// # Errors
-    /// Like [`Layout::read`]; [`SubmitError`] when the store cannot be used.
+    /// Fails under the same conditions as [`Layout::read`], or with [`SubmitError`] if the store is
+    /// unavailable.
     pub(crate) async fn take_over(&self) -> Result<Layout, SubmitError> {
         let store = &self.core.store;
         let snapshot = store.begin().await?;
@@ -101,7 +104,7 @@ impl Node {
         };
         for shard in known {
             let place = |hash| layout.shard_of(hash);
-            timer_rows::put_in_place(store, ShardId(shard), place).await?;
+            timer_rows::move_to_current_shards(store, ShardId(shard), place).await?;
         }
         Ok(layout)
     }
@@ -120,7 +123,7 @@ mod tests {
         StoredShard { shard, epoch: Epoch(3), owner, range, audit_records: 0 }
     }
 
-    /// As an earlier version wrote it.
+    /// Returns a shard without a hash range, as stored by an earlier release.
     fn unknown(shard: u16) -> StoredShard {
         StoredShard { range: None, ..claimed(shard, 0, 0) }
     }
@@ -138,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_says_which_hashes_its_shards_have() {
+    fn shard_hash_ranges_are_derived_from_the_store() {
         let equal = Some(vec![(0, 0), (1, QUARTER), (2, 2 * QUARTER), (3, 3 * QUARTER)]);
         assert_eq!(begins(&[]), equal, "a new one");
         assert_eq!(begins(&[unknown(0), unknown(1), unknown(2), unknown(3)]), equal);
@@ -149,7 +152,7 @@ mod tests {
         let all = [&of_two[..], &[merged, last.clone()]].concat();
         let split = Some(vec![(0, 0), (4, half), (1, QUARTER), (3, 3 * QUARTER)]);
         assert_eq!(begins(&all), split);
-        // The lower half is claimed, the upper one was not when the plan was lost.
+        // The plan was lost after the lower half was claimed but before the upper half was.
         assert_eq!(begins(&[claimed(0, 0, half - 1)]), equal);
         let by_earlier = [&of_two[..], &[unknown(1), last]].concat();
         assert_eq!(begins(&by_earlier), None, "nobody knows where shard 1 ends");

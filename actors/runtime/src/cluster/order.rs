@@ -1,10 +1,11 @@
-//! Commands of one source to one entity, in the order in which they came (ORD-1), also while the
-//! entity's shard moves and each of them is tried again until it meets an owner. A command that is
-//! in no mailbox yet holds back those behind it; what is in the mailbox of an actor of this node
-//! holds back nobody, since the actor takes it in order. A command that comes back from there is
-//! tried again only if none of those behind it took effect meanwhile.
+//! Preserves the arrival order of commands from one source to one entity (ORD-1), even while the
+//! entity's shard moves and each command is retried until it reaches an owner. A command that is
+//! not yet in a mailbox blocks later commands. A command in a local actor's mailbox does not,
+//! because the actor processes its mailbox in order. A command returned from a mailbox is retried
+//! only if no later command has taken effect in the meantime.
 //!
-//! Only for nodes that send commands on: alone, a node refuses what it does not serve.
+//! Used only by nodes that forward commands. A standalone node rejects commands for shards that it
+//! does not serve.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,35 +15,35 @@ use schema_types::ids::{EntityId, SourceId};
 use tokio::sync::Notify;
 
 use crate::error::SubmitError;
-use crate::limits::{ORDER_LINE_MAX, ORDER_TABLES, RETRY_AFTER_MS};
+use crate::limits::{ORDER_QUEUE_MAX, ORDER_TABLES, RETRY_AFTER_MS};
 
-/// Where a command is to go.
+/// The destination of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Way {
-    /// Into the mailbox of an actor of this node.
+pub(crate) enum CommandDestination {
+    /// The mailbox of a local actor.
     Here,
-    /// To another node.
+    /// Another node.
     There,
 }
 
-struct Waiting {
+struct QueuedCommand {
     number: u64,
-    /// In a mailbox of this node.
+    /// Whether the command is in a local mailbox.
     is_handed: bool,
     turn: Option<Arc<Notify>>,
 }
 
-/// Commands of one source to one entity that are not settled, oldest first.
+/// The unfinished commands from one source to one entity, oldest first.
 #[derive(Default)]
-struct Line {
-    waiting: VecDeque<Waiting>,
+struct CommandQueue {
+    waiting: VecDeque<QueuedCommand>,
     next: u64,
-    /// The last one that may have taken effect here.
+    /// The number of the latest command that may have taken effect on this node.
     newest_effect: Option<u64>,
 }
 
-impl Line {
-    /// Only the first that is not in a mailbox can have become able to go.
+impl CommandQueue {
+    /// Wakes the first command that is not in a mailbox. No other command can have been unblocked.
     fn wake(&self) {
         let first = self.waiting.iter().find(|one| !one.is_handed);
         if let Some(turn) = first.and_then(|one| one.turn.as_ref()) {
@@ -50,14 +51,15 @@ impl Line {
         }
     }
 
-    fn find(&mut self, number: u64) -> Option<&mut Waiting> {
+    fn find(&mut self, number: u64) -> Option<&mut QueuedCommand> {
         self.waiting.iter_mut().find(|one| one.number == number)
     }
 }
 
-type Table = BTreeMap<u64, Line>;
+type Table = BTreeMap<u64, CommandQueue>;
 
-/// All lines of a node. Two that share a number by chance wait for each other, no more.
+/// All command queues of a node. If two queues have the same hash, the only effect is that their
+/// commands wait for each other.
 pub(crate) struct Order {
     tables: Vec<Mutex<Table>>,
 }
@@ -72,15 +74,16 @@ impl Order {
     fn table(&self, key: u64) -> MutexGuard<'_, Table> {
         let count = u64::try_from(self.tables.len()).unwrap_or(1);
         let place = usize::try_from(key % count).unwrap_or(0);
-        // A table is consistent between statements.
+        // Poisoning can be ignored, because a table is consistent between statements.
         self.tables[place].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Queues behind the commands of the source to the entity that are not settled. What
-    /// has no effect (`once` is off) follows them, and nobody waits for it if there are none.
+    /// Queues a command behind the unfinished commands from the same source to the same entity. A
+    /// command without effects (`once` is false) is queued only if there are unfinished commands
+    /// ahead of it.
     ///
     /// # Errors
-    /// [`SubmitError::Overloaded`] when too many wait already (LIM-1).
+    /// Returns [`SubmitError::Overloaded`] if the queue is full (LIM-1).
     pub(crate) fn enter(
         self: &Arc<Self>,
         (source, entity): (&SourceId, &EntityId),
@@ -95,19 +98,19 @@ impl Order {
             return Ok(None);
         }
         let line = table.entry(key).or_default();
-        if line.waiting.len() >= ORDER_LINE_MAX {
+        if line.waiting.len() >= ORDER_QUEUE_MAX {
             let what = "commands of one source to one entity";
             return Err(SubmitError::Overloaded { what, retry_after_ms: RETRY_AFTER_MS });
         }
         let number = line.next;
         line.next += 1;
-        line.waiting.push_back(Waiting { number, is_handed: false, turn: None });
+        line.waiting.push_back(QueuedCommand { number, is_handed: false, turn: None });
         drop(table);
         Ok(Some(Ticket { order: Arc::clone(self), key, number }))
     }
 }
 
-/// The turn of one command; given up when it is settled.
+/// A command's position in its queue. It is dropped when the command finishes.
 pub(crate) struct Ticket {
     order: Arc<Order>,
     key: u64,
@@ -115,18 +118,20 @@ pub(crate) struct Ticket {
 }
 
 impl Ticket {
-    /// Whether it is the command's turn; else what tells that it may be.
-    pub(crate) fn turn(&self, way: Way) -> Result<(), Arc<Notify>> {
+    /// Returns `Ok` if the command may proceed. Otherwise returns a notifier that signals when to
+    /// check again.
+    pub(crate) fn turn(&self, way: CommandDestination) -> Result<(), Arc<Notify>> {
         let mut table = self.order.table(self.key);
         let Some(line) = table.get_mut(&self.key) else { return Ok(()) };
         let mut ahead = line.waiting.iter().take_while(|one| one.number != self.number);
         let is_next = match way {
-            // What is in a mailbox may come back from there when the shard is lost.
-            Way::There => ahead.next().is_none(),
-            Way::Here => ahead.all(|one| one.is_handed),
+            // A command in a mailbox may be returned if the shard is lost, so a command is
+            // forwarded only after all earlier commands have finished.
+            CommandDestination::There => ahead.next().is_none(),
+            CommandDestination::Here => ahead.all(|one| one.is_handed),
         };
-        // Those behind it went to the mailbox before it came back; it has to see what becomes of
-        // them.
+        // Later commands may have entered the mailbox before this command was returned from it.
+        // This command must wait for their outcome.
         let mut behind = line.waiting.iter().filter(|one| one.number > self.number);
         let may_go = is_next && !behind.any(|one| one.is_handed);
         match line.find(self.number) {
@@ -135,23 +140,24 @@ impl Ticket {
         }
     }
 
-    /// The command may have taken effect here.
-    pub(crate) fn note_effect(&self) {
+    /// Records that the command may have taken effect on this node.
+    pub(crate) fn record_effect(&self) {
         let mut table = self.order.table(self.key);
         if let Some(line) = table.get_mut(&self.key) {
             line.newest_effect = line.newest_effect.max(Some(self.number));
         }
     }
 
-    /// Whether a command behind this one may have taken effect: another try would come too late.
+    /// Returns whether a later command may have taken effect, in which case a retry would be out of
+    /// order.
     pub(crate) fn is_overtaken(&self) -> bool {
         let table = self.order.table(self.key);
         let newest = table.get(&self.key).and_then(|line| line.newest_effect);
         newest > Some(self.number)
     }
 
-    /// The command is in a mailbox, or came back from there.
-    pub(crate) fn set_handed(&self, is_handed: bool) {
+    /// Records that the command has entered a mailbox or has been returned from one.
+    pub(crate) fn set_in_mailbox(&self, is_handed: bool) {
         let mut table = self.order.table(self.key);
         let Some(line) = table.get_mut(&self.key) else { return };
         if let Some(own) = line.find(self.number) {
@@ -185,48 +191,55 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_in_a_mailbox_holds_back_nobody_here_ord_1() {
+    fn commands_in_a_mailbox_do_not_block_local_commands_ord_1() {
         let (order, (source, entity)) = (Arc::new(Order::default()), names());
         let enter = |once| order.enter((&source, &entity), once).unwrap();
         assert!(enter(false).is_none(), "a read alone waits for nobody");
         let (first, second, read) = (enter(true).unwrap(), enter(true).unwrap(), enter(false));
-        assert!(first.turn(Way::There).is_ok() && first.turn(Way::Here).is_ok());
-        assert!(second.turn(Way::Here).is_err());
-        first.set_handed(true);
-        assert!(second.turn(Way::Here).is_ok());
-        assert!(second.turn(Way::There).is_err(), "the first may come back");
-        assert!(read.as_ref().unwrap().turn(Way::Here).is_err());
-        first.set_handed(false);
-        assert!(second.turn(Way::Here).is_err());
+        assert!(
+            first.turn(CommandDestination::There).is_ok()
+                && first.turn(CommandDestination::Here).is_ok()
+        );
+        assert!(second.turn(CommandDestination::Here).is_err());
+        first.set_in_mailbox(true);
+        assert!(second.turn(CommandDestination::Here).is_ok());
+        assert!(second.turn(CommandDestination::There).is_err(), "the first may come back");
+        assert!(read.as_ref().unwrap().turn(CommandDestination::Here).is_err());
+        first.set_in_mailbox(false);
+        assert!(second.turn(CommandDestination::Here).is_err());
         drop(first);
-        assert!(second.turn(Way::There).is_ok());
+        assert!(second.turn(CommandDestination::There).is_ok());
         drop((second, read));
         assert!(order.tables.iter().all(|table| table.lock().unwrap().is_empty()));
     }
 
     #[test]
-    fn what_comes_back_waits_for_those_behind_it_and_knows_if_they_took_effect_ord_1() {
+    fn a_returned_command_waits_for_later_ones_and_detects_effects_ord_1() {
         let (order, (source, entity)) = (Arc::new(Order::default()), names());
         let enter = || order.enter((&source, &entity), true).unwrap().unwrap();
         let (first, second, third) = (enter(), enter(), enter());
         for one in [&first, &second, &third] {
-            one.set_handed(true);
+            one.set_in_mailbox(true);
         }
-        first.set_handed(false);
-        assert!(first.turn(Way::Here).is_err(), "two are still in the mailbox");
-        second.set_handed(false);
-        assert!(first.turn(Way::Here).is_err() && !first.is_overtaken());
-        third.note_effect();
+        first.set_in_mailbox(false);
+        assert!(first.turn(CommandDestination::Here).is_err(), "two are still in the mailbox");
+        second.set_in_mailbox(false);
+        assert!(first.turn(CommandDestination::Here).is_err() && !first.is_overtaken());
+        third.record_effect();
         drop(third);
-        assert!(first.turn(Way::Here).is_ok() && first.is_overtaken() && second.is_overtaken());
+        assert!(
+            first.turn(CommandDestination::Here).is_ok()
+                && first.is_overtaken()
+                && second.is_overtaken()
+        );
         assert!(!enter().is_overtaken());
     }
 
     #[test]
-    fn a_line_is_bounded_lim_1() {
+    fn a_command_queue_is_bounded_lim_1() {
         let (order, (source, entity)) = (Arc::new(Order::default()), names());
         let enter = || order.enter((&source, &entity), true);
-        let full: Vec<_> = (0..ORDER_LINE_MAX).map(|_| enter().unwrap()).collect();
+        let full: Vec<_> = (0..ORDER_QUEUE_MAX).map(|_| enter().unwrap()).collect();
         assert!(matches!(enter(), Err(SubmitError::Overloaded { retry_after_ms: 1.., .. })));
         drop(full);
         assert!(enter().is_ok());

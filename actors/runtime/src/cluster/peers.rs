@@ -1,5 +1,5 @@
-//! The way to other nodes, once there is one. Connections, and who is the owner of a shard, are not
-//! known here.
+//! The interface for forwarding calls to other nodes. Connections and shard ownership are handled
+//! elsewhere.
 
 use std::sync::{Arc, OnceLock};
 
@@ -9,28 +9,29 @@ use schema_types::ids::ShardId;
 
 use crate::cluster::order::Order;
 
-/// Why a call did not come back from another node.
+/// The reason why a forwarded call produced no response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ForwardError {
-    /// Nobody was asked: the shard has no owner now, or the owner cannot be reached.
+    /// The call was not sent, because the shard has no owner or the owner is unreachable.
     Unreached,
-    /// The owner has no room; it did nothing.
+    /// The owner has no capacity. The call had no effect.
     Overloaded {
-        /// When to try again.
+        /// The time to wait before retrying.
         retry_after_ms: u64,
     },
-    /// The call is larger than the way to the owner takes; nothing was done.
+    /// The call exceeds the transport's size limit. It had no effect.
     TooLarge {
-        /// Its size.
+        /// The size of the call.
         bytes: usize,
     },
-    /// It was asked, and whether it did anything is not known.
+    /// The call was sent, but its outcome is unknown.
     Lost,
 }
 
-/// The way to other nodes.
+/// The transport for calls to other nodes.
 pub trait Forward: Send + Sync + 'static {
-    /// Has the owner of `hash` serve a call ([`crate::Runtime::serve_call`]) and gives its answer.
+    /// Sends a call to the owner of `hash` ([`crate::Runtime::serve_call`]) and returns the
+    /// response.
     fn call(
         &self,
         hash: u64,
@@ -38,11 +39,11 @@ pub trait Forward: Send + Sync + 'static {
         deadline_ms: u64,
     ) -> BoxFuture<'_, Result<Vec<u8>, ForwardError>>;
 
-    /// The shard that holds `hash` by the plan, wherever it is served.
+    /// Returns the shard that contains `hash` according to the plan, whichever node serves it.
     fn shard_at(&self, hash: u64) -> Option<ShardId>;
 }
 
-/// The other nodes, and the order of what may have to go there.
+/// The transport to other nodes, and the ordering of commands that may need to be forwarded.
 #[derive(Default)]
 pub(crate) struct Peers {
     forward: OnceLock<Arc<dyn Forward>>,
@@ -50,13 +51,13 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// The way to them; none where there is one node.
+    /// Returns the transport, or `None` on a standalone node.
     pub(crate) fn forward(&self) -> Option<&Arc<dyn Forward>> {
         self.forward.get()
     }
 
-    /// Calls go this way from now on. Set once; the first one stays.
-    pub(crate) fn forward_by(&self, forward: Arc<dyn Forward>) {
+    /// Installs the transport. Only the first call has an effect.
+    pub(crate) fn set_forwarder(&self, forward: Arc<dyn Forward>) {
         drop(self.forward.set(forward));
     }
 }

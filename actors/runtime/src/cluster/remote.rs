@@ -1,39 +1,40 @@
-//! Calls between nodes as bytes: a command with everything that travels beside it, rows with their
-//! audit record, and what came of either. Any node takes any client's command and hands it to the
-//! owner of the shard in this form. Connections, and who is the owner, are not here.
+//! The wire format of calls between nodes: commands with their attachments, rows with their audit
+//! record, and the responses to both. Any node accepts any client's command and forwards it to the
+//! shard owner in this format. Connections and shard ownership are handled elsewhere.
 //!
-//! # The form
+//! # Wire format
 //!
 //! | bytes | content |
 //! |---|---|
-//! | 1 | version of the form, [`FORM_VERSION`] |
-//! | 1 | what it is: a command to a kind of entity, rows to record, a step of a group, an answer |
+//! | 1 | format version, [`CALL_FORMAT_VERSION`] |
+//! | 1 | message type: a command for an entity kind, rows to record, a group step or a response |
 //! | 4 | length of the body, big-endian |
-//! | .. | the body: MessagePack, fields and variants by name |
+//! | .. | the body: MessagePack, with fields and variants encoded by name |
 //!
-//! Nodes of two neighbouring releases understand each other. What a release adds must keep to this:
+//! Nodes running adjacent releases can interoperate. Changes in a release must follow these rules:
 //!
-//! - A new field carries `#[serde(default)]`: an older node ignores it, and what it leaves out is
-//!   taken to be the default. A field never changes its type or meaning; a retired name stays
-//!   unused.
-//! - A new variant of a command or reply is refused by an older node as not understood, with
-//!   nothing done. Send it only once every node knows it.
-//! - A new kind of failure is understood by what is said beside it (`failure`).
-//! - [`FORM_VERSION`] grows when none of this suffices; another version is refused as such.
+//! - A new field has `#[serde(default)]`. An older node ignores the field, and messages from an
+//!   older node get the default. A field never changes its type or meaning, and a retired name is
+//!   never reused.
+//! - An older node rejects a new command or reply variant as undecodable, without any effect. Send
+//!   the variant only after every node supports it.
+//! - An older node interprets a new kind of failure from the fields that accompany it (`failure`).
+//! - Increment [`CALL_FORMAT_VERSION`] when these rules are not sufficient. A message with a
+//!   different version is rejected with a version error.
 //!
-//! Sizes are limited on both sides (LIM-1). No error, log line or answer about bytes that were not
-//! understood repeats any of them: they may be patient data (PHI-1).
+//! Both sides enforce size limits (LIM-1). Errors, logs and responses never include undecodable
+//! bytes, because they may contain patient data (PHI-1).
 
-pub(super) mod answer;
 pub(super) mod call;
 mod failure;
-pub(super) mod form;
+pub(super) mod framing;
 pub(super) mod group;
+pub(super) mod response;
 
-pub use answer::{decode_answer, decode_record_answer};
 pub use call::{encode_record, encode_record_touching, encode_submit};
-pub use form::FORM_VERSION;
+pub use framing::CALL_FORMAT_VERSION;
 pub(crate) use group::{decode_prepared, encode_commit, encode_prepare, encode_settle};
+pub use response::{decode_record_response, decode_submit_response};
 
 #[cfg(test)]
 mod remote_test;

@@ -1,4 +1,4 @@
-//! The side of a node that holds members of other nodes' groups: calls are read, done and answered.
+//! Handles prepare, settle and commit calls on a node that holds members of other nodes' groups.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::cluster::node::Node;
-use crate::cluster::remote::answer::{self, Oversize};
 use crate::cluster::remote::group::{self, CommitCall, PrepareCall, Prepared, SettleCall};
-use crate::cluster::serve::refuse;
+use crate::cluster::remote::response::{self, Oversize};
+use crate::cluster::serve::reject_undecodable_call;
 use crate::entity::actor::{EntityMessage, HeldMember, HoldRequest};
 use crate::entity::command::{PendingCommand, check_names};
 use crate::entity::holds::{Verdict, held_too_long};
@@ -20,15 +20,15 @@ impl Node {
     pub(crate) async fn serve_prepare<E: HostedEntity>(&self, body: &[u8]) -> Vec<u8> {
         let call = match group::read_prepare::<E>(body) {
             Ok(call) => call,
-            Err(fault) => return refuse(fault),
+            Err(fault) => return reject_undecodable_call(fault),
         };
         let name = call.hold.clone();
-        // Large, and of three kinds: on the heap.
+        // Box the future, because it is large and instantiated for three entity kinds.
         let result = Box::pin(self.hold_owned::<E>(call)).await;
-        answer::try_write(result).unwrap_or_else(|fault| {
-            // Too large to be told of.
+        response::try_write(result).unwrap_or_else(|fault| {
+            // The response is too large to send, so release the hold.
             self.entities.context.holds.settle(&name, Verdict::GivenUp);
-            answer::refuse(fault.refusal())
+            response::encode_error(fault.into_submit_error())
         })
     }
 
@@ -42,7 +42,7 @@ impl Node {
         let PrepareCall { hold, envelope, attachments } = call;
         check_names(&envelope.header)?;
         let permit = self.core.admit(attachments.urgency)?;
-        let asked = self.entities.context.holds.ask(&hold)?;
+        let asked = self.entities.context.holds.request_hold(&hold)?;
         let pending = PendingCommand::<E>::new(envelope, attachments, Some(permit));
         let (entity, (reply, settled)) = (pending.entity().clone(), oneshot::channel());
         let (held, is_held) = oneshot::channel();
@@ -53,7 +53,7 @@ impl Node {
                 true => Ok(Prepared { outcome, unit }),
                 false => Err(SubmitError::OutcomeUnknown),
             },
-            // Refused: the reason is in the reply.
+            // The command was rejected; the reply contains the reason.
             Ok(Err(_)) => match self.entities.await_outcome(settled).await {
                 Err(error) => Err(error),
                 Ok(_) => Err(SubmitError::EntityFailed),
@@ -65,17 +65,17 @@ impl Node {
     pub(crate) fn serve_settle(&self, body: &[u8]) -> Vec<u8> {
         let SettleCall { hold, verdict } = match group::read_settle(body) {
             Ok(call) => call,
-            Err(fault) => return refuse(fault),
+            Err(fault) => return reject_undecodable_call(fault),
         };
         self.entities.context.holds.settle(&hold, verdict);
-        answer::write(Ok(()), Oversize::Harmless)
+        response::write(Ok(()), Oversize::Harmless)
     }
 
     pub(crate) async fn serve_commit(&self, body: &[u8]) -> Vec<u8> {
         let CommitCall { hold, units } = match group::read_commit(body) {
             Ok(call) => call,
-            Err(fault) => return refuse(fault),
+            Err(fault) => return reject_undecodable_call(fault),
         };
-        answer::write(self.commit_for_another(hold, units).await, Oversize::Done)
+        response::write(self.commit_for_peer(hold, units).await, Oversize::Done)
     }
 }

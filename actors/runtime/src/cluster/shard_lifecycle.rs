@@ -1,5 +1,5 @@
-//! Shards come and go: opening one that the plan gives to this node, closing one that it takes
-//! away, and stopping at once with one that another owner already has (OWN-1).
+//! The shard lifecycle: opens a shard that the plan assigns to this node, closes a shard that the
+//! plan removes, and immediately stops serving a shard that another owner has claimed (OWN-1).
 
 use std::sync::Arc;
 
@@ -21,28 +21,29 @@ use crate::error::SubmitError;
 use crate::limits::CLOSE_PAUSE_MS;
 use crate::rows::owners;
 
-/// What the plan gives to a node.
+/// The plan's assignment of a shard to a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardGrant {
     /// The shard.
     pub shard: ShardId,
-    /// The hashes in it.
+    /// The shard's hash range.
     pub range: HashRange,
-    /// The epoch in which the node is to own it.
+    /// The epoch in which the node owns the shard.
     pub epoch: Epoch,
-    /// The shards to which its hashes belonged before a split or a merge.
+    /// The shards that covered this range before a split or merge.
     pub inherits: Vec<ShardId>,
-    /// Those of them that are no more: nobody can commit under them once this one is claimed.
+    /// The former shards that no longer exist. Once this shard is claimed, no node can commit to
+    /// those shards.
     pub retires: Vec<ShardId>,
 }
 
 impl Node {
-    /// Claims a shard in an epoch and takes commands for the hashes of its range. Doing it again
-    /// in the same epoch changes nothing.
+    /// Claims a shard in an epoch and starts accepting commands for its range. Idempotent within an
+    /// epoch.
     ///
     /// # Errors
-    /// [`SubmitError::NotServed`] when another owner has that epoch or a newer one;
-    /// [`SubmitError`] when the store cannot be used or the shard's audit log is damaged.
+    /// Returns [`SubmitError::NotServed`] if another owner has the same or a later epoch, or
+    /// another [`SubmitError`] if the store is unavailable or the shard's audit log is corrupt.
     pub(crate) async fn open_shard(&self, grant: &ShardGrant) -> Result<(), SubmitError> {
         let ShardGrant { shard, range, epoch, inherits, retires } = grant;
         let wanted = [ShardClaim { shard: *shard, range: *range, epoch: Some(*epoch) }];
@@ -50,30 +51,30 @@ impl Node {
         let mark = self.core.marks.fresh();
         for held in ownership::claim(&self.core.store, name, &wanted, retires, &mark).await? {
             for former in inherits {
-                timer_rows::inherit(&self.core.store, &held, (*former, *range)).await?;
+                timer_rows::inherit(&self.core.store, &held, *former, *range).await?;
             }
             self.host(held, *range, &mark).await?;
         }
         Ok(())
     }
 
-    /// The newest epoch of a shard that the store knows and whether it is this node's, for a
-    /// claim that was refused.
+    /// Returns a shard's latest stored epoch and whether this node owns it. Used after a claim is
+    /// rejected.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store cannot be read.
+    /// Returns [`SubmitError`] if the store cannot be read.
     pub(crate) async fn stored_epoch(
         &self,
         shard: ShardId,
     ) -> Result<Option<(Epoch, bool)>, SubmitError> {
         let snapshot = self.core.store.begin().await?;
-        let stored = owners::stored(&*snapshot, shard).await?;
+        let stored = owners::stored_owner(&*snapshot, shard).await?;
         Ok(stored.map(|(epoch, node)| (epoch, node == self.core.config.node)))
     }
 
     /// Claims and opens every shard of a store that belongs to this node alone.
     pub(crate) async fn open_all(&self) -> Result<(), SubmitError> {
-        // A store that nodes of a cluster had may have other shards than at first.
+        // A store previously used by a cluster may no longer have its initial shards.
         let ranges = self.take_over().await?.ranges;
         let wanted: Vec<_> = ranges
             .into_iter()
@@ -87,8 +88,8 @@ impl Node {
         Ok(())
     }
 
-    /// The claim is durable: from now on nobody else writes to the shard's log, so what a snapshot
-    /// shows of it is its end (AUD-2).
+    /// Starts serving a claimed shard. The claim is durable, so no other node can write to the
+    /// shard's audit log and a snapshot shows the true end of the log (AUD-2).
     async fn host(
         &self,
         held: HeldShard,
@@ -97,9 +98,10 @@ impl Node {
     ) -> Result<(), SubmitError> {
         let shard = held.shard;
         let _alone = self.shard_locks.lock(shard).await;
-        if self.core.marks.holds_otherwise(&held) {
-            // Others may have had the shard since: what is resident may be of the past.
-            self.leave_alone(shard, 0).await;
+        if self.core.marks.is_open_in_other_epoch(&held) {
+            // Another node may have owned the shard in the meantime, so resident entities may be
+            // stale.
+            self.release_shard_locked(shard, 0).await;
         }
         let snapshot = self.core.store.begin().await?;
         let log = load_shard(&*snapshot, shard, &self.head_keys).await?;
@@ -107,36 +109,39 @@ impl Node {
         if !self.core.committer.open(held, log).await {
             return Err(SubmitError::ShuttingDown);
         }
-        // Messages of the shard that its last owner did not deliver: they come before those of this
-        // owner (ORD-1), and can be found once the shard is served.
+        // Sweep the store for outbox messages that the previous owner did not deliver. They must
+        // precede this owner's messages (ORD-1), so request a sweep before the shard is served. A
+        // sweep finds them only once the shard is served, so request another afterwards.
         self.core.outbox.sweep();
         self.core.served.open(shard, range);
         self.core.outbox.sweep();
         Ok(())
     }
 
-    /// Takes no further commands for a shard, waits until those that it took are settled, at most
-    /// `grace_ms`, and lets go of it. `true` when everything was settled.
+    /// Stops accepting commands for a shard, waits up to `grace_ms` for accepted commands to
+    /// finish, and releases the shard. Returns `true` if all of them finished.
     pub(crate) async fn leave(&self, shard: ShardId, grace_ms: u64) -> bool {
         let _alone = self.shard_locks.lock(shard).await;
-        self.leave_alone(shard, grace_ms).await
+        self.release_shard_locked(shard, grace_ms).await
     }
 
-    async fn leave_alone(&self, shard: ShardId, grace_ms: u64) -> bool {
+    async fn release_shard_locked(&self, shard: ShardId, grace_ms: u64) -> bool {
         let Some(range) = self.core.served.range_of(shard) else { return true };
         self.core.served.close(shard);
-        let patients = self.empty::<Patient>(range, grace_ms).await;
-        let devices = self.empty::<Device>(range, grace_ms).await;
-        let facilities = self.empty::<Facility>(range, grace_ms).await;
-        // What belongs to no entity's state ends with the last batch.
+        let patients = self.evict_range::<Patient>(range, grace_ms).await;
+        let devices = self.evict_range::<Device>(range, grace_ms).await;
+        let facilities = self.evict_range::<Facility>(range, grace_ms).await;
+        // Closing waits for the shard's last batch, which also completes the work that is not part
+        // of any entity's state.
         let is_open = self.core.committer.close(shard).await;
         self.core.marks.close(shard);
         self.core.served.remove(shard);
         patients && devices && facilities && is_open
     }
 
-    /// Lets the residents of a range go, each once it is idle; after `grace_ms` whatever they do.
-    async fn empty<E: HostedEntity>(&self, range: HashRange, grace_ms: u64) -> bool {
+    /// Evicts each resident entity in a range once it is idle. After `grace_ms`, evicts the rest
+    /// even if they are busy.
+    async fn evict_range<E: HostedEntity>(&self, range: HashRange, grace_ms: u64) -> bool {
         let registry = E::registry(&self.entities);
         let mut left = registry.in_range(range);
         let mut waited_ms = 0;
@@ -156,7 +161,8 @@ impl Node {
             waited_ms += CLOSE_PAUSE_MS;
         }
         for slot in &left {
-            // Units that still wait fail: they were decided on a state that is not ours any more.
+            // Fail the pending units, because they were decided on state that this node no longer
+            // owns.
             slot.residency.abandon();
             registry.remove_any(slot);
             self.entities.stop(slot);
@@ -165,8 +171,8 @@ impl Node {
     }
 }
 
-/// Stops what this node has of shards that another owner took.
-pub(crate) async fn follow_losses(node: Arc<Node>, mut lost: mpsc::Receiver<HeldShard>) {
+/// Releases the shards that other owners have claimed, as the losses are reported.
+pub(crate) async fn release_lost_shards(node: Arc<Node>, mut lost: mpsc::Receiver<HeldShard>) {
     loop {
         let held = tokio::select! {
             biased;
@@ -174,15 +180,15 @@ pub(crate) async fn follow_losses(node: Arc<Node>, mut lost: mpsc::Receiver<Held
             held = lost.recv() => held,
         };
         let Some(held) = held else { return };
-        // Whoever opens or leaves another shard is not waited for.
-        tokio::spawn(leave_lost(Arc::clone(&node), held));
+        // Spawn a task, so that opening or releasing one shard does not delay the others.
+        tokio::spawn(release_lost_shard(Arc::clone(&node), held));
     }
 }
 
-async fn leave_lost(node: Arc<Node>, held: HeldShard) {
+async fn release_lost_shard(node: Arc<Node>, held: HeldShard) {
     let _alone = node.shard_locks.lock(held.shard).await;
-    // Unless it came back: what was resident went then.
-    if !node.core.marks.holds_otherwise(&held) {
-        node.leave_alone(held.shard, 0).await;
+    // Skip a shard that has been reclaimed; its stale entities were evicted at that time.
+    if !node.core.marks.is_open_in_other_epoch(&held) {
+        node.release_shard_locked(held.shard, 0).await;
     }
 }

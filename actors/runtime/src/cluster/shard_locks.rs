@@ -1,5 +1,5 @@
-//! A lock for each shard: it opens or is left once at a time, whoever wants it, or what is left
-//! late would take along what was claimed anew meanwhile (OWN-1).
+//! Per-shard locks that serialise opening and releasing a shard. Without them, a delayed release
+//! could undo a newer claim (OWN-1).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,7 +12,7 @@ use tokio::sync::OwnedMutexGuard;
 pub(crate) struct ShardLocks(Mutex<BTreeMap<ShardId, Arc<tokio::sync::Mutex<()>>>>);
 
 impl ShardLocks {
-    /// Keeps everybody else from opening or leaving a shard.
+    /// Acquires the exclusive right to open or release a shard.
     pub(crate) async fn lock(&self, shard: ShardId) -> OwnedMutexGuard<()> {
         let lock = {
             let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);

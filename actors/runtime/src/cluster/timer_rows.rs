@@ -1,4 +1,5 @@
-//! Timers lie by shard and due time: when hashes go to another shard, their timers go with them.
+//! Moves timers between shards. Timers are keyed by shard and due time, so they must follow a hash
+//! range that moves to another shard.
 
 use std::sync::Arc;
 
@@ -13,14 +14,16 @@ use crate::error::SubmitError;
 use crate::limits::TIMERS_PER_TURN_MAX;
 use crate::rows::entity_ref;
 
-/// Takes over the timers of those hashes of a former shard that are in this one now.
+/// Moves a former shard's timers to this shard if their hashes are in its range.
 ///
 /// # Errors
-/// [`SubmitError::NotServed`] when the shard has another owner meanwhile; what was moved stays so.
+/// Returns [`SubmitError::NotServed`] if the shard has changed owner. Timers that were already
+/// moved are not moved back.
 pub(crate) async fn inherit(
     store: &Arc<dyn Store>,
     held: &HeldShard,
-    (former, range): (ShardId, HashRange),
+    former: ShardId,
+    range: HashRange,
 ) -> Result<(), SubmitError> {
     let mut rest = keys::timers_due(former.0, i64::MAX);
     loop {
@@ -37,7 +40,7 @@ pub(crate) async fn inherit(
                 .map_err(|error| SubmitError::Damaged { place: error.to_string() })?;
             let entity = &record.entity;
             if range.contains(entity.hash()) {
-                move_row(&mut transaction, (key, value), &record, held.shard);
+                move_row(&mut transaction, key, value, &record, held.shard);
             }
         }
         store.commit(transaction.into_request()).await?;
@@ -46,13 +49,13 @@ pub(crate) async fn inherit(
     }
 }
 
-/// Puts the timers of a shard where their hashes are now: those of a plan that was lost before a
-/// split or a merge had taken them along. Whoever fires a timer clears its row, so that it fires
-/// once, wherever it is (ONCE-1).
+/// Moves a shard's timers to the shards that now cover their hashes. This is needed if the shard
+/// plan was lost before a split or merge had moved the timers. Firing a timer clears its row, so
+/// the timer fires once regardless of its shard (ONCE-1).
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be used or a row does not decode.
-pub(crate) async fn put_in_place(
+/// Returns [`SubmitError`] if the store is unavailable or a row cannot be decoded.
+pub(crate) async fn move_to_current_shards(
     store: &Arc<dyn Store>,
     shard: ShardId,
     place: impl Fn(u64) -> Option<ShardId>,
@@ -69,13 +72,13 @@ pub(crate) async fn put_in_place(
                 .map_err(|error| SubmitError::Damaged { place: error.to_string() })?;
             let Some(to) = place(record.entity.hash()).filter(|to| *to != shard) else { continue };
             transaction.add_read_conflict(KeyRange::single(key));
-            move_row(&mut transaction, (key, value), &record, to);
+            move_row(&mut transaction, key, value, &record, to);
             is_moved = true;
         }
         if is_moved {
             match store.commit(transaction.into_request()).await {
                 Ok(_) => {}
-                // One of them fired, or it is not known whether they were moved: look again.
+                // A timer fired, or the result of the move is unknown. Read the page again.
                 Err(
                     CommitError::Conflict | CommitError::TooOld | CommitError::UnknownResult { .. },
                 ) => continue,
@@ -89,7 +92,8 @@ pub(crate) async fn put_in_place(
 
 fn move_row(
     transaction: &mut Transaction,
-    (key, value): (&Bytes, &Bytes),
+    key: &Bytes,
+    value: &Bytes,
     record: &TimerRecord,
     to: ShardId,
 ) {

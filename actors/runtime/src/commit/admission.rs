@@ -1,11 +1,11 @@
-//! Admission: how many commands a node works on at once (LIM-1). Alarms and what people do find
-//! room when bulk no longer does, and bulk is held to what the node gets through in a short time,
-//! so that work which is admitted is also answered soon.
+//! Admission control: limits the number of commands in flight on a node (LIM-1). Capacity is
+//! reserved for alarms and interactive requests. Bulk work is limited to what the node can process
+//! in a short time, so that admitted commands complete quickly.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use node_env::Clock;
+use schema_env::Clock;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
@@ -16,33 +16,35 @@ use crate::limits::{
     RETRY_AFTER_MS_MAX,
 };
 
-/// How much a command minds waiting. Decides who is refused first when the node is full.
+/// The priority of a command. It determines which commands are rejected first when the node is
+/// overloaded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub enum Urgency {
-    /// Observations and imports: the sender repeats them.
+    /// Observations and imports, which the sender will retry.
     Bulk,
-    /// Movements of patients and what people read and enter.
+    /// ADT events, and interactive reads and writes.
     #[default]
     Routine,
-    /// Alerts and their answers.
+    /// Alerts and responses to them.
     Alarm,
 }
 
-/// The counters behind admission.
+/// The state of admission control.
 #[derive(Debug)]
 pub(crate) struct Admission {
     most: usize,
     in_flight: AtomicUsize,
-    /// Commands settled since the start.
+    /// The number of commands completed since startup.
     settled: AtomicU64,
-    /// What bulk may have in flight now.
+    /// Bulk work is admitted only while fewer commands than this are in flight. The limit adapts to
+    /// the throughput.
     bulk_most: AtomicUsize,
-    /// Commands settled a second, smoothed.
+    /// The smoothed number of commands completed per second.
     rate: AtomicU64,
     emptied: Notify,
 }
 
-/// The permit of a command to be worked on by the node; given back when dropped.
+/// An admission permit for one command. It is released on drop.
 #[derive(Debug)]
 pub(crate) struct Permit(Arc<Admission>);
 
@@ -67,33 +69,34 @@ impl Admission {
         }
     }
 
-    /// Commands that may be in flight.
-    pub(crate) const fn most(&self) -> usize {
+    /// Returns the maximum number of commands in flight.
+    pub(crate) const fn max_in_flight(&self) -> usize {
         self.most
     }
 
-    /// Commands in flight.
+    /// Returns the number of commands in flight.
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight.load(Ordering::Acquire)
     }
 
-    /// What may be in flight for a command of this class to be let in.
-    fn most_for(&self, urgency: Urgency) -> usize {
+    /// Returns the in-flight limit below which a command of this urgency is admitted.
+    fn limit_for(&self, urgency: Urgency) -> usize {
         match urgency {
             Urgency::Bulk => self.bulk_most.load(Ordering::Acquire),
             Urgency::Routine | Urgency::Alarm => share(self.most, urgency),
         }
     }
 
-    /// Whether there is a permit now; else when to come again.
-    pub(crate) fn look(&self, urgency: Urgency) -> Result<(), SubmitError> {
+    /// Checks whether a permit is available, without acquiring it. The error includes a retry
+    /// delay.
+    pub(crate) fn check_capacity(&self, urgency: Urgency) -> Result<(), SubmitError> {
         let in_flight = self.in_flight();
-        if in_flight < self.most_for(urgency) { Ok(()) } else { Err(self.overloaded(in_flight)) }
+        if in_flight < self.limit_for(urgency) { Ok(()) } else { Err(self.overloaded(in_flight)) }
     }
 
-    /// Gives a permit, or says when to come again.
+    /// Acquires a permit, or returns an error with a retry delay.
     pub(crate) fn enter(self: &Arc<Self>, urgency: Urgency) -> Result<Permit, SubmitError> {
-        let most = self.most_for(urgency);
+        let most = self.limit_for(urgency);
         let before = self.in_flight.fetch_add(1, Ordering::AcqRel);
         if before < most {
             return Ok(Permit(Arc::clone(self)));
@@ -107,7 +110,7 @@ impl Admission {
         SubmitError::Overloaded { what: "commands of the node", retry_after_ms }
     }
 
-    /// When a permit is likely: the time in which what is in flight is worked off.
+    /// Estimates the retry delay as the time needed to complete the commands in flight.
     fn retry_after_ms(&self, in_flight: usize) -> u64 {
         let rate = self.rate.load(Ordering::Relaxed).max(1);
         let in_flight = u64::try_from(in_flight).unwrap_or(u64::MAX);
@@ -115,9 +118,9 @@ impl Admission {
         wait_ms.clamp(RETRY_AFTER_MS, RETRY_AFTER_MS_MAX)
     }
 
-    /// Fits the room for bulk to what was settled in the last `elapsed_ms`: by Little's law that
-    /// bounds the time from admission to answer. An idle node keeps its last measure, and the
-    /// floor lets it find out that it can do more.
+    /// Adjusts the bulk limit to the throughput of the last `elapsed_ms`. By Little's law, this
+    /// bounds the time from admission to response. An idle node keeps its last estimate. The limit
+    /// never falls below a minimum, so that the node can discover that it can handle more.
     pub(crate) fn adapt(&self, settled_before: u64, elapsed_ms: u64) -> u64 {
         let settled = self.settled.load(Ordering::Relaxed);
         let is_busy = self.in_flight() >= self.bulk_most.load(Ordering::Acquire) / 2;
@@ -133,7 +136,7 @@ impl Admission {
         settled
     }
 
-    /// Waits until nothing is in flight.
+    /// Waits until no command is in flight.
     pub(crate) async fn emptied(&self) {
         loop {
             let emptied = self.emptied.notified();
@@ -145,7 +148,8 @@ impl Admission {
     }
 }
 
-/// What each class may fill: the last eighth is for alarms, the eighth before for routine.
+/// Returns the limit for an urgency class. The last eighth of the capacity is reserved for alarms,
+/// and the eighth before it for routine work.
 const fn share(most: usize, urgency: Urgency) -> usize {
     match urgency {
         Urgency::Bulk => most - most / 4,
@@ -154,8 +158,8 @@ const fn share(most: usize, urgency: Urgency) -> usize {
     }
 }
 
-/// Fits the room for bulk to the pace of the node until it ends.
-pub(crate) async fn adapt_to_pace(
+/// Periodically adjusts the bulk limit to the node's throughput, until shutdown.
+pub(crate) async fn adapt_to_throughput(
     admission: Arc<Admission>,
     clock: Arc<dyn Clock>,
     lifecycle: Arc<Lifecycle>,
@@ -174,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alarms_find_room_when_bulk_and_routine_do_not_lim_1() {
+    fn alarms_are_admitted_when_bulk_and_routine_are_not_lim_1() {
         let admission = Arc::new(Admission::new(16));
         let mut held = Vec::new();
         for (urgency, most) in [(Urgency::Bulk, 12), (Urgency::Routine, 14), (Urgency::Alarm, 16)] {
@@ -182,25 +186,25 @@ mod tests {
                 held.push(permit);
             }
             assert_eq!(held.len(), most, "{urgency:?}");
-            assert!(admission.look(urgency).is_err(), "{urgency:?}");
+            assert!(admission.check_capacity(urgency).is_err(), "{urgency:?}");
         }
         assert!(matches!(
             admission.enter(Urgency::Alarm),
             Err(SubmitError::Overloaded { retry_after_ms, .. }) if retry_after_ms > 0
         ));
         held.clear();
-        assert_eq!(admission.look(Urgency::Bulk), Ok(()));
+        assert_eq!(admission.check_capacity(Urgency::Bulk), Ok(()));
         assert_eq!(admission.in_flight(), 0);
     }
 
     #[test]
-    fn bulk_gets_what_the_node_works_off_in_the_target_time() {
+    fn the_bulk_limit_is_the_throughput_within_the_target_time() {
         let admission = Arc::new(Admission::new(16_384));
         let before = admission.adapt(0, 100);
         for _ in 0..400 {
             drop(admission.enter(Urgency::Bulk).unwrap());
         }
-        // 400 in 100 ms are 4,000 a second: 400 in the tenth of a second that is the target.
+        // 400 commands in 100 ms is 4,000 per second, or 400 within the 100 ms target.
         let before = admission.adapt(before, 100);
         assert_eq!(admission.bulk_most.load(Ordering::Relaxed), ADMISSION_BULK_FLOOR.max(400));
         for _ in 0..10_000 {

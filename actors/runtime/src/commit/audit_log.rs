@@ -1,5 +1,6 @@
-//! The audit logs of this node's shards (AUD-1, AUD-2): leaves numbered in commit order, one
-//! signed head per shard and batch, both in the same transaction as their causes.
+//! The audit logs of this node's shards (AUD-1, AUD-2). Leaves are numbered in commit order, and
+//! each batch writes one signed tree head per shard. Both are committed in the same transaction as
+//! the audited changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use actors_audit::Appender;
 use actors_store::keys::{self, Family};
 use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot};
 use bytes::Bytes;
-use node_env::squeezed;
+use schema_env::squeezed;
 use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
 
@@ -19,30 +20,31 @@ use crate::limits::HEAD_INTERVAL_LEAVES;
 use crate::rows::audit_heads::{decode_head, encode_head};
 use crate::rows::entity_ref;
 
-/// Of the heads that a log had, the last before each multiple of so many records stays, for proofs
-/// from there to now.
+/// Returns the interval, in records, at which old tree heads are retained. The last head before
+/// each multiple of the interval is kept for consistency proofs against the current head.
 #[must_use]
 pub fn head_interval_leaves() -> u64 {
     squeezed("head-interval", HEAD_INTERVAL_LEAVES, 8) as u64
 }
 
-/// One shard's log, and the size at which its newest head row was written.
+/// One shard's log, and the log size at which its latest head row was written.
 #[derive(Clone)]
 pub(crate) struct ShardLog {
     appender: Appender,
     head_size: u64,
 }
 
-/// The logs of the shards that this node holds.
+/// The logs of the shards that this node owns.
 pub(crate) struct AuditLogs {
     shards: BTreeMap<u16, ShardLog>,
     keys: Arc<HeadKeys>,
 }
 
-/// Leaves of one batch; adopted when the batch is durable, dropped when it failed.
+/// The leaves appended by one batch. They are adopted if the batch becomes durable and discarded if
+/// it fails.
 pub(crate) struct AuditBatch {
     touched: BTreeMap<u16, ShardLog>,
-    /// The leaf that each touched shard's log gets first in this batch.
+    /// The index of the first leaf that this batch appends to each shard's log.
     first: BTreeMap<u16, u64>,
 }
 
@@ -51,7 +53,7 @@ impl AuditLogs {
         Self { shards: BTreeMap::new(), keys }
     }
 
-    /// Goes on with the log of a shard that this node holds from now on.
+    /// Adds the log of a newly claimed shard.
     pub(crate) fn add(&mut self, shard: ShardId, log: ShardLog) {
         self.shards.insert(shard.0, log);
     }
@@ -60,10 +62,10 @@ impl AuditLogs {
         self.shards.remove(&shard.0);
     }
 
-    /// Reads every log again, after a commit of unknown result.
+    /// Reloads every log after a commit with an unknown result.
     ///
     /// # Errors
-    /// Like [`load_shard`].
+    /// Fails under the same conditions as [`load_shard`].
     pub(crate) async fn reload(&mut self, snapshot: &dyn Snapshot) -> Result<(), SubmitError> {
         for (shard, log) in &mut self.shards {
             *log = load_shard(snapshot, ShardId(*shard), &self.keys).await?;
@@ -80,8 +82,8 @@ impl AuditLogs {
         AuditBatch { touched: BTreeMap::new(), first: BTreeMap::new() }
     }
 
-    /// Takes over what a batch appended. The batch may not be durable yet: when it fails, the logs
-    /// must be read again before the next one.
+    /// Applies the leaves that a batch appended. The batch may not be durable yet; if it fails, the
+    /// logs must be reloaded before the next batch.
     pub(crate) fn adopt(&mut self, batch: AuditBatch) {
         for (shard, log) in batch.touched {
             self.shards.insert(shard, log);
@@ -89,10 +91,10 @@ impl AuditLogs {
     }
 }
 
-/// Loads the newest head of a shard and checks its signature and that no leaf lies beyond it.
+/// Loads a shard's latest tree head, verifies its signature and checks that no leaf follows it.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when the head does not verify or does not fit its leaves.
+/// Returns [`SubmitError::Damaged`] if the head fails verification or does not match its leaves.
 pub(crate) async fn load_shard(
     snapshot: &dyn Snapshot,
     ShardId(shard): ShardId,
@@ -125,8 +127,8 @@ pub(crate) async fn load_shard(
 }
 
 impl AuditBatch {
-    /// Gives the record its place in the shard's log and pushes the rows to write. The shard is
-    /// one that this node holds.
+    /// Assigns the record the next index in the shard's log and appends the rows to write. This
+    /// node must own the shard.
     pub(crate) fn append(
         &mut self,
         logs: &AuditLogs,
@@ -144,19 +146,21 @@ impl AuditBatch {
         }
     }
 
-    /// The leaves that nobody else may have written since the batch was read (AUD-2).
+    /// Returns the key of the first leaf that the batch appends to each shard's log. The batch may
+    /// commit only if no other transaction has written these keys since its read version (AUD-2).
     pub(crate) fn first_leaves(&self) -> impl Iterator<Item = KeyRange> + '_ {
         self.first.iter().map(|(shard, index)| KeyRange::single(&keys::audit_leaf(*shard, *index)))
     }
 
-    /// One signed head per touched shard, all under one signature; the previous newest one stays
-    /// only at intervals.
+    /// Returns the rows for one tree head per modified shard, all covered by one signature. The
+    /// previous head is deleted unless it is the last one before a multiple of
+    /// `head_interval_leaves`.
     pub(crate) fn head_rows(&mut self, logs: &AuditLogs, at: Timestamp) -> Vec<Mutation> {
         let key_id = logs.keys.signer.key_id();
         let heads = self.touched.values().map(|log| log.appender.head(at, key_id)).collect();
         let mut rows = Vec::with_capacity(self.touched.len() * 2);
         for (signed, log) in
-            logs.keys.signer.sign_together(heads).iter().zip(self.touched.values_mut())
+            logs.keys.signer.sign_batch(heads).iter().zip(self.touched.values_mut())
         {
             let (shard, size) = (signed.head.shard.0, signed.head.size);
             let value = encode_head(signed, &log.appender);

@@ -1,34 +1,35 @@
-//! The committer: many actors' units in one transaction, audit leaves numbered in commit order,
-//! waiters released only when the transaction is durable (ACK-1, AUD-1, OWN-1).
+//! Group commit. The committer batches the units (`Unit`, one command's writes) of many actors into
+//! one transaction, numbers audit leaves in commit order, and releases waiters only when the
+//! transaction is durable (ACK-1, AUD-1, OWN-1).
 //!
-//! A few transactions are in flight at a time, in one lane of the store: once one fails, every
-//! later one fails with it, so that no leaf is numbered over a hole. Batches adapt to the disk and
-//! the load without a timer. A failed transaction discards every unit behind it that was decided
+//! A few transactions are in flight at a time, in one commit lane of the store. If one fails, all
+//! later ones also fail, so the leaf numbering has no gaps. The batch size adapts to the disk and
+//! the load without a timer. A failed transaction also discards all later units that were decided
 //! on the same speculative state.
 
 mod batch_time;
+mod completion;
+mod disk_full;
 mod presence;
 mod queue;
-mod settling;
-mod shortage;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use actors_store::{
-    CommitError, CommitLane, CommitRequest, Committed, KeyRange, Store, keys, keys::Family,
-};
+use actors_store::keys::{self, Family};
+use actors_store::{CommitError, CommitLane, CommitRequest, Committed, KeyRange, Store};
 use batch_time::BatchTime;
 use bytes::Bytes;
+use completion::{read_failure, settle_done, settle_failed};
+use disk_full::only_reads;
 use futures::FutureExt;
 use futures::stream::{FuturesOrdered, StreamExt};
-use node_env::Clock;
-use node_env::squeezed;
-use presence::{Presence, check, fences, is_open, note_presence, presence, stale};
+use presence::{
+    Presence, check, depends_on_pending_write, fences, presence, stale, track_presence,
+};
+use schema_env::{Clock, squeezed};
 use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
-use settling::{read_failure, settle_done, settle_failed};
-use shortage::only_reads;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::commit::admission::Admission;
@@ -37,7 +38,7 @@ use crate::commit::lifecycle::Lifecycle;
 use crate::commit::marks::Guard;
 use crate::commit::outbox_queue::OutboxQueue;
 use crate::commit::ownership::{Fence, HeldShard, Ownership};
-use crate::commit::shards::Served;
+use crate::commit::shards::ServedShards;
 use crate::commit::unit::{CommitFailure, Unit, Work};
 use crate::limits::{
     BATCH_BYTES_WANTED_MAX, BATCH_SHARE_DIVISOR, BATCH_UNITS_FEW, COMMIT_QUEUE_UNITS_MAX,
@@ -45,46 +46,46 @@ use crate::limits::{
 };
 use crate::metrics::Metrics;
 
+pub(crate) use disk_full::probe_for_free_space;
 pub(crate) use queue::{CommitterHandle, Request, queue};
-pub(crate) use shortage::end_shortage;
 
-/// What the committer works with.
+/// The committer's dependencies and settings.
 pub(crate) struct CommitterParts {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) logs: AuditLogs,
-    pub(crate) served: Arc<Served>,
-    /// Told of shards that turn out to be another owner's (OWN-1).
+    pub(crate) served: Arc<ServedShards>,
+    /// The channel for reporting shards that another owner has claimed (OWN-1).
     pub(crate) lost: mpsc::Sender<HeldShard>,
-    /// The lane of the store in which this node's batches follow each other, and its first
-    /// generation: above all that the node used before.
+    /// The commit lane that orders this node's batches. Its initial generation is higher than any
+    /// that the node has used before.
     pub(crate) lane: CommitLane,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) outbox: OutboxQueue,
     pub(crate) lifecycle: Arc<Lifecycle>,
-    /// Units in one transaction.
+    /// The maximum number of units in one transaction.
     pub(crate) batch_units_max: usize,
 }
 
-/// A batch whose transaction ended.
-struct Ended {
+/// A batch whose transaction has completed.
+struct CompletedBatch {
     units: Vec<Unit>,
-    /// Audit records in it.
+    /// The number of audit records in the batch.
     audited: u64,
-    /// Rows that it wrote or cleared.
+    /// The number of rows written or cleared.
     rows: usize,
-    /// Of which shard each unit was, and whether it changed anything.
+    /// The shard of each unit, and whether the unit changed anything.
     counted: Vec<(ShardId, bool)>,
-    /// It said what was read, and nothing else.
+    /// Whether the batch contains only audit records of reads.
     only_reads: bool,
-    /// When it went to the store, by the monotonic clock.
+    /// The monotonic time at which the batch was sent to the store.
     began_micros: u64,
     result: Result<Committed, CommitError>,
 }
 
 /// Batches in flight, oldest first.
-type InFlight = FuturesOrdered<futures::future::BoxFuture<'static, Ended>>;
+type InFlight = FuturesOrdered<futures::future::BoxFuture<'static, CompletedBatch>>;
 
 /// The committer's own state between batches.
 struct Pipeline {
@@ -94,24 +95,26 @@ struct Pipeline {
     waiting: VecDeque<Work>,
     in_flight: InFlight,
     batch_time: BatchTime,
-    /// What each batch in flight made of keys that preconditions may ask about, oldest first.
+    /// For each batch in flight, oldest first, whether each key that a precondition may check will
+    /// have a value after that batch.
     written: VecDeque<Presence>,
-    /// Families of which preconditions ask about rows that others write.
+    /// The key families in which one unit's preconditions may check rows that other units write.
     followed: [KeyRange; 2],
-    /// Counts failures: transactions of an older generation are void.
+    /// The lane generation, incremented after a failure. Transactions of an older generation cannot
+    /// commit.
     generation: u64,
-    /// A transaction failed, perhaps without saying whether it took effect: when all in flight
-    /// have ended, the logs must be read again before the next one, or it would number its leaves
-    /// over those of that transaction (AUD-2).
+    /// Whether a transaction has failed, possibly with an unknown result. Once all batches in
+    /// flight have completed, the logs must be reloaded. Otherwise the next batch could reuse that
+    /// transaction's leaf indices (AUD-2).
     in_doubt: bool,
-    /// What comes next may only start when nothing is in flight any more.
+    /// Whether the next batch must wait until no batch is in flight.
     waits_for_all: bool,
-    /// Who waits until nothing of a closed shard is in flight.
+    /// Callers waiting for the in-flight batches of a closed shard to complete.
     closing: Vec<oneshot::Sender<()>>,
     is_closed: bool,
 }
 
-/// Commits until every handle is dropped.
+/// Runs the committer until every handle is dropped.
 pub(crate) async fn run(parts: CommitterParts, queue: mpsc::Receiver<Request>) {
     let generation = parts.lane.generation;
     let mut pipeline = Pipeline {
@@ -133,11 +136,11 @@ pub(crate) async fn run(parts: CommitterParts, queue: mpsc::Receiver<Request>) {
 }
 
 impl Pipeline {
-    /// Waits for something to do and does it; `false` when there will be nothing more.
+    /// Runs one iteration of the commit loop. Returns `false` when the queue is closed and drained.
     async fn turn(&mut self) -> bool {
         if self.in_flight.is_empty() {
             for closed in self.closing.drain(..) {
-                // Who closed it may be gone.
+                // The caller that closed the shard may have stopped waiting.
                 let _is_heard = closed.send(()).is_ok();
             }
         }
@@ -161,12 +164,12 @@ impl Pipeline {
             }
         }
         for request in arrived {
-            self.take(request);
+            self.handle_request(request);
         }
         true
     }
 
-    fn take(&mut self, request: Request) {
+    fn handle_request(&mut self, request: Request) {
         match request {
             Request::Commit(work) => self.waiting.push_back(work),
             Request::Open(opened, done) => {
@@ -183,56 +186,59 @@ impl Pipeline {
         }
     }
 
-    /// Whether the next batch should start now: at once when nothing is in flight, else when
-    /// enough waits to be worth a sync of its own.
+    /// Returns whether the next batch should start now: immediately if no batch is in flight,
+    /// otherwise when enough units are waiting to justify another disk sync.
     fn may_start(&self) -> bool {
         if self.waiting.is_empty() || self.in_flight.is_empty() {
             return !self.waiting.is_empty();
         }
-        // What fails for want of room would take along whatever is behind it in the lane.
+        // While the disk is full, only one batch is in flight at a time: a batch that fails for
+        // lack of space would also fail every later batch in the lane.
         let is_full = self.parts.metrics.store_is_full.get() > 0;
         if !self.closing.is_empty() || self.waits_for_all || is_full {
             return false;
         }
-        let is_enough = self.waiting.len() >= self.wanted();
+        let is_enough = self.waiting.len() >= self.target_batch_units();
         let most = squeezed("commits-in-flight", COMMITS_IN_FLIGHT_MAX, 1);
         !self.in_doubt && is_enough && self.in_flight.len() < most
     }
 
-    /// Units that are worth a transaction of their own: a share of what is in flight, so that the
-    /// store has work while the actors decide what follows, and more than a few while there are.
-    fn wanted(&self) -> usize {
+    /// Returns the number of units that justifies a new transaction. It is a fraction of the
+    /// commands in flight, so that the store stays busy while the actors decide further commands,
+    /// with a minimum that avoids tiny batches under load.
+    fn target_batch_units(&self) -> usize {
         let in_flight = self.parts.admission.in_flight();
         let few = BATCH_UNITS_FEW.min(in_flight / 2);
         (in_flight / BATCH_SHARE_DIVISOR).max(few).clamp(1, self.units_max())
     }
 
-    /// Units of one transaction at most.
+    /// Returns the maximum number of units in one transaction.
     fn units_max(&self) -> usize {
         self.parts.batch_units_max.min(self.batch_time.units_max())
     }
 
-    /// Lets those who are about to hand in a unit do so first: yields until enough wait or a turn
-    /// of the scheduler brings nothing new.
+    /// Lets actors that are about to submit a unit join the batch. Yields until enough units are
+    /// waiting or no new ones arrive.
     async fn gather(&mut self) {
         const QUIET_TURNS: u32 = 2;
         let mut quiet = 0;
         while quiet < QUIET_TURNS {
             quiet += 1;
             while let Ok(request) = self.queue.try_recv() {
-                self.take(request);
+                self.handle_request(request);
                 quiet = 0;
             }
             let waiting = self.waiting.len();
             let is_all = waiting >= self.parts.admission.in_flight();
-            if is_all || waiting >= self.wanted().max(BATCH_UNITS_FEW) {
+            if is_all || waiting >= self.target_batch_units().max(BATCH_UNITS_FEW) {
                 return;
             }
             tokio::task::yield_now().await;
         }
     }
 
-    /// Takes what fits one transaction: at least one work, then up to the wanted size.
+    /// Removes the next batch from the queue: at least one work item, then more up to the size
+    /// limits.
     fn take_batch(&mut self) -> Vec<Work> {
         let most = self.units_max();
         let wanted = squeezed("batch-bytes", BATCH_BYTES_WANTED_MAX, 1_024);
@@ -251,15 +257,15 @@ impl Pipeline {
 
     async fn start_batch(&mut self) {
         let works = self.take_batch();
-        let works = self.refuse_foreign(works);
+        let works = self.reject_unowned(works);
         let shards = touched_shards(&works, &self.parts.served);
-        let asked = Asked { keys: asked_keys(&works), guards: guards(&works), shards };
+        let asked = BatchReads { keys: precondition_keys(&works), guards: guards(&works), shards };
         match self.assemble(asked).await {
             Ok((batch, lost)) => {
                 for shard in lost {
-                    self.lose(shard);
+                    self.handle_lost_shard(shard);
                 }
-                let works = self.refuse_foreign(works);
+                let works = self.reject_unowned(works);
                 self.submit(batch, works);
             }
             Err(failure) => {
@@ -270,8 +276,8 @@ impl Pipeline {
         }
     }
 
-    /// Sends back works of which a unit belongs to no shard of this node (OWN-1).
-    fn refuse_foreign(&self, works: Vec<Work>) -> Vec<Work> {
+    /// Fails the work items that contain a unit of a shard that this node does not own (OWN-1).
+    fn reject_unowned(&self, works: Vec<Work>) -> Vec<Work> {
         let mut ours = Vec::with_capacity(works.len());
         for work in works {
             let foreign = work.units.iter().find_map(|unit| {
@@ -290,23 +296,28 @@ impl Pipeline {
         ours
     }
 
-    /// Another owner has the shard: nothing of it is committed here any more.
-    fn lose(&mut self, shard: ShardId) {
-        tracing::warn!(shard = shard.0, "the store names another owner (OWN-1)");
+    /// Stops committing to a shard that another owner has claimed.
+    fn handle_lost_shard(&mut self, shard: ShardId) {
+        tracing::warn!(shard = shard.0, "shard lost: the store records a different owner (OWN-1)");
         self.parts.metrics.shards_lost.add(1);
         self.parts.logs.remove(shard);
         self.parts.served.close(shard);
         if let Some(held) = self.ownership.remove(shard) {
-            // There is room for every shard; nobody listens while the node ends.
+            // The send can fail only during shutdown, when the channel has no receiver: the channel
+            // has capacity for every shard.
             let _is_heard = self.parts.lost.try_send(held).is_ok();
         }
     }
 
-    /// Reads what the batch needs to know: presence of asked keys, ownership, the logs if in doubt.
-    async fn assemble(&mut self, asked: Asked) -> Result<(Batch, Vec<ShardId>), CommitFailure> {
+    /// Reads what the batch depends on: the presence of precondition keys, shard ownership and,
+    /// after a failure, the audit logs.
+    async fn assemble(
+        &mut self,
+        asked: BatchReads,
+    ) -> Result<(Batch, Vec<ShardId>), CommitFailure> {
         let parts = &mut self.parts;
         let snapshot = parts.store.begin().await.map_err(read_failure)?;
-        let Asked { keys, guards, shards } = asked;
+        let BatchReads { keys, guards, shards } = asked;
         let (present, stale, owners) = futures::try_join!(
             presence(&*snapshot, &self.written, keys),
             stale(&*snapshot, &guards),
@@ -315,7 +326,8 @@ impl Pipeline {
         .map_err(read_failure)?;
         let mut lost = Vec::new();
         if self.in_doubt {
-            // What failed may have failed because of a new owner, whose log is not ours to read.
+            // The failure may have been caused by a new owner, in which case this node must not
+            // reload that shard's log.
             let held = self.ownership.shards();
             let owners = fences(&*snapshot, &self.ownership, &held).await.map_err(read_failure)?;
             for (shard, fence) in held.into_iter().zip(owners) {
@@ -333,8 +345,8 @@ impl Pipeline {
         let read_version = snapshot.version();
         let mut request = CommitRequest { read_version, ..CommitRequest::default() };
         request.lane = Some(CommitLane { id: parts.lane.id, generation: self.generation });
-        // Of a key written by a batch in flight the lane keeps the order; the store would see a
-        // conflict in it.
+        // The lane already orders keys written by a batch in flight. Adding them to the read set
+        // would cause a false conflict.
         let in_flight = |key: &&Bytes| self.written.iter().any(|keys| keys.contains_key(*key));
         let stored = present.keys().filter(|key| !in_flight(key));
         request.read_conflicts.extend(stored.map(|key| KeyRange::single(key)));
@@ -359,9 +371,9 @@ impl Pipeline {
             match check(&batch.present, &batch.stale, &work) {
                 Ok(()) => batch.accept(parts, &self.followed, work),
                 Err(CommitFailure::Precondition)
-                    if is_open(&self.written, &batch.request.mutations, &work) =>
+                    if depends_on_pending_write(&self.written, &batch.request.mutations, &work) =>
                 {
-                    // With all behind it, which may have been decided upon it.
+                    // Defer all later work too, because it may depend on this item.
                     works.push_front(work);
                     break;
                 }
@@ -382,19 +394,27 @@ impl Pipeline {
         let commit = parts.metrics.timed(&parts.clock, parts.store.commit(request));
         self.written.push_back(present);
         let (units, began_micros) = (accepted, parts.clock.monotonic_micros());
-        let ended =
-            move |result| Ended { units, audited, rows, counted, only_reads, began_micros, result };
+        let ended = move |result| CompletedBatch {
+            units,
+            audited,
+            rows,
+            counted,
+            only_reads,
+            began_micros,
+            result,
+        };
         self.in_flight.push_back(commit.map(ended).boxed());
     }
 
-    fn settle(&mut self, ended: Ended) {
-        let Ended { units, audited, rows, counted, only_reads, began_micros, result } = ended;
+    fn settle(&mut self, ended: CompletedBatch) {
+        let CompletedBatch { units, audited, rows, counted, only_reads, began_micros, result } =
+            ended;
         self.written.pop_front();
-        shortage::note(&self.parts.metrics, &result, only_reads);
+        disk_full::update_disk_full_flag(&self.parts.metrics, &result, only_reads);
         match result {
             Ok(committed) => {
                 let now_micros = self.parts.clock.monotonic_micros();
-                self.batch_time.note(units.len(), (began_micros, now_micros));
+                self.batch_time.record_batch(units.len(), began_micros, now_micros);
                 self.parts.metrics.audit_records.add(audited);
                 self.parts.metrics.rows_committed.add(rows.try_into().unwrap_or(u64::MAX));
                 let by_shard = &self.parts.metrics.by_shard;
@@ -409,21 +429,22 @@ impl Pipeline {
     }
 }
 
-/// The transaction being put together.
+/// The transaction under construction.
 struct Batch {
     request: CommitRequest,
     audit: AuditBatch,
     accepted: Vec<Unit>,
     audited: u64,
     counted: Vec<(ShardId, bool)>,
-    /// Whether the keys that preconditions ask about hold a value, as this batch goes along.
+    /// Whether each precondition key has a value, updated as units are added to the batch.
     present: Presence,
-    /// Guards that do not hold: their groups have no effect.
+    /// The guards (`Guard`) that no longer match the store. The atomic groups that rely on them are
+    /// not committed.
     stale: Vec<Guard>,
 }
 
-/// What a batch needs to know.
-struct Asked {
+/// The keys, guards and shards that must be read before a batch is built.
+struct BatchReads {
     keys: Vec<Bytes>,
     guards: Vec<Guard>,
     shards: Vec<ShardId>,
@@ -432,7 +453,7 @@ struct Asked {
 impl Batch {
     fn accept(&mut self, parts: &CommitterParts, followed: &[KeyRange], work: Work) {
         for mut unit in work.units {
-            note_presence(&mut self.present, followed, &unit.mutations);
+            track_presence(&mut self.present, followed, &unit.mutations);
             let shard = unit.shard(&parts.served);
             self.counted.extend(shard.map(|shard| (shard, !unit.mutations.is_empty())));
             if let (Some(audit), Some(shard)) = (unit.audit.take(), shard) {
@@ -446,7 +467,7 @@ impl Batch {
     }
 }
 
-fn asked_keys(works: &[Work]) -> Vec<Bytes> {
+fn precondition_keys(works: &[Work]) -> Vec<Bytes> {
     let units = works.iter().flat_map(|work| &work.units);
     let preconditions = units.flat_map(|unit| &unit.preconditions);
     preconditions.map(|precondition| precondition.key().clone()).collect()
@@ -456,9 +477,10 @@ fn guards(works: &[Work]) -> Vec<Guard> {
     works.iter().flat_map(|work| work.guards.iter().cloned()).collect()
 }
 
-/// OWN-1: `own/{shard}` of every shard that the batch touches is read and compared, and is part of
-/// the read set, so that a stale owner cannot commit even with a fresh read version.
-fn touched_shards(works: &[Work], served: &Served) -> Vec<ShardId> {
+/// Returns the shards that the batch touches. The `own/{shard}` row of each is read, compared with
+/// this node's ownership and added to the read set, so that a stale owner cannot commit even with a
+/// fresh read version (OWN-1).
+fn touched_shards(works: &[Work], served: &ServedShards) -> Vec<ShardId> {
     let units = works.iter().flat_map(|work| &work.units);
     let mut touched: Vec<ShardId> = units.filter_map(|unit| unit.shard(served)).collect();
     touched.sort_unstable();

@@ -1,12 +1,12 @@
-//! What every room above works with: store and clock, the settings and counters of the node, the
-//! shards that it has, and the way in and out of the committer.
+//! State shared by all higher layers: the store, clock, configuration, metrics and local shards,
+//! and the committer's input and output queues.
 
 use std::sync::Arc;
 
-use actors_core::{Entity, RecordForm};
+use actors_core::{Entity, RecordFormat};
 use actors_store::{Mutation, Store};
 use bytes::Bytes;
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::audit::AuditDraft;
 use schema_types::ids::{EntityId, EntityKind, ShardId};
 use schema_types::time::Timestamp;
@@ -19,14 +19,14 @@ use crate::commit::form_barrier::FormBarrier;
 use crate::commit::lifecycle::Lifecycle;
 use crate::commit::marks::{Marks, Renewal};
 use crate::commit::outbox_queue::OutboxQueue;
-use crate::commit::shards::Served;
+use crate::commit::shards::ServedShards;
 use crate::commit::unit::{CommitFailure, PreparedAudit, Unit, Work};
 use crate::config::RuntimeConfig;
 use crate::error::SubmitError;
 use crate::limits::{GROUP_PAUSE_MS, NAME_BYTES_MAX, TOUCHED_MAX};
 use crate::metrics::Metrics;
-use crate::rows::disclosed;
-use crate::rows::moments::Generation;
+use crate::rows::disclosures;
+use crate::rows::time_index::Generation;
 
 /// The core of a node.
 pub(crate) struct Core {
@@ -35,15 +35,16 @@ pub(crate) struct Core {
     pub(crate) config: RuntimeConfig,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) lifecycle: Arc<Lifecycle>,
-    /// The shards that are here.
-    pub(crate) served: Arc<Served>,
-    /// What groups with members in those shards must find in the store.
+    /// The shards that this node serves.
+    pub(crate) served: Arc<ServedShards>,
+    /// The fencing marks of the served shards. An atomic group with a member in one of these shards
+    /// commits only if the stored mark still matches.
     pub(crate) marks: Marks,
     pub(crate) admission: Arc<Admission>,
     pub(crate) committer: CommitterHandle,
-    /// Messages whose cause is durable.
+    /// Messages whose originating transaction is durable.
     pub(crate) outbox: OutboxQueue,
-    /// The generation of rows by time.
+    /// The generation of the rows that are indexed by time.
     pub(crate) generation: Generation,
     pub(crate) barrier: FormBarrier,
 }
@@ -53,33 +54,34 @@ impl Core {
         Timestamp::from_unix_micros(self.clock.wall_unix_micros())
     }
 
-    /// Notes that the store stopped for good, when an error says so.
-    pub(crate) fn note(&self, error: &SubmitError) {
+    /// Records that the store has stopped permanently, if the error indicates this.
+    pub(crate) fn record_store_stop(&self, error: &SubmitError) {
         if let SubmitError::StoreStopped { reason } = error {
-            self.lifecycle.note_stopped(reason);
+            self.lifecycle.record_stopped(reason);
         }
     }
 
-    /// The shard of an entity, if it is here.
+    /// Returns the shard of a local entity.
     ///
     /// # Errors
-    /// [`SubmitError::NotServed`].
+    /// Returns [`SubmitError::NotServed`] if this node does not serve the entity's shard.
     pub(crate) fn shard_of(&self, entity: &EntityId) -> Result<ShardId, SubmitError> {
         let shard = self.served.shard_of(entity.hash());
         shard.ok_or(SubmitError::NotServed { shard: None })
     }
 
-    /// Words a command so that every node that may get it understands it (UPG-1).
+    /// Converts a command to a format version that every node in the cluster can read (UPG-1).
     ///
     /// # Errors
-    /// [`SubmitError::Rejected`] when it has to wait for the end of an upgrade.
+    /// Returns [`SubmitError::Rejected`] if the command cannot be used until the upgrade has
+    /// finished.
     pub(crate) fn put_in_form<E: Entity>(
         &self,
         command: &mut E::Command,
     ) -> Result<(), SubmitError> {
         match self.barrier.form() {
-            RecordForm::Fourth | RecordForm::Fifth => Ok(()),
-            form @ (RecordForm::First | RecordForm::Second | RecordForm::Third) => {
+            RecordFormat::Fourth | RecordFormat::Fifth => Ok(()),
+            form @ (RecordFormat::First | RecordFormat::Second | RecordFormat::Third) => {
                 Ok(E::put_in_form(command, form)?)
             }
         }
@@ -88,16 +90,18 @@ impl Core {
     /// Admits a command to the node (LIM-1).
     ///
     /// # Errors
-    /// [`SubmitError::Overloaded`].
+    /// Returns [`SubmitError::Overloaded`] if the node has no capacity.
     pub(crate) fn admit(&self, urgency: Urgency) -> Result<Permit, SubmitError> {
         let entered = self.admission.enter(urgency);
         entered.inspect_err(|_| self.metrics.commands_overloaded.add(1))
     }
 
-    /// Commits rows that belong to no decision but to an entity, whose shard must be ours.
+    /// Commits rows that belong to an entity but are not part of a decision. This node must own the
+    /// entity's shard.
     ///
     /// # Errors
-    /// [`SubmitError`]; nothing was done unless it is [`SubmitError::OutcomeUnknown`].
+    /// Returns [`SubmitError`] on failure. Nothing was written unless the error is
+    /// [`SubmitError::OutcomeUnknown`].
     pub(crate) async fn commit_rows(
         &self,
         subject: &EntityId,
@@ -106,10 +110,10 @@ impl Core {
         self.commit_unit(Some(subject.clone()), None, rows).await
     }
 
-    /// Commits rows with an audit record (AUD-1) of a shard that is here.
+    /// Commits rows with an audit record (AUD-1) to a local shard.
     ///
     /// # Errors
-    /// Like [`Core::commit_rows`].
+    /// Fails under the same conditions as [`Core::commit_rows`].
     pub(crate) async fn record(
         &self,
         audit: &AuditDraft,
@@ -118,10 +122,11 @@ impl Core {
         self.commit_unit(None, Some(prepare(audit)?), rows).await
     }
 
-    /// Commits an audit record by which several entities are found, of a shard that is here.
+    /// Commits an audit record, indexed under several entities, to a local shard.
     ///
     /// # Errors
-    /// Like [`Core::commit_rows`]; [`SubmitError::TooLarge`] beyond [`TOUCHED_MAX`] entities.
+    /// Fails under the same conditions as [`Core::commit_rows`], or with [`SubmitError::TooLarge`]
+    /// if there are more than [`TOUCHED_MAX`] entities.
     pub(crate) async fn record_touching(
         &self,
         audit: &AuditDraft,
@@ -131,8 +136,9 @@ impl Core {
             return Err(SubmitError::TooLarge { bytes: touched.len() });
         }
         check_names(audit)?;
-        // A node of an earlier release forwards sets that may exceed one record.
-        for part in disclosed::parts(touched) {
+        // Split the set of entities: a node of an earlier release may forward a set that is too
+        // large for one audit record.
+        for part in disclosures::parts(touched) {
             let prepared = self.prepare_disclosure(audit, part)?;
             self.commit_unit(None, Some(prepared), Vec::new()).await?;
         }
@@ -151,16 +157,18 @@ impl Core {
             touched.into_iter().filter(|one| *one != audit.entity).partition(is_listed);
         let set = PatientSet::of(patients.iter().map(EntityId::key))
             .map_err(|_| SubmitError::TooLarge { bytes: patients.len() })?;
-        // Earlier releases ignore the set, and do not look for index rows of buckets (UPG-1).
-        let has_buckets = self.barrier.form() >= RecordForm::Fifth;
-        indexed.extend(if has_buckets { disclosed::indexed_under(patients) } else { patients });
+        // Earlier releases ignore the patient set and do not read the bucket index rows, so index
+        // the record under each patient while such a release may be running (UPG-1).
+        let has_buckets = self.barrier.form() >= RecordFormat::Fifth;
+        indexed.extend(if has_buckets { disclosures::indexed_under(patients) } else { patients });
         let record = schema_wire::audit::encode_disclosure(audit, &set);
         let prepared = PreparedAudit::of_record(audit.entity.clone(), &record)?;
         Ok(PreparedAudit { touched: indexed, ..prepared })
     }
 
-    /// Makes sure that no group commits that relies on a mark, trying until it is so. Without a
-    /// `given` mark, on any. `false` when the node ends first.
+    /// Renews a shard's fencing mark, retrying until no group that relies on the `given` mark can
+    /// commit. Without a `given` mark, all existing holds are invalidated. Returns `false` if the
+    /// node shuts down first.
     pub(crate) async fn stop_waiting(&self, shard: ShardId, given: Option<&Bytes>) -> bool {
         loop {
             match self.marks.renew(&self.store, shard, given).await {
@@ -170,8 +178,9 @@ impl Core {
                 }
                 Ok(Renewal::NotOurs) => return true,
                 Err(error) => {
-                    self.note(&error);
-                    tracing::debug!(code = %error.code(), "the mark of a shard is not renewed yet");
+                    self.record_store_stop(&error);
+                    tracing::debug!(code = %error.code(), "failed to renew the fencing mark of a \
+                        shard; retrying");
                 }
             }
             if !self.lifecycle.wait_ms(GROUP_PAUSE_MS).await {
@@ -212,7 +221,7 @@ fn prepare(audit: &AuditDraft) -> Result<PreparedAudit, SubmitError> {
     PreparedAudit::new(audit)
 }
 
-/// Names go into audit records, which have limits of their own (LIM-1).
+/// Checks the lengths of names against the limit for audit records (LIM-1).
 fn check_names(audit: &AuditDraft) -> Result<(), SubmitError> {
     let names = [audit.source.as_str(), audit.command_id.as_str(), audit.principal.as_str()];
     let others = [audit.purpose.as_str(), audit.operation.as_str()];

@@ -1,33 +1,34 @@
-//! Which form of records this node may write (UPG-1): the newest, unless its cluster says that an
-//! earlier release may still run. The barrier only ever opens.
+//! Selects the record format version that this node may write (UPG-1). This is the latest version,
+//! unless the cluster reports that an earlier release may still be running. Once the cluster has
+//! reported the latest version, the restriction (the barrier) is lifted permanently.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use actors_core::RecordForm;
+use actors_core::RecordFormat;
 
-/// Says which form all nodes can read.
-pub type CommonForm = Box<dyn Fn() -> RecordForm + Send + Sync>;
+/// A callback that returns the format version that all nodes can read.
+pub type CommonForm = Box<dyn Fn() -> RecordFormat + Send + Sync>;
 
-/// What holds a node back.
+/// Restricts the format version that a node writes during a rolling upgrade.
 #[derive(Default)]
 pub(crate) struct FormBarrier {
     common: OnceLock<CommonForm>,
-    /// Spares the usual way a look at the cluster.
+    /// Whether the barrier has been lifted, which avoids querying the cluster in the common case.
     is_open: AtomicBool,
 }
 
 impl FormBarrier {
-    /// The first one stays.
-    pub(crate) fn hold_by(&self, common: CommonForm) {
+    /// Installs the callback. Only the first call has an effect.
+    pub(crate) fn set_common_version(&self, common: CommonForm) {
         drop(self.common.set(common));
     }
 
-    pub(crate) fn form(&self) -> RecordForm {
+    pub(crate) fn form(&self) -> RecordFormat {
         let asked = self.common.get().filter(|_| !self.is_open.load(Ordering::Relaxed));
-        let Some(common) = asked else { return RecordForm::NEWEST };
+        let Some(common) = asked else { return RecordFormat::NEWEST };
         let form = common();
-        self.is_open.fetch_or(form == RecordForm::NEWEST, Ordering::Relaxed);
+        self.is_open.fetch_or(form == RecordFormat::NEWEST, Ordering::Relaxed);
         form
     }
 }

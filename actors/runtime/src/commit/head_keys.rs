@@ -1,12 +1,12 @@
-//! Whose signatures under audit heads count (AUD-2): this node's, and those of the nodes that may
-//! have held its shards before.
+//! The keys trusted to sign audit tree heads (AUD-2): this node's key, and the keys of nodes that
+//! may have owned its shards before.
 
 use std::sync::Arc;
 
 use actors_audit::{HeadSigner, SignedTreeHead};
 use arc_swap::ArcSwap;
 
-/// This node's signer and the public keys of the others.
+/// This node's signer and the public keys of the other nodes.
 pub(crate) struct HeadKeys {
     pub(crate) signer: Arc<HeadSigner>,
     others: ArcSwap<Vec<[u8; 32]>>,
@@ -30,7 +30,7 @@ impl HeadKeys {
         });
     }
 
-    /// Every key that counts, this node's first.
+    /// Returns all trusted keys, starting with this node's.
     pub(crate) fn all(&self) -> Vec<[u8; 32]> {
         let mut keys = vec![self.signer.public()];
         keys.extend(self.others.load().iter());

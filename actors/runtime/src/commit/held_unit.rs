@@ -1,4 +1,4 @@
-//! What a member elsewhere contributes to its group's commit, as it travels between nodes.
+//! The wire representation of a remote member's contribution to a group commit.
 
 use actors_store::Mutation;
 use bytes::Bytes;
@@ -13,12 +13,12 @@ use crate::error::SubmitError;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HeldUnit {
     pub(crate) entity: EntityId,
-    /// The audit record, encoded; its place in a log is the committer's to give.
+    /// The encoded audit record. The committer assigns its position in a log.
     record: Bytes,
     mutations: Vec<Mutation>,
     preconditions: Vec<Precondition>,
     shard: u16,
-    /// What the shard's rows must say for the unit to count, see [`Guard`].
+    /// The values that the shard's rows must contain for the unit to commit. See [`Guard`].
     owner_row: Bytes,
     mark: Bytes,
 }
@@ -27,22 +27,24 @@ impl HeldUnit {
     pub(crate) fn new(
         entity: EntityId,
         record: Bytes,
-        (mutations, preconditions): (Vec<Mutation>, Vec<Precondition>),
+        mutations: Vec<Mutation>,
+        preconditions: Vec<Precondition>,
         guard: Guard,
     ) -> Self {
         let Guard { shard: ShardId(shard), owner_row, mark } = guard;
         Self { entity, record, mutations, preconditions, shard, owner_row, mark }
     }
 
-    /// Bytes that count towards the limit of a group.
+    /// Returns the size that counts towards the group's size limit.
     pub(crate) fn size_bytes(&self) -> usize {
         self.record.len() + self.mutations.iter().map(Mutation::size_bytes).sum::<usize>()
     }
 
-    /// The unit, whose record the log of `home` keeps, a shard of this node, and its guard.
+    /// Converts this into a unit and its guard. The audit record will be stored in the log of
+    /// `home`, a local shard.
     ///
     /// # Errors
-    /// [`SubmitError::TooLarge`] when the record does not fit a row.
+    /// Returns [`SubmitError::TooLarge`] if the record does not fit in a row.
     pub(crate) fn into_unit(self, home: ShardId) -> Result<(Unit, Guard), SubmitError> {
         let Self { entity, record, mutations, preconditions, shard, owner_row, mark } = self;
         let audit = PreparedAudit::of_record(entity.clone(), &record)?;
@@ -53,7 +55,7 @@ impl HeldUnit {
             audit: Some(audit),
             mutations,
             preconditions,
-            // Delivered by the owner of the entity.
+            // The entity's owner delivers the outbox messages.
             outbox: Vec::new(),
             done: Box::new(|_| {}),
         };

@@ -1,14 +1,14 @@
-//! Whether the node runs, is ending, or lost its store for good.
+//! The node lifecycle: running, shutting down, or stopped by a permanent store failure.
 
 use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// The state of the node as its tasks see it.
+/// The node's lifecycle state, shared with its tasks.
 #[derive(Debug)]
 pub(crate) struct Lifecycle {
     ending: watch::Sender<bool>,
-    /// Why the store stopped.
+    /// The reason why the store stopped.
     stopped: watch::Sender<Option<String>>,
 }
 
@@ -19,7 +19,7 @@ impl Default for Lifecycle {
 }
 
 impl Lifecycle {
-    /// Ends all tasks of the node.
+    /// Signals all of the node's tasks to stop.
     pub(crate) fn end(&self) {
         self.ending.send_replace(true);
     }
@@ -28,20 +28,20 @@ impl Lifecycle {
         *self.ending.borrow()
     }
 
-    /// Waits until the node ends.
+    /// Waits until shutdown begins.
     pub(crate) async fn ended(&self) {
         let mut ending = self.ending.subscribe();
-        // The sender is borrowed here, so there is always an answer.
+        // This cannot fail, because `self` keeps the sender alive.
         drop(ending.wait_for(|ending| *ending).await);
     }
 
-    /// Waits; `false` when the node ends meanwhile.
+    /// Sleeps for `ms`. Returns `false` if shutdown begins in the meantime.
     pub(crate) async fn wait_ms(&self, ms: u64) -> bool {
         tokio::time::timeout(Duration::from_millis(ms), self.ended()).await.is_err()
     }
 
-    /// The store stopped for good. The first reason stands.
-    pub(crate) fn note_stopped(&self, reason: &str) {
+    /// Records that the store has stopped permanently. Only the first reason is kept.
+    pub(crate) fn record_stopped(&self, reason: &str) {
         self.stopped.send_if_modified(|stopped| {
             let is_first = stopped.is_none();
             stopped.get_or_insert_with(|| reason.to_owned());
@@ -49,12 +49,12 @@ impl Lifecycle {
         });
     }
 
-    /// Why the store stopped, if it did.
+    /// Returns the reason why the store stopped, if it has.
     pub(crate) fn stop_reason(&self) -> Option<String> {
         self.stopped.borrow().clone()
     }
 
-    /// Waits until the store stops for good; gives the reason.
+    /// Waits until the store stops permanently and returns the reason.
     pub(crate) async fn stopped(&self) -> String {
         let mut stopped = self.stopped.subscribe();
         let reason = stopped.wait_for(Option::is_some).await;

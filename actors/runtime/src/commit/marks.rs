@@ -1,9 +1,11 @@
-//! Marks: how an owner makes sure that a group which it no longer waits for takes no effect.
+//! Fencing marks: tokens that let an owner prevent a group from committing after it has stopped
+//! waiting for that group.
 //!
-//! Every shard has a mark in the store, written anew with every claim and whenever its owner stops
-//! waiting. A group commits only if the marks of its members elsewhere are those under which they
-//! were held. So after a renewal it took effect before, or never will: no clock decides that
-//! (TIME-1), and nothing has to be kept for groups that failed.
+//! Every shard has a mark in the store. It is replaced on every claim and whenever the owner stops
+//! waiting for a group. A group commits only if the marks of its remote members' shards are
+//! unchanged since those members were held. After a mark is replaced, the group has therefore
+//! either committed already or can never commit. This does not depend on a clock (TIME-1) and
+//! requires no state for failed groups.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,38 +19,39 @@ use schema_types::ids::ShardId;
 use crate::commit::ownership::{Fence, HeldShard};
 use crate::error::SubmitError;
 
-/// A shard that is open here, and its mark.
+/// An open local shard and its mark.
 #[derive(Clone)]
 struct Marked {
     held: HeldShard,
     mark: Bytes,
 }
 
-/// What a shard's rows must say for a group with a member in it to commit (OWN-1).
+/// The values that a shard's rows must contain for a group with a member in that shard to commit
+/// (OWN-1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Guard {
     pub(crate) shard: ShardId,
-    /// Node and epoch that held the member.
+    /// The owner row (node and epoch) at the time the member was held.
     pub(crate) owner_row: Bytes,
-    /// The mark under which it did.
+    /// The mark at the time the member was held.
     pub(crate) mark: Bytes,
 }
 
 impl Guard {
-    /// The rows, each with what it must hold.
+    /// Returns the key and expected value of each row.
     pub(crate) fn rows(&self) -> [(Bytes, &Bytes); 2] {
         let ShardId(shard) = self.shard;
         [(keys::owner(shard), &self.owner_row), (keys::hold_mark(shard), &self.mark)]
     }
 }
 
-/// The marks of the shards that are open here.
+/// The marks of the open local shards.
 pub(crate) struct Marks {
     node: String,
     incarnation: u64,
     numbers: AtomicU64,
     shards: Mutex<BTreeMap<ShardId, Marked>>,
-    /// Held while a mark is renewed: one at a time.
+    /// Serialises mark renewals.
     renewal: tokio::sync::Mutex<()>,
 }
 
@@ -67,46 +70,46 @@ impl Marks {
         self.numbers.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// A mark that nobody had before: the incarnation is this run's own.
+    /// Returns a new mark. It is unique because the incarnation number is unique to this run.
     pub(crate) fn fresh(&self) -> Bytes {
         let writer = TupleWriter::with_capacity(48).text(&self.node);
         writer.unsigned(self.incarnation).unsigned(self.number()).finish()
     }
 
-    /// A name that no hold had before.
+    /// Returns a new, unique hold name.
     pub(crate) fn fresh_name(&self) -> String {
         format!("{}:{}:{}", self.node, self.incarnation, self.number())
     }
 
     fn shards(&self) -> MutexGuard<'_, BTreeMap<ShardId, Marked>> {
-        // The map is consistent between statements.
+        // Poisoning can be ignored, because the map is consistent between statements.
         self.shards.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes the mark with which a shard was claimed.
+    /// Records the mark with which a shard was claimed.
     pub(crate) fn open(&self, held: HeldShard, mark: Bytes) {
         self.shards().insert(held.shard, Marked { held, mark });
     }
 
-    /// Holds nothing in a shard any more; its next claim writes another mark.
+    /// Removes a closed shard. Its next claim writes a new mark.
     pub(crate) fn close(&self, shard: ShardId) {
         self.shards().remove(&shard);
     }
 
-    /// Whether a shard is open here, but in another epoch than this one.
-    pub(crate) fn holds_otherwise(&self, held: &HeldShard) -> bool {
+    /// Returns whether the shard is open on this node in a different epoch than `held`.
+    pub(crate) fn is_open_in_other_epoch(&self, held: &HeldShard) -> bool {
         self.shards().get(&held.shard).is_some_and(|marked| marked.held.row() != held.row())
     }
 
-    /// What a group must find in the store to commit for a member of this shard.
+    /// Returns the guard that a group must satisfy to commit a member of this shard.
     pub(crate) fn guard(&self, shard: ShardId) -> Option<Guard> {
         let shards = self.shards();
         let Marked { held, mark } = shards.get(&shard)?;
         Some(Guard { shard, owner_row: held.row().clone(), mark: mark.clone() })
     }
 
-    /// Gives a shard a new mark, unless it has another one than `given` already. Afterwards no
-    /// group commits that relies on the given one.
+    /// Replaces a shard's mark, unless it already differs from `given`. Afterwards no group that
+    /// relies on `given` can commit.
     pub(super) async fn renew(
         &self,
         store: &Arc<dyn Store>,
@@ -139,9 +142,10 @@ impl Marks {
     }
 }
 
-/// What became of a renewal.
+/// The result of a mark renewal.
 pub(super) enum Renewal {
     Done,
-    /// The shard is closed here, or another owner's: the next claim writes a mark, or did.
+    /// The shard is closed on this node or has another owner. The next claim writes, or has
+    /// written, a new mark.
     NotOurs,
 }

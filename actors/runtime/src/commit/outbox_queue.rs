@@ -1,17 +1,17 @@
-//! The queue between commits and deliveries: messages whose cause is durable, in lanes. It is
-//! bounded (LIM-1) and may lose any of them, since all are in the store: a look through the store
-//! finds what had no room, and nothing that is newer overtakes it (ORD-1).
+//! The in-memory queue of committed outbox messages awaiting delivery, divided into lanes. It is
+//! bounded (LIM-1) and may drop any message, because all of them are also stored. A sweep of the
+//! store finds the dropped messages, and newer messages never overtake them (ORD-1).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use node_env::squeezed;
+use schema_env::squeezed;
 use tokio::sync::{Notify, mpsc};
 
 use crate::commit::unit::OutboxSend;
 use crate::limits::{OUTBOX_LANE_MAX, OUTBOX_LANES};
 
-/// Where the committer offers messages whose cause is durable.
+/// The handle through which the committer queues messages once their transaction is durable.
 #[derive(Clone)]
 pub(crate) struct OutboxQueue {
     lanes: Arc<Vec<Lane>>,
@@ -19,8 +19,8 @@ pub(crate) struct OutboxQueue {
     asked: Arc<Notify>,
 }
 
-/// A lane, and whether it has all that is stored for it. When it has not, what is new must not
-/// overtake what is only in the store (ORD-1): it comes by a sweep as well.
+/// A delivery lane, and whether it has missed any stored messages. If it has, new messages are also
+/// left to the sweep, so that they do not overtake the missed ones (ORD-1).
 struct Lane {
     sender: mpsc::Sender<OutboxSend>,
     behind: Mutex<Behind>,
@@ -29,7 +29,7 @@ struct Lane {
 #[derive(Default)]
 struct Behind {
     is_behind: bool,
-    /// Messages, or reasons to expect some, that a sweep has to look for.
+    /// A counter of missed messages and sweep requests that a sweep must cover.
     missed: u64,
 }
 
@@ -43,8 +43,8 @@ impl Lane {
         *behind = Behind { is_behind: true, missed: behind.missed + 1 };
     }
 
-    /// Takes what is new, unless something older is only in the store or there is no room.
-    fn take(&self, send: OutboxSend) -> bool {
+    /// Queues a new message, unless the lane has missed older messages or is full.
+    fn try_enqueue(&self, send: OutboxSend) -> bool {
         let mut behind = self.behind();
         let is_taken = !behind.is_behind && self.sender.try_send(send).is_ok();
         if !is_taken {
@@ -53,7 +53,8 @@ impl Lane {
         is_taken
     }
 
-    /// A sweep that began at `missed` offered all that it found.
+    /// Records that a sweep, started when the counter was `missed`, queued everything it found.
+    /// Returns whether the lane has caught up.
     fn caught_up(&self, missed: u64) -> bool {
         let mut behind = self.behind();
         behind.is_behind &= behind.missed != missed;
@@ -61,10 +62,10 @@ impl Lane {
     }
 }
 
-/// The receiving ends.
+/// The receivers of the lanes.
 pub(crate) struct OutboxLanes(pub(crate) Vec<mpsc::Receiver<OutboxSend>>);
 
-/// Lanes and the handle that feeds them.
+/// Creates the lanes and the handle that feeds them.
 pub(crate) fn lanes() -> (OutboxQueue, OutboxLanes) {
     let (senders, receivers) = (0..OUTBOX_LANES)
         .map(|_| {
@@ -81,43 +82,44 @@ pub(crate) fn lanes() -> (OutboxQueue, OutboxLanes) {
 }
 
 impl OutboxQueue {
-    /// Messages in memory that wait for their turn.
+    /// Returns the number of messages queued in memory.
     pub(crate) fn waiting(&self) -> usize {
         self.lanes.iter().map(|lane| lane.sender.max_capacity() - lane.sender.capacity()).sum()
     }
 
-    /// Asks for a look into the store: somebody else may have left messages there, and they come
-    /// before what is offered from now on.
+    /// Requests a sweep of the store. Another node may have left messages there, and they must be
+    /// delivered before any new ones.
     pub(crate) fn sweep(&self) {
         self.lanes.iter().for_each(Lane::fall_behind);
         self.sweep_soon();
     }
 
-    /// Waits until somebody asks for a look into the store.
-    pub(crate) async fn asked(&self) {
+    /// Waits until a sweep is requested.
+    pub(crate) async fn sweep_requested(&self) {
         self.asked.notified().await;
     }
 
-    /// Whether there is a reason to look into the store, which counts as seen from now on.
+    /// Returns whether a sweep is needed, and clears the flag.
     pub(crate) fn take_overflow(&self) -> bool {
         self.overflowed.swap(false, Ordering::AcqRel)
     }
 
-    /// Some messages are in the store only.
-    pub(crate) fn note_overflow(&self) {
+    /// Records that some messages are only in the store.
+    pub(crate) fn set_overflowed(&self) {
         self.overflowed.store(true, Ordering::Release);
     }
 
     fn sweep_soon(&self) {
-        self.note_overflow();
+        self.set_overflowed();
         self.asked.notify_one();
     }
 
-    /// Offers a message. A full lane is no loss: the row is in the store and the sweep finds it.
+    /// Queues a message. If the lane is full, the message is not lost, because a sweep finds it in
+    /// the store.
     pub(crate) fn offer(&self, send: OutboxSend) {
-        let is_taken = self.lanes[self.lane_of(&send)].take(send);
+        let is_taken = self.lanes[self.lane_of(&send)].try_enqueue(send);
         if !is_taken {
-            self.note_overflow();
+            self.set_overflowed();
         }
     }
 
@@ -127,23 +129,25 @@ impl OutboxQueue {
     }
 }
 
-/// A look through the store for messages that found no room in a lane.
+/// A scan of the store for messages that could not be queued in a lane.
 pub(crate) struct Sweep<'a> {
     outbox: &'a OutboxQueue,
-    /// What each lane had missed when it began.
+    /// The value of each lane's `missed` counter when the sweep started.
     missed: Vec<u64>,
-    /// Lanes that had no room: what follows must wait for the next look, or it would overtake.
+    /// The lanes that filled up. Their remaining messages must wait for the next sweep to stay in
+    /// order.
     full: Vec<bool>,
 }
 
 impl<'a> Sweep<'a> {
-    /// Begins a look, before the store is read: what is missed from now on may not be found.
+    /// Starts a sweep. Call this before reading the store, because messages missed after this point
+    /// may not be found.
     pub(crate) fn new(outbox: &'a OutboxQueue) -> Self {
         let missed = outbox.lanes.iter().map(|lane| lane.behind().missed).collect();
         Self { outbox, missed, full: vec![false; outbox.lanes.len()] }
     }
 
-    /// Offers a stored message; those of one sender come in the order of their sequence.
+    /// Queues a stored message. Messages from one sender arrive in sequence order.
     pub(crate) fn offer(&mut self, send: OutboxSend) {
         let lane = self.outbox.lane_of(&send);
         if !self.full[lane] {
@@ -151,11 +155,12 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// All that was stored was found. Lanes that have it all take what is new again.
+    /// Completes a sweep that found all stored messages. Lanes that have caught up accept new
+    /// messages again.
     pub(crate) fn finish(self) {
         for ((lane, missed), is_full) in self.outbox.lanes.iter().zip(self.missed).zip(self.full) {
             if is_full {
-                self.outbox.note_overflow();
+                self.outbox.set_overflowed();
             } else if !lane.caught_up(missed) {
                 self.outbox.sweep_soon();
             }
@@ -191,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_new_does_not_overtake_what_found_no_room_ord_1() {
+    fn new_messages_do_not_overtake_overflowed_ones_ord_1() {
         let (outbox, mut lanes) = lanes();
         let most = OUTBOX_LANE_MAX as u64;
         (0..=most).for_each(|sequence| outbox.offer(send(sequence)));
@@ -228,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_earlier_owner_left_comes_first_ord_1() {
+    fn messages_left_by_a_previous_owner_come_first_ord_1() {
         let (outbox, mut lanes) = lanes();
         outbox.sweep();
         outbox.offer(send(9));

@@ -1,4 +1,4 @@
-//! Ownership of shards as the store knows it (OWN-1): who holds which shard in which epoch.
+//! Shard ownership as recorded in the store (OWN-1): the owner and epoch of each shard.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,39 +11,39 @@ use schema_types::cluster::{Epoch, HashRange};
 use schema_types::ids::ShardId;
 
 use crate::error::SubmitError;
-use crate::rows::moments::generation;
-use crate::rows::owners::{RETIRED, encode, encode_retired, stored};
+use crate::rows::owners::{RETIRED, encode, encode_retired, stored_owner};
+use crate::rows::time_index::generation;
 
-/// Claims of one shard that met another node's claim before they give up.
+/// The maximum number of attempts at a claim that conflicts with another node's claim.
 const CLAIM_TRIES_MAX: usize = 8;
 
-/// A shard that this node holds.
+/// A shard that this node owns.
 #[derive(Debug, Clone)]
 pub(crate) struct HeldShard {
     pub(crate) shard: ShardId,
     key: Bytes,
-    /// The owner row as it must be.
+    /// The expected value of the owner row.
     row: Bytes,
 }
 
-/// The shards that this node holds and the epochs in which it does.
+/// The shards that this node owns, with their epochs.
 #[derive(Debug, Default)]
 pub(crate) struct Ownership {
     held: BTreeMap<ShardId, HeldShard>,
 }
 
-/// What the store says about a shard.
+/// The result of checking a shard's owner in the store.
 pub(crate) enum Fence {
-    /// It is ours; the range must be in the read set.
+    /// This node owns the shard. The range must be added to the read set.
     Ours(KeyRange),
-    /// Another owner, or another epoch.
+    /// The shard has a different owner or epoch.
     Lost,
 }
 
 impl HeldShard {
-    /// Whether the store still says that the shard is ours, and what must be in the read set of a
-    /// commit that relies on it: a read-conflict range alone does not fence, because a stale owner
-    /// with a fresh read version would pass (OWN-1).
+    /// Checks that the store still records this node as the owner, and returns the range for the
+    /// commit's read set. A read-conflict range alone is not sufficient for fencing, because a
+    /// stale owner with a fresh read version would pass (OWN-1).
     pub(crate) async fn fence(&self, snapshot: &dyn Snapshot) -> Result<Fence, ReadError> {
         Ok(self.fence_of(snapshot.get(&self.key).await?.as_ref()))
     }
@@ -53,7 +53,7 @@ impl HeldShard {
         if is_ours { Fence::Ours(KeyRange::single(&self.key)) } else { Fence::Lost }
     }
 
-    /// The owner row as it must be.
+    /// Returns whether the stored owner row has the expected value.
     fn is_row(&self, stored: Option<&Bytes>) -> bool {
         stored == Some(&self.row)
     }
@@ -68,23 +68,24 @@ impl HeldShard {
     }
 }
 
-/// A shard that is to be claimed.
+/// A request to claim a shard.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ShardClaim {
     pub(crate) shard: ShardId,
-    /// The hashes in it from now on.
+    /// The shard's new hash range.
     pub(crate) range: HashRange,
-    /// The epoch that the plan names; without a plan the next one.
+    /// The epoch assigned by the plan, or `None` to use the next epoch.
     pub(crate) epoch: Option<Epoch>,
 }
 
-/// Claims shards by compare-and-set, all or none: each epoch grows, earlier owners are fenced.
-/// With a wanted epoch that one, which must be above the stored one or ours already. Shards that
-/// these came from by a split or a merge are retired: nobody can commit under them again. The mark
-/// is a new one: what was held under an earlier one is held no more, also in the same epoch.
+/// Claims shards atomically by compare-and-set. Each shard's epoch increases, which fences previous
+/// owners. A requested epoch must be higher than the stored epoch, or equal to it if this node is
+/// already the owner. Shards replaced by a split or merge are retired, so no node can commit to
+/// them again. The claim writes a new fencing mark, which invalidates all group holds made under
+/// earlier marks, even within the same epoch.
 ///
 /// # Errors
-/// [`SubmitError::NotServed`] when another owner has that epoch or a newer one.
+/// Returns [`SubmitError::NotServed`] if another owner has the same or a later epoch.
 pub(crate) async fn claim(
     store: &Arc<dyn Store>,
     node: &str,
@@ -99,10 +100,11 @@ pub(crate) async fn claim(
         let mut others = Vec::new();
         for wanted in wanted {
             let ShardClaim { shard, epoch, .. } = *wanted;
-            let stored = stored(&*snapshot, shard).await?;
+            let stored = stored_owner(&*snapshot, shard).await?;
             let other = stored.iter().filter(|(epoch, owner)| *epoch != RETIRED && owner != node);
             others.extend(other.map(|(_, owner)| owner.clone()));
-            let claimed = HeldShard::new(wanted, judge(shard, stored.as_ref(), epoch, node)?, node);
+            let claimed =
+                HeldShard::new(wanted, epoch_for_claim(shard, stored.as_ref(), epoch, node)?, node);
             transaction.add_read_conflict(KeyRange::single(&claimed.key));
             transaction.set(claimed.key.clone(), claimed.row.clone());
             transaction.set(keys::hold_mark(shard.0), mark.clone());
@@ -113,11 +115,11 @@ pub(crate) async fn claim(
         }
         others.sort();
         others.dedup();
-        generation::take_over((&*snapshot, &mut transaction), &others).await?;
+        generation::take_over(&*snapshot, &mut transaction, &others).await?;
         match store.commit(transaction.into_request()).await {
             Ok(_) => return Ok(held),
-            // Somebody claimed meanwhile, or it is not known whether we did: look again. A claim
-            // of ours that took effect is found as ours.
+            // Another node claimed concurrently, or the result is unknown, so retry. If this claim
+            // did take effect, the retry finds this node as the owner.
             Err(
                 CommitError::Conflict | CommitError::TooOld | CommitError::UnknownResult { .. },
             ) => {}
@@ -127,11 +129,11 @@ pub(crate) async fn claim(
     Err(SubmitError::OutcomeUnknown)
 }
 
-/// A number for this run of the node, above those of all its earlier runs: commits of an earlier
-/// run that are still on their way come under a lower one.
+/// Allocates the incarnation number for this run of the node. It is higher than those of all
+/// earlier runs, so their commits that are still in transit have a lower number.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be used.
+/// Returns [`SubmitError`] if the store is unavailable.
 pub(crate) async fn next_incarnation(
     store: &Arc<dyn Store>,
     node: &str,
@@ -146,11 +148,11 @@ pub(crate) async fn next_incarnation(
         };
         let mut transaction = Transaction::at(store, Arc::clone(&snapshot));
         transaction.add_read_conflict(KeyRange::single(&key));
-        generation::join((&*snapshot, &mut transaction), (node, before + 1)).await?;
+        generation::join(&*snapshot, &mut transaction, node, before + 1).await?;
         transaction.set(key.clone(), (before + 1).to_be_bytes().to_vec());
         match store.commit(transaction.into_request()).await {
             Ok(_) => return Ok(before + 1),
-            // A number that was taken and not used is no loss.
+            // Retry even if the result is unknown: at worst a number is skipped, which is harmless.
             Err(
                 CommitError::Conflict | CommitError::TooOld | CommitError::UnknownResult { .. },
             ) => {}
@@ -160,8 +162,8 @@ pub(crate) async fn next_incarnation(
     Err(SubmitError::OutcomeUnknown)
 }
 
-/// The epoch to write over what is stored.
-fn judge(
+/// Returns the epoch to write for a claim, given the stored epoch and owner.
+fn epoch_for_claim(
     shard: ShardId,
     stored: Option<&(Epoch, String)>,
     wanted: Option<Epoch>,
@@ -192,7 +194,7 @@ impl Ownership {
         self.held.contains_key(&shard)
     }
 
-    /// Compares the stored epoch with ours (OWN-1).
+    /// Compares the stored epoch with this node's epoch (OWN-1).
     pub(crate) async fn check(
         &self,
         snapshot: &dyn Snapshot,
@@ -204,7 +206,8 @@ impl Ownership {
         }
     }
 
-    /// The same among owner rows that were read, in the order of their keys.
+    /// Compares the stored epoch with this node's epoch, using owner rows that were already read
+    /// and are sorted by key.
     pub(crate) fn check_among(&self, rows: &[KeyValue], shard: ShardId) -> Fence {
         let Some(held) = self.held.get(&shard) else { return Fence::Lost };
         let place = rows.binary_search_by(|(key, _)| key.cmp(&held.key));
@@ -217,16 +220,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_claim_is_above_what_is_stored_or_ours_already_own_1() {
+    fn a_claim_needs_a_higher_epoch_or_existing_ownership_own_1() {
         let stored = (Epoch(5), "a".to_owned());
-        let judged = |wanted, node| judge(ShardId(3), Some(&stored), wanted, node);
+        let judged = |wanted, node| epoch_for_claim(ShardId(3), Some(&stored), wanted, node);
         assert_eq!(judged(None, "b"), Ok(Epoch(6)));
         assert_eq!(judged(Some(Epoch(7)), "b"), Ok(Epoch(7)));
         assert_eq!(judged(Some(Epoch(5)), "a"), Ok(Epoch(5)));
         let refused = Err(SubmitError::NotServed { shard: Some(3) });
         assert_eq!(judged(Some(Epoch(5)), "b"), refused);
         assert_eq!(judged(Some(Epoch(4)), "a"), refused);
-        assert_eq!(judge(ShardId(3), None, None, "a"), Ok(Epoch(1)));
-        assert_eq!(judge(ShardId(3), None, Some(Epoch(9)), "a"), Ok(Epoch(9)));
+        assert_eq!(epoch_for_claim(ShardId(3), None, None, "a"), Ok(Epoch(1)));
+        assert_eq!(epoch_for_claim(ShardId(3), None, Some(Epoch(9)), "a"), Ok(Epoch(9)));
     }
 }

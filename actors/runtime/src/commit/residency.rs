@@ -1,6 +1,5 @@
-//! What is shared between an entity's actor, its callers, the committer and the passivator:
-//! counters that say whether the entity may be put to sleep, and the generation of its
-//! speculative state.
+//! State shared by an entity's actor, its callers, the committer and the passivator: counters that
+//! determine whether the entity can be passivated, and the generation of its speculative state.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -12,17 +11,17 @@ use tokio::sync::Notify;
 #[derive(Debug)]
 pub(crate) struct Residency {
     pub(crate) entity: EntityId,
-    /// Commands that wait or are in flight.
+    /// The number of commands waiting or in flight.
     in_flight: AtomicU32,
-    /// Units handed to the committer, and how many of them are settled; they settle in order.
+    /// The numbers of units sent to the committer and completed by it. Units complete in order.
     units_sent: AtomicU64,
     units_settled: AtomicU64,
     /// Generations up to and including this one were discarded by a failed commit.
     discarded_generation: AtomicU64,
-    /// Events behind the last snapshot. Only the actor writes it.
+    /// The number of events since the last snapshot. Only the actor writes it.
     events_since_snapshot: AtomicU32,
     failed: AtomicBool,
-    /// Held for a group of another node whose fate is not known here.
+    /// Whether the entity is held for another node's group whose verdict is not yet known.
     held: AtomicBool,
     settled: Notify,
 }
@@ -42,7 +41,7 @@ impl Residency {
         }
     }
 
-    /// Gives one of the permits of the entity; `None` when all are taken (LIM-1).
+    /// Acquires one of the entity's permits. Returns `None` if none is available (LIM-1).
     pub(crate) fn enter(self: &Arc<Self>, in_flight_max: u32) -> Option<EntityPermit> {
         let before = self.in_flight.fetch_add(1, Ordering::AcqRel);
         if before >= in_flight_max {
@@ -61,7 +60,7 @@ impl Residency {
         self.settled.notify_waiters();
     }
 
-    /// How many units were handed to the committer, and how many of those are settled.
+    /// Returns the numbers of units sent to the committer and completed by it.
     pub(crate) fn units(&self) -> (u64, u64) {
         let settled = self.units_settled.load(Ordering::Acquire);
         (self.units_sent.load(Ordering::Acquire), settled)
@@ -72,7 +71,7 @@ impl Residency {
         sent != settled
     }
 
-    /// Waits until the committer holds no unit of this entity.
+    /// Waits until the committer has no pending unit of this entity.
     pub(crate) async fn units_settled(&self) {
         loop {
             let notified = self.settled.notified();
@@ -89,7 +88,8 @@ impl Residency {
         is_unused && is_settled
     }
 
-    /// A commit of this generation failed: everything behind it is void (ACK-1).
+    /// Records that a commit of this generation failed, which invalidates all later units of the
+    /// generation (ACK-1).
     pub(crate) fn discard(&self, generation: u64) {
         self.discarded_generation.fetch_max(generation, Ordering::AcqRel);
     }
@@ -98,7 +98,8 @@ impl Residency {
         self.discarded_generation.load(Ordering::Acquire) >= generation
     }
 
-    /// The entity was let go in the middle of its work: nothing that is decided here counts.
+    /// Marks the entity as evicted while busy. None of its further decisions on this node take
+    /// effect.
     pub(crate) fn abandon(&self) {
         self.discard(u64::MAX);
     }
@@ -132,7 +133,7 @@ impl Residency {
     }
 }
 
-/// The permit of a command to be in flight with its entity; given back when dropped.
+/// A permit for one in-flight command on an entity. It is released on drop.
 #[derive(Debug)]
 pub(crate) struct EntityPermit(Arc<Residency>);
 

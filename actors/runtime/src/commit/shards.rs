@@ -1,6 +1,6 @@
-//! The shards that this node serves, as every command sees them: which hash belongs to which
-//! shard, and whether commands are taken for it. What the store says decides (OWN-1); this table
-//! only keeps work away that would be refused there.
+//! The table of shards that this node serves. It maps hashes to shards and records whether each
+//! shard accepts commands. The store is authoritative (OWN-1); this table only filters out work
+//! that the store would reject.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -15,34 +15,34 @@ use crate::error::SubmitError;
 struct ServedShard {
     range: HashRange,
     shard: ShardId,
-    /// Whether commands are taken; a shard that closes only finishes what it began.
+    /// Whether the shard accepts commands. A closing shard only finishes work in progress.
     is_open: bool,
 }
 
-/// The shards of this node in the order of their ranges. Ranges do not overlap.
+/// This node's shards, sorted by range. Ranges do not overlap.
 #[derive(Debug, Default)]
-pub(crate) struct Served {
+pub(crate) struct ServedShards {
     shards: ArcSwap<Vec<ServedShard>>,
-    /// Held while the table changes; readers do not wait.
+    /// Serialises changes to the table. Readers do not block.
     change: Mutex<()>,
 }
 
-impl Served {
+impl ServedShards {
     fn find(shards: &[ServedShard], hash: u64) -> Option<ServedShard> {
         let after = shards.partition_point(|served| served.range.first() <= hash);
         let served = shards.get(after.checked_sub(1)?)?;
         served.range.contains(hash).then_some(*served)
     }
 
-    /// The shard that holds `hash`, if it is here, also while it closes.
+    /// Returns the local shard that contains `hash`, even if it is closing.
     pub(crate) fn shard_of(&self, hash: u64) -> Option<ShardId> {
         Self::find(&self.shards.load(), hash).map(|served| served.shard)
     }
 
-    /// Whether commands for `hash` are taken here.
+    /// Checks that this node accepts commands for `hash`.
     ///
     /// # Errors
-    /// [`SubmitError::NotServed`].
+    /// Returns [`SubmitError::NotServed`] if the shard is not local or is closing.
     pub(crate) fn admit(&self, hash: u64) -> Result<(), SubmitError> {
         match Self::find(&self.shards.load(), hash) {
             Some(served) if served.is_open => Ok(()),
@@ -51,13 +51,13 @@ impl Served {
         }
     }
 
-    /// The shards that take commands.
+    /// Returns the shards that accept commands.
     pub(crate) fn open_shards(&self) -> Vec<ShardId> {
         let shards = self.shards.load();
         shards.iter().filter(|served| served.is_open).map(|served| served.shard).collect()
     }
 
-    /// The range of a shard that is here.
+    /// Returns the range of a local shard.
     pub(crate) fn range_of(&self, shard: ShardId) -> Option<HashRange> {
         self.shards.load().iter().find(|served| served.shard == shard).map(|served| served.range)
     }
@@ -74,7 +74,7 @@ impl Served {
         self.shards.store(shards.into());
     }
 
-    /// Takes commands for a shard from now on.
+    /// Starts accepting commands for a shard.
     pub(crate) fn open(&self, shard: ShardId, range: HashRange) {
         self.change(|shards| {
             shards.retain(|served| served.shard != shard);
@@ -82,7 +82,7 @@ impl Served {
         });
     }
 
-    /// Takes no further commands for a shard.
+    /// Stops accepting commands for a shard.
     pub(crate) fn close(&self, shard: ShardId) {
         self.change(|shards| {
             for served in shards.iter_mut().filter(|served| served.shard == shard) {
@@ -91,7 +91,7 @@ impl Served {
         });
     }
 
-    /// Forgets a shard.
+    /// Removes a shard from the table.
     pub(crate) fn remove(&self, shard: ShardId) {
         self.change(|shards| shards.retain(|served| served.shard != shard));
     }
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn a_hash_is_admitted_only_while_its_shard_is_open() {
-        let served = Served::default();
+        let served = ServedShards::default();
         let range = |first, last| HashRange::new(first, last).unwrap();
         served.open(ShardId(4), range(100, 199));
         served.open(ShardId(2), range(300, u64::MAX));

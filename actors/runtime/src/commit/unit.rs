@@ -1,26 +1,27 @@
-//! What one command contributes to a commit, and what its waiter is told afterwards.
+//! Commit units: one command's contribution to a transaction, and the result reported to its
+//! waiter.
 
 use std::sync::Arc;
 
 use actors_audit::PreparedLeaf;
 use actors_store::{CommitError, Mutation, Version};
 use bytes::Bytes;
-use node_env::trace;
+use schema_env::trace;
 use schema_types::audit::AuditDraft;
 use schema_types::ids::{EntityId, ShardId};
 use serde::{Deserialize, Serialize};
 
 use crate::commit::marks::Guard;
 use crate::commit::residency::Residency;
-use crate::commit::shards::Served;
+use crate::commit::shards::ServedShards;
 use crate::error::SubmitError;
 
-/// A row that must be there, or must not, for the unit to take effect.
+/// A row that must exist, or must not exist, for the unit to take effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Precondition {
-    /// The key must hold no value.
+    /// The key must have no value.
     Absent(Bytes),
-    /// The key must hold a value.
+    /// The key must have a value.
     Present(Bytes),
 }
 
@@ -32,16 +33,17 @@ impl Precondition {
     }
 }
 
-/// Why a unit had no effect.
+/// The reason why a unit failed to commit.
 #[derive(Debug, Clone)]
 pub(crate) enum CommitFailure {
-    /// A precondition does not hold.
+    /// A precondition was not met.
     Precondition,
-    /// An earlier unit of the same speculative state failed (ACK-1: nothing behind it counts).
+    /// An earlier unit decided on the same speculative state failed, which invalidates all later
+    /// units (ACK-1).
     Discarded,
-    /// The shard is not, or no longer, this node's (OWN-1).
+    /// This node does not own the shard (OWN-1).
     NotServed(Option<ShardId>),
-    /// The store refused.
+    /// The store returned an error.
     Store(CommitError),
 }
 
@@ -58,8 +60,8 @@ impl From<CommitFailure> for SubmitError {
     }
 }
 
-/// How a commit ended, in the word of its span.
-pub(crate) fn traced<T>(result: &Result<T, CommitFailure>) -> trace::Outcome {
+/// Converts a commit result to the outcome of its trace span.
+pub(crate) fn commit_span_outcome<T>(result: &Result<T, CommitFailure>) -> trace::Outcome {
     match result {
         Ok(_) => trace::Outcome::Done("done"),
         Err(CommitFailure::Precondition) => trace::Outcome::Failed("precondition"),
@@ -69,7 +71,7 @@ pub(crate) fn traced<T>(result: &Result<T, CommitFailure>) -> trace::Outcome {
     }
 }
 
-/// A message that the outbox dispatcher delivers once its cause is durable.
+/// A message that the outbox dispatcher delivers once its originating transaction is durable.
 #[derive(Debug, Clone)]
 pub(crate) struct OutboxSend {
     pub(crate) key: Bytes,
@@ -77,30 +79,31 @@ pub(crate) struct OutboxSend {
     pub(crate) record: Bytes,
 }
 
-/// Told to the waiter when the unit is durable or had no effect.
+/// A callback invoked when the unit becomes durable or fails.
 pub(crate) type Completion = Box<dyn FnOnce(Result<Version, CommitFailure>) + Send>;
 
-/// An audit record, encoded and hashed where it was made: the committer only numbers it (AUD-1).
+/// An audit record that its producer has already encoded and hashed, so that the committer only
+/// assigns its index (AUD-1).
 #[derive(Debug)]
 pub(crate) struct PreparedAudit {
-    /// Whose shard keeps the record, and who is found by it.
+    /// The entity whose shard stores the record and under which the record is indexed.
     pub(crate) entity: EntityId,
     pub(crate) leaf: PreparedLeaf,
-    /// Others who are found by it.
+    /// Other entities under which the record is indexed.
     pub(crate) touched: Vec<EntityId>,
 }
 
 impl PreparedAudit {
     /// # Errors
-    /// [`SubmitError::TooLarge`] when the record does not fit a row.
+    /// Returns [`SubmitError::TooLarge`] if the record does not fit in a row.
     pub(crate) fn new(draft: &AuditDraft) -> Result<Self, SubmitError> {
         Self::of_record(draft.entity.clone(), &schema_wire::audit::encode_record(draft))
     }
 
-    /// The same from an encoded record.
+    /// Prepares a record that is already encoded.
     ///
     /// # Errors
-    /// Like [`PreparedAudit::new`].
+    /// Fails under the same conditions as [`PreparedAudit::new`].
     pub(crate) fn of_record(entity: EntityId, record: &[u8]) -> Result<Self, SubmitError> {
         let leaf =
             PreparedLeaf::new(record).map_err(|_| SubmitError::TooLarge { bytes: record.len() })?;
@@ -108,13 +111,14 @@ impl PreparedAudit {
     }
 }
 
-/// What one command contributes to a commit.
+/// One command's contribution to a transaction.
 pub(crate) struct Unit {
     /// The entity whose speculative state the unit belongs to, with its generation.
     pub(crate) origin: Option<(Arc<Residency>, u64)>,
-    /// Whose shard the unit belongs to when it is nobody's state.
+    /// The entity that determines the shard, for a unit that is not part of any entity's state.
     pub(crate) subject: Option<EntityId>,
-    /// The shard of this node whose log keeps the record of a member elsewhere. Else the entity's.
+    /// For a remote group member, the local shard whose log stores its audit record. If `None`, the
+    /// entity's own shard is used.
     pub(crate) home: Option<ShardId>,
     pub(crate) audit: Option<PreparedAudit>,
     pub(crate) mutations: Vec<Mutation>,
@@ -124,20 +128,20 @@ pub(crate) struct Unit {
 }
 
 impl Unit {
-    /// Whose shard the unit belongs to, if it is an entity's.
+    /// Returns the entity that determines the unit's shard, if any.
     pub(crate) fn entity(&self) -> Option<&EntityId> {
         let origin = self.origin.as_ref().map(|(residency, _)| &residency.entity);
         origin.or(self.subject.as_ref()).or(self.audit.as_ref().map(|audit| &audit.entity))
     }
 
-    /// The shard of this node under which the unit is committed: its own, or the one that keeps its
-    /// record.
-    pub(crate) fn shard(&self, served: &Served) -> Option<ShardId> {
+    /// Returns the local shard under which the unit is committed: `home` if set, otherwise the
+    /// entity's shard.
+    pub(crate) fn shard(&self, served: &ServedShards) -> Option<ShardId> {
         self.home.or_else(|| served.shard_of(self.entity()?.hash()))
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
-        // The keys of an audit leaf and of its pointer rows are about this large.
+        // The approximate size of the keys of an audit leaf and its pointer rows.
         const POINTER_BYTES: usize = 200;
         let audit = self.audit.as_ref();
         let audit = audit
@@ -149,7 +153,7 @@ impl Unit {
 /// Units that take effect together or not at all.
 pub(crate) struct Work {
     pub(crate) units: Vec<Unit>,
-    /// What must be so where the members elsewhere are.
+    /// The guards for the shards of remote members.
     pub(crate) guards: Vec<Guard>,
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use actors_core::found::found_by;
+use actors_core::search_index::search_parameter_id;
 use actors_device::command::StoredValues;
 use actors_device::limits::CLOCK_STEP_MICROS;
 use actors_store::{KeyRange, RangeQuery, Snapshot, keys};
@@ -20,24 +20,24 @@ use crate::limits::{
     BATCH_READS_AT_ONCE_MAX, PAGE_ITEMS_MAX, REATTRIBUTION_BYTES_MAX, REATTRIBUTION_ROWS_MAX,
     REATTRIBUTION_VALUES_MAX,
 };
-use crate::rows::found::{FoundRows, Sought, StoredAs};
 use crate::rows::index::resource_index_key;
 use crate::rows::load::unframe;
-use crate::rows::moments::Direction;
+use crate::rows::resource_index::{IndexLookup, SearchIndexCursor, StoredAs};
+use crate::rows::time_index::Direction;
 use crate::rows::{blob, entity_ref};
 
 const OBSERVATION: &str = "Observation";
 
-/// The source under which the receivers of an entity's notices record them.
+/// Returns the source id under which receivers record the `Notice` messages that an entity sends.
 pub(super) fn source_of(sender: &EntityId) -> SourceId {
     SourceId::new(format!("outbox:{:016x}", sender.hash()))
 }
 
-fn damaged(error: &schema_wire::WireError) -> SubmitError {
+fn to_corruption_error(error: &schema_wire::WireError) -> SubmitError {
     SubmitError::Damaged { place: error.to_string() }
 }
 
-/// The next page of the values in `scope`.
+/// Reads the next page of values in `scope`.
 pub(super) async fn page(
     snapshot: &dyn Snapshot,
     device: &EntityId,
@@ -47,13 +47,14 @@ pub(super) async fn page(
     let (begin, end) = (keys::journal(holder, 0), keys::journal(holder, scope.before_sequence));
     let query = RangeQuery::backward(KeyRange { begin, end }, REATTRIBUTION_ROWS_MAX);
     let rows = snapshot.range(query).await?;
-    // Recording times of consecutive rows come from different nodes.
+    // Consecutive rows may have been timestamped by different nodes, so read further back to allow
+    // for clock skew.
     let horizon = scope.recorded_since.plus_micros(-CLOCK_STEP_MICROS);
     let (source, mut values) = (source_of(device), BTreeMap::new());
     let (mut bytes, mut next) = (0, None);
     for (index, (_, row)) in rows.items.iter().enumerate() {
         let content = blob::unpack(snapshot, row).await?;
-        let record = decode_record(&content).map_err(|error| damaged(&error))?;
+        let record = decode_record(&content).map_err(|error| to_corruption_error(&error))?;
         let has_more = rows.more || index + 1 < rows.items.len();
         next = Some(record.sequence).filter(|_| has_more && record.recorded_at >= horizon);
         bytes += content.len();
@@ -64,7 +65,8 @@ pub(super) async fn page(
         } else if record.source == source {
             of_patient(snapshot, &scope.holder, &record).await?
         } else {
-            // Its sender named the patient, so the association did not decide.
+            // These values came from a sender that identified the patient itself. The device
+            // association played no part, so they are not reattributed.
             Vec::new()
         };
         let is_in_scope = |one: &Observation| {
@@ -82,7 +84,7 @@ pub(super) async fn page(
     Ok(StoredValues { scope, observations, next })
 }
 
-/// The observations of a patient's journal row that have no later version.
+/// Returns the observations in a patient's journal row that have no later version.
 async fn of_patient(
     snapshot: &dyn Snapshot,
     patient: &EntityId,
@@ -90,7 +92,7 @@ async fn of_patient(
 ) -> Result<Vec<Observation>, SubmitError> {
     let mut recorded = Vec::new();
     for event in unframe(&record.event)? {
-        let decoded = decode_resource_event(event).map_err(|error| damaged(&error))?;
+        let decoded = decode_resource_event(event).map_err(|error| to_corruption_error(&error))?;
         recorded.extend(decoded.map(|(observation, _)| observation));
     }
     let mut is_current = Vec::new();
@@ -105,8 +107,8 @@ async fn of_patient(
     Ok(checked.filter_map(|(one, is_current)| is_current.then_some(one)).collect())
 }
 
-/// Whether the journal row at `sequence` has the latest version of a patient's observation. One
-/// that a user changed or deleted through FHIR is no longer the device's to move.
+/// Returns whether the journal row at `sequence` has the latest version of a patient's observation.
+/// The device may not reattribute an observation that a user changed or deleted through FHIR.
 async fn is_latest(
     snapshot: &dyn Snapshot,
     patient: &EntityId,
@@ -121,8 +123,9 @@ async fn is_latest(
     Ok(snapshot.range(RangeQuery::backward(edits, 1)).await?.items.is_empty())
 }
 
-/// The unattributed observations that the device stored with one of its journal rows, unless they
-/// have a later version. They are resources, indexed by the time of that row.
+/// Returns the unattributed observations that the device stored with one of its journal rows,
+/// except those with a later version. They are stored as resources, indexed by the time of that
+/// row.
 async fn of_device(
     snapshot: &dyn Snapshot,
     device: &EntityId,
@@ -130,8 +133,9 @@ async fn of_device(
     bytes: &mut usize,
 ) -> Result<Vec<Observation>, SubmitError> {
     let at = record.recorded_at.unix_micros();
-    let sought = (found_by(OBSERVATION, ""), Sought::Changed);
-    let mut rows = FoundRows::new(device.tenant(), sought, (at, at + 1), (Direction::Forth, None));
+    let sought = (search_parameter_id(OBSERVATION, ""), IndexLookup::Changed);
+    let mut rows =
+        SearchIndexCursor::new(device.tenant(), sought, (at, at + 1), (Direction::Forth, None));
     let mut ids = Vec::new();
     while rows.peek(snapshot, PAGE_ITEMS_MAX).await?.is_some() {
         let version = Some(StoredAs::Version(record.sequence));
@@ -149,7 +153,7 @@ async fn of_device(
             let Some((_, value)) = latest.items.first() else { continue };
             let content = blob::unpack(snapshot, value).await?;
             *bytes += content.len();
-            let stored = decode_resource(&content).map_err(|error| damaged(&error))?;
+            let stored = decode_resource(&content).map_err(|error| to_corruption_error(&error))?;
             if let StoredBody::Observation(observation) = stored.body
                 && stored.meta.version == record.sequence
             {

@@ -1,8 +1,10 @@
-//! The outbox dispatcher: hands stored messages to their receivers until each has had its effect.
+//! The transactional outbox dispatcher: delivers stored messages to their receivers, retrying until
+//! each has taken effect.
 //!
-//! A message is a row written with its cause. The receiver's commit clears the row and requires
-//! that it is still there, so that the effect happens exactly once (ONCE-1) however often the
-//! message is handed over. Messages of one sender keep their order (ORD-1): they share a lane.
+//! A message is a row written in the same transaction as the change that produced it. The
+//! receiver's commit requires the row to exist and clears it, so the message takes effect exactly
+//! once (ONCE-1) however often it is delivered. Messages from one sender share a lane and therefore
+//! stay in order (ORD-1).
 
 use std::sync::Arc;
 
@@ -28,23 +30,25 @@ use crate::error::SubmitError;
 use crate::limits::{OUTBOX_LANE_MAX, OUTBOX_LANES, PAGE_ITEMS_MAX};
 use crate::rows::blob;
 
-/// How long a lane waits before it tries a refused delivery again.
+/// The delay before a lane retries a failed delivery.
 const RETRY_MS: u64 = 100;
-/// How often the store is searched for messages that found no room in a lane.
+/// The interval between checks for stored messages that could not be queued in a lane.
 const SWEEP_MS: u64 = 500;
-/// How soon it is searched when somebody asks: lanes hold new messages back until then.
+/// The delay before a requested sweep. Lanes accept no new messages until the sweep has run.
 const SWEEP_SOON_MS: u64 = 5;
-/// Turns after which the store is searched whether anybody asked for it or not: a commit whose
-/// result was unknown may come through after every search that followed it (LIVE-1).
+/// The number of intervals after which a sweep runs even if none was requested. A commit with an
+/// unknown result may take effect after all the sweeps that it triggered (LIVE-1).
 const TURNS_UNTIL_SWEEP: u32 = 10;
-/// Messages in memory up to which the store is searched: a search offers those again.
+/// The maximum number of queued messages at which a sweep may start, because a sweep queues those
+/// messages again.
 const QUEUED_FOR_SWEEP_MAX: usize = OUTBOX_LANES * OUTBOX_LANE_MAX / 8;
-/// Messages in memory at which a search ends: there is hardly room for more.
+/// The number of queued messages at which a sweep stops, because the lanes have little capacity
+/// left.
 const QUEUED_IN_SWEEP_MAX: usize = OUTBOX_LANES * OUTBOX_LANE_MAX / 2;
-/// The purpose under which entities act on each other.
+/// The purpose of use for commands that entities send to each other.
 pub(crate) const SYSTEM_PURPOSE: &str = "TREAT";
 
-/// Starts the lanes and the sweep; they end with the node.
+/// Spawns the lane tasks and the sweep task, which run until shutdown.
 pub(crate) fn start(node: &Arc<Node>, lanes: OutboxLanes) {
     for lane in lanes.0 {
         let node = Arc::clone(node);
@@ -52,7 +56,7 @@ pub(crate) fn start(node: &Arc<Node>, lanes: OutboxLanes) {
     }
     let node = Arc::clone(node);
     tokio::spawn(async move {
-        // What an earlier run of the node left undelivered comes first.
+        // First queue the messages that an earlier run of the node did not deliver.
         sweep(&node).await;
         let mut turns = 0;
         while wait_for_sweep(&node).await {
@@ -69,11 +73,11 @@ pub(crate) fn start(node: &Arc<Node>, lanes: OutboxLanes) {
     });
 }
 
-/// Waits until it is time to look whether a sweep is due; `false` when the node ends.
+/// Waits until the next check for a due sweep. Returns `false` on shutdown.
 async fn wait_for_sweep(node: &Node) -> bool {
     tokio::select! {
         goes_on = node.core.lifecycle.wait_ms(SWEEP_MS) => goes_on,
-        () = node.core.outbox.asked() => node.core.lifecycle.wait_ms(SWEEP_SOON_MS).await,
+        () = node.core.outbox.sweep_requested() => node.core.lifecycle.wait_ms(SWEEP_SOON_MS).await,
     }
 }
 
@@ -93,17 +97,18 @@ async fn run_lane(node: Arc<Node>, mut lane: mpsc::Receiver<OutboxSend>) {
     }
 }
 
-/// Offers stored messages again, as many as there is room for. Duplicates are harmless: the row is
-/// gone after the first.
+/// Requeues as many stored messages as the lanes can accept. Duplicates are harmless, because the
+/// first delivery clears the row.
 pub(crate) async fn sweep(node: &Arc<Node>) {
     if !try_sweep(node).await {
-        node.core.outbox.note_overflow();
+        node.core.outbox.set_overflowed();
     }
 }
 
-/// Whether all that is stored was looked at.
+/// Runs a sweep and returns whether it scanned all stored messages.
 async fn try_sweep(node: &Arc<Node>) -> bool {
-    // Before the store is read: what is missed from now on may not be in the snapshot.
+    // Start the sweep before reading the store, because messages missed after this point may not be
+    // in the snapshot.
     let mut sweep = Sweep::new(&node.core.outbox);
     let Ok(snapshot) = node.core.store.begin().await else { return false };
     let mut query = Some(RangeQuery::forward(keys::family_range(Family::Outbox), PAGE_ITEMS_MAX));
@@ -116,20 +121,20 @@ async fn try_sweep(node: &Arc<Node>) -> bool {
             let content = match blob::unpack(&*snapshot, value).await {
                 Ok(content) => content,
                 Err(SubmitError::Damaged { .. }) => {
-                    tracing::error!("outbox row is damaged");
+                    tracing::error!("outbox row is corrupt");
                     continue;
                 }
                 Err(_) => return false,
             };
             match schema_wire::journal::decode_outbox(&content) {
-                // The owner of the sender's shard delivers.
+                // The owner of the sender's shard delivers this message.
                 Ok(record) if node.core.shard_of(&record.sender).is_err() => {}
                 Ok(record) => sweep.offer(OutboxSend {
                     key: key.clone(),
                     sender: record.sender,
                     record: Bytes::from(content),
                 }),
-                Err(error) => tracing::error!(error = %error, "outbox row does not decode"),
+                Err(error) => tracing::error!(error = %error, "failed to decode an outbox row"),
             }
         }
         query = current.after(&page);
@@ -138,7 +143,7 @@ async fn try_sweep(node: &Arc<Node>) -> bool {
     true
 }
 
-/// Hands one message over; `true` when it needs no further try.
+/// Delivers one message. Returns `true` if no retry is needed.
 async fn deliver(node: &Arc<Node>, send: &OutboxSend) -> bool {
     if !is_stored(node, send).await {
         return true;
@@ -146,7 +151,7 @@ async fn deliver(node: &Arc<Node>, send: &OutboxSend) -> bool {
     let record = match schema_wire::journal::decode_outbox(&send.record) {
         Ok(record) => record,
         Err(error) => {
-            tracing::error!(error = %error, "outbox message does not decode");
+            tracing::error!(error = %error, "failed to decode an outbox message");
             return true;
         }
     };
@@ -182,7 +187,7 @@ async fn deliver(node: &Arc<Node>, send: &OutboxSend) -> bool {
             submit::<Facility>(node, header, Notice::Facility(notice), attachments).await
         }
     };
-    settle(node, &record.receiver, send, result).await
+    handle_delivery_result(node, &record.receiver, send, result).await
 }
 
 async fn submit<E: HostedEntity>(
@@ -192,7 +197,9 @@ async fn submit<E: HostedEntity>(
     attachments: Attachments,
 ) -> Result<(), SubmitError> {
     let Some(command) = E::notice_command(notice) else {
-        return Err(SubmitError::Damaged { place: "notice for another kind".to_owned() });
+        return Err(SubmitError::Damaged {
+            place: "a notice addressed to the wrong entity kind".to_owned(),
+        });
     };
     node.submit::<E>(Envelope { header, command }, attachments).await.map(|_| ())
 }
@@ -211,14 +218,15 @@ async fn reattribute(
     node.submit::<Device>(Envelope { header, command }, attachments).await.map(|_| ())
 }
 
-/// Whether the message was not delivered yet, as far as can be seen. The receiver would find out by
-/// itself, but then everything it decided meanwhile would be thrown away.
+/// Returns whether the message appears to be undelivered. The receiver's precondition would also
+/// detect a duplicate, but a failed precondition discards everything that the receiver has decided
+/// since that command.
 async fn is_stored(node: &Node, send: &OutboxSend) -> bool {
     let Ok(snapshot) = node.core.store.begin().await else { return true };
     !matches!(snapshot.get(&send.key).await, Ok(None))
 }
 
-async fn settle(
+async fn handle_delivery_result(
     node: &Arc<Node>,
     receiver: &EntityId,
     send: &OutboxSend,
@@ -229,21 +237,21 @@ async fn settle(
             node.core.metrics.outbox_delivered.add(1);
             true
         }
-        // Delivered before: the row is gone.
+        // The row no longer exists, so the message was already delivered.
         Err(SubmitError::Precondition) => true,
         Err(SubmitError::Rejected(rejection)) => {
-            // The receiver cannot ever take it. The refusal is audited; the row must not wedge
-            // the lane (LIVE-1), so it is cleared by a commit of its own.
+            // The receiver will never accept this message, and the rejection has been audited.
+            // Clear the row in a separate commit so that it does not block the lane (LIVE-1).
             node.core.metrics.outbox_refused.add(1);
             let kind = receiver.kind().name();
-            tracing::warn!(code = %rejection.code, kind, "outbox message refused");
+            tracing::warn!(code = %rejection.code, kind, "outbox message rejected by its receiver");
             node.core
                 .commit_rows(&send.sender, vec![Mutation::clear(send.key.clone())])
                 .await
                 .is_ok()
         }
         Err(error) => {
-            tracing::debug!(code = %error.code(), "outbox delivery will be tried again");
+            tracing::debug!(code = %error.code(), "outbox delivery failed and will be retried");
             false
         }
     }

@@ -1,5 +1,6 @@
-//! Durable timers: rows ordered by due time, fired as commands whose commit clears the row
-//! (exactly one effect, LIVE-1). The wall clock only says when, never who may (TIME-1).
+//! Durable timers: rows ordered by due time. A timer fires as a command whose commit clears the
+//! row, so it takes effect exactly once (LIVE-1). The wall clock determines only when a timer
+//! fires, never which node may fire it (TIME-1).
 
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use actors_core::{Authority, Envelope, Header};
 use actors_store::{Mutation, RangeQuery, keys};
 use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt};
-use node_env::squeezed;
+use schema_env::squeezed;
 use schema_types::ids::{CommandId, EntityKind, MessageDigest, PrincipalId, ShardId, SourceId};
 use schema_types::time::Timestamp;
 use schema_wire::journal::TimerRecord;
@@ -21,14 +22,15 @@ use crate::error::SubmitError;
 use crate::limits::TIMERS_PER_TURN_MAX;
 use crate::rows::timers::timer_index_key;
 
-/// Fires due timers until the node ends.
+/// Fires due timers until shutdown.
 pub(crate) async fn run(node: Arc<Node>) {
     while node.core.lifecycle.wait_ms(node.core.config.timer_interval_ms).await {
         for ShardId(shard) in node.core.served.open_shards() {
-            // A refused turn is repeated at the next one; the rows stay.
+            // After a failure the rows remain, so the next iteration retries them.
             if let Err(error) = fire_due(&node, shard).await {
-                node.core.note(&error);
-                tracing::debug!(code = %error.code(), "timers of a shard wait for the next turn");
+                node.core.record_store_stop(&error);
+                tracing::debug!(code = %error.code(), "failed to fire the timers of a shard; \
+                    retrying at the next interval");
             }
         }
     }
@@ -53,7 +55,7 @@ pub(crate) async fn fire(node: &Arc<Node>, key: Bytes, value: Bytes) {
     let record = match schema_wire::journal::decode_timer(&value) {
         Ok(record) => record,
         Err(error) => {
-            tracing::error!(error = %error, "timer row does not decode");
+            tracing::error!(error = %error, "failed to decode a timer row");
             return;
         }
     };
@@ -67,15 +69,20 @@ pub(crate) async fn fire(node: &Arc<Node>, key: Bytes, value: Bytes) {
     };
     match result {
         Ok(()) => node.core.metrics.timers_fired.add(1),
-        // Fired before: the row is gone. Or the shard's next owner fires it.
+        // Either the timer has already fired and its row is cleared, or the shard's next owner will
+        // fire it.
         Err(SubmitError::Precondition | SubmitError::NotServed { .. }) => {}
         Err(SubmitError::Rejected(rejection)) => {
-            tracing::warn!(code = %rejection.code, "timer refused by its entity");
+            tracing::warn!(code = %rejection.code, "timer rejected by its entity");
             if let Err(error) = node.core.commit_rows(&entity, vec![Mutation::clear(key)]).await {
-                tracing::debug!(code = %error.code(), "refused timer waits for the next turn");
+                tracing::debug!(code = %error.code(), "failed to remove a rejected timer; \
+                    retrying at the next interval");
             }
         }
-        Err(error) => tracing::debug!(code = %error.code(), "timer waits for the next turn"),
+        Err(error) => {
+            tracing::debug!(code = %error.code(), "failed to fire a timer; retrying at the next \
+                interval")
+        }
     }
 }
 
@@ -103,8 +110,9 @@ async fn fire_on<E: HostedEntity>(
         purpose: SYSTEM_PURPOSE.to_owned(),
         authority: Authority::Internal,
         client: None,
-        // It was due by this clock, which may have been set back since: the entity would wait for
-        // the same instant again, and the timer fire twice under one name (ONCE-1).
+        // Use a time no earlier than `due`, because the clock may have been set back since the
+        // timer became due. Otherwise the entity would schedule the same time again, and the timer
+        // would fire twice with the same command id (ONCE-1).
         now: node.core.now().max(due),
         message: None,
     };

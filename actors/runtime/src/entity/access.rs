@@ -1,47 +1,48 @@
-//! Whether somebody may do something, where the answer can be in the same commit as the deed: an
-//! entity's own state takes part (AUD-1). What a patient decided holds on every node; without a
-//! judge everything else is allowed, which only nodes for development do.
+//! Access control. Decisions use the entity's own state and are committed together with the action
+//! (AUD-1). Patient consent is enforced on every node. Without a policy evaluator, everything else
+//! is allowed; only development nodes run this way.
 
 use std::sync::{Arc, OnceLock};
 
 use actors_core::access::{
-    Ask, Authority, Facts, Grant, Judge, PRIVACY_OFFICER_ROLE, READ_ALERTS, SYSTEM_ROLE,
+    Authority, AuthorizationRequest, Facts, Grant, PRIVACY_OFFICER_ROLE, PolicyEvaluator,
+    READ_ALERTS, SYSTEM_ROLE,
 };
-use actors_core::consent::{self, Look};
-use actors_core::purpose::Needless;
+use actors_core::consent::{self, ConsentQuery};
+use actors_core::purpose::WithheldData;
 use actors_core::{AuditNote, ERASE, Entity, Header, RECORD_CONSENT, Rejection};
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, PrincipalId};
 use schema_types::privacy::ConsentDecision;
 use schema_types::time::Timestamp;
 
-/// The purpose by which those claim an emergency who prove nothing.
+/// The purpose of use with which an unauthenticated caller claims an emergency.
 const EMERGENCY_PURPOSE: &str = "ETREAT";
-/// The purpose of patients who ask for their own data.
+/// The purpose of use for patients who request their own data.
 const PATIENT_REQUEST: &str = "PATRQT";
 
-/// Who asks for something, and what for.
+/// The caller and purpose of an access.
 #[derive(Debug, Clone, Copy)]
 pub struct AccessRequest<'a> {
-    /// Who.
+    /// The caller.
     pub principal: &'a PrincipalId,
-    /// On whose authority.
+    /// The caller's credentials.
     pub authority: &'a Authority,
-    /// What for (HL7 v3 PurposeOfUse code).
+    /// The purpose of use (HL7 v3 PurposeOfUse code).
     pub purpose: &'a str,
 }
 
 impl<'a> AccessRequest<'a> {
-    /// What the sender of a command asks for.
+    /// Creates the access request for the sender of a command.
     #[must_use]
     pub fn of(header: &'a Header) -> Self {
         let Header { principal, authority, purpose, .. } = header;
         Self { principal, authority, purpose }
     }
 
-    /// Whether they broke the glass.
+    /// Returns whether the caller uses break-glass access.
     #[must_use]
     pub fn is_emergency(&self) -> bool {
         match self.authority {
@@ -51,11 +52,11 @@ impl<'a> AccessRequest<'a> {
     }
 }
 
-/// Who may do what: what patients decided, and policies if somebody knows them.
+/// Enforces patient consent and, if a policy evaluator is installed, access policies.
 pub(crate) struct AccessControl {
     clock: Arc<dyn Clock>,
-    /// Who knows the policies.
-    judge: OnceLock<Arc<dyn Judge>>,
+    /// The policy evaluator.
+    judge: OnceLock<Arc<dyn PolicyEvaluator>>,
 }
 
 impl AccessControl {
@@ -63,9 +64,9 @@ impl AccessControl {
         Self { clock, judge: OnceLock::new() }
     }
 
-    /// Everything is judged by this judge from now on. Set once, before anybody is served.
-    pub(crate) fn judge_by(&self, judge: Arc<dyn Judge>) {
-        // A second one would be a fault of the assembly; the first stays.
+    /// Installs the policy evaluator. Call this once, before serving requests.
+    pub(crate) fn set_policy_evaluator(&self, judge: Arc<dyn PolicyEvaluator>) {
+        // A second call would be a wiring error. The first evaluator is kept.
         let _is_first = self.judge.set(judge);
     }
 
@@ -73,7 +74,7 @@ impl AccessControl {
         Timestamp::from_unix_micros(self.clock.wall_unix_micros())
     }
 
-    /// Refuses what the patient or the policies do not allow.
+    /// Denies access that the patient's consent or the policies do not allow.
     pub(crate) fn check(
         &self,
         request: AccessRequest<'_>,
@@ -97,12 +98,13 @@ impl AccessControl {
         }
         let mut facts = facts();
         if reads_critical_alert(note, &facts) {
-            // The labels are judged again, and what they hide is taken out of the answer.
+            // Labels must not deny access to a critical alert. They are evaluated separately, and
+            // the data that they hide is removed from the response.
             facts.labels.clear();
         }
-        let consent = self.is_consented((request, grant), (entity, note), &facts);
+        let consent = self.is_consented(request, grant, (entity, note), &facts);
         let Some(judge) = judge else { return consent.map(|_| ()).ok_or_else(denied) };
-        let ask = Ask {
+        let ask = AuthorizationRequest {
             principal: request.principal,
             grant,
             purpose: request.purpose,
@@ -112,11 +114,12 @@ impl AccessControl {
             facts: &facts,
             consent: consent.unwrap_or(ConsentDecision::Unstated),
         };
-        let is_consented = consent.is_some() || is_report_of_system(judge.as_ref(), &ask);
+        let is_consented = consent.is_some() || is_source_system_write(judge.as_ref(), &ask);
         if is_consented && judge.allows(&ask) { Ok(()) } else { Err(denied()) }
     }
 
-    /// Whether the caller may read the alerts of a patient only because one of them is critical.
+    /// Returns whether the caller may read only a patient's critical alerts: a critical alert is
+    /// open, and without it access to the alerts would be denied.
     pub(crate) fn sees_only_critical_alerts(
         &self,
         request: AccessRequest<'_>,
@@ -129,12 +132,13 @@ impl AccessControl {
         has_critical_alert && self.check(request, (entity, &note), facts).is_err()
     }
 
-    /// Refuses a change of consents by those whom they refuse, broken glass or not, and by those
-    /// whom no policy lets record any.
+    /// Denies a consent change if the existing consents deny the caller, even with break-glass
+    /// access, or if no policy allows the caller to record consents.
     pub(crate) fn check_consent_change(
         &self,
         request: AccessRequest<'_>,
-        (entity, note): (&EntityId, &AuditNote),
+        entity: &EntityId,
+        note: &AuditNote,
         facts: &Facts,
     ) -> Result<(), Rejection> {
         let nothing = Grant::default();
@@ -143,9 +147,9 @@ impl AccessControl {
             Authority::Granted(grant) => grant.as_ref(),
             Authority::Unproven => &nothing,
         };
-        let reason = "no policy lets them record this consent";
+        let reason = "no policy allows the caller to record this consent";
         let denied = || Rejection::denied(ErrorCode::AccessDenied, reason, note.clone());
-        let look = Look {
+        let look = ConsentQuery {
             principal: request.principal,
             grant,
             purpose: request.purpose,
@@ -153,12 +157,12 @@ impl AccessControl {
             resource_type: None,
             now: self.now(),
         };
-        let consent = consent::recorded_by(&facts.consents, &look).ok_or_else(denied)?;
+        let consent = consent::decide_consent_change(&facts.consents, &look).ok_or_else(denied)?;
         let Some(judge) = self.judge.get() else { return Ok(()) };
         if grant.tenant != *entity.tenant() {
             return Err(denied());
         }
-        let ask = Ask {
+        let ask = AuthorizationRequest {
             principal: request.principal,
             grant,
             purpose: request.purpose,
@@ -171,36 +175,40 @@ impl AccessControl {
         if judge.allows(&ask) { Ok(()) } else { Err(denied()) }
     }
 
-    /// What consents say of an access; `None` when they refuse it and there is no emergency.
+    /// Returns the consent decision for an access, or `None` if consent denies it and there is no
+    /// emergency.
     pub(crate) fn is_consented(
         &self,
-        (request, grant): (AccessRequest<'_>, &Grant),
+        request: AccessRequest<'_>,
+        grant: &Grant,
         access: (&EntityId, &AuditNote),
         facts: &Facts,
     ) -> Option<ConsentDecision> {
         let is_emergency = grant.is_emergency
             || (request.authority.is_unproven() && request.purpose == EMERGENCY_PURPOSE);
-        let stance = self.consent((request, grant), access, facts);
+        let stance = self.consent(request, grant, access, facts);
         (stance != ConsentDecision::Deny || is_emergency).then_some(stance)
     }
 
-    /// A refusal of everybody does not keep patients from reading their record, from getting a copy
-    /// through the privacy officer, or from having it erased.
+    /// Evaluates the consents. A general opt-out does not prevent patients from reading their own
+    /// record, obtaining a copy through the privacy officer, or having it erased.
     fn consent(
         &self,
-        (request, grant): (AccessRequest<'_>, &Grant),
+        request: AccessRequest<'_>,
+        grant: &Grant,
         (entity, note): (&EntityId, &AuditNote),
         facts: &Facts,
     ) -> ConsentDecision {
         if facts.consents.is_empty() {
             return ConsentDecision::Unstated;
         }
-        let look = Look {
+        let look = ConsentQuery {
             principal: request.principal,
             grant,
             purpose: request.purpose,
             labels: &facts.labels,
-            // No rule names the empty type, so a refusal of resource types hides no critical alert.
+            // When a critical alert is read, use the empty resource type. No consent rule matches
+            // it, so a denial by resource type cannot hide the alert.
             resource_type: reads_critical_alert(note, facts).then_some("").or(note.resource_type()),
             now: self.now(),
         };
@@ -208,29 +216,32 @@ impl AccessControl {
         let is_for_patient = note.operation == ERASE
             || (request.purpose == PATIENT_REQUEST
                 && (gives_copy || grant.is_patient_of(entity, facts)));
-        if is_for_patient && !consent::refuses_by_name(&facts.consents, &look) {
+        if is_for_patient && !consent::denies_by_name(&facts.consents, &look) {
             return ConsentDecision::Unstated;
         }
         consent::decide_for_record(facts, &look)
     }
 
-    /// The labels within a state that somebody may not see, and those of what the purpose can do
-    /// without.
+    /// Returns the labels in a state that the caller may not see, plus the label for data that the
+    /// purpose of use does not need.
     pub(crate) fn withheld_labels<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
+        entity: &EntityId,
+        state: &E::State,
     ) -> Vec<String> {
-        let mut labels = self.withheld_parts::<E>(request, (entity, state));
-        labels.extend(Needless::of(request.purpose).map(|needless| needless.label().to_owned()));
+        let mut labels = self.withheld_parts::<E>(request, entity, state);
+        labels
+            .extend(WithheldData::of(request.purpose).map(|needless| needless.label().to_owned()));
         labels
     }
 
-    /// The names of the labelled parts of a state that somebody may not see.
+    /// Returns the names of the labelled parts of a state that the caller may not see.
     pub(crate) fn withheld_parts<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
+        entity: &EntityId,
+        state: &E::State,
     ) -> Vec<String> {
         let is_withheld = |facts: Facts| {
             let note = AuditNote::new(AuditAction::Read, "labelled");
@@ -240,10 +251,11 @@ impl AccessControl {
         parts.filter_map(|(name, facts)| is_withheld(facts).then_some(name)).collect()
     }
 
-    /// The user who gives a command, without the scopes of an app: a user may change only what is
-    /// visible with these rights. `None` for a sending system, for the product itself, and on a
-    /// node for development, which cannot tell users from systems.
-    pub(crate) fn user_behind(
+    /// Returns the authority of the user who issued a command, without any app scopes. A user may
+    /// change only the data that is visible with this authority. Returns `None` for a source
+    /// system, for internal commands, and on a development node, which cannot distinguish users
+    /// from systems.
+    pub(crate) fn user_authority(
         &self,
         request: AccessRequest<'_>,
         entity: &EntityId,
@@ -251,7 +263,7 @@ impl AccessControl {
         let (Authority::Granted(grant), Some(judge)) = (request.authority, self.judge.get()) else {
             return None;
         };
-        let ask = Ask {
+        let ask = AuthorizationRequest {
             principal: request.principal,
             grant,
             purpose: request.purpose,
@@ -261,7 +273,7 @@ impl AccessControl {
             facts: &Facts { facilities: grant.facilities.clone(), ..Facts::default() },
             consent: ConsentDecision::Unstated,
         };
-        if is_report_of_system(judge.as_ref(), &ask) {
+        if is_source_system_write(judge.as_ref(), &ask) {
             return None;
         }
         let grant = Grant { scopes: None, fhir_records: None, ..Grant::clone(grant) };
@@ -273,17 +285,19 @@ fn reads_critical_alert(note: &AuditNote, facts: &Facts) -> bool {
     facts.has_critical_alert && note.operation == READ_ALERTS
 }
 
-/// Whether a write comes from a sending system, which no refusal stops: a result that is not filed
-/// endangers the patient. That is a principal with the role for it, or, under a site's own
-/// policies, one that may read no patient at all.
-fn is_report_of_system(judge: &dyn Judge, ask: &Ask<'_>) -> bool {
+/// Returns whether a write comes from a source system. Consent never blocks such writes, because a
+/// result that is missing from the record endangers the patient. A source system is a principal
+/// with the system role or, under a site's own policies, a principal that is not allowed to read
+/// patients at all.
+fn is_source_system_write(judge: &dyn PolicyEvaluator, ask: &AuthorizationRequest<'_>) -> bool {
     if ask.action == AuditAction::Read || ask.operation == ERASE {
         return false;
     }
-    // The user behind an app that only writes is still a user.
+    // Ignore app scopes. Otherwise the user of a write-only app would be mistaken for a source
+    // system.
     let grant = Grant { scopes: None, ..ask.grant.clone() };
     let may_read = |purpose: &str| {
-        judge.allows(&Ask {
+        judge.allows(&AuthorizationRequest {
             grant: &grant,
             purpose,
             action: AuditAction::Read,

@@ -1,4 +1,5 @@
-//! Starting an entity's actor from the store, on its first message and after it failed.
+//! Entity activation: starts an entity's actor from the store, on its first message or after a
+//! failure.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -12,10 +13,11 @@ use crate::error::SubmitError;
 use crate::rows::load;
 
 impl Entities {
-    /// The actor of a resident entity, started if it does not run. One starter at a time.
+    /// Returns the actor of a resident entity, starting it if necessary. Only one caller at a time
+    /// can start it.
     ///
     /// # Errors
-    /// [`SubmitError`] when the entity cannot be loaded, or the node ends.
+    /// Returns [`SubmitError`] if the entity cannot be loaded or the node is shutting down.
     pub(crate) async fn actor<E: HostedEntity>(
         self: &Arc<Self>,
         slot: &Arc<Slot<E>>,
@@ -59,9 +61,10 @@ impl Entities {
     }
 }
 
-/// A failed actor's decided units are still valid; only when they are settled may a new actor
-/// start from the store, or it would miss them. The same goes for a group of another node for which
-/// it was held.
+/// Removes a failed actor from the registry. The units that it decided are still valid and must
+/// complete before a new actor loads from the store, or the new actor would miss them. Likewise, if
+/// the entity was held for another node's group, that group must first have committed or become
+/// unable to commit.
 async fn forget_failed<E: HostedEntity>(entities: Arc<Entities>, slot: Arc<Slot<E>>) {
     slot.residency.units_settled().await;
     let entity = &slot.residency.entity;

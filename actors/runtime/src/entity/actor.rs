@@ -1,19 +1,20 @@
-//! One entity as a ractor actor: takes commands in mailbox order, decides, evolves speculatively
-//! and hands the outcome to the committer with the reply gated on durability (ACK-1, ORD-1).
+//! The ractor actor for one entity. It decides commands in mailbox order, updates its state
+//! speculatively and passes the result to the committer. The reply is sent only once the result is
+//! durable (ACK-1, ORD-1).
 //!
-//! It never waits for a commit of its own, except as a member of an atomic group.
+//! The actor never waits for its own commits, except as a member of an atomic group.
 
 mod hold;
 
 use std::sync::Arc;
 
 use actors_core::Entity;
-use node_env::trace::Operation;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
+use schema_env::trace::Operation;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::commit::residency::{EntityPermit, Residency};
-use crate::commit::unit::{CommitFailure, Unit, Work, traced};
+use crate::commit::unit::{CommitFailure, Unit, Work, commit_span_outcome};
 use crate::entity::command::{Outcome, OutcomeSender, PendingCommand, Permits};
 use crate::entity::context::NodeContext;
 use crate::entity::decide::{Decided, Decider, count};
@@ -22,22 +23,23 @@ use crate::rows::load;
 
 pub(crate) use hold::{HeldMember, HoldRequest};
 
-/// What an entity's actor is sent.
+/// A message to an entity's actor.
 pub(crate) enum EntityMessage<E: Entity> {
     /// Decide a command.
     Submit(Box<PendingCommand<E>>, OutcomeSender<E::Reply>),
     /// Decide a command as a member of an atomic group and wait for the group.
     Prepare(Box<PendingCommand<E>>, OutcomeSender<E::Reply>, oneshot::Sender<Prepared>),
-    /// Decide a command as a member of a group that another node puts together.
+    /// Decide a command as a member of a group coordinated by another node.
     Hold(Box<HoldRequest<E>>),
-    /// Write a snapshot if there is something new, so that waking is quick.
-    Rest(Rest),
-    /// Panic, to prove that nobody else notices.
+    /// Write a snapshot if the state has changed, so that reactivation is fast.
+    Rest(SnapshotPermits),
+    /// Panic, to test that the failure is isolated.
     #[cfg(test)]
     Crash,
 }
 
-/// Never remotable: a remotable actor is advertised to, and mirrored on, every peer.
+/// These messages must never be remotable, because a remotable actor is advertised to and mirrored
+/// on every peer.
 impl<E: Entity> ractor::Message for EntityMessage<E> {}
 
 impl<E: Entity> EntityMessage<E> {
@@ -51,14 +53,14 @@ impl<E: Entity> EntityMessage<E> {
         }
     }
 
-    /// Notes the permit of the entity, which the command holds until it is settled.
+    /// Attaches the entity permit, which the command keeps until it completes.
     pub(crate) fn set_permit(&mut self, permit: EntityPermit) {
         if let Some(pending) = self.pending() {
             pending.permits.entity = Some(permit);
         }
     }
 
-    /// The command, if it is about one.
+    /// Returns the command in this message, if any.
     pub(crate) fn into_pending(self) -> Option<Box<PendingCommand<E>>> {
         match self {
             Self::Submit(pending, _) | Self::Prepare(pending, ..) => Some(pending),
@@ -70,16 +72,16 @@ impl<E: Entity> EntityMessage<E> {
     }
 }
 
-/// One member of an atomic group, decided and held until the group is settled.
+/// A member of an atomic group that has been decided and is held until the group commits or aborts.
 pub(crate) struct Prepared {
     pub(crate) unit: Unit,
-    /// Told by the coordinator whether the group became durable.
+    /// The channel on which the coordinator reports whether the group became durable.
     pub(crate) verdict: oneshot::Sender<Result<(), CommitFailure>>,
 }
 
-/// What the passivator holds until a snapshot is durable: so that the entity stays resident
-/// meanwhile, and only a bounded number rest at once (LIM-1).
-pub(crate) struct Rest {
+/// The permits that the passivator keeps until a snapshot is durable. They keep the entity resident
+/// and limit the number of concurrent snapshots (LIM-1).
+pub(crate) struct SnapshotPermits {
     pub(crate) _entity: EntityPermit,
     pub(crate) _snapshot: OwnedSemaphorePermit,
 }
@@ -87,7 +89,7 @@ pub(crate) struct Rest {
 /// The actor behaviour; the state is in [`Resident`].
 pub(crate) struct EntityActor<E: Entity>(pub(crate) std::marker::PhantomData<fn() -> E>);
 
-/// What the actor is started with.
+/// The actor's startup arguments.
 pub(crate) struct Start<E: Entity> {
     pub(crate) node: Arc<NodeContext>,
     pub(crate) residency: Arc<Residency>,
@@ -122,8 +124,8 @@ impl<E: Entity> Actor for EntityActor<E> {
         resident: &mut Self::State,
     ) -> Result<(), ActorProcessingErr> {
         match message {
-            // On the heap while it is worked on: an actor has room for its longest message, twice,
-            // also while it has none.
+            // Box the futures. Otherwise every actor would reserve twice the size of the largest
+            // one, even while idle.
             EntityMessage::Submit(pending, reply) => {
                 Box::pin(resident.submit(*pending, reply)).await;
             }
@@ -131,7 +133,7 @@ impl<E: Entity> Actor for EntityActor<E> {
                 Box::pin(resident.prepare(*pending, reply, prepared)).await;
             }
             EntityMessage::Hold(request) => Box::pin(resident.hold(*request)).await,
-            EntityMessage::Rest(rest) => Box::pin(resident.rest(rest)).await,
+            EntityMessage::Rest(rest) => Box::pin(resident.write_idle_snapshot(rest)).await,
             #[cfg(test)]
             EntityMessage::Crash => panic!("crashed by a test"),
         }
@@ -140,10 +142,10 @@ impl<E: Entity> Actor for EntityActor<E> {
 }
 
 impl<E: Entity> Resident<E> {
-    /// Drops speculative state that a failed commit made void.
+    /// Reloads the state if a failed commit invalidated the speculative state.
     pub(crate) async fn refresh(&mut self) -> Result<(), SubmitError> {
         if self.residency.is_held() {
-            // The node ended before the fate of a group was known.
+            // The node shut down before the group's verdict was known.
             return Err(SubmitError::ShuttingDown);
         }
         if self.residency.is_discarded(self.decider.generation) {
@@ -153,7 +155,7 @@ impl<E: Entity> Resident<E> {
     }
 
     async fn reload(&mut self) -> Result<(), SubmitError> {
-        // Units of the void state that still wait fail by themselves; then the store is current.
+        // Pending units of the invalidated state will fail. After that, the store is up to date.
         self.residency.units_settled().await;
         let snapshot = self.node.core.store.begin().await?;
         let loaded = load::load_alone::<E>(&*snapshot, &self.residency.entity).await?;
@@ -165,10 +167,10 @@ impl<E: Entity> Resident<E> {
     async fn submit(&mut self, pending: PendingCommand<E>, reply: OutcomeSender<E::Reply>) {
         let PendingCommand { envelope, attachments, permits, trace } = pending;
         if let Err(error) = self.refresh().await {
-            return answer(reply, Err(error));
+            return send_outcome(reply, Err(error));
         }
         let Some(permit) = self.node.core.committer.reserve().await else {
-            return answer(reply, Err(SubmitError::ShuttingDown));
+            return send_outcome(reply, Err(SubmitError::ShuttingDown));
         };
         let is_recorded = attachments.recorded;
         match self.decider.decide(&self.node, envelope, attachments).await {
@@ -180,32 +182,34 @@ impl<E: Entity> Resident<E> {
                 let done = Box::new(move |committed: Result<u64, CommitFailure>| {
                     let _until_now = permits;
                     if let Some(span) = span {
-                        span.end(traced(&committed));
+                        span.end(commit_span_outcome(&committed));
                     }
                     let result = committed.map_err(SubmitError::from).and(outcome);
                     count(&metrics, &result);
-                    answer(reply, result);
+                    send_outcome(reply, result);
                 });
                 let erases = parts.erases();
                 let mut unit = parts.into_unit(&self.residency, self.decider.generation, done);
                 if is_recorded {
-                    // It still waits for what the answer tells to be durable (ACK-1).
+                    // The access was already audited, so no audit record is written. The reply
+                    // still waits until the state that it reports is durable (ACK-1).
                     unit.audit = None;
                 }
                 self.residency.unit_sent();
                 permit.send(Work::one(unit));
                 if erases {
-                    // The next command finds what the store has then: nobody.
+                    // Force the next command to reload from the store, where the entity no longer
+                    // exists.
                     self.residency.units_settled().await;
                     self.residency.discard(self.decider.generation);
                 }
             }
-            Err(error) => answer(reply, Err(error)),
+            Err(error) => send_outcome(reply, Err(error)),
         }
     }
 
-    /// Decides, hands the unit to the group's coordinator and holds still until the group is
-    /// settled, so that nothing else is decided on a state that may be taken back.
+    /// Decides a command and passes the unit to the group's coordinator. Blocks until the group
+    /// commits or aborts, so that no other command is decided on state that may be rolled back.
     async fn prepare(
         &mut self,
         pending: PendingCommand<E>,
@@ -214,22 +218,22 @@ impl<E: Entity> Resident<E> {
     ) {
         let PendingCommand { envelope, attachments, permits, .. } = pending;
         if let Err(error) = self.refresh().await {
-            return answer(reply, Err(error));
+            return send_outcome(reply, Err(error));
         }
-        let before = self.decider.mark();
+        let before = self.decider.savepoint();
         let decided = match self.decider.decide(&self.node, envelope, attachments).await {
             Ok(decided) => decided,
-            Err(error) => return answer(reply, Err(error)),
+            Err(error) => return send_outcome(reply, Err(error)),
         };
         if decided.is_refused() {
-            return self.answer_alone(decided, reply, permits).await;
+            return self.commit_rejection(decided, reply, permits).await;
         }
         let (parts, outcome) = decided.into_parts();
         let (verdict, settled) = oneshot::channel();
         let unit = parts.into_unit(&self.residency, self.decider.generation, Box::new(|_| {}));
         if prepared.send(Prepared { unit, verdict }).is_err() {
             self.decider.restore(before);
-            return answer(reply, Err(SubmitError::OutcomeUnknown));
+            return send_outcome(reply, Err(SubmitError::OutcomeUnknown));
         }
         let result = match settled.await {
             Ok(Ok(())) => outcome,
@@ -237,7 +241,7 @@ impl<E: Entity> Resident<E> {
                 self.decider.restore(before);
                 Err(failure.into())
             }
-            // The coordinator is gone before it handed the group in: nothing took effect.
+            // The coordinator was dropped before it submitted the group, so nothing took effect.
             Err(_) => {
                 self.decider.restore(before);
                 Err(SubmitError::OutcomeUnknown)
@@ -245,11 +249,12 @@ impl<E: Entity> Resident<E> {
         };
         drop(permits);
         count(&self.node.core.metrics, &result);
-        answer(reply, result);
+        send_outcome(reply, result);
     }
 
-    /// A refusal: it has no effect, and is told when its record is durable (AUD-1).
-    pub(crate) async fn answer_alone(
+    /// Commits a rejection outside the group. It has no effect, and the reply is sent once its
+    /// audit record is durable (AUD-1).
+    pub(crate) async fn commit_rejection(
         &self,
         decided: Decided<E::Reply>,
         reply: OutcomeSender<E::Reply>,
@@ -261,7 +266,7 @@ impl<E: Entity> Resident<E> {
             let _until_now = permits;
             let result = committed.map_err(SubmitError::from).and(outcome);
             count(&metrics, &result);
-            answer(reply, result);
+            send_outcome(reply, result);
         });
         let unit = parts.into_unit(&self.residency, self.decider.generation, done);
         self.residency.unit_sent();
@@ -270,7 +275,7 @@ impl<E: Entity> Resident<E> {
         }
     }
 
-    async fn rest(&mut self, rest: Rest) {
+    async fn write_idle_snapshot(&mut self, rest: SnapshotPermits) {
         if self.refresh().await.is_err() {
             return;
         }
@@ -296,7 +301,7 @@ impl<E: Entity> Resident<E> {
     }
 }
 
-/// A caller that is gone needs no answer; the commit stands either way.
-pub(crate) fn answer<R>(reply: OutcomeSender<R>, result: Result<Outcome<R>, SubmitError>) {
+/// Sends a reply. The caller may have stopped waiting, which does not affect the commit.
+pub(crate) fn send_outcome<R>(reply: OutcomeSender<R>, result: Result<Outcome<R>, SubmitError>) {
     drop(reply.send(result));
 }

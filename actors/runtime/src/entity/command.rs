@@ -1,10 +1,9 @@
-//! Commands as they travel within the node: what a caller hands in, what comes back, and what is on
-//! its way in between.
+//! Commands within a node: the caller's input, the outcome, and the in-flight representation.
 
 use actors_core::{Entity, Envelope, Header};
 use actors_store::Mutation;
 use bytes::Bytes;
-use node_env::trace::{self, Carried};
+use schema_env::trace::{self, Carried};
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -16,42 +15,42 @@ use crate::commit::unit::Precondition;
 use crate::error::SubmitError;
 use crate::limits::NAME_BYTES_MAX;
 
-/// What goes into the same commit as the command's effect.
+/// Data and options that are committed together with a command's effect.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Attachments {
-    /// Whether the command's name is remembered and a repeat has no second effect (ONCE-1).
-    /// Reads leave it off: each is an access of its own.
+    /// Whether the command is deduplicated by its id, so that a retry has no second effect
+    /// (ONCE-1). Reads leave this unset, because each read is a separate access.
     pub once: bool,
     /// The raw message to archive under its digest.
     pub archive: Option<Bytes>,
-    /// Further rows.
+    /// Additional rows to write.
     pub rows: Vec<Mutation>,
-    /// What must hold for the command to take effect.
+    /// The conditions that must be met for the command to take effect.
     pub preconditions: Vec<Precondition>,
-    /// Who is refused first when the node is full (LIM-1).
+    /// The priority that determines which commands are rejected first under overload (LIM-1).
     pub urgency: Urgency,
-    /// The question belongs to an access that is on record already: it gets no record of its own
-    /// if it is answered (AUD-1).
+    /// Whether this query is part of an access that has already been audited. If it succeeds, it
+    /// gets no audit record of its own (AUD-1).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub recorded: bool,
 }
 
-/// The result of a command that took effect, now or before.
+/// The result of a command that took effect in this call or an earlier one.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Outcome<R> {
-    /// Done by this call.
+    /// The command was executed by this call.
     Done {
-        /// The entity's answer.
+        /// The entity's reply.
         reply: R,
         /// The journal sequence after the command.
         sequence: u64,
     },
-    /// Done by an earlier call with the same name and content (ONCE-1).
+    /// The command was executed by an earlier call with the same id and content (ONCE-1).
     Repeated {
-        /// When it was done.
+        /// The time of the original execution.
         at: Timestamp,
-        /// What that call was answered. `None`: that can no longer be told, since too much happened
-        /// to the entity after it.
+        /// The reply to the original call, or `None` if the entity has changed too much since then
+        /// for the reply to be reconstructed.
         reply: Option<R>,
         /// The journal sequence after the command; 0 without a reply.
         #[serde(default)]
@@ -60,7 +59,8 @@ pub enum Outcome<R> {
 }
 
 impl<R> Outcome<R> {
-    /// The answer of the command, whether this call did it or an earlier one (ONCE-1).
+    /// Returns the command's reply, whether it was executed by this call or an earlier one
+    /// (ONCE-1).
     #[must_use]
     pub fn into_reply(self) -> Option<R> {
         match self {
@@ -70,8 +70,8 @@ impl<R> Outcome<R> {
     }
 }
 
-/// How a command ended, in the word of its span.
-pub(crate) fn traced<R>(result: &Result<Outcome<R>, SubmitError>) -> trace::Outcome {
+/// Converts a command result to the outcome of its trace span.
+pub(crate) fn command_span_outcome<R>(result: &Result<Outcome<R>, SubmitError>) -> trace::Outcome {
     match result {
         Ok(Outcome::Done { .. }) => trace::Outcome::Done("done"),
         Ok(Outcome::Repeated { .. }) => trace::Outcome::Done("repeated"),
@@ -81,22 +81,22 @@ pub(crate) fn traced<R>(result: &Result<Outcome<R>, SubmitError>) -> trace::Outc
 
 pub(crate) type OutcomeSender<R> = oneshot::Sender<Result<Outcome<R>, SubmitError>>;
 
-/// Permits that a command holds until it is settled (LIM-1).
+/// The permits that a command keeps until it completes (LIM-1).
 #[derive(Debug, Default)]
 pub(crate) struct Permits {
-    /// To be worked on by the node; the node's own commands need none.
+    /// The node's admission permit. Internal commands do not need one.
     pub(crate) node: Option<Permit>,
-    /// To be in flight with its entity.
+    /// The entity's in-flight permit.
     pub(crate) entity: Option<EntityPermit>,
 }
 
-/// A command on its way to its actor. It is put together once, when the node takes it, and handed
-/// on as it is: to the owner of its shard, into the actor's mailbox, and back for another try.
+/// A command in transit to its actor. It is built once, when the node accepts it, and passed on
+/// unchanged: to the shard owner, into the actor's mailbox, and back for a retry.
 pub(crate) struct PendingCommand<E: Entity> {
     pub(crate) envelope: Envelope<E::Command>,
     pub(crate) attachments: Attachments,
     pub(crate) permits: Permits,
-    /// The span that the command is a part of.
+    /// The trace span to which the command belongs.
     pub(crate) trace: Carried,
 }
 
@@ -110,23 +110,23 @@ impl<E: Entity> PendingCommand<E> {
         Box::new(Self { envelope, attachments, permits, trace: Carried::default() })
     }
 
-    /// Who is addressed.
+    /// Returns the target entity.
     pub(crate) const fn entity(&self) -> &EntityId {
         &self.envelope.header.entity
     }
 }
 
 impl<E: Entity<Command: Clone>> PendingCommand<E> {
-    /// The same command for another try, without permits.
+    /// Copies the command for a retry, without its permits.
     pub(crate) fn copy(&self) -> Box<Self> {
         Self::new(self.envelope.clone(), self.attachments.clone(), None)
     }
 }
 
-/// Names go into keys and audit records, which have limits of their own (LIM-1).
+/// Checks the lengths of names against the limit for keys and audit records (LIM-1).
 ///
 /// # Errors
-/// [`SubmitError::TooLarge`].
+/// Returns [`SubmitError::TooLarge`] if a name is too long.
 pub(crate) fn check_names(header: &Header) -> Result<(), SubmitError> {
     let Header { source, command_id, principal, purpose, .. } = header;
     let names = [source.as_str(), command_id.as_str(), principal.as_str(), purpose];

@@ -1,19 +1,19 @@
-//! What an entity's actor has of its node.
+//! The node services available to an entity's actor.
 
 use std::sync::Arc;
 
 use crate::commit::core::Core;
 use crate::entity::access::AccessControl;
 use crate::entity::holds::Holds;
-use crate::rows::known_states::KnownStates;
+use crate::rows::state_cache::StateCache;
 
-/// The node as its actors see it.
+/// The node state shared by all entity actors.
 pub(crate) struct NodeContext {
     pub(crate) core: Arc<Core>,
-    /// Who may do what.
+    /// Access control.
     pub(crate) access: AccessControl,
     /// The entities that are held for groups of other nodes.
     pub(crate) holds: Holds,
-    /// States of other entities, as last read.
-    pub(crate) known_states: Arc<KnownStates>,
+    /// A cache of the states of other entities.
+    pub(crate) known_states: Arc<StateCache>,
 }

@@ -1,10 +1,11 @@
-//! One entity's decisions with everything that must be in the same commit: journal, audit record,
-//! dedupe mark, outbox, timers, indexes, resources, snapshot.
+//! Decides an entity's commands and builds everything that must be in the same commit: journal
+//! rows, audit record, idempotency record, outbox messages, timers, indexes, resources and
+//! snapshot.
 
 mod access;
+mod duplicates;
 mod erase;
-mod marked;
-mod repeats;
+mod idempotency_filter;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -12,8 +13,8 @@ use std::sync::Arc;
 use actors_core::{AuditNote, ConsentChange, Context, Decision, Effect, Entity, Envelope, Header};
 use actors_store::{Mutation, keys};
 use bytes::Bytes;
-use marked::Marked;
-use node_env::always;
+use idempotency_filter::IdempotencyFilter;
+use schema_env::always;
 use schema_types::audit::{AuditDraft, AuditOutcome};
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
 use schema_types::time::Timestamp;
@@ -25,74 +26,74 @@ use crate::commit::residency::Residency;
 use crate::commit::unit::{Completion, OutboxSend, Precondition, PreparedAudit, Unit};
 use crate::entity::command::{Attachments, Outcome};
 use crate::entity::context::NodeContext;
-use crate::entity::row_builder::{RowBuilder, laid_together, touches_timers};
+use crate::entity::row_builder::{RowBuilder, pack_contiguously, touches_timers};
 use crate::error::SubmitError;
 use crate::limits::{RECENT_COMMANDS_KEPT, SENDS_PER_COMMAND_MAX};
 use crate::metrics::Metrics;
-use crate::rows::blob;
-use crate::rows::entity_ref;
 use crate::rows::live::{self, LastRow};
 use crate::rows::load::{self, Loaded};
-use crate::rows::moments::Line;
+use crate::rows::time_index::JournalWatermark;
 use crate::rows::timers::load_timers;
+use crate::rows::{blob, entity_ref};
 
-/// The speculative state of an entity and what is needed to decide on it.
+/// An entity's speculative state and the data needed to decide commands on it.
 pub(crate) struct Decider<E: Entity> {
     residency: Arc<Residency>,
     state: E::State,
     sequence: u64,
     snapshot_interval_events: u32,
-    /// Counts reloads; units of an older generation are void.
+    /// Incremented on each reload. Units of an older generation are invalid.
     pub(crate) generation: u64,
-    /// Commands decided here whose marks may not be durable yet.
-    recent: VecDeque<Remembered>,
-    /// Which commands may have a mark.
-    marked: Marked,
-    /// Bytes of journal rows behind the snapshot, and those of the snapshot.
+    /// Recently decided commands whose idempotency records may not be durable yet.
+    recent: VecDeque<RecentCommand>,
+    /// A filter of the commands that may have an idempotency record.
+    marked: IdempotencyFilter,
+    /// The size in bytes of the journal rows written since the last snapshot, and of that snapshot.
     journal_bytes: usize,
     snapshot_bytes: usize,
-    /// What live queries are told of the entity.
+    /// The entity's last row in the live query index.
     live_row: LastRow,
-    /// How far the journal has come in time.
-    line: Line,
+    /// The journal's current position in the time index.
+    line: JournalWatermark,
     /// Due times by timer name, loaded at the first use.
     timers: Option<BTreeMap<String, i64>>,
 }
 
 #[derive(Clone)]
-struct Remembered {
-    /// The number of its unit; the mark is durable when as many are settled.
+struct RecentCommand {
+    /// The number of the command's unit. The idempotency record is durable once this many units
+    /// have completed.
     unit: u64,
     source: SourceId,
     command_id: CommandId,
     content: MessageDigest,
     at: Timestamp,
-    /// The place of its first event.
+    /// The journal sequence of the command's first event.
     sequence: u64,
 }
 
-/// What to go back to when an atomic group fails.
-pub(crate) struct Mark<S> {
+/// The state to restore if an atomic group fails.
+pub(crate) struct Savepoint<S> {
     state: S,
     sequence: u64,
     events_since_snapshot: u32,
     journal_bytes: usize,
-    line: Line,
+    line: JournalWatermark,
     timers: Option<BTreeMap<String, i64>>,
-    recent: VecDeque<Remembered>,
+    recent: VecDeque<RecentCommand>,
 }
 
-/// The store's part of a decision.
+/// The parts of a decision that are written to the store.
 pub(crate) struct UnitParts {
     audit: PreparedAudit,
     mutations: Vec<Mutation>,
     preconditions: Vec<Precondition>,
     outbox: Vec<OutboxSend>,
-    /// Whether the entity's key is destroyed with it.
+    /// Whether the commit destroys the entity's encryption key.
     erases: bool,
 }
 
-/// A decision on its way to the committer.
+/// A decision that is ready for the committer.
 pub(crate) struct Decided<R> {
     parts: UnitParts,
     outcome: Result<Outcome<R>, SubmitError>,
@@ -109,17 +110,18 @@ impl<R> Decided<R> {
 }
 
 impl UnitParts {
-    /// The form in which a group elsewhere commits them, and the messages that are delivered here
-    /// once it did.
+    /// Converts the parts into a unit for a remote group commit, and the messages that this node
+    /// delivers after that commit.
     pub(crate) fn into_held(self, guard: Guard) -> (HeldUnit, Vec<OutboxSend>) {
         let Self { audit, mutations, preconditions, outbox, erases: _ } = self;
         let PreparedAudit { entity, leaf, .. } = audit;
         let record = Bytes::copy_from_slice(leaf.record());
-        (HeldUnit::new(entity, record, (mutations, preconditions), guard), outbox)
+        (HeldUnit::new(entity, record, mutations, preconditions, guard), outbox)
     }
 
-    /// The entity's journal must end where it was decided: never two rows of one sequence.
-    pub(crate) fn require_journal_end<S>(&mut self, entity: &EntityId, before: &Mark<S>) {
+    /// Adds the precondition that the journal has not grown since the decision, so that no sequence
+    /// is written twice.
+    pub(crate) fn require_journal_end<S>(&mut self, entity: &EntityId, before: &Savepoint<S>) {
         let next = keys::journal(entity_ref(entity), before.sequence + 1);
         self.preconditions.push(Precondition::Absent(next));
     }
@@ -157,16 +159,16 @@ impl<E: Entity> Decider<E> {
             snapshot_interval_events: node.core.config.snapshot_interval_events,
             generation: 1,
             recent: VecDeque::new(),
-            marked: Marked::default(),
+            marked: IdempotencyFilter::default(),
             journal_bytes: 0,
             snapshot_bytes: 0,
             live_row: LastRow::Unknown,
-            line: Line::default(),
+            line: JournalWatermark::default(),
             timers: None,
         }
     }
 
-    /// Starts over from the store after a failed commit.
+    /// Resets to the state loaded from the store after a failed commit.
     pub(crate) fn reset(&mut self, loaded: Loaded<E::State>) {
         self.state = loaded.state;
         self.sequence = loaded.sequence;
@@ -174,17 +176,17 @@ impl<E: Entity> Decider<E> {
         self.generation += 1;
         self.live_row = LastRow::Unknown;
         self.recent.clear();
-        self.line = Line::default();
+        self.line = JournalWatermark::default();
         self.timers = None;
-        self.marked = Marked::default();
+        self.marked = IdempotencyFilter::default();
     }
 
     fn entity(&self) -> &EntityId {
         &self.residency.entity
     }
 
-    pub(crate) fn mark(&self) -> Mark<E::State> {
-        Mark {
+    pub(crate) fn savepoint(&self) -> Savepoint<E::State> {
+        Savepoint {
             state: self.state.clone(),
             sequence: self.sequence,
             events_since_snapshot: self.residency.events_since_snapshot(),
@@ -195,7 +197,7 @@ impl<E: Entity> Decider<E> {
         }
     }
 
-    pub(crate) fn restore(&mut self, mark: Mark<E::State>) {
+    pub(crate) fn restore(&mut self, mark: Savepoint<E::State>) {
         self.state = mark.state;
         self.sequence = mark.sequence;
         self.residency.set_events_since_snapshot(mark.events_since_snapshot);
@@ -209,7 +211,8 @@ impl<E: Entity> Decider<E> {
     /// Decides a command and folds its events into the speculative state.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store cannot be read or bodies cannot be staged; nothing happened.
+    /// Returns [`SubmitError`] if the store cannot be read or bodies cannot be staged. The command
+    /// then has no effect.
     pub(crate) async fn decide(
         &mut self,
         node: &NodeContext,
@@ -221,11 +224,11 @@ impl<E: Entity> Decider<E> {
         if let Some(search) = self.merge_to_read(&header) {
             Box::pin(self.read_merge(node, search)).await?;
         }
-        let done_key = attachments.once.then(|| self.done_key(&header));
+        let done_key = attachments.once.then(|| self.idempotency_key(&header));
         if let Some(key) = &done_key
-            && let Some(known) = self.done_before(node, &header, key).await?
+            && let Some(known) = self.find_prior_execution(node, &header, key).await?
         {
-            return Box::pin(self.repeated(node, &header, command, known)).await;
+            return Box::pin(self.handle_duplicate(node, &header, command, known)).await;
         }
         let context = Context {
             entity: self.entity(),
@@ -238,22 +241,23 @@ impl<E: Entity> Decider<E> {
             sequence: self.sequence,
         };
         let withheld = match E::is_question(&command) {
-            true => self.withheld(node, &header),
+            true => self.redacted_state(node, &header),
             false => None,
         };
         let written = E::labels_written(&self.state, &command);
-        // Policies decide who records a consent in a labelled record.
+        // Skip the check for withheld data if the command changes only consents: the policies alone
+        // decide who may record a consent, even in a labelled record.
         let is_blind =
             consent_change != ConsentChange::Only && self.changes_withheld(node, &header, &command);
         let command = self.with_labels_kept(node, &header, command);
         let state = withheld.as_ref().unwrap_or(&self.state);
         let decided = E::decide_in_form(state, &context, command, node.core.barrier.form());
-        // Also before a rejection: it would tell what there is.
+        // Check access even if the command was rejected, because the rejection could reveal data.
         let note = decided.as_ref().map_or_else(|rejection| &rejection.audit, |one| &one.audit);
         if consent_change != ConsentChange::Only
             && let Err(denied) = self.check_access_to(node, &header, note, written)
         {
-            return self.denied(node, &header, denied);
+            return self.build_denial(node, &header, denied);
         }
         if is_blind {
             return self.denied_by_label(node, &header, note);
@@ -261,36 +265,38 @@ impl<E: Entity> Decider<E> {
         if consent_change != ConsentChange::None
             && let Err(denied) = self.check_consent_change(node, &header, note)
         {
-            return match self.may_look(node, &header) {
-                true => self.refused(&header, denied),
-                false => self.denied(node, &header, denied),
+            return match self.may_know_entity_exists(node, &header) {
+                true => self.build_rejection(&header, denied),
+                false => self.build_denial(node, &header, denied),
             };
         }
         let decision = match decided {
             Ok(decision) => self.with_visible_alerts(node, &header, decision),
-            Err(rejection) => return self.refused(&header, rejection),
+            Err(rejection) => return self.build_rejection(&header, rejection),
         };
         if erase::erases(&decision)
             && let Some(rejection) =
-                Box::pin(self.not_erasable(node, decision.audit.clone())).await?
+                Box::pin(self.check_erasable(node, decision.audit.clone())).await?
         {
-            return self.refused(&header, rejection);
+            return self.build_rejection(&header, rejection);
         }
-        self.take_effect(node, (header, done_key), decision, attachments).await
+        self.take_effect(node, header, done_key, decision, attachments).await
     }
 
-    fn done_key(&self, header: &Header) -> Bytes {
+    fn idempotency_key(&self, header: &Header) -> Bytes {
         let id = header.command_id.as_str().as_bytes();
         keys::command_done(entity_ref(self.entity()), header.source.as_str(), id)
     }
 
-    /// The audit record of a decision, encoded and hashed here so that the committer need not.
+    /// Builds the audit record of a decision. It is encoded and hashed here to offload the
+    /// committer.
     fn audit(
         &self,
         header: &Header,
         note: AuditNote,
         outcome: AuditOutcome,
-        (sequence, events): (u64, usize),
+        sequence: u64,
+        events: usize,
     ) -> Result<PreparedAudit, SubmitError> {
         PreparedAudit::new(&AuditDraft {
             at: header.now,
@@ -312,7 +318,8 @@ impl<E: Entity> Decider<E> {
     async fn take_effect(
         &mut self,
         node: &NodeContext,
-        (header, done_key): (Header, Option<Bytes>),
+        header: Header,
+        done_key: Option<Bytes>,
         decision: Decision<E>,
         attachments: Attachments,
     ) -> Result<Decided<E::Reply>, SubmitError> {
@@ -322,11 +329,11 @@ impl<E: Entity> Decider<E> {
         let sends = effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count();
         debug_assert!(sends <= SENDS_PER_COMMAND_MAX || count > 1);
         let sends = sends > 0;
-        // A message has the name of its command's first event.
+        // A message is identified by the sequence of its command's first event.
         always!(count > 0 || !sends, "ONCE-1", "what sends a message has an event to name it by");
         let sequence = self.sequence + u64::try_from(count).unwrap_or(0);
-        // What can fail comes first: a state that was folded ahead of a failure would be wrong.
-        let audit = self.audit(&header, note, AuditOutcome::Done, (sequence, count))?;
+        // Run all fallible steps first, so that a failure cannot leave the state partly updated.
+        let audit = self.audit(&header, note, AuditOutcome::Done, sequence, count)?;
         let touches_timers = touches_timers(&effects);
         let mut timers = match &self.timers {
             Some(timers) if touches_timers => timers.clone(),
@@ -342,12 +349,13 @@ impl<E: Entity> Decider<E> {
             Box::pin(self.line.look_up::<E>(&*snapshot, &entity)).await?;
         }
         let mut builder = RowBuilder::new(&entity, node.core.shard_of(&entity)?, self.sequence + 1);
-        // First, so that a timer that fires can be set again by its own command.
+        // Add the attached rows first. They clear the row of a fired timer, and the timer's own
+        // command must be able to set the timer again afterwards.
         builder.extend(attachments.rows);
         builder.journal::<E>(&header, &events);
         builder.effects(header.now, effects, &mut timers);
         if let Some(key) = done_key {
-            builder.push(Mutation::set(key, done_mark(&header, self.sequence + 1)));
+            builder.push(Mutation::set(key, encode_idempotency_record(&header, self.sequence + 1)));
         }
         if let (Some(raw), Some(digest)) = (&attachments.archive, header.message) {
             builder.archive(digest, raw);
@@ -362,7 +370,7 @@ impl<E: Entity> Decider<E> {
         for event in &events {
             E::evolve(&mut self.state, event);
         }
-        mutations.extend(self.finding_rows(node, header.now, &events));
+        mutations.extend(self.event_index_rows(node, header.now, &events));
         let first_sequence = std::mem::replace(&mut self.sequence, sequence) + 1;
         let behind = self.residency.events_since_snapshot();
         let behind = behind.saturating_add(u32::try_from(count).unwrap_or(u32::MAX));
@@ -376,13 +384,13 @@ impl<E: Entity> Decider<E> {
         if attachments.once {
             self.remember(&header, first_sequence);
         }
-        let (mutations, preconditions) = (laid_together(mutations), attachments.preconditions);
+        let (mutations, preconditions) = (pack_contiguously(mutations), attachments.preconditions);
         let parts = UnitParts { audit, mutations, preconditions, outbox, erases };
         Ok(Decided { parts, outcome: Ok(Outcome::Done { reply, sequence: self.sequence }) })
     }
 
-    /// The rows that find what was just folded: by time, and by what the entity is.
-    fn finding_rows(
+    /// Returns the index rows for newly applied events: the time index and the live query index.
+    fn event_index_rows(
         &mut self,
         node: &NodeContext,
         now: Timestamp,
@@ -398,15 +406,16 @@ impl<E: Entity> Decider<E> {
         rows
     }
 
-    /// Enough events since the last snapshot, and as many bytes as it had: so snapshots at most
-    /// double what the journal writes, and loading reads at most about twice the state.
+    /// Returns whether a snapshot is due. This requires enough events since the last snapshot, and
+    /// the journal must have grown by at least that snapshot's size. Snapshots therefore at most
+    /// double the bytes written, and loading reads at most about twice the size of the state.
     fn is_snapshot_due(&self) -> bool {
         self.residency.events_since_snapshot() >= self.snapshot_interval_events
             && self.journal_bytes >= self.snapshot_bytes
     }
 
-    /// Remembers a command until its mark is in the store. Entities have a bound of commands in
-    /// flight, and so has this.
+    /// Caches a command until its idempotency record is stored. The entity's in-flight limit bounds
+    /// the cache.
     fn remember(&mut self, header: &Header, sequence: u64) {
         let (sent, settled) = self.residency.units();
         while self.recent.front().is_some_and(|known| known.unit <= settled) {
@@ -415,7 +424,7 @@ impl<E: Entity> Decider<E> {
         if self.recent.is_empty() {
             self.recent.shrink_to(RECENT_COMMANDS_KEPT);
         }
-        self.recent.push_back(Remembered {
+        self.recent.push_back(RecentCommand {
             unit: sent + 1,
             source: header.source.clone(),
             command_id: header.command_id.clone(),
@@ -425,7 +434,8 @@ impl<E: Entity> Decider<E> {
         });
     }
 
-    /// The rows of a snapshot of the present state; `None` when the stored one is current.
+    /// Returns the rows for a snapshot of the current state, or `None` if the stored snapshot is up
+    /// to date.
     pub(crate) fn snapshot_rows(&mut self) -> Option<Vec<Mutation>> {
         if self.residency.events_since_snapshot() == 0 {
             return None;
@@ -442,12 +452,12 @@ impl<E: Entity> Decider<E> {
 }
 
 impl UnitParts {
-    /// Whether nothing but the audit record is to be committed.
+    /// Returns whether the audit record is the only thing to commit.
     pub(crate) const fn is_audit_only(&self) -> bool {
         self.mutations.is_empty() && self.preconditions.is_empty()
     }
 
-    /// Whether nothing that is known of the entity holds once this is durable.
+    /// Returns whether the commit erases the entity, which invalidates its in-memory state.
     pub(crate) const fn erases(&self) -> bool {
         self.erases
     }
@@ -458,7 +468,7 @@ impl UnitParts {
     }
 }
 
-fn done_mark(header: &Header, sequence: u64) -> Vec<u8> {
+fn encode_idempotency_record(header: &Header, sequence: u64) -> Vec<u8> {
     schema_wire::journal::encode_dedupe(&DedupeRecord {
         content: header.content,
         outcome: DedupeOutcome::Accepted,
@@ -468,7 +478,7 @@ fn done_mark(header: &Header, sequence: u64) -> Vec<u8> {
     })
 }
 
-/// Counts a settled command.
+/// Updates the metrics for a completed command.
 pub(crate) fn count<R>(metrics: &Metrics, result: &Result<Outcome<R>, SubmitError>) {
     match result {
         Ok(Outcome::Done { .. }) => metrics.commands_accepted.add(1),

@@ -1,11 +1,11 @@
-//! Getting a command into the mailbox of its actor and its outcome back: residency, deadline, and
-//! actors that fail meanwhile.
+//! Dispatches a command to its actor's mailbox and waits for the outcome. Handles activation, the
+//! deadline and actor failures.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_env::trace::Carried;
 use ractor::MessagingErr;
+use schema_env::trace::Carried;
 use schema_types::ids::EntityId;
 use tokio::sync::oneshot;
 
@@ -14,17 +14,18 @@ use crate::entity::command::{Outcome, PendingCommand};
 use crate::entity::residents::{Entities, HostedEntity};
 use crate::error::SubmitError;
 
-/// How often a command is handed to a restarted actor before the caller hears of the failure.
+/// The maximum number of attempts to deliver a command to a restarting actor before the caller gets
+/// an error.
 const HANDOVER_TRIES_MAX: u32 = 50;
-/// Pause between such tries.
+/// The delay between those attempts.
 const HANDOVER_PAUSE_MS: u64 = 10;
 
-/// What came of a command, or the command itself when its shard is not served here, or no longer:
-/// then nothing was done.
+/// The result of a command, or the unexecuted command itself if this node does not serve its shard.
 pub(crate) type Submitted<E, R> = Result<Result<R, SubmitError>, Box<PendingCommand<E>>>;
 
 impl Entities {
-    /// Submits to an entity of this node; `in_mailbox` is told when its actor has the command.
+    /// Submits a command to a local entity. Calls `in_mailbox` once the command is in the actor's
+    /// mailbox.
     pub(crate) async fn submit<E: HostedEntity>(
         self: &Arc<Self>,
         mut pending: Box<PendingCommand<E>>,
@@ -34,7 +35,7 @@ impl Entities {
         let entity = pending.entity().clone();
         pending.trace = Carried::current();
         let handed = match self.try_hand_over(&entity, EntityMessage::<E>::Submit(pending, reply)) {
-            // Rare and large: on the heap, so that the usual way stays small.
+            // Box this large, rarely used future to keep the common path small.
             Ok(Some(message)) => Box::pin(self.hand_over(&entity, message)).await,
             Ok(None) => Ok(()),
             Err(unsent) => Err(unsent),
@@ -48,14 +49,19 @@ impl Entities {
         }
     }
 
-    fn refused<E: HostedEntity>(&self, error: SubmitError, message: EntityMessage<E>) -> Unsent<E> {
+    fn to_unsent<E: HostedEntity>(
+        &self,
+        error: SubmitError,
+        message: EntityMessage<E>,
+    ) -> Unsent<E> {
         if matches!(error, SubmitError::Overloaded { .. }) {
             self.core.metrics.commands_overloaded.add(1);
         }
         Unsent { error, message: Some(message) }
     }
 
-    /// The usual case of [`Entities::hand_over`]: the actor runs. Gives the message back if not.
+    /// The fast path of [`Entities::hand_over`], for a running actor. Returns the message if the
+    /// actor is not running.
     fn try_hand_over<E: HostedEntity>(
         &self,
         entity: &EntityId,
@@ -64,7 +70,7 @@ impl Entities {
         let most = self.core.config.entity_in_flight_max;
         let (slot, permit) = match E::registry(self).enter(entity, most) {
             Ok(entered) => entered,
-            Err(error) => return Err(self.refused(error, message)),
+            Err(error) => return Err(self.to_unsent(error, message)),
         };
         let Some(actor) = slot.running() else { return Ok(Some(message)) };
         message.set_permit(permit);
@@ -77,10 +83,10 @@ impl Entities {
         }
     }
 
-    /// Waits for what an actor answers, until the deadline.
+    /// Waits for an actor's reply until the deadline.
     ///
     /// # Errors
-    /// What the entity refused with; [`SubmitError::OutcomeUnknown`] when the deadline is over.
+    /// Returns the entity's error, or [`SubmitError::OutcomeUnknown`] if the deadline passes.
     pub(crate) async fn await_outcome<R>(
         &self,
         settled: oneshot::Receiver<Result<Outcome<R>, SubmitError>>,
@@ -88,14 +94,14 @@ impl Entities {
         let deadline = Duration::from_millis(self.core.config.deadline_ms);
         match tokio::time::timeout(deadline, settled).await {
             Ok(Ok(result)) => result,
-            // The actor died with the command in its mailbox or in its hands.
+            // The actor failed while the command was queued or being processed.
             Ok(Err(_)) => Err(SubmitError::EntityFailed),
             Err(_) => Err(SubmitError::OutcomeUnknown),
         }
     }
 
-    /// Puts a message into the mailbox of the entity's actor. An actor that just failed is
-    /// waited for: its entity starts again from the store once its decided units are settled.
+    /// Sends a message to the entity's actor. If the actor has just failed, waits for it to restart
+    /// from the store, which happens once its decided units have completed.
     pub(crate) async fn hand_over<E: HostedEntity>(
         self: &Arc<Self>,
         entity: &EntityId,
@@ -105,7 +111,7 @@ impl Entities {
             let most = self.core.config.entity_in_flight_max;
             let (slot, permit) = match E::registry(self).enter(entity, most) {
                 Ok(entered) => entered,
-                Err(error) => return Err(self.refused(error, message)),
+                Err(error) => return Err(self.to_unsent(error, message)),
             };
             if !slot.residency.has_failed() {
                 let actor = self.actor(&slot).await?;
@@ -125,7 +131,7 @@ impl Entities {
         Err(SubmitError::EntityFailed.into())
     }
 
-    /// Makes an entity's actor panic and waits until its failure was noticed.
+    /// Makes an entity's actor panic and waits until the supervisor has seen the failure.
     #[cfg(test)]
     pub(crate) async fn danger_crash<E: HostedEntity>(self: &Arc<Self>, entity: &EntityId) {
         let failed = self.core.metrics.entities_failed.get();
@@ -137,15 +143,15 @@ impl Entities {
     }
 }
 
-/// A message that did not get into a mailbox, and why.
+/// A message that could not be sent to a mailbox, with the reason.
 pub(crate) struct Unsent<E: HostedEntity> {
     error: SubmitError,
-    /// Given back where it can be of use elsewhere.
+    /// The message, if it can be retried elsewhere.
     message: Option<EntityMessage<E>>,
 }
 
 impl<E: HostedEntity> Unsent<E> {
-    /// The command of the message, if its entity is not served here; else why it was not sent.
+    /// Returns the message's command if this node does not serve its entity, otherwise the error.
     pub(crate) fn into_pending(self) -> Result<Box<PendingCommand<E>>, SubmitError> {
         let Self { error, message } = self;
         if !matches!(error, SubmitError::NotServed { .. }) {

@@ -1,5 +1,5 @@
-//! The entities of this node that are held for groups of other nodes, by the name of the hold.
-//! Bounded (LIM-1); whatever is asked twice, or too late, is done once or not at all.
+//! The local entities that are held for other nodes' groups, keyed by hold name. The table is
+//! bounded (LIM-1). Duplicate or late requests take effect at most once.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -12,44 +12,44 @@ use crate::limits::{
     GROUP_HOLD_NAME_BYTES_MAX, GROUP_HOLDS_MAX, GROUP_HOLDS_REMEMBERED_MAX, RETRY_AFTER_MS,
 };
 
-/// What there is no room for when a hold is refused.
+/// The limit name reported when a hold is rejected for overload.
 pub(crate) const HELD_ENTITIES: &str = "entities held for groups";
 
-/// The answer to who would have to wait for a group for too long.
+/// Returns the error for a caller that would have to wait too long for a group.
 pub(crate) fn held_too_long() -> SubmitError {
     SubmitError::Overloaded { what: HELD_ENTITIES, retry_after_ms: RETRY_AFTER_MS }
 }
 
-/// What became of a group, for those who hold its members.
+/// The outcome of a group, as reported to the nodes that hold its members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Verdict {
-    /// It is durable.
+    /// The group is durable.
     Committed,
-    /// It had no effect and never will.
+    /// The group was aborted and can never take effect.
     GivenUp,
-    /// Nobody knows: the store has to be asked.
+    /// The outcome is unknown and must be read from the store.
     Unknown,
 }
 
 enum Hold {
-    /// The entity's actor was asked and has not decided yet.
+    /// The request was sent to the entity's actor, which has not decided yet.
     Asked,
     /// The entity waits for the verdict.
     Held(oneshot::Sender<Verdict>),
-    /// The group is committed by this node, once.
+    /// This node is committing the group, which happens at most once.
     Committing(oneshot::Sender<Verdict>),
 }
 
 #[derive(Default)]
 struct Table {
     holds: BTreeMap<String, Hold>,
-    /// Names of holds that are over, oldest first, and the same to look one up.
+    /// The names of finished holds, oldest first, and the same names as a set for lookup.
     over: VecDeque<String>,
     known_over: BTreeSet<String>,
 }
 
 impl Table {
-    fn note_over(&mut self, name: &str) {
+    fn record_finished(&mut self, name: &str) {
         if !self.known_over.insert(name.to_owned()) {
             return;
         }
@@ -68,8 +68,8 @@ pub(crate) struct Holds {
     table: Mutex<Table>,
 }
 
-/// A hold that is asked for; over when this is dropped before the entity is held.
-pub(crate) struct Asked<'a> {
+/// A guard for a requested hold. Dropping it before the entity is held ends the hold.
+pub(crate) struct PendingHold<'a> {
     holds: &'a Holds,
     name: &'a str,
     is_held: bool,
@@ -77,22 +77,25 @@ pub(crate) struct Asked<'a> {
 
 impl Holds {
     fn table(&self) -> MutexGuard<'_, Table> {
-        // The table is consistent between statements.
+        // Poisoning can be ignored, because the table is consistent between statements.
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Entities that are held, or about to be.
+    /// Returns the number of active and requested holds.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.table().holds.len()
     }
 
-    /// Begins a hold.
+    /// Starts a hold.
     ///
     /// # Errors
-    /// [`SubmitError::OutcomeUnknown`] for a name that was used before: that call has the answer.
-    /// [`SubmitError::Overloaded`] when too many entities are held.
-    pub(crate) fn ask<'a>(&'a self, name: &'a str) -> Result<Asked<'a>, SubmitError> {
+    /// Returns [`SubmitError::OutcomeUnknown`] if the name was used before, because the earlier
+    /// call has the result. Returns [`SubmitError::Overloaded`] if too many entities are held.
+    pub(crate) fn request_hold<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> Result<PendingHold<'a>, SubmitError> {
         if name.len() > GROUP_HOLD_NAME_BYTES_MAX {
             return Err(SubmitError::TooLarge { bytes: name.len() });
         }
@@ -104,27 +107,28 @@ impl Holds {
             return Err(held_too_long());
         }
         table.holds.insert(name.to_owned(), Hold::Asked);
-        Ok(Asked { holds: self, name, is_held: false })
+        Ok(PendingHold { holds: self, name, is_held: false })
     }
 
-    /// Ends a hold, known or not: a call for it that is still on its way does nothing.
+    /// Ends a hold, even an unknown one, so that a call for it that is still in transit has no
+    /// effect.
     pub(crate) fn settle(&self, name: &str, verdict: Verdict) {
         let mut table = self.table();
-        table.note_over(name);
+        table.record_finished(name);
         if let Some(Hold::Held(told) | Hold::Committing(told)) = table.holds.remove(name) {
-            // An entity that stopped waiting asks the store.
+            // An entity that has stopped waiting reads the outcome from the store.
             let _is_heard = told.send(verdict).is_ok();
         }
     }
 
-    /// The entity waits no longer.
+    /// Ends a hold whose entity has stopped waiting.
     pub(crate) fn forget(&self, name: &str) {
         let mut table = self.table();
         table.holds.remove(name);
-        table.note_over(name);
+        table.record_finished(name);
     }
 
-    /// Takes the right to commit the group of a held entity on this node; it is given once.
+    /// Acquires the right to commit a held entity's group on this node. It is granted only once.
     pub(crate) fn begin_commit(&self, name: &str) -> bool {
         let mut table = self.table();
         match table.holds.remove(name) {
@@ -141,8 +145,9 @@ impl Holds {
     }
 }
 
-impl Asked<'_> {
-    /// The entity waits for the verdict from now on. `false` when it was given already.
+impl PendingHold<'_> {
+    /// Registers the entity to receive the verdict. Returns `false` if the verdict has already
+    /// arrived.
     pub(crate) fn hold(mut self, told: oneshot::Sender<Verdict>) -> bool {
         let mut table = self.holds.table();
         let Some(hold) = table.holds.get_mut(self.name) else {
@@ -155,7 +160,7 @@ impl Asked<'_> {
     }
 }
 
-impl Drop for Asked<'_> {
+impl Drop for PendingHold<'_> {
     fn drop(&mut self) {
         if !self.is_held {
             self.holds.forget(self.name);
@@ -168,49 +173,49 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_is_told_once_and_a_name_is_used_once_once_1() {
+    fn a_verdict_is_sent_once_and_a_name_is_used_once_once_1() {
         let holds = Holds::default();
         let (told, mut heard) = oneshot::channel();
-        assert!(holds.ask("a:1:1").unwrap().hold(told));
-        assert_eq!(holds.ask("a:1:1").err(), Some(SubmitError::OutcomeUnknown));
+        assert!(holds.request_hold("a:1:1").unwrap().hold(told));
+        assert_eq!(holds.request_hold("a:1:1").err(), Some(SubmitError::OutcomeUnknown));
         assert!(holds.begin_commit("a:1:1"));
         assert!(!holds.begin_commit("a:1:1"), "a group commits once");
         holds.settle("a:1:1", Verdict::Committed);
         holds.settle("a:1:1", Verdict::GivenUp);
         assert_eq!(heard.try_recv(), Ok(Verdict::Committed));
-        assert_eq!(holds.ask("a:1:1").err(), Some(SubmitError::OutcomeUnknown));
+        assert_eq!(holds.request_hold("a:1:1").err(), Some(SubmitError::OutcomeUnknown));
         assert_eq!(holds.len(), 0);
     }
 
     #[test]
-    fn what_is_given_up_before_it_is_held_is_never_held() {
+    fn a_hold_aborted_before_it_starts_is_never_held() {
         let holds = Holds::default();
-        let asked = holds.ask("a:1:1").unwrap();
+        let asked = holds.request_hold("a:1:1").unwrap();
         holds.settle("a:1:1", Verdict::GivenUp);
         let (told, mut heard) = oneshot::channel();
         assert!(!asked.hold(told));
         assert_eq!(heard.try_recv(), Ok(Verdict::GivenUp));
-        // The verdict overtook the question.
+        // The verdict arrives before the request.
         holds.settle("a:1:2", Verdict::GivenUp);
-        assert_eq!(holds.ask("a:1:2").err(), Some(SubmitError::OutcomeUnknown));
-        drop(holds.ask("a:1:3").unwrap());
+        assert_eq!(holds.request_hold("a:1:2").err(), Some(SubmitError::OutcomeUnknown));
+        drop(holds.request_hold("a:1:3").unwrap());
         assert!(!holds.begin_commit("a:1:3"));
         assert_eq!(holds.len(), 0);
     }
 
     #[test]
-    fn holds_and_what_is_remembered_of_them_are_bounded_lim_1() {
+    fn active_and_finished_holds_are_bounded_lim_1() {
         let holds = Holds::default();
         let names: Vec<_> = (0..GROUP_HOLDS_MAX).map(|number| format!("a:1:{number}")).collect();
         let mut heard = Vec::new();
         for name in &names {
             let (told, hears) = oneshot::channel();
-            assert!(holds.ask(name).unwrap().hold(told));
+            assert!(holds.request_hold(name).unwrap().hold(told));
             heard.push(hears);
         }
-        assert!(matches!(holds.ask("b").err(), Some(SubmitError::Overloaded { .. })));
+        assert!(matches!(holds.request_hold("b").err(), Some(SubmitError::Overloaded { .. })));
         holds.forget(&names[0]);
-        assert!(holds.ask("b").is_ok());
+        assert!(holds.request_hold("b").is_ok());
         for number in 0..3 * GROUP_HOLDS_REMEMBERED_MAX {
             holds.settle(&format!("c:{number}"), Verdict::GivenUp);
         }
@@ -219,6 +224,6 @@ mod tests {
         assert_eq!(table.known_over.len(), GROUP_HOLDS_REMEMBERED_MAX);
         drop(table);
         let long = "x".repeat(GROUP_HOLD_NAME_BYTES_MAX + 1);
-        assert!(matches!(holds.ask(&long).err(), Some(SubmitError::TooLarge { .. })));
+        assert!(matches!(holds.request_hold(&long).err(), Some(SubmitError::TooLarge { .. })));
     }
 }

@@ -1,9 +1,10 @@
-//! The passivator: puts idle entities of one kind to sleep, so that no more are resident than
-//! wanted. Never waits for an actor or a commit, so that nothing can hold it up (LIM-1).
+//! The passivator: unloads idle entities of one kind to keep the number of resident entities at its
+//! target. It never waits for an actor or a commit, so it cannot be blocked (LIM-1).
 //!
-//! Who is evicted by moka is drowsy: it sleeps when room is needed, in the order of eviction, or at
-//! the next sweep. An entity sleeps only while it is idle with every unit settled: then the store
-//! has all of it and its mailbox is empty.
+//! An entity that moka evicts becomes a passivation candidate (`drowsy`). Candidates are passivated
+//! in eviction order when capacity is needed, or at the next sweep. An entity is passivated only
+//! when it is idle and all its units have completed, so its state is fully stored and its mailbox
+//! is empty.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use schema_types::ids::EntityId;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::entity::actor::{EntityMessage, Rest};
+use crate::entity::actor::{EntityMessage, SnapshotPermits};
 use crate::entity::registry::{Cursor, PARTS, Removal, Slot};
 use crate::entity::residents::{Entities, HostedEntity};
 use crate::limits::{
@@ -30,7 +31,7 @@ struct Passivator<E: HostedEntity> {
     rests: Arc<Semaphore>,
 }
 
-/// Puts idle entities to sleep until the node ends.
+/// Passivates idle entities until shutdown.
 pub(crate) async fn passivate<E: HostedEntity>(entities: Arc<Entities>) {
     let Some(evicted) = E::registry(&entities).take_evicted() else { return };
     let rests = Arc::new(Semaphore::new(PASSIVATIONS_AT_ONCE_MAX));
@@ -45,13 +46,14 @@ pub(crate) async fn passivate<E: HostedEntity>(entities: Arc<Entities>) {
             biased;
             () = entities.core.lifecycle.ended() => return,
             _ = ticks.tick() => true,
-            () = registry.pressed() => false,
+            () = registry.wait_for_excess() => false,
         };
-        passivator.make_room();
+        passivator.passivate_excess();
         if is_tick || registry.excess() > 0 {
             passivator.sweep();
         }
-        // Everybody is busy, or writes a snapshot.
+        // The excess remains because all candidates are busy or writing a snapshot, so pause before
+        // retrying.
         if registry.excess() > 0 && !entities.core.lifecycle.wait_ms(PASSIVATION_PAUSE_MS).await {
             return;
         }
@@ -59,8 +61,8 @@ pub(crate) async fn passivate<E: HostedEntity>(entities: Arc<Entities>) {
 }
 
 impl<E: HostedEntity> Passivator<E> {
-    /// Puts drowsy entities to sleep while more are resident than wanted.
-    fn make_room(&mut self) {
+    /// Passivates candidates while the number of resident entities exceeds the target.
+    fn passivate_excess(&mut self) {
         let registry = E::registry(&self.entities);
         registry.policy.run_pending_tasks();
         while self.drowsy.len() < PASSIVATION_QUEUE_MAX
@@ -69,7 +71,7 @@ impl<E: HostedEntity> Passivator<E> {
             if let Some(slot) = registry.find(&entity)
                 && !registry.policy.contains_key(&entity)
             {
-                slot.mark_drowsy();
+                slot.mark_passivation_candidate();
                 self.drowsy.push_back(slot);
             }
         }
@@ -77,44 +79,46 @@ impl<E: HostedEntity> Passivator<E> {
             if registry.excess() == 0 {
                 return;
             }
-            // Who was used meanwhile is moka's again, or comes back when moka evicts it.
+            // Skip an entity that was used in the meantime. It is back in moka's cache and becomes
+            // a candidate again when moka evicts it.
             if let Some(slot) = self.drowsy.pop_front()
-                && slot.is_drowsy()
-                && !self.put_to_sleep(&slot)
+                && slot.is_passivation_candidate()
+                && !self.try_passivate(&slot)
             {
                 self.drowsy.push_back(slot);
             }
         }
     }
 
-    /// Looks at some of the residents: who is idle and not worth keeping is put to sleep. Finds
-    /// who was idle for long and whom moka's queue had no room for.
+    /// Scans some of the resident entities and passivates those that are idle and not in moka's
+    /// cache. This finds long-idle entities and those that did not fit in the eviction queue.
     fn sweep(&mut self) {
         let registry = E::registry(&self.entities);
         let mut left = (registry.len().max(PARTS) / SWEEP_TURNS).min(SWEEP_SLOTS_MAX);
         while left > 0 {
             let slots = registry.walk(&mut self.cursor, left);
-            // An empty part costs a lock.
+            // Count an empty partition as one, because it still costs a lock.
             left = left.saturating_sub(slots.len().max(1));
             for slot in slots {
                 if slot.residency.is_idle() && !registry.policy.contains_key(&slot.residency.entity)
                 {
-                    self.put_to_sleep(&slot);
+                    self.try_passivate(&slot);
                 }
             }
         }
     }
 
-    /// Two steps: a snapshot while the entity still serves, if loading would be slow without it,
-    /// then removal only if nobody came back. `false` when it is to be tried again.
-    fn put_to_sleep(&self, slot: &Arc<Slot<E>>) -> bool {
+    /// Passivates an entity in two steps. If loading would be slow, it first writes a snapshot
+    /// while it still serves commands. It is then removed, unless it has been used again. Returns
+    /// `false` if the caller should retry.
+    fn try_passivate(&self, slot: &Arc<Slot<E>>) -> bool {
         if !slot.residency.is_idle() {
             return false;
         }
         if slot.residency.events_since_snapshot() > PASSIVATION_EVENTS_MAX
             && let Some(actor) = slot.started()
         {
-            self.rest(slot, actor);
+            self.request_snapshot(slot, actor);
             return false;
         }
         match E::registry(&self.entities).remove_idle(slot) {
@@ -127,13 +131,14 @@ impl<E: HostedEntity> Passivator<E> {
         true
     }
 
-    /// Asks for a snapshot; the entity is found again when it is durable.
-    fn rest(&self, slot: &Slot<E>, actor: &ractor::ActorRef<EntityMessage<E>>) {
+    /// Requests a snapshot. The entity is considered again once the snapshot is durable.
+    fn request_snapshot(&self, slot: &Slot<E>, actor: &ractor::ActorRef<EntityMessage<E>>) {
         let snapshot = Arc::clone(&self.rests).try_acquire_owned();
-        // As a command would: until the snapshot is durable nobody else may put it to sleep.
+        // Acquire an entity permit, as a command does, so that the entity is not passivated before
+        // the snapshot is durable.
         let entity = slot.residency.enter(u32::MAX);
         if let (Ok(snapshot), Some(entity)) = (snapshot, entity) {
-            let rest = Rest { _entity: entity, _snapshot: snapshot };
+            let rest = SnapshotPermits { _entity: entity, _snapshot: snapshot };
             drop(actor.send_message(EntityMessage::Rest(rest)));
         }
     }

@@ -1,8 +1,8 @@
-//! The registry of actors: which entities of a kind are resident. `activation` starts them, and
-//! `passivation` decides whom to put to sleep.
+//! The actor registry, which tracks the resident entities of one kind. `activation` starts their
+//! actors, and `passivation` decides which to unload.
 //!
-//! The map is the truth about residency, so that an entity never has two actors; moka only says
-//! who is worth keeping.
+//! The map is authoritative for residency, so an entity never has two actors. moka only provides
+//! the eviction policy.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -21,88 +21,89 @@ use tokio::sync::{Notify, OnceCell, mpsc};
 
 use crate::commit::core::Core;
 use crate::commit::residency::{EntityPermit, Residency};
-use crate::commit::shards::Served;
+use crate::commit::shards::ServedShards;
 use crate::config::RuntimeConfig;
 use crate::entity::actor::EntityMessage;
 use crate::error::SubmitError;
 use crate::limits::{
-    DROWSY_SHARE_DIVISOR, PASSIVATION_QUEUE_MAX, RESIDENT_MARGIN_DIVISOR, RETRY_AFTER_MS,
+    CANDIDATE_SHARE_DIVISOR, PASSIVATION_QUEUE_MAX, RESIDENT_MARGIN_DIVISOR, RETRY_AFTER_MS,
 };
 use crate::metrics::Metrics;
 
-/// Parts of the map, each with its own lock.
+/// The number of map partitions, each with its own lock.
 pub(crate) const PARTS: usize = 64;
-/// No turn of the passivator: the entity was not used since it became drowsy.
+/// A sentinel sweep number: the entity has not been used since it became a passivation candidate.
 const UNUSED: u32 = 0;
-/// What there is no room for when an entity that sleeps is refused.
+/// The limit name reported when an entity cannot be activated for lack of capacity.
 pub(crate) const RESIDENT_ENTITIES: &str = "resident entities";
 
 /// A resident entity: its shared counters and, once started, its actor.
 pub(crate) struct Slot<E: Entity> {
     pub(crate) residency: Arc<Residency>,
     pub(crate) actor: OnceCell<ActorRef<EntityMessage<E>>>,
-    /// The sweep of the passivator in which moka last heard of a use.
+    /// The passivator sweep during which a use was last reported to moka.
     used_in_turn: AtomicU32,
 }
 
-/// By hash first, so that finding an entity compares numbers.
+/// A partition of the map. Keys start with the hash, so that lookups mostly compare integers.
 type Part<E> = BTreeMap<(u64, EntityId), Arc<Slot<E>>>;
 
 /// The resident entities of one kind. Public only as a type in `HostedEntity`.
 #[doc(hidden)]
 pub struct ActorRegistry<E: Entity> {
     parts: Vec<Mutex<Part<E>>>,
-    /// How many are in the parts.
+    /// The total number of entities in all partitions.
     resident: AtomicUsize,
-    room: Room,
-    /// Told when there are more than wanted.
+    room: ResidencyLimits,
+    /// Notified when the number of resident entities exceeds the target.
     pressed: Notify,
-    /// Whom moka evicted: candidates for sleep.
+    /// The entities that moka has evicted, which are candidates for passivation.
     evicted: Mutex<Option<mpsc::Receiver<EntityId>>>,
     pub(crate) policy: Cache<EntityId, ()>,
-    /// Counts sweeps of the passivator: moka is told of a use once between two, not at each
-    /// message.
+    /// The number of passivator sweeps so far. An entity's use is reported to moka once per sweep,
+    /// not once per message.
     turn: AtomicU32,
-    served: Arc<Served>,
+    served: Arc<ServedShards>,
     metrics: Arc<Metrics>,
 }
 
-/// How many entities may be resident (LIM-1).
+/// The limits on resident entities (LIM-1).
 #[derive(Debug, Clone, Copy)]
-struct Room {
-    /// Above it, idle ones are put to sleep.
+struct ResidencyLimits {
+    /// The target. Above it, idle entities are passivated.
     wanted: usize,
-    /// At it, entities that sleep are refused.
+    /// The hard limit. Once it is reached, no more entities are activated.
     most: usize,
-    /// What moka keeps. The others are drowsy: who was just woken and is not used often enough
-    /// for moka finishes what it is about before it sleeps again.
+    /// The capacity of moka's cache, which is below the target. Resident entities that are not in
+    /// the cache are passivation candidates. The margin lets a newly activated entity finish its
+    /// work before it is passivated, even if moka does not admit it to the cache.
     kept: u64,
 }
 
-impl Room {
+impl ResidencyLimits {
     fn new(config: &RuntimeConfig) -> Self {
         let wanted = config.resident_entities_max;
         let in_flight = u64::try_from(config.in_flight_max).unwrap_or(u64::MAX);
         let most = wanted.saturating_add(in_flight.max(wanted / RESIDENT_MARGIN_DIVISOR));
         let queue = u64::try_from(PASSIVATION_QUEUE_MAX).unwrap_or(u64::MAX);
-        let drowsy = (wanted / DROWSY_SHARE_DIVISOR).min(queue / 2);
+        let drowsy = (wanted / CANDIDATE_SHARE_DIVISOR).min(queue / 2);
         let count = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
         Self { wanted: count(wanted), most: count(most), kept: wanted - drowsy }
     }
 }
 
-/// What became of the wish to take a slot out of the map.
+/// The result of an attempt to remove a slot from the map.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Removal {
-    /// It is out now.
+    /// The slot was removed.
     Done,
-    /// Somebody needs it.
+    /// The slot is in use.
     Needed,
-    /// It was out before.
+    /// The slot had already been removed.
     Gone,
 }
 
-/// Where a walk over all residents stands.
+/// The position of a scan over all resident entities.
 #[derive(Debug, Default)]
 pub(crate) struct Cursor {
     part: usize,
@@ -113,12 +114,13 @@ impl<E: Entity> ActorRegistry<E> {
     pub(crate) fn new(core: &Core) -> Self {
         let config = &core.config;
         let (candidates, evicted) = mpsc::channel(PASSIVATION_QUEUE_MAX);
-        let room = Room::new(config);
+        let room = ResidencyLimits::new(config);
         let policy = Cache::builder()
             .max_capacity(room.kept)
             .time_to_idle(Duration::from_secs(config.idle_seconds_max))
             .eviction_listener(move |entity: Arc<EntityId>, (), cause| {
-                // A full queue is no loss: the sweep finds who is resident without a policy entry.
+                // A full queue is harmless, because the sweep finds resident entities that have no
+                // policy entry.
                 if cause != RemovalCause::Replaced && cause != RemovalCause::Explicit {
                     drop(candidates.try_send((*entity).clone()));
                 }
@@ -143,50 +145,51 @@ impl<E: Entity> ActorRegistry<E> {
     }
 
     fn part_at(&self, index: usize) -> MutexGuard<'_, Part<E>> {
-        // The map is consistent between statements; a panic elsewhere must not take it down.
+        // Poisoning can be ignored, because the map is consistent between statements. A panic
+        // elsewhere must not make it unusable.
         self.parts[index].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many entities are resident.
+    /// Returns the number of resident entities.
     pub(crate) fn len(&self) -> usize {
         self.resident.load(Ordering::Acquire)
     }
 
-    /// How many may be resident.
-    pub(crate) const fn most(&self) -> usize {
+    /// Returns the maximum number of resident entities.
+    pub(crate) const fn max_residents(&self) -> usize {
         self.room.most
     }
 
-    /// How many there are, one by one: [`ActorRegistry::len`] must never be another number.
-    pub(crate) fn found(&self) -> usize {
+    /// Counts the entities in all partitions. The result must always equal [`ActorRegistry::len`].
+    pub(crate) fn count_residents(&self) -> usize {
         (0..self.parts.len()).map(|at| self.part_at(at).len()).sum()
     }
 
-    /// Gives the hash of each resident.
+    /// Calls a function with the hash of each resident entity.
     pub(crate) fn each_hash(&self, mut take: impl FnMut(u64)) {
         (0..self.parts.len())
             .for_each(|at| self.part_at(at).keys().for_each(|(hash, _)| take(*hash)));
     }
 
-    /// How many are resident of shards that this node does not serve.
-    pub(crate) fn strangers(&self) -> usize {
+    /// Returns the number of resident entities in shards that this node does not serve.
+    pub(crate) fn count_unserved(&self) -> usize {
         let is_stranger = |(hash, _): &&(u64, EntityId)| self.served.admit(*hash).is_err();
         (0..self.parts.len()).map(|at| self.part_at(at).keys().filter(is_stranger).count()).sum()
     }
 
-    /// How many more are resident than wanted.
+    /// Returns the number of resident entities above the target.
     pub(crate) fn excess(&self) -> usize {
         self.len().saturating_sub(self.room.wanted)
     }
 
-    /// Waits until more are resident than wanted.
-    pub(crate) async fn pressed(&self) {
+    /// Waits until the number of resident entities exceeds the target.
+    pub(crate) async fn wait_for_excess(&self) {
         while self.excess() == 0 {
             self.pressed.notified().await;
         }
     }
 
-    /// Gives a permit to work with a resident entity, making it resident first if need be.
+    /// Acquires a permit for an entity, making it resident first if necessary.
     pub(crate) fn enter(
         &self,
         entity: &EntityId,
@@ -194,16 +197,17 @@ impl<E: Entity> ActorRegistry<E> {
     ) -> Result<(Arc<Slot<E>>, EntityPermit), SubmitError> {
         let (slot, permit) = {
             let mut part = self.part(entity);
-            // Under the lock: who closes a shard looks for its residents afterwards.
+            // Check that the shard is served while holding the lock. A shard is closed first and
+            // then scanned for resident entities, so the scan cannot miss an entity added here.
             self.served.admit(entity.hash())?;
             let slot = match part.entry((entity.hash(), entity.clone())) {
                 Entry::Occupied(entry) => Arc::clone(entry.get()),
                 Entry::Vacant(entry) => {
-                    self.take_room()?;
+                    self.reserve_resident_slot()?;
                     Arc::clone(entry.insert(Arc::new(Slot::new(entity.clone()))))
                 }
             };
-            // Under the lock, or the entity could be put to sleep in between.
+            // Acquire the permit under the lock, or the entity could be passivated in between.
             let permit = slot.residency.enter(in_flight_max);
             (slot, permit)
         };
@@ -216,8 +220,8 @@ impl<E: Entity> ActorRegistry<E> {
         Ok((slot, permit))
     }
 
-    /// Counts one more resident, unless there are too many already.
-    fn take_room(&self) -> Result<(), SubmitError> {
+    /// Increments the resident count, unless it is at the limit.
+    fn reserve_resident_slot(&self) -> Result<(), SubmitError> {
         let one_more = |count: usize| (count < self.room.most).then_some(count + 1);
         let taken = self.resident.fetch_update(Ordering::AcqRel, Ordering::Acquire, one_more);
         if taken.is_ok_and(|before| before < self.room.wanted) {
@@ -230,7 +234,7 @@ impl<E: Entity> ActorRegistry<E> {
         })
     }
 
-    /// Takes a slot out of the map unless somebody needs it.
+    /// Removes a slot from the map unless it is in use.
     pub(crate) fn remove_idle(&self, slot: &Arc<Slot<E>>) -> Removal {
         self.remove_if(slot, |slot| slot.residency.is_idle())
     }
@@ -250,17 +254,17 @@ impl<E: Entity> ActorRegistry<E> {
         Removal::Done
     }
 
-    /// The end of moka's queue of evicted entities, for the one passivator.
+    /// Takes the receiver of moka's eviction queue, for the single passivator.
     pub(crate) fn take_evicted(&self) -> Option<mpsc::Receiver<EntityId>> {
         self.evicted.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Takes a slot out of the map whoever needs it.
+    /// Removes a slot from the map even if it is in use.
     pub(crate) fn remove_any(&self, slot: &Arc<Slot<E>>) -> Removal {
         self.remove_if(slot, |_| true)
     }
 
-    /// The residents whose hash is in a range.
+    /// Returns the resident entities whose hash is in `range`.
     pub(crate) fn in_range(&self, range: HashRange) -> Vec<Arc<Slot<E>>> {
         let mut found = Vec::new();
         for part in 0..PARTS {
@@ -275,8 +279,9 @@ impl<E: Entity> ActorRegistry<E> {
         self.part(entity).get(&(entity.hash(), entity.clone())).cloned()
     }
 
-    /// The next residents of a walk, at most `most` and those of one part, so that no lock is held
-    /// for long. The cursor begins anew behind the last part; then a turn is over.
+    /// Returns the next resident entities of a scan, up to the given limit and from a single
+    /// partition, so that no lock is held for long. After the last partition the cursor wraps
+    /// around, which completes a sweep.
     pub(crate) fn walk(&self, cursor: &mut Cursor, most: usize) -> Vec<Arc<Slot<E>>> {
         let begin = cursor.last.take().map_or(Bound::Unbounded, Bound::Excluded);
         let part = self.part_at(cursor.part);
@@ -311,22 +316,22 @@ impl<E: Entity> Slot<E> {
         }
     }
 
-    /// Notes that moka no longer keeps the entity: the next use tells moka at once.
-    pub(crate) fn mark_drowsy(&self) {
+    /// Marks the entity as evicted by moka, so that its next use is reported to moka immediately.
+    pub(crate) fn mark_passivation_candidate(&self) {
         self.used_in_turn.store(UNUSED, Ordering::Relaxed);
     }
 
-    /// Whether nobody used the entity since it became drowsy.
-    pub(crate) fn is_drowsy(&self) -> bool {
+    /// Returns whether the entity has not been used since it was marked as a passivation candidate.
+    pub(crate) fn is_passivation_candidate(&self) -> bool {
         self.used_in_turn.load(Ordering::Relaxed) == UNUSED
     }
 
-    /// The actor if it was ever started, even if it failed since.
+    /// Returns the actor if it was ever started, even if it has since failed.
     pub(crate) fn started(&self) -> Option<&ActorRef<EntityMessage<E>>> {
         self.actor.get()
     }
 
-    /// The entity's actor, if it runs.
+    /// Returns the entity's actor if it is running.
     pub(crate) fn running(&self) -> Option<&ActorRef<EntityMessage<E>>> {
         if self.residency.has_failed() { None } else { self.actor.get() }
     }

@@ -1,4 +1,4 @@
-//! The resident entities of the node, by kind, and which kinds there are.
+//! The node's resident entities, grouped by kind, and the trait for hosted entity kinds.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::entity::holds::Holds;
 use crate::entity::registry::ActorRegistry;
 use crate::entity::supervision::Supervision;
 
-/// The actors of a node and what they share.
+/// A node's actors and their shared state.
 #[doc(hidden)]
 pub struct Entities {
     pub(crate) core: Arc<Core>,

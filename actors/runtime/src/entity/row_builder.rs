@@ -1,4 +1,4 @@
-//! The rows that a decision writes, by family of the key space.
+//! Builds the rows that a decision writes, for each key family.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use actors_core::{Effect, Entity, Header, IndexEntry, Notice, ResourceBody};
 use actors_store::Mutation;
 use actors_store::keys::{self, Family};
 use bytes::Bytes;
-use node_env::squeezed;
+use schema_env::squeezed;
 use schema_types::clinical::ResourceMeta;
 use schema_types::ids::{EntityId, MessageDigest, ShardId};
 use schema_types::time::Timestamp;
@@ -15,11 +15,11 @@ use schema_wire::journal::{
 };
 
 use crate::commit::unit::OutboxSend;
-use crate::limits::{ROWS_TOGETHER_BYTES_MAX, UNIT_INLINE_BYTES_MAX};
-use crate::rows::found::{changed_row, found_row, recorded_row};
+use crate::limits::{ROWS_CONTIGUOUS_BYTES_MAX, UNIT_INLINE_BYTES_MAX};
 use crate::rows::index::resource_index_key;
+use crate::rows::resource_index::{changed_row, recorded_row, search_index_key};
 use crate::rows::timers::timer_index_key;
-use crate::rows::{alike, blob, calls, entity_ref, load, ward_load};
+use crate::rows::{blob, calls, entity_ref, load, match_index, ward_load};
 
 /// Collects the rows of one decision.
 pub(crate) struct RowBuilder<'a> {
@@ -27,7 +27,7 @@ pub(crate) struct RowBuilder<'a> {
     shard: ShardId,
     first_sequence: u64,
     rows: Vec<Mutation>,
-    /// Bodies that may be written ahead, by content.
+    /// Content-addressed body chunks that may be written before the commit.
     chunks: Vec<Mutation>,
     outbox: Vec<OutboxSend>,
 }
@@ -52,13 +52,13 @@ impl<'a> RowBuilder<'a> {
         self.rows.extend(rows);
     }
 
-    fn packed(&mut self, key: Bytes, content: &[u8]) {
+    fn push_packed(&mut self, key: Bytes, content: &[u8]) {
         let (value, chunks) = blob::pack(self.entity, content);
         self.chunks.extend(chunks);
         self.rows.push(Mutation::set(key, value));
     }
 
-    /// One journal row with the command's events; its key has the first event's sequence.
+    /// Adds one journal row with the command's events, keyed by the sequence of the first event.
     pub(crate) fn journal<E: Entity>(&mut self, header: &Header, events: &[E::Event]) {
         if events.is_empty() {
             return;
@@ -74,7 +74,7 @@ impl<'a> RowBuilder<'a> {
             event: load::frame(&events.iter().map(E::encode_event).collect::<Vec<_>>()),
         };
         let key = keys::journal(entity_ref(self.entity), self.first_sequence);
-        self.packed(key, &schema_wire::journal::encode_record(&record));
+        self.push_packed(key, &schema_wire::journal::encode_record(&record));
     }
 
     pub(crate) fn archive(&mut self, digest: MessageDigest, raw: &[u8]) {
@@ -116,7 +116,8 @@ impl<'a> RowBuilder<'a> {
                 }
                 Effect::ClearIndex(entry) => {
                     let key = index_key(self.entity, &entry);
-                    // A Patient resource that keeps a former name or number has the same row.
+                    // Do not clear a search index row that this command also writes: a Patient
+                    // resource that retains a former name or identifier uses the same row.
                     let is_shared = matches!(entry, IndexEntry::Found(_))
                         && self.rows[..attached]
                             .contains(&Mutation::set(key.clone(), Bytes::new()));
@@ -183,11 +184,11 @@ impl<'a> RowBuilder<'a> {
             ResourceBody::Deleted => StoredBody::Deleted,
         };
         let stored = schema_wire::journal::encode_resource(&StoredResource { meta, body });
-        self.packed(key, &stored);
+        self.push_packed(key, &stored);
     }
 
-    /// Rows of the commit, rows to write ahead of it, messages to deliver after it. Small chunks
-    /// go into the commit itself; only what would burst a transaction is written ahead.
+    /// Returns the rows of the commit, the rows to write before it, and the messages to deliver
+    /// after it. Chunks go into the commit itself unless they would make the transaction too large.
     pub(crate) fn finish(mut self) -> (Vec<Mutation>, Vec<Mutation>, Vec<OutboxSend>) {
         let chunk_bytes: usize = self.chunks.iter().map(Mutation::size_bytes).sum();
         let row_bytes: usize = self.rows.iter().map(Mutation::size_bytes).sum();
@@ -205,11 +206,11 @@ impl<'a> RowBuilder<'a> {
     }
 }
 
-/// Lays keys and values behind each other in one allocation: other threads read, copy and free
-/// them, which costs by the allocation and by the distance. Large rows stay where they are.
-pub(crate) fn laid_together(mut rows: Vec<Mutation>) -> Vec<Mutation> {
+/// Copies keys and values into one contiguous allocation. Other threads read, copy and free them,
+/// which is cheaper with fewer allocations and better locality. Large sets of rows are not copied.
+pub(crate) fn pack_contiguously(mut rows: Vec<Mutation>) -> Vec<Mutation> {
     let length = rows.iter().map(Mutation::size_bytes).sum();
-    if length > ROWS_TOGETHER_BYTES_MAX {
+    if length > ROWS_CONTIGUOUS_BYTES_MAX {
         return rows;
     }
     let mut together = Vec::with_capacity(length);
@@ -230,7 +231,7 @@ pub(crate) fn laid_together(mut rows: Vec<Mutation>) -> Vec<Mutation> {
     rows
 }
 
-/// Replaces a packed in-place value of some size by a pointer and moves its content to `staged`.
+/// Replaces a large inline value with a pointer and moves its content to `staged`.
 fn by_digest(of: &EntityId, row: Mutation, staged: &mut Vec<Mutation>) -> Mutation {
     const WORTH_BYTES: usize = 512;
     if let Mutation::Set { key, value } = &row
@@ -250,8 +251,9 @@ pub(crate) fn touches_timers(effects: &[Effect]) -> bool {
         .any(|effect| matches!(effect, Effect::SetTimer { .. } | Effect::CancelTimer { .. }))
 }
 
-/// The rows with which a key is destroyed. What lies together of the entity is removed at once, so
-/// that it takes no room; the rest is unreadable, and goes with the next change of keys.
+/// Returns the mutations that destroy an entity's encryption key. The entity's contiguous ranges of
+/// store keys are cleared immediately to free space. Its other rows become unreadable and are
+/// removed at the next key rotation.
 fn erased_rows(entity: &EntityId) -> Vec<Mutation> {
     let entity = entity_ref(entity);
     let families =
@@ -261,12 +263,13 @@ fn erased_rows(entity: &EntityId) -> Vec<Mutation> {
     cleared.chain([Mutation::clear(keys::data_key(entity))]).collect()
 }
 
-/// The sequence of an outbox message: the journal sequence that caused it and its place there.
+/// Returns the sequence of an outbox message, built from the journal sequence that produced it and
+/// its index within that decision.
 fn send_sequence(journal_sequence: u64, place: usize) -> u64 {
     (journal_sequence << 10) | u64::try_from(place).unwrap_or(u64::MAX)
 }
 
-/// The key of an index row.
+/// Returns the key of an index row.
 fn index_key(entity: &EntityId, entry: &IndexEntry) -> Bytes {
     let tenant = entity.tenant().as_str();
     let kind = u64::from(entity.kind().number());
@@ -284,13 +287,13 @@ fn index_key(entity: &EntityId, entry: &IndexEntry) -> Bytes {
         }
         IndexEntry::Calls => calls::row(entity),
         IndexEntry::Load { facility, ward, day, alert, count } => {
-            ward_load::noted_row(entity, (facility, ward, *day), (alert, *count))
+            ward_load::pending_row(entity, facility, ward, *day, alert, *count)
         }
         IndexEntry::Known => {
             keys::index("known", tenant).unsigned(kind).text(entity.key()).finish()
         }
-        IndexEntry::Alike { key } => alike::key_row(entity, key),
-        IndexEntry::Apart { other } => alike::apart_row(entity, other),
-        IndexEntry::Found(found) => found_row(entity, found),
+        IndexEntry::Alike { key } => match_index::key_row(entity, key),
+        IndexEntry::Apart { other } => match_index::non_match_row(entity, other),
+        IndexEntry::Found(found) => search_index_key(entity, found),
     }
 }

@@ -1,5 +1,5 @@
-//! The supervisor of all entity actors. It restarts nobody itself: a failed entity is forgotten,
-//! and its next message starts it from the store. Others do not notice.
+//! The supervisor of all entity actors. It does not restart them: a failed entity is removed from
+//! the registry, and its next message reloads it from the store. Other entities are unaffected.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
@@ -8,7 +8,7 @@ use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, Supervisio
 
 use crate::metrics::Metrics;
 
-/// What to do when an actor fails.
+/// A callback invoked when an actor fails.
 pub(crate) type FailureHook = Box<dyn FnOnce() + Send>;
 
 /// Failure hooks by actor, and the supervisor that calls them.
@@ -19,10 +19,10 @@ pub(crate) struct Supervision {
 }
 
 impl Supervision {
-    /// Starts the supervisor; once, when the node starts.
+    /// Starts the supervisor. Called once at node startup.
     ///
     /// # Errors
-    /// [`ractor::SpawnErr`].
+    /// Returns [`ractor::SpawnErr`] if the supervisor cannot be spawned.
     pub(crate) async fn start(
         self: &Arc<Self>,
         metrics: &Arc<Metrics>,
@@ -38,7 +38,7 @@ impl Supervision {
         self.supervisor.get().cloned()
     }
 
-    /// Ends the supervisor, and with it every actor.
+    /// Stops the supervisor and all its actors.
     pub(crate) fn stop(&self) {
         if let Some(supervisor) = self.supervisor.get() {
             supervisor.stop(None);
@@ -49,7 +49,7 @@ impl Supervision {
         self.hooks.lock().unwrap_or_else(PoisonError::into_inner).insert(actor, hook);
     }
 
-    /// The actor is stopped on purpose.
+    /// Removes the failure hook of an actor that is being stopped deliberately.
     pub(crate) fn forget(&self, actor: ActorId) {
         drop(self.take(actor));
     }
@@ -62,13 +62,13 @@ impl Supervision {
 /// The supervisor's behaviour.
 struct EntitySupervisor;
 
-/// What it works with.
+/// The supervisor's state.
 struct Supervised {
     supervision: Weak<Supervision>,
     metrics: Arc<Metrics>,
 }
 
-/// It takes no messages of its own.
+/// An empty type, because the supervisor receives no messages of its own.
 enum SupervisorMessage {}
 
 impl ractor::Message for SupervisorMessage {}

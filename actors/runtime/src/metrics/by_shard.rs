@@ -1,5 +1,5 @@
-//! How much is committed in each shard: one addition for each commit, nothing else, and memory
-//! only near numbers of shards that were ever here.
+//! Per-shard commit counters. Counting costs only atomic additions. Memory is allocated in pages,
+//! and only for shard ids that this node has served.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -7,22 +7,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use schema_types::ids::ShardId;
 
-/// Shards of one page, and pages.
+/// The number of shards per page, and the number of pages.
 const PAGE: u16 = 256;
 
-/// What was committed in one shard since the node started.
+/// One shard's commit counters since the node started.
 #[derive(Debug, Default)]
 struct Tally {
     changes: AtomicU64,
     accesses: AtomicU64,
 }
 
-/// What was committed in one shard until a moment.
+/// A snapshot of one shard's commit counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Committed {
-    /// Commands and records that changed something.
+pub struct ShardCommitCounts {
+    /// The number of commands and records that changed data.
     pub changes: u64,
-    /// These and what was only read: each leaves a record in the audit log (AUD-1).
+    /// The number of changes plus reads. Each of them writes an audit record (AUD-1).
     pub accesses: u64,
 }
 
@@ -51,16 +51,16 @@ impl ByShard {
         }
     }
 
-    /// What was counted until now, of shards in which anything was.
+    /// Returns the current counts for all shards with at least one commit.
     #[must_use]
-    pub fn read(&self) -> BTreeMap<ShardId, Committed> {
+    pub fn read(&self) -> BTreeMap<ShardId, ShardCommitCounts> {
         let pages = (0..PAGE).zip(&self.0).filter_map(|(number, page)| Some((number, page.get()?)));
         let tallies = pages.flat_map(|(number, page)| {
             (0..PAGE).zip(page).map(move |(place, tally)| (ShardId(number * PAGE + place), tally))
         });
         let counted = tallies.map(|(shard, tally)| {
             let changes = tally.changes.load(Ordering::Relaxed);
-            (shard, Committed { changes, accesses: tally.accesses.load(Ordering::Relaxed) })
+            (shard, ShardCommitCounts { changes, accesses: tally.accesses.load(Ordering::Relaxed) })
         });
         counted.filter(|(_, committed)| committed.accesses > 0).collect()
     }
@@ -71,13 +71,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_shard_has_its_own_count_up_to_the_last_number() {
+    fn every_shard_id_has_its_own_count() {
         let counts = ByShard::default();
         for (shard, is_change) in [(0, true), (255, true), (256, false), (65_535, true), (0, false)]
         {
             counts.count(ShardId(shard), is_change);
         }
-        let of = |changes, accesses| Committed { changes, accesses };
+        let of = |changes, accesses| ShardCommitCounts { changes, accesses };
         let wanted = [(0, of(1, 2)), (255, of(1, 1)), (256, of(0, 1)), (65_535, of(1, 1))];
         let wanted = wanted.map(|(shard, committed)| (ShardId(shard), committed));
         assert_eq!(counts.read(), BTreeMap::from(wanted));

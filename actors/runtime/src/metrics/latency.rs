@@ -1,25 +1,25 @@
-//! How long something took, as a histogram for Prometheus. Kinds and labels are not here: whoever
-//! has several kinds has several histograms.
+//! A Prometheus latency histogram. It has no labels; use a separate histogram for each kind of
+//! operation.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use actors_store::CommitFuture;
-use node_env::Clock;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::{MetricType, TypedMetric};
+use schema_env::Clock;
 
 use super::Metrics;
 
-/// Upper bounds of the buckets in seconds: from a commit on a fast disk to what a caller waits for
-/// at most.
+/// The upper bounds of the buckets, in seconds. They range from a commit on a fast disk to the
+/// longest time that a caller waits.
 const BOUNDS: [f64; 16] = [
     0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
     30.0,
 ];
 
-/// Counts by duration. Clones count together.
+/// A histogram of durations. Clones share the same counts.
 #[derive(Debug, Clone)]
 pub struct Latency(Histogram);
 
@@ -51,7 +51,7 @@ impl EncodeMetric for Latency {
 }
 
 impl Metrics {
-    /// The same commit; how long it takes is noted, whatever comes of it.
+    /// Wraps a commit future to record its duration, whether it succeeds or fails.
     pub(crate) fn timed(
         self: &Arc<Self>,
         clock: &Arc<dyn Clock>,

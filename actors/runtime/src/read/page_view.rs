@@ -1,6 +1,7 @@
-//! What one person has open on one page: however many questions the page takes, and however often
-//! it is asked again while it stays open, each record in it is one access with one audit record
-//! (AUD-1). Only code within the node can say that questions belong together.
+//! Deduplicates access auditing for a page that one user has open on screen. Each record shown on
+//! the page counts as one access with one audit record (AUD-1), regardless of how many queries the
+//! page makes or how often it refreshes. Only code within the node can declare that queries belong
+//! to the same page.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,35 +9,36 @@ use std::sync::{Arc, Mutex, PoisonError};
 use schema_types::ids::{EntityId, EntityKind};
 use tokio::sync::OwnedMutexGuard;
 
-/// Accesses that a page remembers; those beyond are recorded each time (LIM-1).
+/// The maximum number of accesses that a page tracks. Further accesses are audited every time
+/// (LIM-1).
 const ACCESSES_MAX: usize = 10_000;
 
-/// Whose data, and by which operation. A patient is looked at, by whatever question.
+/// The accessed entity and the operation. All operations on a patient count as the same access.
 type Access = (EntityId, String);
 
-/// A page that somebody has open, for one purpose and with one set of rights.
+/// A page that a user has open, with one purpose of use and one set of permissions.
 #[derive(Debug, Default)]
 pub struct PageView {
     accesses: Mutex<BTreeMap<Access, Arc<tokio::sync::Mutex<bool>>>>,
 }
 
-/// One access of a page. Whoever looks at the same waits until it is known whether
-/// the first look has its record.
+/// One access within a page. Concurrent requests for the same access wait until the first one has
+/// either been audited or failed.
 #[derive(Debug)]
-pub struct Glance {
-    /// Whether the access has its record.
+pub struct PageAccess {
+    /// Whether the access has been audited.
     recorded: bool,
     first: Option<OwnedMutexGuard<bool>>,
 }
 
-impl Glance {
-    /// Whether the access is on record already.
+impl PageAccess {
+    /// Returns whether the access has already been audited.
     #[must_use]
     pub const fn is_recorded(&self) -> bool {
         self.recorded
     }
 
-    /// Its record is durable.
+    /// Marks the access as audited. Call this once its audit record is durable.
     pub fn record(self) {
         if let Some(mut first) = self.first {
             *first = true;
@@ -50,17 +52,17 @@ fn access(entity: &EntityId, operation: &str) -> Access {
 }
 
 impl PageView {
-    /// Begins a look that will be allowed.
-    pub async fn glance(&self, entity: &EntityId, operation: &str) -> Glance {
+    /// Starts an access that will be allowed.
+    pub async fn begin_access(&self, entity: &EntityId, operation: &str) -> PageAccess {
         self.at(access(entity, operation)).await
     }
 
-    /// Begins a look that was refused.
-    pub async fn refused(&self, entity: &EntityId, operation: &str) -> Glance {
+    /// Starts an access that was denied.
+    pub async fn begin_denied_access(&self, entity: &EntityId, operation: &str) -> PageAccess {
         self.at((entity.clone(), format!("refused {operation}"))).await
     }
 
-    /// Whether something of an entity was shown.
+    /// Returns whether the page has accessed the entity.
     #[must_use]
     pub fn shows(&self, entity: &EntityId) -> bool {
         let accesses = self.accesses.lock().unwrap_or_else(PoisonError::into_inner);
@@ -68,7 +70,7 @@ impl PageView {
         of_entity.take(1).any(|((known, _), _)| known == entity)
     }
 
-    /// Those of some entities that have no record yet.
+    /// Returns those of `entities` whose access has not been audited yet.
     #[must_use]
     pub fn unseen(&self, entities: &[EntityId]) -> Vec<EntityId> {
         let accesses = self.accesses.lock().unwrap_or_else(PoisonError::into_inner);
@@ -79,8 +81,8 @@ impl PageView {
         entities.iter().filter(|entity| !is_seen(entity)).cloned().collect()
     }
 
-    /// Entities that one durable record tells of.
-    pub fn saw(&self, entities: &[EntityId]) {
+    /// Marks the entities covered by one durable audit record as audited.
+    pub fn mark_audited(&self, entities: &[EntityId]) {
         let mut accesses = self.accesses.lock().unwrap_or_else(PoisonError::into_inner);
         for entity in entities {
             if accesses.len() < ACCESSES_MAX {
@@ -89,16 +91,16 @@ impl PageView {
         }
     }
 
-    async fn at(&self, access: Access) -> Glance {
+    async fn at(&self, access: Access) -> PageAccess {
         let known = {
             let mut accesses = self.accesses.lock().unwrap_or_else(PoisonError::into_inner);
             if accesses.len() >= ACCESSES_MAX && !accesses.contains_key(&access) {
-                return Glance { recorded: false, first: None };
+                return PageAccess { recorded: false, first: None };
             }
             Arc::clone(accesses.entry(access).or_default())
         };
         let first = known.lock_owned().await;
-        Glance { recorded: *first, first: (!*first).then_some(first) }
+        PageAccess { recorded: *first, first: (!*first).then_some(first) }
     }
 }
 
@@ -113,37 +115,37 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_patient_is_one_access_and_a_refused_or_failed_look_is_none() {
+    async fn a_patient_is_one_access_and_denied_or_failed_reads_do_not_count() {
         let (view, ada) = (PageView::default(), entity(EntityKind::Patient, "ada"));
-        view.refused(&ada, "show").await.record();
-        // The first look fails: its record is not there.
-        drop(view.glance(&ada, "show").await);
-        let first = view.glance(&ada, "show").await;
+        view.begin_denied_access(&ada, "show").await.record();
+        // The first read fails, so it is not audited.
+        drop(view.begin_access(&ada, "show").await);
+        let first = view.begin_access(&ada, "show").await;
         assert!(!first.is_recorded());
         first.record();
-        assert!(view.glance(&ada, "timeline").await.is_recorded());
-        assert!(view.refused(&ada, "show").await.is_recorded());
+        assert!(view.begin_access(&ada, "timeline").await.is_recorded());
+        assert!(view.begin_denied_access(&ada, "show").await.is_recorded());
         let ben = entity(EntityKind::Patient, "ben");
         assert_eq!(view.unseen(&[ada, ben.clone()]), std::slice::from_ref(&ben));
-        view.saw(std::slice::from_ref(&ben));
-        assert!(view.glance(&ben, "show").await.is_recorded());
+        view.mark_audited(std::slice::from_ref(&ben));
+        assert!(view.begin_access(&ben, "show").await.is_recorded());
         assert!(view.shows(&ben) && !view.shows(&entity(EntityKind::Patient, "bea")));
     }
 
     #[tokio::test]
-    async fn what_is_no_patient_is_an_access_by_operation() {
+    async fn other_entities_count_one_access_per_operation() {
         let (view, house) = (PageView::default(), entity(EntityKind::Facility, "north"));
-        view.glance(&house, "census").await.record();
-        assert!(!view.glance(&house, "quarantine").await.is_recorded());
+        view.begin_access(&house, "census").await.record();
+        assert!(!view.begin_access(&house, "quarantine").await.is_recorded());
     }
 
     #[tokio::test]
-    async fn who_looks_at_the_same_time_waits_for_the_first() {
+    async fn a_concurrent_access_waits_for_the_first() {
         let (view, ada) = (Arc::new(PageView::default()), entity(EntityKind::Patient, "ada"));
-        let first = view.glance(&ada, "show").await;
+        let first = view.begin_access(&ada, "show").await;
         let other = tokio::spawn({
             let (view, ada) = (Arc::clone(&view), ada.clone());
-            async move { view.glance(&ada, "explain").await.is_recorded() }
+            async move { view.begin_access(&ada, "explain").await.is_recorded() }
         });
         tokio::task::yield_now().await;
         first.record();

@@ -1,8 +1,8 @@
-//! Finding entities and reading stored rows without waking anybody. Callers audit the access
-//! before they show a result (AUD-1).
+//! Queries for entities and stored rows that do not activate any entity. Callers must audit the
+//! access before they return a result (AUD-1).
 
+mod as_of;
 mod in_journal;
-mod then;
 mod versions;
 
 use actors_store::keys::{self, Family};
@@ -18,31 +18,32 @@ use crate::rows::index::{damaged, page_range, scan};
 use crate::rows::pages::Pages;
 use crate::rows::{blob, entity_ref};
 
-pub use crate::rows::index::Found;
-pub use then::{ResourcePlace, ResourcesThen};
+pub use crate::rows::index::EntityPage;
+pub use as_of::{ResourceCursor, ResourcesAsOf};
 pub use versions::{version_stored_as, versions};
 
-/// Entities that carry an identifier, whatever its assigner.
+/// Returns the entities that have an identifier value, under any assigning authority.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn by_identifier(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     value: &str,
 ) -> Result<Vec<EntityId>, SubmitError> {
-    let found = identified(snapshot, tenant, value).await?;
+    let found = by_identifier_with_system(snapshot, tenant, value).await?;
     let mut entities: Vec<EntityId> = found.into_iter().map(|(_, entity)| entity).collect();
     entities.sort();
     entities.dedup();
     Ok(entities)
 }
 
-/// Entities that carry an identifier, each with the assigner under which it does.
+/// Returns the entities that have an identifier value, each with the identifier's assigning
+/// authority.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
-pub async fn identified(
+/// Returns [`SubmitError`] if the store cannot be read.
+pub async fn by_identifier_with_system(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     value: &str,
@@ -65,10 +66,10 @@ pub async fn identified(
     Ok(found)
 }
 
-/// The entity that keeps a FHIR resource.
+/// Returns the entity that owns a FHIR resource.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn resource_owner(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -79,10 +80,11 @@ pub async fn resource_owner(
     Ok(scan(snapshot, tenant, prefix, 0, (None, 1)).await?.entities.pop())
 }
 
-/// The current owner of a FHIR resource and all former ones that were not erased, in key order.
+/// Returns the current owner of a FHIR resource and all former owners that were not erased, in key
+/// order.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn resource_owners(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -101,39 +103,39 @@ pub async fn resource_owners(
     }
 }
 
-/// Ids and owners of the resources of one type, in id order.
+/// Returns the ids and owners of the resources of one type, in id order.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn resources_of_type(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     resource_type: &str,
     after: Option<Bytes>,
     limit: usize,
-) -> Result<Found, SubmitError> {
+) -> Result<EntityPage, SubmitError> {
     let prefix = keys::index("resource", tenant.as_str()).text(resource_type).finish();
     scan(snapshot, tenant, prefix, 1, (after, limit)).await
 }
 
-/// Entities with open alerts.
+/// Returns the entities with open alerts.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn with_open_alerts(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     after: Option<Bytes>,
     limit: usize,
-) -> Result<Found, SubmitError> {
+) -> Result<EntityPage, SubmitError> {
     let prefix = keys::index("open-alerts", tenant.as_str()).finish();
     scan(snapshot, tenant, prefix, 0, (after, limit)).await
 }
 
-/// Whether an entity is one of these.
+/// Returns whether an entity has open alerts.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn has_open_alerts(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -143,22 +145,22 @@ pub async fn has_open_alerts(
     Ok(snapshot.get(&row).await?.is_some())
 }
 
-/// Known entities of a kind.
+/// Returns a page of the existing entities of one kind.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
-pub async fn known(
+/// Returns [`SubmitError`] if the store cannot be read.
+pub async fn entities_of_kind(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     kind: EntityKind,
     after: Option<Bytes>,
     limit: usize,
-) -> Result<Found, SubmitError> {
+) -> Result<EntityPage, SubmitError> {
     let number = u64::from(kind.number());
     let prefix = keys::index("known", tenant.as_str()).unsigned(number).finish();
     let range = page_range(&prefix, after);
     let rows = snapshot.range(RangeQuery::forward(range, limit.clamp(1, PAGE_ITEMS_MAX))).await?;
-    let mut found = Found::default();
+    let mut found = EntityPage::default();
     for (key, _) in &rows.items {
         let key = TupleReader::new(&key[prefix.len()..]).text().map_err(damaged)?;
         found.entities.push(EntityId::new(tenant.clone(), kind, &key));
@@ -167,10 +169,10 @@ pub async fn known(
     Ok(found)
 }
 
-/// Reads one version of a resource; the newest when `version` is `None`.
+/// Reads one version of a resource, or the latest version if `version` is `None`.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when the row does not decode.
+/// Returns [`SubmitError::Damaged`] if the row cannot be decoded.
 pub async fn resource(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
@@ -206,10 +208,11 @@ async fn decode(snapshot: &dyn Snapshot, value: &[u8]) -> Result<StoredResource,
         .map_err(|error| SubmitError::Damaged { place: error.to_string() })
 }
 
-/// The types of the resources that an entity keeps, and of those that may be in its journal.
+/// Returns the types of the resources that an entity owns, including types that may be stored in
+/// its journal.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn types_of_entity(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
@@ -231,11 +234,11 @@ pub async fn types_of_entity(
     Ok(types)
 }
 
-/// The newest version of every resource of one type that an entity keeps, deleted ones included,
-/// in id order.
+/// Returns the latest version of each of an entity's resources of one type, in id order. Includes
+/// deleted resources.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a row does not decode.
+/// Returns [`SubmitError::Damaged`] if a row cannot be decoded.
 pub async fn resources_of_entity(
     snapshot: &dyn Snapshot,
     owner: &EntityId,

@@ -7,27 +7,29 @@ use actors_store::{Mutation, RangeQuery};
 use bytes::Bytes;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 
-use super::older_writers::RowsOf;
+use super::legacy_writers::IndexKeysFn;
 use crate::error::SubmitError;
 use crate::read::query;
-use crate::rows::alike::{Missing, fill_missing};
-use crate::rows::found::{REINDEXED, reindexed_mark};
 use crate::rows::index::damaged;
-use crate::rows::{Host, blob, entity_ref, found_people};
+use crate::rows::match_index::{PatientBackfill, fill_missing};
+use crate::rows::resource_index::{REINDEXED, reindexed_mark};
+use crate::rows::{Host, blob, demographics_index, entity_ref};
 
-/// The hash of the first entity that is not done. These rows are not encrypted: no key or id.
+/// The name of the row with the hash of the first unprocessed entity. Metadata rows are not
+/// encrypted, so the row must not contain an entity key or resource id.
 const CURSOR: &str = "reindex-cursor";
-/// The fact that the rows of all demographics are done.
+/// The name of the row that marks all demographics as indexed.
 const PEOPLE_DONE: &str = "people-found-2";
-/// Resource versions that are read at once.
+/// The number of resource versions read per page.
 const PAGE_VERSIONS: usize = 256;
 
-/// Writes `rows` of the current version of every stored resource, and the rows of every patient's
-/// demographics. Safe to run concurrently with commands and with itself: surplus rows are harmless.
+/// Writes the index keys that `rows` returns for the current version of every stored resource, and
+/// the index rows of every patient's demographics. Safe to run concurrently with commands and with
+/// itself: surplus rows are harmless.
 ///
 /// # Errors
-/// [`SubmitError`] when the store fails or a row does not decode.
-pub async fn run(node: &dyn Host, rows: RowsOf<'_>) -> Result<(), SubmitError> {
+/// Returns [`SubmitError`] if the store fails or a row cannot be decoded.
+pub async fn run(node: &dyn Host, rows: IndexKeysFn<'_>) -> Result<(), SubmitError> {
     let store = node.store();
     let snapshot = store.begin().await?;
     if snapshot.get(&keys::meta(REINDEXED)).await?.is_some() {
@@ -40,11 +42,16 @@ pub async fn run(node: &dyn Host, rows: RowsOf<'_>) -> Result<(), SubmitError> {
         rest.begin = [rest.begin, hash].concat().into();
     }
     drop(snapshot);
-    fill_missing(node, Missing { done: keys::meta(PEOPLE_DONE), rows: found_people::rows }).await?;
+    fill_missing(
+        node,
+        PatientBackfill { done: keys::meta(PEOPLE_DONE), rows: demographics_index::rows },
+    )
+    .await?;
     while !node.is_ending() {
         let mut snapshot = store.begin().await?;
         let page = snapshot.range(RangeQuery::forward(rest.clone(), PAGE_VERSIONS)).await?;
-        // An encrypted store does not return ids in their order, so keys must not be compared.
+        // An encrypted store does not return resources in id order, so ids must not be compared to
+        // find where to continue.
         let resources = page.items.iter().map(|(key, _)| parse(key));
         let mut resources = resources.collect::<Result<Vec<_>, _>>()?;
         resources.dedup();
@@ -59,7 +66,7 @@ pub async fn run(node: &dyn Host, rows: RowsOf<'_>) -> Result<(), SubmitError> {
             let stored = query::resource(&*snapshot, &owner, &resource_type, &id, None).await;
             let stored = match stored {
                 Ok(stored) => stored,
-                // A page of large resources outlasts its snapshot.
+                // A page of large resources can outlast its snapshot, so retry with a new one.
                 Err(_) => {
                     snapshot = store.begin().await?;
                     query::resource(&*snapshot, &owner, &resource_type, &id, None).await?
@@ -75,7 +82,7 @@ pub async fn run(node: &dyn Host, rows: RowsOf<'_>) -> Result<(), SubmitError> {
     Err(SubmitError::ShuttingDown)
 }
 
-/// The owner, type and id in the key of a resource version.
+/// Parses the owner, type and id from the key of a resource version.
 fn parse(key: &[u8]) -> Result<(EntityId, String, String), SubmitError> {
     let mut reader = keys::open(Family::Resource, key).map_err(damaged)?;
     let owner = keys::read_entity(&mut reader).map_err(damaged)?;

@@ -10,7 +10,7 @@ use schema_types::ids::{EntityId, EntityKind, TenantId};
 use schema_types::time::Timestamp;
 
 use crate::error::SubmitError;
-use crate::rows::{entity_ref, found, index};
+use crate::rows::{entity_ref, index, resource_index};
 
 /// Iterates over every entity that has a journal, without relying on an index.
 #[derive(Debug)]
@@ -25,10 +25,11 @@ impl Default for Journals {
 }
 
 impl Journals {
-    /// The next entity and the sequence number of its last journal row; `None` at the end.
+    /// Returns the next entity and the sequence number of its last journal row, or `None` at the
+    /// end.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store cannot be read.
+    /// Returns [`SubmitError`] if the store cannot be read.
     pub async fn next(
         &mut self,
         snapshot: &dyn Snapshot,
@@ -43,32 +44,32 @@ impl Journals {
     }
 }
 
-/// Whether an entity has a journal. One that was erased has none.
+/// Returns whether an entity has a journal. An erased entity has none.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn has_journal(snapshot: &dyn Snapshot, entity: &EntityId) -> Result<bool, SubmitError> {
     let journal = keys::journal_from(entity_ref(entity), 0);
     Ok(!RangeQuery::backward(journal, 1).read(snapshot).await?.is_empty())
 }
 
-/// The key of the row that maps a resource to its owner. For an observation that is stored in the
-/// journal, its value is the big-endian sequence number of the latest journal row.
+/// Returns the key of the row that maps a resource to its owner. For an observation stored in the
+/// journal, the row's value is the big-endian sequence number of the latest journal row.
 #[must_use]
 pub fn resource_key(owner: &EntityId, resource_type: &str, id: &str) -> Bytes {
     index::resource_index_key(owner, resource_type, id)
 }
 
-/// The row that orders a stored resource version by update time.
+/// Returns the row that orders a stored resource version by update time.
 #[must_use]
 pub fn version_row(owner: &EntityId, meta: &ResourceMeta) -> Mutation {
-    found::changed_row(owner, meta)
+    resource_index::changed_row(owner, meta)
 }
 
-/// The row that orders an observation by update time, given its journal row.
+/// Returns the row that orders an observation by update time, given its journal row.
 #[must_use]
-pub fn observation_row(owner: &EntityId, id: &str, (at, sequence): (Timestamp, u64)) -> Mutation {
-    found::recorded_row(owner, id, at, sequence)
+pub fn observation_row(owner: &EntityId, id: &str, at: Timestamp, sequence: u64) -> Mutation {
+    resource_index::recorded_row(owner, id, at, sequence)
 }
 
 /// A decoded search index row.
@@ -83,16 +84,16 @@ pub struct SearchRow {
 }
 
 impl SearchRow {
-    /// The key range of all search index rows of a tenant.
+    /// Returns the key range of all search index rows of a tenant.
     #[must_use]
     pub fn range(tenant: &TenantId) -> KeyRange {
         KeyRange::prefix(&keys::index("found", tenant.as_str()).finish())
     }
 
-    /// Decodes a key in [`SearchRow::range`]; the inverse of [`found::found_row`].
+    /// Decodes a key in [`SearchRow::range`]; the inverse of [`resource_index::search_index_key`].
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when the key has another layout.
+    /// Returns [`SubmitError::Damaged`] if the key has a different layout.
     pub fn parse(tenant: &TenantId, key: &[u8]) -> Result<Self, SubmitError> {
         let prefix = keys::index("found", tenant.as_str()).finish();
         let reader = TupleReader::new(key.get(prefix.len()..).unwrap_or_default());

@@ -1,6 +1,6 @@
-//! Reading the audit trail (AUD-1, AUD-2): verification of every shard's log against its signed
-//! heads and outside anchors, the records of one entity, inclusion proofs. Works on any snapshot,
-//! live or salvaged from a damaged directory.
+//! Reads the audit trail (AUD-1, AUD-2): verifies each shard's log against its signed tree heads
+//! and external anchors, lists the records of an entity, and builds inclusion proofs. Works on any
+//! snapshot, whether live or salvaged from a corrupt directory.
 
 mod accesses;
 
@@ -27,14 +27,14 @@ pub use crate::rows::audit_heads::newest_head;
 pub use crate::rows::owners::shards;
 pub use accesses::{EntityRecords, count_of_entity, last_of_entity, of_entity, visit_index};
 
-/// Clocks of nodes and callers may differ by so much, microseconds.
+/// The maximum clock skew between nodes and callers, in microseconds.
 const CLOCK_DIFFERENCE_MICROS: i64 = 60 * MICROS_PER_SECOND;
 
 fn clock_difference_micros() -> i64 {
     CLOCK_DIFFERENCE_MICROS
 }
 
-/// A record with its place in the log.
+/// An audit record with its position in the log.
 #[derive(Debug, Clone)]
 pub struct TrailEntry {
     /// The shard.
@@ -49,28 +49,28 @@ pub struct TrailEntry {
 }
 
 impl TrailEntry {
-    /// Whether a patient is in the record's set.
+    /// Returns whether a patient is in the record's set.
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when the set does not decode.
+    /// Returns [`SubmitError::Damaged`] if the set cannot be decoded.
     pub fn lists(&self, patient: &EntityId) -> Result<bool, SubmitError> {
         let is_eligible = patient.kind() == EntityKind::Patient
             && patient.tenant() == self.record.entity.tenant();
         let Some(set) = self.patients.as_ref().filter(|_| is_eligible) else { return Ok(false) };
-        set.contains(patient.key()).map_err(|_| damaged("patients of an audit record"))
+        set.contains(patient.key()).map_err(|_| corruption_error("patients of an audit record"))
     }
 
     /// Calls `take` with the key of each patient that the record is about: its entity, if that is a
     /// patient, and those in its set.
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when the set does not decode.
+    /// Returns [`SubmitError::Damaged`] if the set cannot be decoded.
     pub fn for_each_patient(&self, mut take: impl FnMut(&str)) -> Result<(), SubmitError> {
         if self.record.entity.kind() == EntityKind::Patient {
             take(self.record.entity.key());
         }
         let Some(set) = &self.patients else { return Ok(()) };
-        set.for_each(take).map_err(|_| damaged("patients of an audit record"))
+        set.for_each(take).map_err(|_| corruption_error("patients of an audit record"))
     }
 }
 
@@ -83,35 +83,36 @@ pub struct TrailProof {
     pub leaf_hash: Hash,
     /// Sibling hashes, nearest first (RFC 9162 section 2.1.3.1).
     pub path: Vec<Hash>,
-    /// The signed head that the proof leads to.
+    /// The signed tree head against which the proof verifies.
     pub head: SignedTreeHead,
 }
 
-fn damaged(what: &str) -> SubmitError {
+fn corruption_error(what: &str) -> SubmitError {
     SubmitError::Damaged { place: what.to_owned() }
 }
 
-/// The number of shards of the data, if it was ever set.
+/// Returns the store's shard count, if it has been set.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn shard_count(snapshot: &dyn Snapshot) -> Result<Option<u16>, SubmitError> {
     let value = snapshot.get(&keys::meta("shard-count")).await?;
     Ok(value.and_then(|value| <[u8; 2]>::try_from(&value[..]).ok()).map(u16::from_be_bytes))
 }
 
-/// Verifies one shard's log: every row, every stored head, and heads known from elsewhere.
+/// Verifies one shard's log: every row, every stored tree head and any external anchors.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read; what the log itself shows is in the report.
+/// Returns [`SubmitError`] if the store cannot be read. Problems in the log itself are listed in
+/// the report.
 pub async fn verify_shard(
     snapshot: &dyn Snapshot,
     shard: u16,
     public_keys: &[[u8; 32]],
     anchors: &[SignedTreeHead],
 ) -> Result<Report, SubmitError> {
-    let mut heads =
-        HeadSet::new(ShardId(shard), public_keys).map_err(|error| damaged(&error.to_string()))?;
+    let mut heads = HeadSet::new(ShardId(shard), public_keys)
+        .map_err(|error| corruption_error(&error.to_string()))?;
     let mut pages = Pages::new(keys::shard_range(Family::AuditHead, shard));
     while let Some(items) = pages.next(snapshot).await? {
         for (key, value) in items {
@@ -132,7 +133,7 @@ pub async fn verify_shard(
     while let Some(items) = pages.next(snapshot).await? {
         for (key, value) in items {
             let index = keys::parse_audit(Family::AuditLeaf, &key)
-                .map_err(|_| damaged("audit leaf key"))?
+                .map_err(|_| corruption_error("audit leaf key"))?
                 .1;
             verifier.push(index, &value);
         }
@@ -140,19 +141,19 @@ pub async fn verify_shard(
     Ok(verifier.finish())
 }
 
-/// A row of a shard's log, as it lies in the store.
+/// A raw stored row of a shard's log.
 #[derive(Debug, Clone, Copy)]
 pub enum RawRow<'a> {
-    /// A signed head with the size in its key.
+    /// A signed tree head, with the tree size from its key.
     Head(u64, &'a [u8]),
     /// A record with its index.
     Leaf(u64, &'a [u8]),
 }
 
-/// Gives every row of a shard's log, heads first, whatever state it is in.
+/// Calls a function for every row of a shard's log, heads first, without validating the rows.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn raw_rows(
     snapshot: &dyn Snapshot,
     shard: u16,
@@ -161,58 +162,58 @@ pub async fn raw_rows(
     let mut pages = Pages::new(keys::shard_range(Family::AuditHead, shard));
     while let Some(items) = pages.next(snapshot).await? {
         for (key, value) in items {
-            take(RawRow::Head(place_of(Family::AuditHead, &key)?, head_of(&value)));
+            take(RawRow::Head(parse_log_index(Family::AuditHead, &key)?, head_of(&value)));
         }
     }
     let mut pages = Pages::new(keys::shard_range(Family::AuditLeaf, shard));
     while let Some(items) = pages.next(snapshot).await? {
         for (key, value) in items {
-            take(RawRow::Leaf(place_of(Family::AuditLeaf, &key)?, &value));
+            take(RawRow::Leaf(parse_log_index(Family::AuditLeaf, &key)?, &value));
         }
     }
     Ok(())
 }
 
-fn place_of(family: Family, key: &[u8]) -> Result<u64, SubmitError> {
-    let (_, place) = keys::parse_audit(family, key).map_err(|_| damaged("audit key"))?;
+fn parse_log_index(family: Family, key: &[u8]) -> Result<u64, SubmitError> {
+    let (_, place) = keys::parse_audit(family, key).map_err(|_| corruption_error("audit key"))?;
     Ok(place)
 }
 
-/// The head in a row, which also holds the right edge of the tree.
+/// Returns the tree head in a row, without the right edge of the tree that follows it.
 fn head_of(row: &[u8]) -> &[u8] {
     let edge_bytes = SignedTreeHead::decode_first(row).map_or(0, |(_, edge)| edge.len());
     &row[..row.len() - edge_bytes]
 }
 
-/// Where the newest audit record of an entity is in a shard's log.
+/// Returns the index of an entity's latest audit record in a shard's log.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when the index row does not decode.
+/// Returns [`SubmitError::Damaged`] if the index row cannot be decoded.
 pub async fn newest_of_entity(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
     shard: u16,
 ) -> Result<Option<u64>, SubmitError> {
-    let range = places_of_entity(entity, shard, 0..u64::MAX);
+    let range = entity_index_range(entity, shard, 0..u64::MAX);
     let page = snapshot.range(RangeQuery::backward(range, 1)).await?;
-    let place = page.items.first().map(|(key, _)| place_of_entity(key)).transpose()?;
+    let place = page.items.first().map(|(key, _)| parse_entity_index_key(key)).transpose()?;
     Ok(place.map(|(_, index)| index))
 }
 
-/// The first record of a change of an entity among those of a shard at some indices.
+/// Returns the first record that changed an entity, within a range of a shard's log.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when it does not decode.
+/// Returns [`SubmitError::Damaged`] if a record cannot be decoded.
 pub async fn first_change_of_entity(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
     (shard, indices): (u16, Range<u64>),
 ) -> Result<Option<TrailEntry>, SubmitError> {
-    let range = places_of_entity(entity, shard, indices);
+    let range = entity_index_range(entity, shard, indices);
     let mut pages = Pages::new(range);
     while let Some(items) = pages.next(snapshot).await? {
         for (key, _) in items {
-            let (shard, index) = place_of_entity(&key)?;
+            let (shard, index) = parse_entity_index_key(&key)?;
             let entry = record_at(snapshot, shard, index).await?;
             if let Some(entry) = entry.filter(|entry| entry.record.events > 0) {
                 return Ok(Some(entry));
@@ -222,10 +223,11 @@ pub async fn first_change_of_entity(
     Ok(None)
 }
 
-/// Whether all records of an entity are in one shard's log: it was never in another shard.
+/// Returns whether all of an entity's records are in one shard's log, which means that it never
+/// moved to another shard.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when an index row does not decode.
+/// Returns [`SubmitError::Damaged`] if an index row cannot be decoded.
 pub async fn is_in_one_shard(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -234,27 +236,29 @@ pub async fn is_in_one_shard(
     let ends = [RangeQuery::forward(range.clone(), 1), RangeQuery::backward(range, 1)];
     let [first, last] = ends.map(|query| async {
         let page = snapshot.range(query).await?;
-        let place = page.items.first().map(|(key, _)| place_of_entity(key)).transpose()?;
+        let place = page.items.first().map(|(key, _)| parse_entity_index_key(key)).transpose()?;
         Ok::<_, SubmitError>(place.map(|(shard, _)| shard))
     });
     let (first, last) = futures::try_join!(first, last)?;
     Ok(first == last)
 }
 
-fn places_of_entity(entity: &EntityId, shard: u16, indices: Range<u64>) -> KeyRange {
+fn entity_index_range(entity: &EntityId, shard: u16, indices: Range<u64>) -> KeyRange {
     let key = |index| keys::audit_by_entity(entity_ref(entity), shard, index);
     KeyRange { begin: key(indices.start), end: key(indices.end) }
 }
 
-fn place_of_entity(key: &[u8]) -> Result<(u16, u64), SubmitError> {
-    let parsed = keys::parse_audit_by_entity(key).map_err(|_| damaged("audit index key"))?;
+fn parse_entity_index_key(key: &[u8]) -> Result<(u16, u64), SubmitError> {
+    let parsed =
+        keys::parse_audit_by_entity(key).map_err(|_| corruption_error("audit index key"))?;
     Ok((parsed.1, parsed.2))
 }
 
-/// Records of a shard at some indices, a page at most; none where there are none.
+/// Returns up to one page of records from a range of a shard's log. The result is empty if the
+/// range has none.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when one does not decode.
+/// Returns [`SubmitError::Damaged`] if a record cannot be decoded.
 pub async fn page(
     snapshot: &dyn Snapshot,
     shard: u16,
@@ -266,35 +270,36 @@ pub async fn page(
     };
     let page = snapshot.range(RangeQuery::forward(range, PAGE_ITEMS_MAX)).await?;
     let entry = |(key, value): &(Bytes, Bytes)| {
-        let index = place_of(Family::AuditLeaf, key)?;
-        decoded((shard, index), value)
+        let index = parse_log_index(Family::AuditLeaf, key)?;
+        decode_entry(shard, index, value)
     };
     page.items.iter().map(entry).collect()
 }
 
-/// A part of the audit trail: of a stretch of time, and of one entity or of all.
+/// A filter on the audit trail: a time range and, optionally, one entity.
 #[derive(Debug, Clone, Copy)]
-pub struct Stretch<'a> {
-    /// Whose records, without their sets of patients; `None` for everybody's.
+pub struct TrailRange<'a> {
+    /// The entity whose records are returned, without their patient sets. `None` selects all
+    /// entities.
     pub entity: Option<&'a EntityId>,
-    /// Records of this time and later ones.
+    /// The start of the time range, inclusive.
     pub from: Timestamp,
-    /// Records before this time.
+    /// The end of the time range, exclusive.
     pub to: Timestamp,
 }
 
-/// Gives each record of a stretch, shard after shard, and holds a page of them at once. Stops when
-/// `looks_max` were looked at, and says whether that was all.
+/// Calls a function for each matching record, shard by shard, with one page in memory at a time.
+/// Stops after examining `looks_max` records, and returns whether it reached the end.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a record does not decode.
+/// Returns [`SubmitError::Damaged`] if a record cannot be decoded.
 pub async fn visit(
     snapshot: &dyn Snapshot,
-    stretch: Stretch<'_>,
+    stretch: TrailRange<'_>,
     looks_max: usize,
     mut take: impl FnMut(TrailEntry) + Send,
 ) -> Result<bool, SubmitError> {
-    let Stretch { entity, from, to } = stretch;
+    let TrailRange { entity, from, to } = stretch;
     let mut looks = 0;
     for shard in shards(snapshot).await? {
         let mut next = first_since(snapshot, shard, from).await?;
@@ -322,11 +327,12 @@ pub async fn visit(
     Ok(true)
 }
 
-/// The index from which on a shard may have records of a time or later. Clocks differ, so that some
-/// before it may be later than it says: by a minute at most.
+/// Returns the first index at which a shard's log may have records from `since` or later. The
+/// search allows for up to a minute of clock skew, because records are not strictly ordered by
+/// time.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a record does not decode.
+/// Returns [`SubmitError::Damaged`] if a record cannot be decoded.
 pub async fn first_since(
     snapshot: &dyn Snapshot,
     shard: u16,
@@ -346,17 +352,17 @@ pub async fn first_since(
     Ok(low)
 }
 
-fn decoded((shard, index): (u16, u64), row: &[u8]) -> Result<TrailEntry, SubmitError> {
-    let row = LeafRow::decode(row).map_err(|error| damaged(&error.to_string()))?;
+fn decode_entry(shard: u16, index: u64, row: &[u8]) -> Result<TrailEntry, SubmitError> {
+    let row = LeafRow::decode(row).map_err(|error| corruption_error(&error.to_string()))?;
     let (record, patients) = schema_wire::audit::decode_disclosure(&row.record)
-        .map_err(|error| damaged(&error.to_string()))?;
+        .map_err(|error| corruption_error(&error.to_string()))?;
     Ok(TrailEntry { shard, index, record, patients })
 }
 
-/// The record at an index.
+/// Returns the record at an index.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when the row or the record does not decode.
+/// Returns [`SubmitError::Damaged`] if the row or the record cannot be decoded.
 pub async fn record_at(
     snapshot: &dyn Snapshot,
     shard: u16,
@@ -365,13 +371,13 @@ pub async fn record_at(
     let Some(value) = snapshot.get(&keys::audit_leaf(shard, index)).await? else {
         return Ok(None);
     };
-    decoded((shard, index), &value).map(Some)
+    decode_entry(shard, index, &value).map(Some)
 }
 
-/// Proves that the record at an index is in the log under the newest signed head.
+/// Builds an inclusion proof for the record at an index, against the latest signed tree head.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when the log has holes.
+/// Returns [`SubmitError::Damaged`] if the log has gaps.
 pub async fn prove(
     snapshot: &dyn Snapshot,
     shard: u16,
@@ -386,14 +392,16 @@ pub async fn prove(
     let mut pages = Pages::new(keys::shard_range(Family::AuditLeaf, shard));
     while let Some(items) = pages.next(snapshot).await? {
         for (_, value) in items {
-            let row = LeafRow::decode(&value).map_err(|error| damaged(&error.to_string()))?;
+            let row =
+                LeafRow::decode(&value).map_err(|error| corruption_error(&error.to_string()))?;
             hashes.push(row.leaf_hash);
         }
     }
     let leaves = Leaves(hashes);
     let path = inclusion_proof(&leaves, index, head.head.size)
-        .map_err(|error| damaged(&error.to_string()))?;
-    let leaf_hash = leaves.leaf_hash(index).ok_or_else(|| damaged("missing audit leaf"))?;
+        .map_err(|error| corruption_error(&error.to_string()))?;
+    let leaf_hash =
+        leaves.leaf_hash(index).ok_or_else(|| corruption_error("missing audit leaf"))?;
     Ok(Some(TrailProof { entry, leaf_hash, path, head }))
 }
 

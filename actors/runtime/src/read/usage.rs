@@ -1,37 +1,37 @@
-//! What a node has in hand beside its limits (LIM-1), for those who look now and then.
+//! A node's current resource usage and its limits (LIM-1), for periodic monitoring.
 
 use crate::commit::core::Core;
 use crate::entity::registry::ActorRegistry;
 use crate::entity::residents::{Entities, HostedEntity};
 
-/// A number that has a limit.
+/// The usage of one bounded resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Usage {
-    /// Of what.
+    /// The name of the resource.
     pub name: &'static str,
-    /// Now.
+    /// The current value.
     pub value: usize,
-    /// At most.
+    /// The limit.
     pub most: usize,
-    /// Whether it goes down to nothing when nobody asks for anything.
+    /// Whether the value returns to zero when the node is idle.
     pub empties: bool,
 }
 
-/// What waits in the node's queues: names of metrics with their values.
+/// Returns the node's queue depths as metric names and values.
 pub(crate) fn queues(core: &Core) -> [(&'static str, u64); 4] {
     let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
     [
         ("medulla_runtime_commands_in_flight", count(core.admission.in_flight())),
-        ("medulla_runtime_commands_in_flight_limit", count(core.admission.most())),
+        ("medulla_runtime_commands_in_flight_limit", count(core.admission.max_in_flight())),
         ("medulla_runtime_commit_queue_units", count(core.committer.waiting())),
         ("medulla_runtime_outbox_queue_messages", count(core.outbox.waiting())),
     ]
 }
 
-/// All numbers that have a limit. Takes a lock for each part of the registries.
+/// Returns the usage of all bounded resources. Locks each registry partition in turn.
 pub(crate) fn all(entities: &Entities) -> Vec<Usage> {
     let admission = &entities.core.admission;
-    let (value, most) = (admission.in_flight(), admission.most());
+    let (value, most) = (admission.in_flight(), admission.max_in_flight());
     let mut usage = vec![Usage { name: "commands in flight", value, most, empties: true }];
     usage.extend(resident("resident patients", &entities.patients));
     usage.extend(resident("resident devices", &entities.devices));
@@ -39,8 +39,9 @@ pub(crate) fn all(entities: &Entities) -> Vec<Usage> {
     usage
 }
 
-/// The count by which entities are refused, under its limit and beside those that there are.
+/// Returns two entries for the resident count that admission uses: one compares it with its limit,
+/// the other with the actual number of entities.
 fn resident<E: HostedEntity>(name: &'static str, registry: &ActorRegistry<E>) -> [Usage; 2] {
     let usage = |most| Usage { name, value: registry.len(), most, empties: false };
-    [usage(registry.most()), usage(registry.found())]
+    [usage(registry.max_residents()), usage(registry.count_residents())]
 }

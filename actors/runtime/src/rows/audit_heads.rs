@@ -1,5 +1,5 @@
-//! The signed heads of the shards' audit logs as they are stored (AUD-2): each with the right edge
-//! of its tree, from which the log goes on.
+//! The stored signed tree heads of the shards' audit logs (AUD-2). Each includes the right edge of
+//! its Merkle tree, which is needed to continue the log.
 
 use actors_audit::{Appender, SignedTreeHead};
 use actors_store::keys::{self, Family};
@@ -8,23 +8,23 @@ use bytes::Bytes;
 
 use crate::error::SubmitError;
 
-/// A head row: the signed head, then the appender's edge.
+/// Encodes a head row: the signed head, followed by the appender's edge.
 pub(crate) fn encode_head(signed: &SignedTreeHead, appender: &Appender) -> Bytes {
     let mut row = signed.encode();
     row.extend_from_slice(&appender.encode());
     Bytes::from(row)
 }
 
-/// The signed head and the appender of a head row.
+/// Decodes the signed head and the appender from a head row.
 pub(crate) fn decode_head(row: &[u8]) -> Option<(SignedTreeHead, Appender)> {
     let (signed, edge) = SignedTreeHead::decode_first(row).ok()?;
     Some((signed, Appender::decode(edge).ok()?))
 }
 
-/// The newest signed head of a shard.
+/// Returns a shard's latest signed tree head.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when it does not decode.
+/// Returns [`SubmitError::Damaged`] if the head cannot be decoded.
 pub async fn newest_head(
     snapshot: &dyn Snapshot,
     shard: u16,

@@ -1,12 +1,13 @@
-//! Values larger than the store takes: kept in place when short, else by digest in chunks under
-//! the raw archive (`r/{sha256}/{chunk}`), with a one-byte tag that says which.
+//! Storage for values that may exceed the store's size limit. Short values are stored inline;
+//! longer ones are stored in chunks in the raw archive, addressed by digest (`r/{sha256}/{chunk}`).
+//! A one-byte tag distinguishes the two.
 
 use std::sync::Arc;
 
 use actors_store::limits::CHUNK_BYTES_MAX;
 use actors_store::{CommitRequest, Mutation, RangeQuery, Snapshot, Store, keys};
 use bytes::Bytes;
-use node_env::squeezed;
+use schema_env::squeezed;
 use schema_types::ids::{EntityId, MessageDigest};
 
 use crate::error::SubmitError;
@@ -16,7 +17,8 @@ use crate::rows::entity_ref;
 const TAG_INLINE: u8 = 0;
 const TAG_DIGEST: u8 = 1;
 
-/// The stored value for `content` and the chunk rows that must be written with or before it.
+/// Returns the stored value for `content`, and the chunk rows that must be written with or before
+/// it.
 #[must_use]
 pub fn pack(of: &EntityId, content: &[u8]) -> (Bytes, Vec<Mutation>) {
     if content.len() <= squeezed("value-bytes", VALUE_INLINE_BYTES_MAX, 128) {
@@ -28,8 +30,8 @@ pub fn pack(of: &EntityId, content: &[u8]) -> (Bytes, Vec<Mutation>) {
     pack_by_digest(of, content)
 }
 
-/// The rows that archive `content` under its digest, for an entity or for all: with the entity it
-/// becomes unreadable when that is erased (KEY-1).
+/// Returns the rows that archive `content` under its digest, either for one entity or shared. An
+/// entity's copy becomes unreadable when the entity is erased (KEY-1).
 #[must_use]
 pub fn chunk_rows(of: Option<&EntityId>, digest: MessageDigest, content: &[u8]) -> Vec<Mutation> {
     let of = of.map(entity_ref);
@@ -40,10 +42,10 @@ pub fn chunk_rows(of: Option<&EntityId>, digest: MessageDigest, content: &[u8]) 
     content.chunks(CHUNK_BYTES_MAX).enumerate().map(chunk).collect()
 }
 
-/// The content of a packed value.
+/// Returns the content of a packed value.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when chunks are missing or do not match their digest.
+/// Returns [`SubmitError::Damaged`] if chunks are missing or do not match their digest.
 pub async fn unpack(snapshot: &dyn Snapshot, value: &[u8]) -> Result<Vec<u8>, SubmitError> {
     match value.split_first() {
         Some((&TAG_INLINE, content)) => Ok(content.to_vec()),
@@ -57,10 +59,10 @@ pub async fn unpack(snapshot: &dyn Snapshot, value: &[u8]) -> Result<Vec<u8>, Su
     }
 }
 
-/// The archived bytes of a digest; `None` when there are none.
+/// Returns the archived bytes for a digest, or `None` if there are none.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when the chunks do not match the digest.
+/// Returns [`SubmitError::Damaged`] if the chunks do not match the digest.
 pub async fn read_archive(
     snapshot: &dyn Snapshot,
     digest: MessageDigest,
@@ -73,7 +75,7 @@ pub async fn read_archive(
         for (key, chunk) in &page.items {
             let number = keys::parse_raw_chunk(key);
             if number == Ok(0) && !content.is_empty() {
-                // The same once more, kept for somebody else.
+                // This is another copy of the same content, stored for a different entity.
                 query = None;
                 break;
             }
@@ -89,11 +91,11 @@ pub async fn read_archive(
     Ok(Some(content))
 }
 
-/// Writes chunk rows in transactions of their own, ahead of the commit that refers to them.
-/// Rows are named by content, so that a repeat or an orphan does no harm.
+/// Writes chunk rows in separate transactions, before the commit that refers to them. The rows are
+/// content-addressed, so duplicates and orphans are harmless.
 ///
 /// # Errors
-/// [`SubmitError`] when the store refuses.
+/// Returns [`SubmitError`] if a commit fails.
 pub async fn stage(store: &Arc<dyn Store>, rows: Vec<Mutation>) -> Result<(), SubmitError> {
     let mut request = CommitRequest::default();
     let mut bytes = 0;
@@ -111,7 +113,7 @@ pub async fn stage(store: &Arc<dyn Store>, rows: Vec<Mutation>) -> Result<(), Su
     Ok(())
 }
 
-/// Like [`pack`], but always by digest.
+/// Like [`pack`], but always stores the content by digest.
 #[must_use]
 pub(crate) fn pack_by_digest(of: &EntityId, content: &[u8]) -> (Bytes, Vec<Mutation>) {
     let digest = MessageDigest::of(content);
@@ -120,8 +122,8 @@ pub(crate) fn pack_by_digest(of: &EntityId, content: &[u8]) -> (Bytes, Vec<Mutat
     (Bytes::from(value), chunk_rows(Some(of), digest, content))
 }
 
-/// Whether a row's value was made by [`pack`] and holds its content in place. Only journal and
-/// resource rows are packed.
+/// Returns whether a row's value was created by [`pack`] and has its content inline. Only journal
+/// and resource rows are packed.
 #[must_use]
 pub(crate) fn is_inline(key: &[u8], value: &[u8]) -> bool {
     use actors_store::keys::{Family, open};

@@ -1,6 +1,6 @@
-//! The list of entities of which somebody may have to be called. Entities put themselves on it with
-//! the commit that wants it; whoever calls people takes them off when nothing is left to do. Who is
-//! called, and how, is not known here.
+//! The list of entities for which a person may need to be notified. An entity adds itself in the
+//! commit that requires a notification, and the notifier removes it when nothing is left to do.
+//! Recipients and channels are handled elsewhere.
 
 use std::sync::Arc;
 
@@ -14,18 +14,18 @@ use crate::limits::PAGE_ITEMS_MAX;
 
 const INDEX: &str = "calls";
 
-/// The row that has an entity on the list.
+/// Returns the row key that puts an entity on the list.
 pub(crate) fn row(entity: &EntityId) -> Bytes {
     let kind = u64::from(entity.kind().number());
     keys::index(INDEX, entity.tenant().as_str()).unsigned(kind).text(entity.key()).finish()
 }
 
-/// Everybody on the list, of all tenants.
+/// Returns all entities on the list, across all tenants.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read or a row does not decode.
+/// Returns [`SubmitError`] if the store cannot be read or a row cannot be decoded.
 pub async fn listed(snapshot: &dyn Snapshot) -> Result<Vec<EntityId>, SubmitError> {
-    let damaged = |_| SubmitError::Damaged { place: "row of calls".to_owned() };
+    let damaged = |_| SubmitError::Damaged { place: "call list row".to_owned() };
     let mut query = Some(RangeQuery::forward(keys::index_range(INDEX), PAGE_ITEMS_MAX));
     let mut entities = Vec::new();
     while let Some(current) = query {
@@ -45,11 +45,11 @@ pub async fn listed(snapshot: &dyn Snapshot) -> Result<Vec<EntityId>, SubmitErro
     Ok(entities)
 }
 
-/// Takes entities off the list in which a snapshot showed nothing to do. Those that put themselves
-/// on it since stay.
+/// Removes entities that had nothing pending in `snapshot` from the list. Entities that have added
+/// themselves again since the snapshot remain.
 ///
 /// # Errors
-/// [`SubmitError`] when the store refuses.
+/// Returns [`SubmitError`] if a commit fails.
 pub(crate) async fn settle(
     store: &Arc<dyn Store>,
     snapshot: &Arc<dyn Snapshot>,
@@ -61,7 +61,7 @@ pub(crate) async fn settle(
         transaction.add_read_conflict(KeyRange::single(&row));
         transaction.clear(row);
         match store.commit(transaction.into_request()).await {
-            // The next look sees why.
+            // After a conflict the entity stays listed, and the next poll examines it again.
             Ok(_) | Err(CommitError::Conflict | CommitError::TooOld) => {}
             Err(error) => return Err(error.into()),
         }

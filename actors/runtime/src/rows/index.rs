@@ -1,4 +1,4 @@
-//! The index: rows by which entities are found, each by something that holds of it.
+//! Secondary indexes that locate entities by their attributes.
 
 use actors_store::tuple::{TupleError, TupleReader};
 use actors_store::{KeyRange, RangeQuery, Snapshot, keys};
@@ -8,7 +8,7 @@ use schema_types::ids::{EntityId, EntityKind, TenantId};
 use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
 
-/// The key of the row that knows who keeps a resource.
+/// Returns the key of the row that maps a resource to its owner.
 pub(crate) fn resource_index_key(entity: &EntityId, resource_type: &str, id: &str) -> Bytes {
     keys::index("resource", entity.tenant().as_str())
         .text(resource_type)
@@ -18,12 +18,12 @@ pub(crate) fn resource_index_key(entity: &EntityId, resource_type: &str, id: &st
         .finish()
 }
 
-/// Entities found in an index and where to go on.
+/// A page of entities from an index, with the cursor for the next page.
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct EntityPage {
     /// The entities, in index order.
     pub entities: Vec<EntityId>,
-    /// Pass this to get the next page; `None` at the end.
+    /// The cursor for the next page, or `None` at the end.
     pub next: Option<Bytes>,
 }
 
@@ -45,11 +45,11 @@ pub(crate) async fn scan(
     prefix: Bytes,
     skip_texts: usize,
     page: (Option<Bytes>, usize),
-) -> Result<Found, SubmitError> {
+) -> Result<EntityPage, SubmitError> {
     let (after, limit) = page;
     let range = page_range(&prefix, after);
     let rows = snapshot.range(RangeQuery::forward(range, limit.clamp(1, PAGE_ITEMS_MAX))).await?;
-    let mut found = Found::default();
+    let mut found = EntityPage::default();
     for (key, _) in &rows.items {
         let mut reader = TupleReader::new(&key[prefix.len()..]);
         for _ in 0..skip_texts {

@@ -1,5 +1,5 @@
-//! Live rows in the store: where they are, and which row a decision has to write. What is in a row
-//! is the entity's matter (`Entity::live_row`); queries over them are in `node/query`.
+//! The storage of live rows: their keys, and the row that a decision must write. The entity defines
+//! a row's content (`Entity::live_row`); queries over the rows are in `node/query`.
 
 mod fill;
 
@@ -18,25 +18,25 @@ use crate::rows::entity_ref;
 pub(crate) use fill::{complete_mark, renew};
 pub use fill::{fill, is_complete};
 
-/// How the tuple form of a whole number without bytes begins.
+/// The tuple type code of an integer with zero bytes.
 const ZERO_CODE: u8 = 0x14;
 
-/// Rows of another version of the layout are under another name, so both never mix.
+/// The index name. It includes the layout version, so rows of different versions never mix.
 static INDEX_NAME: LazyLock<String> = LazyLock::new(|| format!("live{ROW_VERSION}"));
 
 fn of_kind(tenant: &TenantId, kind: EntityKind) -> TupleWriter {
     keys::index(&INDEX_NAME, tenant.as_str()).unsigned(u64::from(kind.number()))
 }
 
-/// The key of an entity's live row: ordered by tenant, kind and hash.
+/// Returns the key of an entity's live row. Keys are ordered by tenant, kind and hash.
 #[must_use]
 pub fn row_key(entity: &EntityId) -> Bytes {
     let reference = entity_ref(entity);
     of_kind(entity.tenant(), entity.kind()).unsigned(reference.hash).text(reference.key).finish()
 }
 
-/// The rows of one kind as at most `parts` disjoint ranges that cover equal shares of the hash
-/// space, in key order.
+/// Splits the rows of one kind into at most `parts` disjoint ranges that cover equal shares of the
+/// hash space, in key order.
 #[must_use]
 pub fn ranges(tenant: &TenantId, kind: EntityKind, parts: usize) -> Vec<KeyRange> {
     let all = KeyRange::prefix(&of_kind(tenant, kind).finish());
@@ -61,13 +61,14 @@ pub struct RowKeys {
 }
 
 impl RowKeys {
-    /// For the rows of one tenant and kind.
+    /// Creates a reader for the rows of one tenant and kind.
     #[must_use]
     pub fn new(tenant: &TenantId, kind: EntityKind) -> Self {
         Self { prefix_bytes: of_kind(tenant, kind).finish().len() }
     }
 
-    /// The key of the entity as bytes of the row's key: its alphabet has nothing to escape.
+    /// Returns the entity key as a slice of the row key. Entity keys contain no characters that
+    /// need escaping.
     #[inline]
     #[must_use]
     pub fn key_bytes<'a>(&self, row_key: &'a [u8]) -> Option<&'a [u8]> {
@@ -76,10 +77,10 @@ impl RowKeys {
         rest.get(hash_bytes + 1..rest.len().checked_sub(1)?)
     }
 
-    /// The key of the entity whose row it is.
+    /// Returns the key of the entity to which the row belongs.
     ///
     /// # Errors
-    /// [`TupleError`] when it is not the key of a live row.
+    /// Returns [`TupleError`] if `row_key` is not the key of a live row.
     pub fn entity_key(&self, row_key: &[u8]) -> Result<String, TupleError> {
         let rest = row_key.get(self.prefix_bytes..).ok_or(TupleError::Truncated)?;
         let mut reader = TupleReader::new(rest);
@@ -89,20 +90,21 @@ impl RowKeys {
     }
 }
 
-/// What is known of the row that an actor's last commits left. Forget it whenever the speculative
-/// state is thrown away: the row may not have been written.
+/// The live row left by an actor's most recent commits. Reset it whenever the speculative state is
+/// discarded, because the row may not have been written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LastRow {
-    /// Nothing: the next row is written whatever it is.
+    /// The stored row is unknown, so the next row is always written.
     #[default]
     Unknown,
-    /// There is none.
+    /// No row is stored.
     Absent,
-    /// There is one with this digest.
+    /// A row with this digest is stored.
     Written(u64),
 }
 
-/// What to write so that the stored row says what the state is; `None` when it does already.
+/// Returns the mutation that brings the live row up to date with the state, or `None` if it is
+/// already current.
 pub fn changed_row<E: Entity>(
     entity: &EntityId,
     state: &E::State,
@@ -121,7 +123,7 @@ pub fn changed_row<E: Entity>(
     })
 }
 
-/// Only ever compared within one process.
+/// Hashes a row. The digest is only compared within one process.
 fn digest(row: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     hasher.write(row);

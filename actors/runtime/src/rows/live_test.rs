@@ -50,7 +50,7 @@ fn a_row_is_written_when_it_changes() {
 }
 
 #[test]
-fn a_row_goes_when_the_entity_is_known_no_more() {
+fn the_row_is_cleared_when_the_entity_no_longer_exists() {
     let patient = EntityId::new(tenant(), EntityKind::Patient, "p1");
     let registration = Registration::Registered;
     let known = PatientState { registration, ..PatientState::default() };
@@ -62,7 +62,7 @@ fn a_row_goes_when_the_entity_is_known_no_more() {
 }
 
 #[test]
-fn facilities_keep_no_row() {
+fn facilities_have_no_live_row() {
     let facility = EntityId::new(tenant(), EntityKind::Facility, "F1");
     let state = actors_facility::State::default();
     assert_eq!(Facility::live_row(&facility, &state), None);

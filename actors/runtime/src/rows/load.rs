@@ -1,4 +1,4 @@
-//! Loading an entity: snapshot, then the journal behind it (DET-1).
+//! Loads an entity from its snapshot and the journal events that follow it (DET-1).
 
 use std::sync::Arc;
 
@@ -16,16 +16,16 @@ use crate::rows::blob;
 use crate::rows::entity_ref;
 use crate::rows::merge::MergeSearch;
 
-/// An entity's state and the journal sequence up to which it is folded.
+/// An entity's state and the journal sequence up to which events have been applied.
 #[derive(Debug, Clone)]
 pub struct Loaded<S> {
     /// The state.
     pub state: S,
-    /// The last event folded in; 0 when there is none.
+    /// The sequence of the last applied event, or 0 if there is none.
     pub sequence: u64,
-    /// Events folded in behind the snapshot.
+    /// The number of events applied after the snapshot.
     pub events_since_snapshot: u32,
-    /// Bytes of the snapshot and the journal that it was made of.
+    /// The size in bytes of the snapshot and journal rows that were read.
     pub bytes: usize,
 }
 
@@ -35,7 +35,7 @@ impl<S> Loaded<S> {
     }
 }
 
-/// A journal row: what a command did.
+/// A journal row, which contains the events of one command.
 #[derive(Debug, Clone)]
 pub struct JournalRow<V> {
     /// The stored envelope.
@@ -45,36 +45,36 @@ pub struct JournalRow<V> {
 }
 
 impl<V> JournalRow<V> {
-    /// The sequence behind the last event.
+    /// Returns the sequence that follows the last event.
     pub(crate) fn next_sequence(&self) -> u64 {
         self.record.sequence + u64::try_from(self.events.len()).unwrap_or(u64::MAX)
     }
 }
 
-/// The newest journal row that is folded into a state: its sequence, and what stands there.
+/// The sequence and stored value of the last journal row applied to a state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct JournalEnd {
     pub(crate) sequence: u64,
     pub(crate) row: Bytes,
 }
 
-/// The digest that names a state: equal states have equal digests (DET-1).
+/// Returns the digest of a state. Equal states have equal digests (DET-1).
 #[must_use]
 pub fn state_hash<E: Entity>(state: &E::State) -> [u8; 32] {
     MessageDigest::of(&E::encode_state(state)).0
 }
 
-/// Loads an entity from its snapshot and journal, with what the other records of its merge say
-/// about access.
+/// Loads an entity from its snapshot and journal, together with the access restrictions of any
+/// merged records.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a snapshot does not match its digest, a row does not decode or a
-/// sequence number is missing.
+/// Returns [`SubmitError::Damaged`] if a snapshot does not match its digest, a row cannot be
+/// decoded or a sequence number is missing.
 pub async fn load<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
 ) -> Result<Loaded<E::State>, SubmitError> {
-    let mut loaded = folded::<E>(snapshot, entity).await?.0;
+    let mut loaded = load_and_replay::<E>(snapshot, entity).await?.0;
     if let Some(search) = MergeSearch::<E>::begin(entity, &loaded.state) {
         Box::pin(complete(snapshot, search)).await?.attach(&mut loaded.state);
     }
@@ -85,27 +85,29 @@ async fn complete<E: Entity>(
     snapshot: &dyn Snapshot,
     mut search: MergeSearch<E>,
 ) -> Result<MergeSearch<E>, SubmitError> {
-    while let Some(other) = search.wanted() {
+    while let Some(other) = search.next_to_load() {
         let loaded = load_alone::<E>(snapshot, &other).await?;
         search.add(other, Arc::new(loaded));
     }
     Ok(search)
 }
 
-/// Loads an entity without reading the other records of its merge. Not for access decisions.
+/// Loads an entity without reading the records that it is merged with. Do not use the result for
+/// access decisions.
 pub(crate) async fn load_alone<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
 ) -> Result<Loaded<E::State>, SubmitError> {
-    Ok(folded::<E>(snapshot, entity).await?.0)
+    Ok(load_and_replay::<E>(snapshot, entity).await?.0)
 }
 
-/// The same with the newest journal row that it has; `None` when nothing is stored.
+/// Loads an entity without its merged records, and also returns its last journal row, or `None` if
+/// nothing is stored.
 pub(crate) async fn load_to_end<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
 ) -> Result<(Loaded<E::State>, Option<JournalEnd>), SubmitError> {
-    let (loaded, end) = folded::<E>(snapshot, entity).await?;
+    let (loaded, end) = load_and_replay::<E>(snapshot, entity).await?;
     match end {
         Some(end) => Ok((loaded, Some(end))),
         None => {
@@ -115,8 +117,8 @@ pub(crate) async fn load_to_end<E: Entity>(
     }
 }
 
-/// The state with the newest row behind its snapshot.
-async fn folded<E: Entity>(
+/// Loads the state, and also returns the last journal row after its snapshot, if any.
+async fn load_and_replay<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
 ) -> Result<(Loaded<E::State>, Option<JournalEnd>), SubmitError> {
@@ -128,7 +130,7 @@ async fn folded<E: Entity>(
     Ok((loaded, end))
 }
 
-/// Folds what the journal has behind a state into it. Gives the newest row of that.
+/// Applies the journal events that follow a state to it. Returns the last row applied.
 pub(crate) async fn fold<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -151,7 +153,7 @@ pub(crate) async fn fold<E: Entity>(
     Ok(reader.end)
 }
 
-/// The newest row of an entity's journal, if its last event is this one.
+/// Returns the last row of an entity's journal, if its final event has the sequence `last`.
 async fn end_at(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -168,11 +170,11 @@ async fn end_at(
     Ok((sequence.saturating_add(events) == last + 1).then_some(JournalEnd { sequence, row }))
 }
 
-/// The state as it was before the event behind `sequence`; `None` when too many events would have
-/// to be folded for it.
+/// Returns the state as of journal sequence `sequence`, or `None` if too many events would have to
+/// be replayed.
 ///
 /// # Errors
-/// Like [`load`].
+/// Fails under the same conditions as [`load`].
 pub(crate) async fn load_until<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -201,12 +203,12 @@ pub(crate) async fn load_until<E: Entity>(
     Ok(Some(state))
 }
 
-/// Loads an entity as it was known at a time; as it is now when too many events would have to be
-/// folded for that.
+/// Loads an entity as it was recorded at a given time. Falls back to the current state if too many
+/// events would have to be replayed.
 ///
 /// # Errors
-/// Like [`load`].
-pub async fn load_then<E: Entity>(
+/// Fails under the same conditions as [`load`].
+pub async fn load_as_of<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
     at: Timestamp,
@@ -252,7 +254,7 @@ async fn from_snapshot<E: Entity>(
     Ok(Loaded::new(state, record.sequence, content.len()))
 }
 
-/// The snapshot record of a state.
+/// Builds the snapshot record of a state.
 pub(crate) fn snapshot_record<E: Entity>(state: &E::State, sequence: u64) -> SnapshotRecord {
     let state = E::encode_state(state);
     SnapshotRecord {
@@ -269,19 +271,19 @@ pub struct JournalReader {
     query: Option<RangeQuery>,
     /// The last row that was read.
     end: Option<JournalEnd>,
-    /// Bytes of what was read.
+    /// The number of bytes read.
     bytes: usize,
 }
 
 impl JournalReader {
-    /// Reads from `sequence` on.
+    /// Creates a reader that starts at `sequence`.
     #[must_use]
     pub fn new(entity: &EntityId, sequence: u64) -> Self {
         let range = keys::journal_from(entity_ref(entity), sequence);
         Self { query: Some(RangeQuery::forward(range, PAGE_ITEMS_MAX)), end: None, bytes: 0 }
     }
 
-    /// Reads the rows whose first events have these sequences, both included.
+    /// Creates a reader for the rows whose first event is in this inclusive range of sequences.
     #[must_use]
     pub fn within(entity: &EntityId, (first, last): (u64, u64)) -> Self {
         let mut range = keys::journal_from(entity_ref(entity), first);
@@ -289,10 +291,10 @@ impl JournalReader {
         Self { query: Some(RangeQuery::forward(range, PAGE_ITEMS_MAX)), end: None, bytes: 0 }
     }
 
-    /// The next rows; `None` at the end.
+    /// Returns the next page of rows, or `None` at the end.
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when a row does not decode.
+    /// Returns [`SubmitError::Damaged`] if a row cannot be decoded.
     pub async fn next_page<E: Entity>(
         &mut self,
         snapshot: &dyn Snapshot,
@@ -330,11 +332,12 @@ fn decode_row<E: Entity>(content: &[u8]) -> Result<JournalRow<E::Event>, SubmitE
     Ok(JournalRow { record, events })
 }
 
-/// The events of one command as one value: each preceded by its length, four bytes big-endian.
+/// Encodes the events of one command as a single value. Each event is prefixed with its length as
+/// four big-endian bytes.
 pub(crate) fn frame(events: &[Vec<u8>]) -> Vec<u8> {
     let mut framed = Vec::with_capacity(events.iter().map(|event| event.len() + 4).sum());
     for event in events {
-        // An event is far below 4 GiB: the wire format refuses larger ones.
+        // An event is far smaller than 4 GiB, because the wire format rejects larger ones.
         framed.extend_from_slice(&u32::try_from(event.len()).unwrap_or(u32::MAX).to_be_bytes());
         framed.extend_from_slice(event);
     }

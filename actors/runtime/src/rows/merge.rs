@@ -1,5 +1,5 @@
-//! Collects the other records of a merge, whose consents and labels take part in every access
-//! decision. They are read, not copied between the records, so a change holds as soon as it is
+//! Collects the other records of a merge, whose consents and labels apply to every access decision.
+//! They are read rather than copied between records, so a change takes effect as soon as it is
 //! committed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,8 +29,8 @@ impl<E: Entity> MergeSearch<E> {
         })
     }
 
-    /// The record to load and [`add`](Self::add) next.
-    pub(crate) fn wanted(&mut self) -> Option<EntityId> {
+    /// Returns the next record to load and [`add`](Self::add).
+    pub(crate) fn next_to_load(&mut self) -> Option<EntityId> {
         if self.found.len() < MERGED_RECORDS_MAX { self.waiting.pop_first() } else { None }
     }
 
@@ -41,7 +41,7 @@ impl<E: Entity> MergeSearch<E> {
         self.waiting.extend(new);
     }
 
-    /// Attaches what was found to the state of the entity.
+    /// Attaches the collected records to the entity's state.
     pub(crate) fn attach(&self, state: &mut E::State) {
         let others = self.found.iter().map(|(id, loaded)| (id, &loaded.state)).collect();
         E::attach_merged(&self.entity, state, self.waiting.is_empty().then_some(&others));

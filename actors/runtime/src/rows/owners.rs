@@ -1,4 +1,4 @@
-//! Who owns which shard, as the store has it (OWN-1): epoch, node and the hashes in the shard.
+//! The stored owner rows of shards (OWN-1): epoch, node and hash range.
 
 use actors_store::Snapshot;
 use actors_store::keys::{self, Family};
@@ -11,17 +11,17 @@ use super::audit_heads::newest_head;
 use super::pages::Pages;
 use crate::error::SubmitError;
 
-/// The epoch of a shard that is no more: above every one that is given out.
+/// The epoch of a retired shard. It is higher than any assigned epoch.
 pub(crate) const RETIRED: Epoch = Epoch(u64::MAX);
 
-/// An owner row with the hashes of its shard, so that they are changed with the claim that makes a
-/// split or a merge count, and are known when the plan is lost.
+/// Encodes an owner row. The row includes the shard's hash range, so the range changes atomically
+/// with the claim that applies a split or merge, and survives the loss of the plan.
 pub(crate) fn encode(epoch: Epoch, node: &str, range: HashRange) -> Bytes {
     let row = TupleWriter::with_capacity(48).unsigned(epoch.0).text(node);
     row.unsigned(range.first()).unsigned(range.last()).finish()
 }
 
-/// The row of a shard that is part of another one now.
+/// Encodes the owner row of a shard that has become part of another.
 pub(crate) fn encode_retired() -> Bytes {
     TupleWriter::with_capacity(16).unsigned(RETIRED.0).text("").finish()
 }
@@ -32,7 +32,7 @@ pub(crate) fn decode(value: &[u8]) -> Option<(Epoch, String)> {
     Some((epoch, reader.text().ok()?))
 }
 
-/// The hashes in an owner row; rows of earlier versions name none.
+/// Decodes the hash range from an owner row. Rows written by earlier releases have none.
 fn decode_range(value: &[u8]) -> Option<HashRange> {
     let mut reader = TupleReader::new(value);
     reader.unsigned().ok()?;
@@ -44,11 +44,11 @@ fn damaged() -> SubmitError {
     SubmitError::Damaged { place: "owner row".to_owned() }
 }
 
-/// What the store says: the newest epoch of a shard and who has it.
+/// Returns a shard's latest stored epoch and its owner.
 ///
 /// # Errors
-/// [`SubmitError`] when the row cannot be read or does not decode.
-pub(crate) async fn stored(
+/// Returns [`SubmitError`] if the row cannot be read or decoded.
+pub(crate) async fn stored_owner(
     snapshot: &dyn Snapshot,
     shard: ShardId,
 ) -> Result<Option<(Epoch, String)>, SubmitError> {
@@ -56,25 +56,25 @@ pub(crate) async fn stored(
     row.map(|row| decode(&row).ok_or_else(damaged)).transpose()
 }
 
-/// A shard as the store has it.
+/// A shard as recorded in the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredShard {
     /// The shard.
     pub shard: u16,
-    /// The newest epoch in which it was claimed.
+    /// The latest epoch in which the shard was claimed.
     pub epoch: Epoch,
-    /// Who claimed it; nobody when it is part of another shard now.
+    /// The node that claimed the shard, or `None` if the shard has become part of another.
     pub owner: Option<String>,
-    /// The hashes in it, as they were claimed; unknown while an earlier version has it.
+    /// The claimed hash range, or `None` while a node of an earlier release owns the shard.
     pub range: Option<HashRange>,
-    /// Records in its audit log.
+    /// The number of records in the shard's audit log.
     pub audit_records: u64,
 }
 
-/// Every shard that ever had an owner, as the store has it.
+/// Returns the stored state of every shard that has ever had an owner.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read or a row does not decode.
+/// Returns [`SubmitError`] if the store cannot be read or a row cannot be decoded.
 pub async fn stored_shards(snapshot: &dyn Snapshot) -> Result<Vec<StoredShard>, SubmitError> {
     let mut shown = Vec::new();
     for shard in shards(snapshot).await? {
@@ -89,11 +89,11 @@ pub async fn stored_shards(snapshot: &dyn Snapshot) -> Result<Vec<StoredShard>, 
     Ok(shown)
 }
 
-/// Every shard that ever had an owner, in order: those of splits and those that were merged away
-/// too, whose logs remain.
+/// Returns the id of every shard that has ever had an owner, in order. Includes shards created by
+/// splits and shards retired by merges, whose logs remain.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn shards(snapshot: &dyn Snapshot) -> Result<Vec<u16>, SubmitError> {
     let mut shards = Vec::new();
     let mut pages = Pages::new(keys::family_range(Family::Owner));

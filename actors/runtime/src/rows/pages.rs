@@ -1,4 +1,4 @@
-//! Reading a range of rows to its end.
+//! Paged reads of an entire key range.
 
 use actors_store::{KeyRange, RangeQuery, Snapshot};
 use bytes::Bytes;
@@ -6,7 +6,7 @@ use bytes::Bytes;
 use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
 
-/// A range read to its end, page by page.
+/// A cursor that reads a key range page by page.
 pub(crate) struct Pages(Option<RangeQuery>);
 
 impl Pages {
@@ -14,15 +14,15 @@ impl Pages {
         Self(Some(RangeQuery::forward(range, PAGE_ITEMS_MAX)))
     }
 
-    /// The last rows first, at most so many on a page.
+    /// Creates a cursor that reads in reverse order, with at most `most` rows per page.
     pub(crate) fn backward(range: KeyRange, most: usize) -> Self {
         Self(Some(RangeQuery::backward(range, most.clamp(1, PAGE_ITEMS_MAX))))
     }
 
-    /// The rows of the next page; `None` at the end.
+    /// Returns the rows of the next page, or `None` at the end.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store cannot be read.
+    /// Returns [`SubmitError`] if the store cannot be read.
     pub(crate) async fn next(
         &mut self,
         snapshot: &dyn Snapshot,

@@ -1,5 +1,5 @@
-//! The rows by which an entity finds its own timers. The timers themselves are ordered by due time,
-//! see `deliver/timers.rs`.
+//! The per-entity index of timers. The timer rows themselves are ordered by due time; see
+//! `deliver/timers.rs`.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ fn timer_index(entity: &EntityId) -> TupleWriter {
         .text(entity.key())
 }
 
-/// The key of the row that knows when a timer of an entity is due.
+/// Returns the key of the row that stores the due time of an entity's timer.
 pub(crate) fn timer_index_key(entity: &EntityId, name: &str) -> Bytes {
     timer_index(entity).text(name).finish()
 }
 
-/// The due times of an entity's timers, by name.
+/// Loads the due times of an entity's timers, keyed by name.
 pub(crate) async fn load_timers(
     snapshot: &dyn Snapshot,
     entity: &EntityId,

@@ -1,6 +1,6 @@
-//! How many alerts wards have, as counters of each ward and day. A commit that raises or answers an
-//! alert notes it in a row of its own, so that no two commits wait for one counter; the rows are
-//! taken into the counters soon after, each once, by whichever node comes first.
+//! Alert counters per ward and day. A commit that raises or responds to an alert writes its own
+//! pending row, so that commits never contend for a counter. Soon afterwards, any node adds the
+//! pending rows to the counters, each exactly once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,30 +15,34 @@ use schema_types::ids::{AlertId, EntityId, TenantId};
 use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
 
-/// What is noted and not counted yet.
-const NOTED: &str = "alert-noted";
-/// The counters.
-const COUNTED: &str = "alert-load";
+/// The index of pending rows, which have not been added to the counters yet.
+const PENDING_INDEX: &str = "alert-noted";
+/// The index of the counters.
+const COUNTER_INDEX: &str = "alert-load";
 
-const fn word(count: LoadCount) -> &'static str {
+const fn count_label(count: LoadCount) -> &'static str {
     match count {
         LoadCount::Raised => "raised",
         LoadCount::Answered => "answered",
     }
 }
 
-/// The row that notes an alert. It ends with the patient, with whom it goes.
-pub(crate) fn noted_row(
+/// Returns the key of an alert's pending row. The key ends with the patient, so the row is erased
+/// with the patient.
+pub(crate) fn pending_row(
     entity: &EntityId,
-    (facility, ward, day): (&str, &str, u64),
-    (alert, count): (&AlertId, LoadCount),
+    facility: &str,
+    ward: &str,
+    day: u64,
+    alert: &AlertId,
+    count: LoadCount,
 ) -> Bytes {
-    let row = keys::index(NOTED, entity.tenant().as_str()).unsigned(day);
-    let row = row.text(facility).text(ward).text(word(count)).text(alert.as_str());
+    let row = keys::index(PENDING_INDEX, entity.tenant().as_str()).unsigned(day);
+    let row = row.text(facility).text(ward).text(count_label(count)).text(alert.as_str());
     row.unsigned(u64::from(entity.kind().number())).text(entity.key()).finish()
 }
 
-/// What both kinds of rows begin with.
+/// The key prefix common to pending rows and counters.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Counter {
     tenant: String,
@@ -50,7 +54,8 @@ struct Counter {
 
 impl Counter {
     fn read(key: &[u8]) -> Result<Self, SubmitError> {
-        let damaged = |_: TupleError| SubmitError::Damaged { place: "load of a ward".to_owned() };
+        let damaged =
+            |_: TupleError| SubmitError::Damaged { place: "ward alert counter".to_owned() };
         let mut reader = keys::open(Family::Index, key).map_err(damaged)?;
         reader.text().map_err(damaged)?;
         Ok(Self {
@@ -63,7 +68,7 @@ impl Counter {
     }
 
     fn row(&self) -> Bytes {
-        let row = keys::index(COUNTED, &self.tenant).unsigned(self.day);
+        let row = keys::index(COUNTER_INDEX, &self.tenant).unsigned(self.day);
         row.text(&self.facility).text(&self.ward).text(&self.word).finish()
     }
 }
@@ -72,27 +77,27 @@ fn number(value: &[u8]) -> u64 {
     <[u8; 8]>::try_from(value).map_or(0, u64::from_be_bytes)
 }
 
-/// Alerts of a ward.
+/// A ward's alert counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct WardLoad {
-    /// How many were raised.
+    /// The number of alerts raised.
     pub raised: u64,
-    /// How many of these somebody answered in time.
+    /// The number of those alerts that received a response in time.
     pub answered: u64,
 }
 
-/// The load of every ward, by facility and ward, from a day on (since 1970 in UTC): what is counted
-/// and what is only noted yet.
+/// Returns the alert counts by facility and ward from `first_day` (in days since the Unix epoch,
+/// UTC). Includes pending rows.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read or a row does not decode.
+/// Returns [`SubmitError`] if the store cannot be read or a row cannot be decoded.
 pub async fn since(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
     first_day: u64,
 ) -> Result<BTreeMap<(String, String), WardLoad>, SubmitError> {
     let mut wards: BTreeMap<(String, String), WardLoad> = BTreeMap::new();
-    for index in [COUNTED, NOTED] {
+    for index in [COUNTER_INDEX, PENDING_INDEX] {
         let whole = KeyRange::prefix(&keys::index(index, tenant.as_str()).finish());
         let begin = keys::index(index, tenant.as_str()).unsigned(first_day).finish();
         let range = KeyRange { begin, end: whole.end };
@@ -102,8 +107,8 @@ pub async fn since(
             for (key, value) in &page.items {
                 let Counter { facility, ward, word: counted, .. } = Counter::read(key)?;
                 let load = wards.entry((facility, ward)).or_default();
-                let count = if index == COUNTED { number(value) } else { 1 };
-                match counted == word(LoadCount::Raised) {
+                let count = if index == COUNTER_INDEX { number(value) } else { 1 };
+                match counted == count_label(LoadCount::Raised) {
                     true => load.raised += count,
                     false => load.answered += count,
                 }
@@ -114,14 +119,14 @@ pub async fn since(
     Ok(wards)
 }
 
-/// Takes what is noted into the counters, a page of it. Another node may be faster: nothing is
-/// counted twice.
+/// Adds one page of pending rows to the counters. Nothing is counted twice, even if another node
+/// does the same concurrently.
 ///
 /// # Errors
-/// [`SubmitError`] when the store refuses.
+/// Returns [`SubmitError`] if the store fails.
 pub(crate) async fn count(store: &Arc<dyn Store>) -> Result<(), SubmitError> {
     let snapshot = store.begin().await?;
-    let noted = RangeQuery::forward(keys::index_range(NOTED), PAGE_ITEMS_MAX);
+    let noted = RangeQuery::forward(keys::index_range(PENDING_INDEX), PAGE_ITEMS_MAX);
     let noted = snapshot.range(noted).await?.items;
     if noted.is_empty() {
         return Ok(());

@@ -1,8 +1,9 @@
-//! Whether somebody may do what no entity is asked about: listings, searches and queries.
+//! Access checks for operations that do not go through an entity's actor: listings, searches and
+//! queries.
 
 use std::sync::Arc;
 
-use actors_core::access::{Authority, Facts, Grant, Judge};
+use actors_core::access::{Authority, Facts, Grant, PolicyEvaluator};
 use actors_core::{AuditNote, Entity, RECORD_CONSENT};
 use schema_types::audit::AuditAction;
 use schema_types::ids::EntityId;
@@ -17,38 +18,40 @@ impl Runtime {
         &self.node.entities.context.access
     }
 
-    /// Everything is judged by this judge from now on. Set once, before anybody is served.
-    pub fn judge_by(&self, judge: Arc<dyn Judge>) {
-        self.access().judge_by(judge);
+    /// Installs the policy evaluator. Call this once, before serving requests.
+    pub fn set_policy_evaluator(&self, judge: Arc<dyn PolicyEvaluator>) {
+        self.access().set_policy_evaluator(judge);
     }
 
-    /// Whether something may be done that no entity decides about, such as a listing. A refusal is
-    /// the caller's to record.
+    /// Returns whether an operation that involves no entity state, such as a listing, is allowed.
+    /// The caller must audit a denial.
     #[must_use]
     pub fn is_allowed(
         &self,
         request: AccessRequest<'_>,
         action: AuditAction,
-        (entity, operation): (&EntityId, &str),
+        entity: &EntityId,
+        operation: &str,
     ) -> bool {
         let note = AuditNote::new(action, operation);
         self.access().check(request, (entity, &note), Facts::default).is_ok()
     }
 
-    /// Whether somebody may know of an entity whose state was read without asking it: for searches,
-    /// whose counts must not tell more than what they show.
+    /// Returns whether the requester may know that an entity exists, given a state read directly
+    /// from the store. Used by searches, whose counts must not reveal more than their results.
     #[must_use]
     pub fn may_find<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
+        entity: &EntityId,
+        state: &E::State,
     ) -> bool {
         let note = AuditNote::new(AuditAction::Read, "search");
         self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
     }
 
-    /// Whether somebody may read from an entity whose state was read without asking it, for one
-    /// operation such as `fhir-read Observation`. The look itself is the caller's to record.
+    /// Returns whether the requester may perform a read operation, such as `fhir-read Observation`,
+    /// given a state read directly from the store. The caller must audit the access.
     #[must_use]
     pub fn may_read<E: Entity>(
         &self,
@@ -60,8 +63,8 @@ impl Runtime {
         self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
     }
 
-    /// Whether somebody may do something to an entity whose state was read without asking it, for
-    /// data about it that another entity stores. The caller records the access.
+    /// Returns whether the requester may perform an action on data about an entity that another
+    /// entity stores, given a state read directly from the store. The caller must audit the access.
     #[must_use]
     pub fn may_change<E: Entity>(
         &self,
@@ -73,14 +76,14 @@ impl Runtime {
         self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
     }
 
-    /// Whether policies let somebody look at an entity of which these facts are known, without
-    /// asking it.
+    /// Returns whether the policies allow the requester to query an entity with the given facts,
+    /// without activating it.
     #[must_use]
-    pub fn may_look(&self, request: AccessRequest<'_>, entity: &EntityId, facts: Facts) -> bool {
+    pub fn may_query(&self, request: AccessRequest<'_>, entity: &EntityId, facts: Facts) -> bool {
         self.may_read_by_facts(request, (entity, facts), "query")
     }
 
-    /// Like [`Runtime::may_look`], for one operation.
+    /// Like [`Runtime::may_query`], for a specific operation.
     #[must_use]
     pub fn may_read_by_facts(
         &self,
@@ -92,13 +95,14 @@ impl Runtime {
         self.access().check(request, (entity, &note), || facts).is_ok()
     }
 
-    /// Whether a patient's consents, and the labels that restrict the whole record, let somebody
-    /// look: for questions over all patients, which policies otherwise allow or deny as a whole.
+    /// Returns whether a patient's consents and record-level security labels allow the access. Used
+    /// by queries over all patients, which policies otherwise allow or deny in their entirety.
     #[must_use]
     pub fn has_consent<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
+        entity: &EntityId,
+        state: &E::State,
     ) -> bool {
         let nothing = Grant::default();
         let grant = match request.authority {
@@ -108,23 +112,24 @@ impl Runtime {
         let note = AuditNote::new(AuditAction::Read, "query");
         let facts = E::facts(entity, state);
         if facts.labels.is_empty() {
-            return self.access().is_consented((request, grant), (entity, &note), &facts).is_some();
+            return self.access().is_consented(request, grant, (entity, &note), &facts).is_some();
         }
         self.access().check(request, (entity, &note), || facts).is_ok()
     }
 
-    /// Whether somebody may merge a record into another or separate it again. A user must see all
-    /// of it and be able to record its consents. Sending systems always may.
+    /// Returns whether the requester may merge or unmerge a record. A user must be able to see the
+    /// entire record and to record its consents. Source systems are always allowed.
     #[must_use]
-    pub fn may_dispose<E: Entity>(
+    pub fn may_merge<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
+        entity: &EntityId,
+        state: &E::State,
     ) -> bool {
-        if let Some(user) = self.user_behind(request, entity) {
+        if let Some(user) = self.user_authority(request, entity) {
             let request = AccessRequest { authority: &user, ..request };
-            if !self.may_find::<E>(request, (entity, state))
-                || !self.access().withheld_parts::<E>(request, (entity, state)).is_empty()
+            if !self.may_find::<E>(request, entity, state)
+                || !self.access().withheld_parts::<E>(request, entity, state).is_empty()
             {
                 return false;
             }
@@ -134,25 +139,31 @@ impl Runtime {
         let facts = E::facts(entity, state);
         let note = AuditNote::new(AuditAction::Update, RECORD_CONSENT);
         facts.consents.is_empty()
-            || self.access().check_consent_change(request, (entity, &note), &facts).is_ok()
+            || self.access().check_consent_change(request, entity, &note, &facts).is_ok()
     }
 
-    /// The rights by which a writer must see what it changes in a record: those of the user,
-    /// without the scopes of an app. `None` for sending systems, which need not see anything.
+    /// Returns the authority under which a writer must be able to see the data that it changes: the
+    /// user's, without any app scopes. Returns `None` for source systems, which need no read
+    /// access.
     #[must_use]
-    pub fn user_behind(&self, request: AccessRequest<'_>, record: &EntityId) -> Option<Authority> {
-        self.access().user_behind(request, record)
+    pub fn user_authority(
+        &self,
+        request: AccessRequest<'_>,
+        record: &EntityId,
+    ) -> Option<Authority> {
+        self.access().user_authority(request, record)
     }
 
-    /// Makes a patient's live row again if an earlier release wrote it with other access flags.
+    /// Rewrites a patient's live row if an earlier release wrote it with different access flags.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store refuses, or the patient changed meanwhile.
+    /// Returns [`SubmitError`] if the store fails or the patient changed concurrently.
     pub async fn renew_live_row(&self, patient: &EntityId) -> Result<(), SubmitError> {
         live::renew(&*self.node.core.store, patient).await
     }
 
-    /// Whether the caller may read the alerts of a patient only because one of them is critical.
+    /// Returns whether the caller may read only a patient's critical alerts: a critical alert is
+    /// open, and without it access to the alerts would be denied.
     #[must_use]
     pub fn sees_only_critical_alerts<E: Entity>(
         &self,
@@ -163,13 +174,13 @@ impl Runtime {
         self.access().sees_only_critical_alerts(request, entity, E::facts(entity, state))
     }
 
-    /// The labels within a state, read without asking the entity, that somebody may not see.
+    /// Returns the labels that the requester may not see in a state read directly from the store.
     #[must_use]
     pub fn withheld_labels<E: Entity>(
         &self,
         request: AccessRequest<'_>,
         (entity, state): (&EntityId, &E::State),
     ) -> Vec<String> {
-        self.access().withheld_labels::<E>(request, (entity, state))
+        self.access().withheld_labels::<E>(request, entity, state)
     }
 }

@@ -1,8 +1,8 @@
-//! The keys under which nodes sign audit heads (AUD-2), and heads to keep elsewhere.
+//! The keys with which nodes sign audit tree heads (AUD-2), and heads for external anchoring.
 //!
-//! Public keys are noted in the store that nodes share: whoever serves it has no such key himself,
-//! and checks its logs with these. No node believes them: what a node trusts comes from its own
-//! disk, its configuration and its cluster.
+//! Public keys are registered in the shared store, so that the process that serves the store, which
+//! has no signing key of its own, can verify the logs. Nodes do not trust these rows. A node trusts
+//! only keys from its own disk, its configuration and its cluster.
 
 use std::sync::Arc;
 
@@ -15,24 +15,27 @@ use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
 use crate::rows::audit_heads::newest_head;
 
-/// The name of their index. Its rows are sealed where the store is, so that nobody adds one without
-/// the root key.
+/// The name of the key index. In an encrypted store its rows are encrypted, so a key cannot be
+/// added without the root key.
 const INDEX: &str = "audit-key";
 
-/// The keys that are noted in a store.
+/// Returns the public keys registered in a store.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
-pub async fn noted_audit_keys(snapshot: &dyn Snapshot) -> Result<Vec<[u8; 32]>, SubmitError> {
+/// Returns [`SubmitError`] if the store cannot be read.
+pub async fn registered_audit_keys(snapshot: &dyn Snapshot) -> Result<Vec<[u8; 32]>, SubmitError> {
     let range = KeyRange::prefix(&keys::index(INDEX, "").finish());
     let page = snapshot.range(RangeQuery::forward(range, PAGE_ITEMS_MAX)).await?;
-    let damaged = |_| SubmitError::Damaged { place: "noted audit key".to_owned() };
+    let damaged = |_| SubmitError::Damaged { place: "registered audit key".to_owned() };
     page.items.iter().map(|(_, key)| (&key[..]).try_into().map_err(damaged)).collect()
 }
 
-/// Notes those keys that are not noted yet.
-pub(super) async fn note(store: &Arc<dyn Store>, wanted: &[[u8; 32]]) -> Result<(), SubmitError> {
-    let noted = noted_audit_keys(&*store.begin().await?).await?;
+/// Registers the keys that are not registered yet.
+pub(super) async fn register_missing_keys(
+    store: &Arc<dyn Store>,
+    wanted: &[[u8; 32]],
+) -> Result<(), SubmitError> {
+    let noted = registered_audit_keys(&*store.begin().await?).await?;
     let missing = wanted.iter().filter(|key| !noted.contains(key));
     let row =
         |key: &[u8; 32]| Mutation::set(keys::index(INDEX, "").bytes(key).finish(), key.to_vec());
@@ -44,18 +47,18 @@ pub(super) async fn note(store: &Arc<dyn Store>, wanted: &[[u8; 32]]) -> Result<
 }
 
 impl Runtime {
-    /// Notes in the store under which keys the nodes of this one's cluster sign audit heads.
+    /// Registers the public keys with which the nodes of this cluster sign audit tree heads.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store cannot be used.
-    pub async fn note_audit_keys(&self) -> Result<(), SubmitError> {
-        note(&self.node.core.store, &self.audit_public_keys()).await
+    /// Returns [`SubmitError`] if the store is unavailable.
+    pub async fn register_audit_keys(&self) -> Result<(), SubmitError> {
+        register_missing_keys(&self.node.core.store, &self.audit_public_keys()).await
     }
 
-    /// The newest head of every shard that is open here, signed alone (AUD-2).
+    /// Returns the latest tree head of every open local shard, each with its own signature (AUD-2).
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when a stored head is not ours.
+    /// Returns [`SubmitError::Damaged`] if a stored head is not signed by a trusted key.
     pub async fn anchor_heads(&self) -> Result<Vec<SignedTreeHead>, SubmitError> {
         let head_keys = &self.node.head_keys;
         let snapshot = self.snapshot().await?;
@@ -71,13 +74,14 @@ impl Runtime {
         Ok(heads)
     }
 
-    /// The public key that verifies audit heads (AUD-2).
+    /// Returns this node's public key for verifying audit tree heads (AUD-2).
     #[must_use]
     pub fn audit_public_key(&self) -> [u8; 32] {
         self.node.head_keys.signer.public()
     }
 
-    /// Every public key under which audit heads of this store may be signed, this node's first.
+    /// Returns all public keys trusted to sign this store's audit tree heads, starting with this
+    /// node's.
     #[must_use]
     pub fn audit_public_keys(&self) -> Vec<[u8; 32]> {
         self.node.head_keys.all()

@@ -1,11 +1,11 @@
-//! Giving commands: one, several together, those of another node, and records of what no entity
-//! decides.
+//! Submits commands: individually, in atomic groups or on behalf of another node. Also commits
+//! audit records for operations that involve no entity decision.
 
 use std::sync::Arc;
 
 use actors_core::Envelope;
 use actors_store::Mutation;
-use node_env::trace::{self, Label, LabelValue, Operation, Span};
+use schema_env::trace::{self, Label, LabelValue, Operation, Span};
 use schema_types::audit::AuditDraft;
 use schema_types::ids::{EntityId, MessageDigest};
 
@@ -13,26 +13,32 @@ use super::Runtime;
 use crate::cluster::group::Group;
 use crate::cluster::remote;
 use crate::commit::admission::Urgency;
-use crate::entity::command::{Attachments, Outcome, PendingCommand, check_names, traced};
+use crate::entity::command::{
+    Attachments, Outcome, PendingCommand, check_names, command_span_outcome,
+};
 use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
-use crate::rows::{blob, disclosed};
+use crate::rows::{blob, disclosures};
 
 impl Runtime {
-    /// Whether a command of this class would be let in now. For gateways, which look before they
-    /// decode: what a full node spends on those whom it refuses, it takes from the others (LIM-1).
+    /// Checks whether a command of this urgency would be admitted now. Gateways call this before
+    /// decoding, so that an overloaded node does not spend capacity on requests that it will reject
+    /// (LIM-1).
     ///
     /// # Errors
-    /// [`SubmitError::Overloaded`].
-    pub fn look_for_room(&self, urgency: Urgency) -> Result<(), SubmitError> {
+    /// Returns [`SubmitError::Overloaded`] if the node has no capacity.
+    pub fn check_admission(&self, urgency: Urgency) -> Result<(), SubmitError> {
         let core = &self.node.core;
-        core.admission.look(urgency).inspect_err(|_| core.metrics.commands_overloaded.add(1))
+        core.admission
+            .check_capacity(urgency)
+            .inspect_err(|_| core.metrics.commands_overloaded.add(1))
     }
 
     /// Submits a command and waits until its outcome is durable (ACK-1).
     ///
     /// # Errors
-    /// [`SubmitError`]; see its variants for what is known about the effect.
+    /// Returns [`SubmitError`] on failure. The variant indicates whether the command may have taken
+    /// effect.
     pub async fn submit<E: HostedEntity>(
         &self,
         mut envelope: Envelope<E::Command>,
@@ -48,12 +54,12 @@ impl Runtime {
         let pending = PendingCommand::<E>::new(envelope, attachments, Some(permit));
         match trace::child(Operation::Submit) {
             None => self.node.submit_anywhere(pending).await,
-            // Rare: on the heap, so that the usual way stays small.
+            // Box this rarely used future to keep the common path small.
             Some(span) => Box::pin(self.submit_traced(span, pending)).await,
         }
     }
 
-    /// Submits within a span of its own.
+    /// Submits a command within its own trace span.
     async fn submit_traced<E: HostedEntity>(
         &self,
         mut span: Box<Span>,
@@ -65,53 +71,57 @@ impl Runtime {
             span.label(Label::Shard, LabelValue::Number(u64::from(shard.0)));
         }
         let result = span.around(Box::pin(self.node.submit_anywhere(pending))).await;
-        span.end(traced(&result));
+        span.end(command_span_outcome(&result));
         result
     }
 
-    /// Starts an atomic group: everything prepared in it takes effect in one commit, or nothing.
-    /// Entities must be prepared in ascending order of their ids, or two groups could wait for
-    /// each other; [`Group::prepare`] checks that. They may live on several nodes.
+    /// Starts an atomic group, whose commands take effect in one commit or not at all. The entities
+    /// may be on different nodes. They must be prepared in ascending order of id to prevent
+    /// deadlock, which [`Group::prepare`] checks.
     #[must_use]
     pub fn group(&self) -> Group {
         Group::new(Arc::clone(&self.node))
     }
 
-    /// Does what another node asks for and waits until it is durable (ACK-1); the answer is for
-    /// [`remote::decode_answer`] or [`remote::decode_record_answer`]. Bytes that are not understood
-    /// are answered with `MED-NODE-013`, those of another release with `MED-NODE-014`; nothing is
-    /// done then.
+    /// Executes a call from another node and waits until it is durable (ACK-1). Decode the response
+    /// with [`remote::decode_submit_response`] or [`remote::decode_record_response`]. An
+    /// undecodable call is rejected with `MED-NODE-013`, and a call from an incompatible release
+    /// with `MED-NODE-014`; neither has any effect.
     ///
-    /// Whoever calls this has made sure that the peer is a node of this cluster: a call names its
-    /// principal and its rows itself.
+    /// The caller must have authenticated the peer as a node of this cluster, because a call
+    /// specifies its own principal and rows.
     pub async fn serve_call(&self, bytes: &[u8]) -> Vec<u8> {
         self.node.serve_call(bytes).await
     }
 
-    /// Commits rows with an audit record (AUD-1): for what no entity decides, such as quarantine.
+    /// Commits rows with an audit record (AUD-1), for operations that involve no entity decision,
+    /// such as quarantine.
     ///
     /// # Errors
-    /// [`SubmitError`]; nothing was done unless it is [`SubmitError::OutcomeUnknown`].
+    /// Returns [`SubmitError`] on failure. Nothing was written unless the error is
+    /// [`SubmitError::OutcomeUnknown`].
     pub async fn record(&self, audit: AuditDraft, rows: Vec<Mutation>) -> Result<(), SubmitError> {
         let call = || remote::encode_record(&audit, &rows);
         let here = || Box::pin(self.node.core.record(&audit, rows.clone())) as _;
         self.node.record_anywhere(&audit.entity, call, here).await
     }
 
-    /// Commits an audit record for an answer about several entities (AUD-1). The record lists the
-    /// patients among them, and is in the trail of each. A large set takes several records with the
-    /// same command id.
+    /// Commits an audit record for a response that covers several entities (AUD-1). The record
+    /// lists the patients among them and appears in the audit trail of each. A large set is split
+    /// across several records with the same command id.
     ///
     /// # Errors
-    /// Like [`Runtime::record`], except that some records of a large set may have been committed.
+    /// Fails like [`Runtime::record`], except that some records of a large set may already have
+    /// been committed.
     pub async fn record_touching(
         &self,
         audit: AuditDraft,
         touched: &[EntityId],
     ) -> Result<(), SubmitError> {
-        for mut part in disclosed::parts(touched) {
+        for mut part in disclosures::parts(touched) {
             if part.is_empty() {
-                // Distinguishes the call from a plain record when it is forwarded.
+                // Add the record's own entity, because a forwarded call without entities could not
+                // be distinguished from a plain `record` call.
                 part.push(audit.entity.clone());
             }
             let call = || remote::encode_record_touching(&audit, &part);
@@ -121,21 +131,22 @@ impl Runtime {
         Ok(())
     }
 
-    /// Archives raw bytes under their digest ahead of the command that refers to them, for whom
-    /// they are about, if it is one.
+    /// Archives raw bytes under their digest, before the command that refers to them. `of` is the
+    /// entity that the bytes concern, if there is exactly one.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store refuses.
+    /// Returns [`SubmitError`] if a commit fails.
     pub async fn archive(&self, of: Option<&EntityId>, content: &[u8]) -> Result<(), SubmitError> {
         let rows = blob::chunk_rows(of, MessageDigest::of(content), content);
         blob::stage(&self.node.core.store, rows).await
     }
 
-    /// Writes rows that only count, without an audit record: they are about nobody, and no entity
-    /// has them. Each must stand by itself, since they may be written in several transactions.
+    /// Writes statistics rows without an audit record. They concern no person and belong to no
+    /// entity. The rows must be independent of each other, because they may be written in several
+    /// transactions.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store refuses.
+    /// Returns [`SubmitError`] if a commit fails.
     pub async fn write_counts(&self, rows: Vec<Mutation>) -> Result<(), SubmitError> {
         blob::stage(&self.node.core.store, rows).await
     }

@@ -1,6 +1,6 @@
-//! Small notes that all nodes of a store share, by kind and name: what an administrator decided and
-//! every node has to know soon. A count that grows with each change tells cheaply whether there is
-//! news. What is in a note is its keeper's matter.
+//! Notes: small values shared by all nodes of a store, keyed by kind and name. They carry
+//! administrative decisions that every node must learn promptly. A change counter per kind makes
+//! polling cheap. The content of a note is opaque to this module.
 
 use std::collections::BTreeMap;
 
@@ -12,52 +12,52 @@ use super::Runtime;
 use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
 
-/// How often a change is tried while others change the same kind.
+/// The maximum number of attempts at a change that conflicts with other changes of the same kind.
 const ATTEMPTS_MAX: usize = 8;
 
-/// The organisation of notes: they belong to the store, not to anybody's data.
-const NOBODYS: &str = "";
+/// The tenant of notes. It is empty, because notes belong to the store rather than to a tenant.
+const NO_TENANT: &str = "";
 
 fn count_key(kind: &str) -> Bytes {
     keys::meta(&format!("notes-{kind}"))
 }
 
 fn note_key(kind: &str, name: &str) -> Bytes {
-    keys::index(kind, NOBODYS).text(name).finish()
+    keys::index(kind, NO_TENANT).text(name).finish()
 }
 
 fn count_of(row: Option<Bytes>) -> u64 {
     row.and_then(|row| <[u8; 8]>::try_from(&row[..]).ok()).map_or(0, u64::from_be_bytes)
 }
 
-/// How often notes of a kind were changed.
+/// Returns the number of changes made to notes of a kind.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn count(snapshot: &dyn Snapshot, kind: &str) -> Result<u64, SubmitError> {
     Ok(count_of(snapshot.get(&count_key(kind)).await?))
 }
 
-/// The note of a name, if there is one.
+/// Returns the note with the given kind and name, if it exists.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
-pub async fn one(
+/// Returns [`SubmitError`] if the store cannot be read.
+pub async fn read_note(
     snapshot: &dyn Snapshot,
     (kind, name): (&str, &str),
 ) -> Result<Option<Bytes>, SubmitError> {
     Ok(snapshot.get(&note_key(kind, name)).await?)
 }
 
-/// All notes of a kind, by name.
+/// Returns all notes of a kind, keyed by name.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn all(
     snapshot: &dyn Snapshot,
     kind: &str,
 ) -> Result<BTreeMap<String, Bytes>, SubmitError> {
-    let prefix = keys::index(kind, NOBODYS).finish();
+    let prefix = keys::index(kind, NO_TENANT).finish();
     let mut query = Some(RangeQuery::forward(KeyRange::prefix(&prefix), PAGE_ITEMS_MAX));
     let mut notes = BTreeMap::new();
     while let Some(asked) = query.take() {
@@ -72,16 +72,17 @@ pub async fn all(
     Ok(notes)
 }
 
-/// Makes a note of the one before; `None` where there is none.
+/// A function that computes a note's new value from its current value. `None` means that the note
+/// does not exist.
 pub type Change<'a> =
     dyn Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, SubmitError> + Send + Sync + 'a;
 
 impl Runtime {
-    /// Changes the note of a name, which may not be there before or after. What decides is called
-    /// again when somebody else changed one meanwhile.
+    /// Creates, updates or deletes a note. `change` is called again if a concurrent change causes a
+    /// conflict.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store does not take it, or what decides refuses.
+    /// Returns [`SubmitError`] if the commit fails or `change` returns an error.
     pub async fn change_note(
         &self,
         (kind, name): (&str, &str),

@@ -1,4 +1,4 @@
-//! The shards of this node, for whoever gives them out.
+//! Shard management methods, for the component that assigns shards to this node.
 
 use schema_types::cluster::Epoch;
 use schema_types::ids::{EntityId, ShardCount, ShardId};
@@ -9,84 +9,90 @@ use crate::cluster::shard_lifecycle::ShardGrant;
 use crate::error::SubmitError;
 
 impl Runtime {
-    /// The number of equal shards that the data began with; see [`crate::trail::shards`] for those
-    /// that there are.
+    /// Returns the number of equal shards that the store was created with. See
+    /// [`crate::trail::shards`] for the shards that exist now.
     #[must_use]
     pub fn shards(&self) -> ShardCount {
         self.node.shard_count
     }
 
-    /// Claims a shard in an epoch and takes commands for the hashes of its range. Doing it again
-    /// in the same epoch changes nothing.
+    /// Claims a shard in an epoch and starts accepting commands for its range. Idempotent within an
+    /// epoch.
     ///
     /// # Errors
-    /// [`SubmitError::NotServed`] when another owner has that epoch or a newer one;
-    /// [`SubmitError`] when the store cannot be used or the shard's audit log is damaged.
+    /// Returns [`SubmitError::NotServed`] if another owner has the same or a later epoch, or
+    /// another [`SubmitError`] if the store is unavailable or the shard's audit log is corrupt.
     pub async fn open_shard(&self, grant: &ShardGrant) -> Result<(), SubmitError> {
         self.node.open_shard(grant).await
     }
 
-    /// Takes no further commands for a shard from now on; what it took goes on. The first half of
-    /// [`Runtime::close_shard`].
+    /// Stops accepting commands for a shard, but lets accepted commands continue. This is the first
+    /// step of [`Runtime::close_shard`].
     pub fn fence_shard(&self, shard: ShardId) {
         self.node.core.served.close(shard);
     }
 
-    /// The newest epoch of a shard that the store knows and whether it is this node's, for a
-    /// claim that was refused.
+    /// Returns a shard's latest stored epoch and whether this node owns it. Used after a claim is
+    /// rejected.
     ///
     /// # Errors
-    /// [`SubmitError`] when the store cannot be read.
+    /// Returns [`SubmitError`] if the store cannot be read.
     pub async fn stored_epoch(&self, shard: ShardId) -> Result<Option<(Epoch, bool)>, SubmitError> {
         self.node.stored_epoch(shard).await
     }
 
-    /// Takes no further commands for a shard, waits until those that it took are settled, at most
-    /// `grace_ms`, and lets go of it. What is not settled by then fails or is left to the store;
-    /// the next owner has all that was acknowledged. `true` when everything was settled.
+    /// Stops accepting commands for a shard, waits up to `grace_ms` for accepted commands to
+    /// complete, and releases the shard. Commands still pending then either fail or are left for
+    /// the store to resolve; the next owner sees every acknowledged command. Returns `true` if all
+    /// commands completed.
     pub async fn close_shard(&self, shard: ShardId, grace_ms: u64) -> bool {
         self.node.leave(shard, grace_ms).await
     }
 
-    /// The shards whose commands this node takes.
+    /// Returns the shards for which this node accepts commands.
     #[must_use]
     pub fn open_shards(&self) -> Vec<ShardId> {
         self.node.core.served.open_shards()
     }
 
-    /// The shard that holds `hash`, here or elsewhere; nothing when this node does not know.
+    /// Returns the local or remote shard that contains `hash`, or `None` if this node cannot
+    /// determine it.
     #[must_use]
     pub fn shard_at(&self, hash: u64) -> Option<ShardId> {
         self.node.shard_at(hash)
     }
 
-    /// Whether the commands of an entity are taken here.
+    /// Returns whether this node accepts commands for an entity.
     #[must_use]
     pub fn serves(&self, entity: &EntityId) -> bool {
         self.node.core.served.admit(entity.hash()).is_ok()
     }
 
-    /// Entities that are resident of shards that others serve: none at rest (OWN-1).
+    /// Returns the number of resident entities in shards that this node does not serve. It is zero
+    /// in a steady state (OWN-1).
     #[must_use]
     pub fn resident_elsewhere(&self) -> usize {
         let entities = &self.node.entities;
-        let (patients, devices) = (entities.patients.strangers(), entities.devices.strangers());
-        patients + devices + entities.facilities.strangers()
+        let (patients, devices) =
+            (entities.patients.count_unserved(), entities.devices.count_unserved());
+        patients + devices + entities.facilities.count_unserved()
     }
 
-    /// The shards as the store knows them now.
+    /// Returns the current shard layout recorded in the store.
     ///
     /// # Errors
-    /// Like [`Layout::read`]; [`SubmitError`] when the store cannot be used.
+    /// Fails under the same conditions as [`Layout::read`], or with [`SubmitError`] if the store is
+    /// unavailable.
     pub async fn layout(&self) -> Result<Layout, SubmitError> {
         self.node.layout().await
     }
 
-    /// The shards of the store, for a plan that is made anew over it, and everything that is kept
-    /// by shard in its place. No node may have a shard of the store open.
+    /// Reads the layout in order to rebuild the shard plan, and moves data keyed by shard to the
+    /// correct shard. No node may have a shard of the store open.
     ///
     /// # Errors
-    /// Like [`Layout::read`]; [`SubmitError`] when the store cannot be used.
+    /// Fails under the same conditions as [`Layout::read`], or with [`SubmitError`] if the store is
+    /// unavailable.
     pub async fn take_over(&self) -> Result<Layout, SubmitError> {
         self.node.take_over().await
     }

@@ -1,5 +1,5 @@
-//! Several nodes over one store, and the network between them, which loses, repeats and delays what
-//! a test tells it to.
+//! A test cluster: several nodes over one store, with a network that drops, duplicates and delays
+//! calls as a test directs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -21,18 +21,18 @@ use crate::{
 };
 
 pub(super) const SHARDS: ShardCount = ShardCount(6);
-/// Numbers of what is sent between nodes, see `remote/form.rs`.
+/// Message type numbers of calls between nodes, as defined by the framing module in `remote/`.
 pub(super) const SETTLE: u8 = 3;
 pub(super) const COMMIT: u8 = 4;
 pub(super) const PREPARE: u8 = 33;
 
-/// A call on its way.
+/// A call in transit.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Call {
     pub(super) form: u8,
 }
 
-/// What the network does with a call.
+/// The network's treatment of a call.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Way {
     Through,
@@ -41,7 +41,7 @@ pub(super) enum Way {
     LosesAnswer,
     Unreached,
     LateMs(u64),
-    /// Whoever calls gives up; the call arrives all the same.
+    /// The caller times out, but the call still arrives.
     LostAndLateMs(u64),
 }
 
@@ -109,14 +109,14 @@ impl Forward for Link {
 
 type Hook = Box<dyn FnMut(&CommitRequest) -> Option<CommitFuture> + Send>;
 
-/// The way of a node to the store, on which something may happen to a commit.
+/// A node's connection to the store, with a hook for intercepting commits.
 pub(super) struct StoreWay {
     store: Arc<MemoryStore>,
     hook: Mutex<Option<Hook>>,
 }
 
 impl StoreWay {
-    /// Commits go through this from now on; what it gives takes their place.
+    /// Installs a commit hook. If the hook returns a future, that future replaces the commit.
     pub(super) fn hook(
         &self,
         hook: impl FnMut(&CommitRequest) -> Option<CommitFuture> + Send + 'static,
@@ -136,7 +136,7 @@ impl Store for StoreWay {
     }
 }
 
-/// Nodes `a`, `b`, ... over one store, each with every n-th shard.
+/// Nodes `a`, `b`, ... that share one store. Each owns every n-th shard.
 pub(super) struct Cluster {
     pub(super) world: World,
     pub(super) nodes: Vec<Runtime>,
@@ -146,7 +146,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// `owners` of all shards in turn, out of `count` nodes.
+    /// Starts `count` nodes and assigns the shards to `owners` in round-robin order.
     pub(super) async fn new(count: usize, owners: &[usize]) -> Self {
         let (world, network) = (World::new(), Arc::new(Network::default()));
         let names = &["a", "b", "c", "d"][..count];
@@ -164,7 +164,7 @@ impl Cluster {
                 Arc::new(StoreWay { store: Arc::clone(&world.store), hook: Mutex::default() });
             let node = world.start_over(Arc::clone(&store) as Arc<dyn Store>, config).await;
             stores.push(store);
-            node.forward_by(Arc::new(Link { from, network: Arc::clone(&network) }));
+            node.set_forwarder(Arc::new(Link { from, network: Arc::clone(&network) }));
             nodes.push(node);
         }
         network.nodes.lock().unwrap().clone_from(&nodes);
@@ -175,7 +175,7 @@ impl Cluster {
         cluster
     }
 
-    /// Gives a shard to a node, whatever its last owner knows of it.
+    /// Assigns a shard to a node without notifying its previous owner.
     pub(super) async fn open(&self, shard: ShardId, to: usize) {
         let epoch = {
             let mut epochs = self.epochs.lock().unwrap();
@@ -189,13 +189,13 @@ impl Cluster {
         self.network.plan.lock().unwrap().insert(shard, to);
     }
 
-    /// Opens a shard again in its epoch, as a process does that came back.
+    /// Reopens a shard in its current epoch, as a restarted process does.
     pub(super) async fn reopen(&self, shard: ShardId) {
         *self.epochs.lock().unwrap().entry(shard).or_insert(1) -= 1;
         self.open(shard, self.owner(shard)).await;
     }
 
-    /// Moves a shard as the plan does: the last owner finishes first.
+    /// Moves a shard gracefully, as the plan does: the previous owner closes it first.
     pub(super) async fn hand_over(&self, shard: ShardId, to: usize) {
         let from = self.owner(shard);
         self.nodes[from].close_shard(shard, 20_000).await;
@@ -206,7 +206,7 @@ impl Cluster {
         self.network.plan.lock().unwrap()[&shard]
     }
 
-    /// What the network does from now on.
+    /// Sets the rule that the network applies to subsequent calls.
     pub(super) fn rule(&self, rule: impl FnMut(Call) -> Way + Send + 'static) {
         *self.network.rule.lock().unwrap() = Some(Box::new(rule));
     }
@@ -215,7 +215,7 @@ impl Cluster {
         *self.network.rule.lock().unwrap() = None;
     }
 
-    /// A patient of each of these nodes, in the order of their ids.
+    /// Returns one patient on each of the given nodes, sorted by id.
     pub(super) fn patients(&self, owners: &[usize]) -> Vec<EntityId> {
         let mut taken = Vec::new();
         for owner in owners {
@@ -228,13 +228,13 @@ impl Cluster {
         taken
     }
 
-    /// An entity of a kind that lives on a node.
+    /// Returns an entity of the given kind that is owned by a node.
     pub(super) fn entity(&self, kind: EntityKind, owner: usize) -> EntityId {
         let mut found = (0..).map(|number| id(kind, &format!("e{number}")));
         found.find(|entity| self.owner(shard_of(entity)) == owner).unwrap()
     }
 
-    /// How many observations each patient has, asked at a node.
+    /// Returns each patient's number of observations, queried through node `at`.
     pub(super) async fn totals(&self, at: usize, patients: &[EntityId]) -> Vec<u64> {
         let mut totals = Vec::new();
         for patient in patients {
@@ -243,7 +243,7 @@ impl Cluster {
         totals
     }
 
-    /// How many audit records of a command each patient has.
+    /// Returns each patient's number of audit records for a command.
     pub(super) async fn records(&self, command: &str, patients: &[EntityId]) -> Vec<usize> {
         let snapshot = self.nodes[0].snapshot().await.unwrap();
         let mut counts = Vec::new();
@@ -256,7 +256,7 @@ impl Cluster {
         counts
     }
 
-    /// Nothing is held any more, and the logs are whole.
+    /// Asserts that no entity is still held and that the audit logs verify.
     pub(super) async fn is_sound(&self) {
         for node in &self.nodes {
             assert_eq!(node.node.entities.context.holds.len(), 0, "something is still held");
@@ -265,7 +265,7 @@ impl Cluster {
     }
 }
 
-/// How many observations a patient has; none when nobody knows of it.
+/// Returns a patient's number of observations, or 0 if the patient does not exist.
 pub(super) async fn total(node: &Runtime, patient: &EntityId) -> u64 {
     match ask::<Patient>(node, patient, Command::Read(Read::State)).await {
         Ok(Reply::State(state)) => state.observations_total,
@@ -287,7 +287,8 @@ pub(super) async fn prepare(
     group: &mut Group,
     node: &Runtime,
     patients: &[EntityId],
-    (name, number): (&str, u32),
+    name: &str,
+    number: u32,
 ) -> Result<Vec<Member<Reply>>, SubmitError> {
     let mut members = Vec::new();
     for patient in patients {
@@ -298,14 +299,15 @@ pub(super) async fn prepare(
     Ok(members)
 }
 
-/// A whole group: an observation for each patient.
+/// Runs a complete group that records an observation for each patient.
 pub(super) async fn observe(
     node: &Runtime,
     patients: &[EntityId],
-    (name, number): (&str, u32),
+    name: &str,
+    number: u32,
 ) -> Result<Vec<Outcome<Reply>>, SubmitError> {
     let mut group = node.group();
-    let members = prepare(&mut group, node, patients, (name, number)).await?;
+    let members = prepare(&mut group, node, patients, name, number).await?;
     group.commit().await?;
     let mut outcomes = Vec::new();
     for member in members {
@@ -314,7 +316,7 @@ pub(super) async fn observe(
     Ok(outcomes)
 }
 
-/// A command that its patient refuses.
+/// Returns a command that the patient entity rejects.
 pub(super) fn refused(node: &Runtime, entity: &EntityId) -> actors_core::Envelope<Command> {
     let read = Command::Read(Read::State);
     let mut envelope = envelope(entity.clone(), "refused", node.now(), read);

@@ -1,5 +1,6 @@
-//! Many groups over a few entities while messages are lost, late and repeated and shards move with
-//! and without their last owner's knowledge: in the end every group is whole, and has one effect.
+//! Randomised tests of many groups over a few entities. Messages are lost, delayed and duplicated,
+//! and shards move with or without their previous owner's knowledge. Every group must be atomic and
+//! take effect at most once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ const NODES: usize = 3;
 const CLIENTS: u32 = 6;
 const GROUPS_EACH: u32 = 12;
 
-/// Numbers from a seed; good enough to make cases differ.
+/// A simple seeded random number generator, sufficient to vary the test cases.
 #[derive(Clone)]
 struct Dice(u64);
 
@@ -47,10 +48,11 @@ fn faults(mut dice: Dice) -> impl FnMut(Call) -> Way + Send {
     }
 }
 
-/// A group that was asked for: its name, its members, and whether it is known to be done.
+/// A submitted group: its name, its members, and whether it is known to have committed.
 type Asked = (String, Vec<EntityId>, bool);
 
-/// Each group has a name of its own. Some are tried until they are done, at any node; some once.
+/// Submits groups with unique names through random nodes. Some are retried until they commit;
+/// others are attempted once.
 async fn client(
     cluster: Arc<Cluster>,
     patients: Vec<EntityId>,
@@ -68,7 +70,7 @@ async fn client(
         let is_tried_once = dice.throw(2) == 0;
         let is_done = loop {
             let node = &cluster.nodes[dice.index(NODES)];
-            match observe(node, &members, (&name, value)).await {
+            match observe(node, &members, &name, value).await {
                 Ok(outcomes) => {
                     let repeated =
                         outcomes.iter().map(|one| matches!(one, Outcome::Repeated { .. }));
@@ -84,7 +86,7 @@ async fn client(
             sleep(Duration::from_millis(dice.throw(80))).await;
         };
         asked.push((name, members, is_done));
-        // Beside the groups, commands of their own.
+        // Submit individual commands in addition to the groups.
         let (alone, value) = (&patients[dice.index(patients.len())], value + 100_000);
         loop {
             let node = &cluster.nodes[dice.index(NODES)];
@@ -104,7 +106,7 @@ async fn mover(cluster: Arc<Cluster>, mut dice: Dice) {
         let shard = ShardId(u16::try_from(dice.throw(u64::from(SHARDS.0))).unwrap());
         let to = dice.index(NODES);
         match dice.throw(3) {
-            // A node that does not know yet that it lost the shard.
+            // The previous owner does not yet know that it has lost the shard.
             0 => cluster.open(shard, to).await,
             _ if cluster.owner(shard) == to => {}
             _ => cluster.hand_over(shard, to).await,
@@ -112,7 +114,7 @@ async fn mover(cluster: Arc<Cluster>, mut dice: Dice) {
     }
 }
 
-/// How often each command had an effect on each patient that it had one on.
+/// Counts how often each command took effect on each patient.
 async fn effects(
     cluster: &Cluster,
     patients: &[EntityId],
@@ -129,14 +131,14 @@ async fn effects(
                 observed += 1;
             }
         }
-        // Journals have no gap, and what they say is what the logs say.
+        // The journals have no gaps and agree with the audit logs.
         let loaded = load::load::<Patient>(&*snapshot, patient).await.unwrap();
         assert_eq!(loaded.state.observations_total, observed);
     }
     effects
 }
 
-/// How many groups were done and how many were not.
+/// Runs one seed and returns the numbers of committed and uncommitted groups.
 async fn run(seed: u64) -> (usize, usize) {
     let mut dice = Dice(seed);
     let cluster = Arc::new(Cluster::new(NODES, &[0, 1, 2]).await);
@@ -155,7 +157,7 @@ async fn run(seed: u64) -> (usize, usize) {
     moving.abort();
     drop(moving.await);
     cluster.heal();
-    // Whoever is still held is let go.
+    // Wait for any remaining holds to time out.
     sleep(Duration::from_secs(30)).await;
     let effects = effects(&cluster, &patients).await;
     let mut done = 0;
@@ -172,7 +174,7 @@ async fn run(seed: u64) -> (usize, usize) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn groups_are_whole_whatever_is_lost_or_moves_once_1_own_1_aud_1() {
+async fn groups_are_atomic_under_loss_and_moves_once_1_own_1_aud_1() {
     let (mut done, mut undone) = (0, 0);
     for seed in 1..=6 {
         let (more_done, more_undone) = run(seed).await;

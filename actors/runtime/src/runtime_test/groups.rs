@@ -1,4 +1,4 @@
-//! Atomic groups whose members live on several nodes, while nothing fails.
+//! Tests of cross-node atomic groups without failures.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ async fn members_on_three_nodes_take_effect_together_aud_1_own_1() {
         let name = format!("g{at}");
         let number = u32::try_from(at).unwrap();
         let begun = tokio::time::Instant::now();
-        let outcomes = observe(node, &patients, (&name, number)).await.unwrap();
+        let outcomes = observe(node, &patients, &name, number).await.unwrap();
         assert!(are_done(&outcomes), "{outcomes:?}");
         assert!(begun.elapsed() < Duration::from_millis(GROUP_HOLD_MS_MAX), "nobody had to wait");
         for reader in 0..3 {
@@ -43,32 +43,32 @@ async fn members_on_three_nodes_take_effect_together_aud_1_own_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repeat_of_a_group_is_one_once_1() {
+async fn a_retried_group_is_detected_as_a_duplicate_once_1() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let patients = cluster.patients(&[0, 1]);
-    observe(&cluster.nodes[0], &patients, ("g", 1)).await.unwrap();
+    observe(&cluster.nodes[0], &patients, "g", 1).await.unwrap();
     for node in &cluster.nodes {
-        let again = observe(node, &patients, ("g", 1)).await.unwrap();
+        let again = observe(node, &patients, "g", 1).await.unwrap();
         assert!(again.iter().all(|one| matches!(one, Outcome::Repeated { .. })), "{again:?}");
     }
     assert_eq!(cluster.totals(0, &patients).await, [1, 1]);
     assert_eq!(cluster.records("g", &patients).await, [3, 3], "AUD-1: repeats too");
-    // Alone, the command is known too.
+    // The command is also detected as a duplicate outside a group.
     let alone = submit(&cluster.nodes[0], &patients[1], "g", potassium(40, 1)).await.unwrap();
     assert!(matches!(alone, Outcome::Repeated { .. }));
     cluster.is_sound().await;
 }
 
-/// Every place that a group can be put together at, for members everywhere.
+/// Covers every combination of coordinator and member placement.
 #[tokio::test(start_paused = true)]
-async fn a_node_without_a_member_or_a_shard_puts_groups_together() {
+async fn a_node_without_a_member_or_a_shard_can_coordinate_groups() {
     let cluster = Cluster::new(4, &[1, 2, 3]).await;
     for (number, owners) in [&[1, 1][..], &[1, 2], &[2, 3], &[1, 2, 3, 3]].into_iter().enumerate() {
         let patients = cluster.patients(owners);
         let before = cluster.totals(0, &patients).await;
         let name = format!("g{number}");
         let number = u32::try_from(number).unwrap();
-        let outcomes = observe(&cluster.nodes[0], &patients, (&name, number)).await.unwrap();
+        let outcomes = observe(&cluster.nodes[0], &patients, &name, number).await.unwrap();
         assert!(are_done(&outcomes), "{outcomes:?}");
         let after: Vec<_> = before.iter().map(|total| total + 1).collect();
         assert_eq!(cluster.totals(0, &patients).await, after);
@@ -79,13 +79,13 @@ async fn a_node_without_a_member_or_a_shard_puts_groups_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_anywhere_leaves_nothing_anywhere() {
+async fn a_rejection_by_any_member_aborts_the_entire_group() {
     let cluster = Cluster::new(3, &[0, 1, 2]).await;
     let patients = cluster.patients(&[0, 1, 2]);
     for refuses in 0..patients.len() {
         let node = &cluster.nodes[refuses % 2];
         let mut group = node.group();
-        let held = prepare(&mut group, node, &patients[..refuses], ("g", 1)).await.unwrap();
+        let held = prepare(&mut group, node, &patients[..refuses], "g", 1).await.unwrap();
         let command = refused(node, &patients[refuses]);
         let refusal = group.prepare::<Patient>(command, once()).await.err().unwrap();
         assert_eq!(refusal.code(), ErrorCode::PurposeRefused);
@@ -93,7 +93,7 @@ async fn a_refusal_anywhere_leaves_nothing_anywhere() {
         for member in held {
             assert!(member.outcome().await.is_err());
         }
-        // At once: nobody waits for a time to be over.
+        // The members are released immediately, without waiting for a timeout.
         let begun = tokio::time::Instant::now();
         assert_eq!(cluster.totals(0, &patients).await, [0, 0, 0]);
         assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
@@ -103,12 +103,12 @@ async fn a_refusal_anywhere_leaves_nothing_anywhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_held_entity_takes_nothing_else() {
+async fn a_held_entity_accepts_no_other_commands() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let patients = cluster.patients(&[0, 1]);
     let node = &cluster.nodes[0];
     let mut group = node.group();
-    let members = prepare(&mut group, node, &patients, ("g", 1)).await.unwrap();
+    let members = prepare(&mut group, node, &patients, "g", 1).await.unwrap();
     let (other, there) = (cluster.nodes[1].clone(), cluster.patients(&[1]).remove(0));
     let slot = other.node.entities.patients.find(&there).unwrap();
     assert!(slot.residency.is_held(), "whoever restarts it must know");
@@ -127,7 +127,7 @@ async fn a_held_entity_takes_nothing_else() {
 async fn members_of_every_kind_with_messages_and_timers_live_1() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let (node, other) = (&cluster.nodes[0], &cluster.nodes[1]);
-    // Shards that were opened had their outbox searched by now.
+    // By now, the outbox sweeps triggered by opening the shards have finished.
     tokio::time::sleep(Duration::from_secs(2)).await;
     let there = cluster.entity(EntityKind::Patient, 1);
     let pump = cluster.entity(EntityKind::Device, 1);
@@ -146,7 +146,7 @@ async fn members_of_every_kind_with_messages_and_timers_live_1() {
         let (to, attachments) = (entity.clone(), once());
         match entity.kind() {
             EntityKind::Patient => {
-                // A critical value: an alert that escalates by a timer.
+                // A critical value raises an alert with an escalation timer.
                 let command = envelope(to, "g", now, potassium(75, 1));
                 drop(group.prepare::<Patient>(command, attachments).await.unwrap());
             }
@@ -173,11 +173,12 @@ async fn members_of_every_kind_with_messages_and_timers_live_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_precondition_elsewhere_guards_the_whole_group() {
+async fn a_remote_precondition_guards_the_entire_group() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let patients = cluster.patients(&[0, 0, 1, 1]);
     let mark = keys::message_done("t", "s", "MSG1");
-    // Each group guards the mark by its member on the other node.
+    // In each group, the remote member carries the precondition that the message's idempotency
+    // record does not exist yet.
     let guarded = async |members: [usize; 2], name: &str| {
         let node = &cluster.nodes[0];
         let mut group = node.group();
@@ -212,7 +213,7 @@ async fn a_precondition_elsewhere_guards_the_whole_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn groups_over_the_same_entities_take_turns() {
+async fn groups_over_the_same_entities_are_serialised() {
     const GROUPS: u32 = 24;
     let cluster = Cluster::new(3, &[0, 1, 2]).await;
     let patients = cluster.patients(&[0, 0, 1, 1, 2, 2]);
@@ -222,9 +223,10 @@ async fn groups_over_the_same_entities_take_turns() {
         let members = patients[start..start + 3].to_vec();
         tokio::spawn(async move {
             let name = format!("g{number}");
-            // Held for too long by others: nothing was done, and the same group is tried again.
+            // Other groups held a member for too long. Nothing took effect, so retry the same
+            // group.
             loop {
-                match observe(&node, &members, (&name, number)).await {
+                match observe(&node, &members, &name, number).await {
                     Ok(outcomes) => return outcomes.len(),
                     Err(SubmitError::Overloaded { .. }) => {}
                     Err(error) => panic!("{error}"),
@@ -242,7 +244,7 @@ async fn groups_over_the_same_entities_take_turns() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_an_owner_decided_before_is_durable_before_it_holds_ack_1() {
+async fn earlier_decisions_are_durable_before_a_hold_starts_ack_1() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let patients = cluster.patients(&[0, 1]);
     let owner = cluster.nodes[1].clone();
@@ -253,7 +255,7 @@ async fn what_an_owner_decided_before_is_durable_before_it_holds_ack_1() {
     });
     let (sent, group) = futures::future::join(
         futures::future::join_all(sent),
-        observe(&cluster.nodes[0], &patients, ("g", 1)),
+        observe(&cluster.nodes[0], &patients, "g", 1),
     )
     .await;
     assert!(are_done(&group.unwrap()));
@@ -263,7 +265,7 @@ async fn what_an_owner_decided_before_is_durable_before_it_holds_ack_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_group_that_is_too_large_is_refused_and_holds_nobody_lim_1() {
+async fn an_oversized_group_is_rejected_and_leaves_no_holds_lim_1() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let patients = cluster.patients(&[0, 1]);
     let node = &cluster.nodes[0];
@@ -285,7 +287,7 @@ async fn a_group_that_is_too_large_is_refused_and_holds_nobody_lim_1() {
 async fn the_records_of_a_group_are_in_the_log_of_a_member_aud_2() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let patients = cluster.patients(&[0, 1]);
-    observe(&cluster.nodes[0], &patients, ("g", 1)).await.unwrap();
+    observe(&cluster.nodes[0], &patients, "g", 1).await.unwrap();
     let snapshot = cluster.nodes[1].snapshot().await.unwrap();
     let here = cluster.patients(&[0]).remove(0);
     for patient in &patients {

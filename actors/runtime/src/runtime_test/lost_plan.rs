@@ -1,4 +1,4 @@
-//! The plan of a cluster is lost: what its shards are is read from the store.
+//! Tests that the shard layout is recovered from the store when a cluster's plan is lost.
 
 use schema_types::cluster::Epoch;
 use schema_types::ids::ShardId;
@@ -7,10 +7,10 @@ use super::moves::{all, config, grant, node, open_all, range};
 use super::world::{World, patient, potassium, state, submit, timer_rows, until, verified_shards};
 use crate::{RuntimeConfig, ShardGrant};
 
-/// The plan is lost after a claim that made a split, or a merge, count, and before the new owner
-/// had taken the timers along.
+/// The plan is lost after the claim that applied a split or merge, but before the new owner has
+/// moved the timers.
 #[tokio::test(start_paused = true)]
-async fn a_store_says_which_shards_it_has_when_the_plan_is_lost_live_1() {
+async fn the_layout_is_read_from_the_store_when_the_plan_is_lost_live_1() {
     let world = World::new();
     let a = node(&world, "a").await;
     open_all(&a, 1).await;
@@ -50,7 +50,7 @@ async fn a_store_says_which_shards_it_has_when_the_plan_is_lost_live_1() {
     until(|| async { b.metrics().timers_fired.get() - fired >= wanted }).await;
     b.shut_down(1_000).await;
 
-    // A node that has the store for itself takes the same shards.
+    // A node with exclusive use of the store opens the same shards.
     let alone = RuntimeConfig { opens_all_shards: true, ..config("a") };
     let alone = world.start_with(alone).await;
     assert_eq!(alone.open_shards().len(), 4);

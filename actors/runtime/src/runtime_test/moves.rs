@@ -52,7 +52,7 @@ pub(super) async fn node(world: &World, name: &str) -> Runtime {
     world.start_with(config(name)).await
 }
 
-/// A store that takes its time, one time more than another.
+/// A store with variable latency.
 struct SlowStore {
     store: Arc<dyn Store>,
     calls: AtomicU32,
@@ -88,7 +88,7 @@ pub(super) async fn open_all(runtime: &Runtime, epoch: u64) {
     }
 }
 
-/// Asks one node and then the other until one of them has the shard.
+/// Submits to each node in turn until one of them serves the shard.
 async fn submit_somewhere(
     nodes: &[Runtime; 2],
     entity: &EntityId,
@@ -123,7 +123,7 @@ async fn a_shard_is_opened_only_in_an_epoch_of_its_own_own_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn moves_under_load_lose_and_repeat_nothing_ack_1_once_1() {
+async fn moves_under_load_lose_and_duplicate_nothing_ack_1_once_1() {
     const CLIENTS: u32 = 40;
     const EACH: u32 = 30;
     let world = World::new();
@@ -163,7 +163,7 @@ async fn moves_under_load_lose_and_repeat_nothing_ack_1_once_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_zombie_under_load_commits_nothing_behind_the_next_claim_own_1() {
+async fn a_zombie_under_load_commits_nothing_after_the_next_claim_own_1() {
     let world = World::new();
     let (old, new) = (node(&world, "a").await, node(&world, "b").await);
     open_all(&old, 1).await;
@@ -175,7 +175,7 @@ async fn a_zombie_under_load_commits_nothing_behind_the_next_claim_own_1() {
                 let entity = patient(&format!("p{client}"));
                 let mut acknowledged = 0;
                 for number in 0..1_000 {
-                    // The zombie takes fresh read versions for as long as it lives.
+                    // The zombie (the former owner) keeps using fresh read versions.
                     let name = format!("m{number}");
                     match submit(&old, &entity, &name, potassium(40, number)).await {
                         Ok(_) => {
@@ -195,7 +195,7 @@ async fn a_zombie_under_load_commits_nothing_behind_the_next_claim_own_1() {
         .collect();
     tokio::time::sleep(Duration::from_millis(40)).await;
     open_all(&new, 2).await;
-    // Answers that were durable before the claim may still be on their way to the clients.
+    // Replies that were durable before the claim may still be in transit to the clients.
     tokio::time::sleep(Duration::from_millis(5)).await;
     is_over.store(true, Ordering::Release);
     for (client, acknowledged) in clients.into_iter().enumerate() {
@@ -210,9 +210,10 @@ async fn a_zombie_under_load_commits_nothing_behind_the_next_claim_own_1() {
     verified_records(&new).await;
 }
 
-/// The owner row was still the old owner's when its batch compared it.
+/// The old owner's batch reads the owner row before the new owner's claim, but reaches the store
+/// after it.
 #[tokio::test(start_paused = true)]
-async fn a_commit_that_a_claim_overtakes_on_its_way_has_no_effect_own_1() {
+async fn a_commit_overtaken_by_a_claim_has_no_effect_own_1() {
     let cluster = Cluster::new(2, &[0, 1]).await;
     let entity = cluster.patients(&[0]).remove(0);
     let (sent, is_sent) = tokio::sync::oneshot::channel();
@@ -230,7 +231,7 @@ async fn a_commit_that_a_claim_overtakes_on_its_way_has_no_effect_own_1() {
         answer.send(late).unwrap();
     };
     let sending = submit(&cluster.nodes[0], &entity, "m", potassium(40, 1));
-    // The old owner passes it on.
+    // The old owner forwards the command.
     tokio::join!(sending, overtaking).0.unwrap();
     assert_eq!(total(&cluster.nodes[1], &entity).await, 1);
     cluster.is_sound().await;
@@ -263,7 +264,7 @@ async fn a_shard_closed_without_grace_keeps_what_was_acknowledged_ack_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_split_and_a_merge_take_timers_along_and_fence_the_old_owner_own_1_live_1() {
+async fn split_and_merge_move_timers_and_fence_the_old_owner_own_1_live_1() {
     let world = World::new();
     let (a, b) = (node(&world, "a").await, node(&world, "b").await);
     let grant = |shard, range, epoch| ShardGrant {
@@ -276,12 +277,12 @@ async fn a_split_and_a_merge_take_timers_along_and_fence_the_old_owner_own_1_liv
     a.open_shard(&grant(9, HashRange::WHOLE, 1)).await.unwrap();
     let patients: Vec<_> = (0..16).map(|number| patient(&format!("p{number}"))).collect();
     for entity in &patients {
-        // A critical potassium: an alert that escalates by a timer.
+        // A critical potassium value raises an alert with an escalation timer.
         submit(&a, entity, "m1", potassium(75, 1)).await.unwrap();
     }
     let timers = timer_rows(&a).await;
     assert!(timers >= patients.len(), "{timers}");
-    // A split: the lower half keeps the number. Nobody told the owner of the whole.
+    // Split the shard; the lower half keeps the shard id. The original owner is not notified.
     let (lower, upper) = HashRange::WHOLE.split_at(1 << 63).unwrap();
     b.open_shard(&grant(9, lower, 2)).await.unwrap();
     let upper = ShardGrant { inherits: vec![ShardId(9)], ..grant(10, upper, 1) };
@@ -291,7 +292,7 @@ async fn a_split_and_a_merge_take_timers_along_and_fence_the_old_owner_own_1_liv
         assert!(matches!(stale, Err(SubmitError::NotServed { .. })), "{stale:?}");
     }
     assert_eq!(timer_rows(&b).await, timers);
-    // A merge: the upper one is no more.
+    // Merge the shards, which retires the upper one.
     for shard in [9, 10] {
         assert!(b.close_shard(ShardId(shard), 1_000).await);
     }
@@ -309,9 +310,9 @@ async fn a_split_and_a_merge_take_timers_along_and_fence_the_old_owner_own_1_liv
     verified_shards(&a, 9..=10).await;
 }
 
-/// A node that was away and never heard that somebody else had the shard for a while.
+/// A node was disconnected and never learned that another node owned the shard in the meantime.
 #[tokio::test(start_paused = true)]
-async fn a_shard_that_comes_back_unnoticed_starts_from_the_store_own_1() {
+async fn a_shard_regained_after_an_unnoticed_loss_is_reloaded_own_1() {
     let world = World::new();
     let (a, b) = (node(&world, "a").await, node(&world, "b").await);
     let entity = patient("p");
@@ -328,10 +329,10 @@ async fn a_shard_that_comes_back_unnoticed_starts_from_the_store_own_1() {
     verified_records(&b).await;
 }
 
-/// Found by simulation: what was still on its way under the old epoch met the new claim, and the
-/// node let go of the shard that it had just opened.
+/// Regression test for a bug found by simulation: a commit still in flight under the old epoch
+/// conflicted with the new claim, and the node released the shard that it had just opened.
 #[tokio::test(start_paused = true)]
-async fn a_shard_claimed_anew_under_load_stays_open_own_1_live_1() {
+async fn a_shard_reclaimed_under_load_stays_open_own_1_live_1() {
     let world = World::new();
     let store = SlowStore { store: world.store.clone(), calls: AtomicU32::new(0) };
     let a = world.start_over(Arc::new(store), config("a")).await;
@@ -357,7 +358,7 @@ async fn a_shard_claimed_anew_under_load_stays_open_own_1_live_1() {
     verified_records(&a).await;
 }
 
-/// The way to the other of two nodes; now and then an answer is lost on the way back.
+/// A transport to the other of two nodes that periodically loses a response.
 struct Other {
     node: Runtime,
     calls: AtomicU32,
@@ -388,14 +389,14 @@ impl Forward for Other {
 }
 
 #[tokio::test(start_paused = true)]
-async fn any_node_takes_any_command_while_shards_move_ack_1_once_1() {
+async fn any_node_accepts_any_command_while_shards_move_ack_1_once_1() {
     const CLIENTS: u32 = 30;
     const EACH: u32 = 20;
     let world = World::new();
     let nodes = [node(&world, "a").await, node(&world, "b").await];
     for (from, to) in [(0, 1), (1, 0)] {
         let other = Other { node: nodes[to].clone(), calls: AtomicU32::new(0), loses_every: 7 };
-        nodes[from].forward_by(Arc::new(other));
+        nodes[from].set_forwarder(Arc::new(other));
     }
     open_all(&nodes[0], 1).await;
     let clients = (0..CLIENTS).map(|client| {
@@ -431,11 +432,11 @@ async fn any_node_takes_any_command_while_shards_move_ack_1_once_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shard_that_nobody_serves_is_waited_for_and_then_refused_lim_1() {
+async fn commands_for_an_unowned_shard_wait_and_are_then_rejected_lim_1() {
     let world = World::new();
     let nodes = [node(&world, "a").await, node(&world, "b").await];
     let other = Other { node: nodes[1].clone(), calls: AtomicU32::new(0), loses_every: 1_000_000 };
-    nodes[0].forward_by(Arc::new(other));
+    nodes[0].set_forwarder(Arc::new(other));
     let refused = submit(&nodes[0], &patient("p"), "m1", potassium(40, 1)).await;
     assert!(matches!(refused, Err(SubmitError::Overloaded { .. })), "{refused:?}");
     let late = async {
@@ -449,7 +450,7 @@ async fn a_shard_that_nobody_serves_is_waited_for_and_then_refused_lim_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_may_have_been_done_is_never_called_not_done_once_1() {
+async fn a_possible_effect_is_never_reported_as_no_effect_once_1() {
     let cluster = Cluster::new(2, &[1]).await;
     let patient = cluster.patients(&[1]).remove(0);
     let mut calls = 0;

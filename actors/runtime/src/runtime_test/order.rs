@@ -1,5 +1,5 @@
-//! Commands that one source sends without waiting, to an entity whose shard is elsewhere or moves
-//! (ORD-1).
+//! Tests the ordering of commands that one source pipelines to an entity whose shard is remote or
+//! moving (ORD-1).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ fn names() -> Vec<String> {
     (0..COMMANDS).map(|number| format!("c{number:03}")).collect()
 }
 
-/// Sends commands one behind the other, and waits for none.
+/// Sends commands in order without waiting for their results.
 async fn send_all(node: &Runtime, patient: &EntityId, pause_ms: u64) -> Vec<JoinHandle<()>> {
     let mut sent = Vec::new();
     for (number, name) in (0..).zip(names()) {
@@ -34,7 +34,7 @@ async fn send_all(node: &Runtime, patient: &EntityId, pause_ms: u64) -> Vec<Join
     sent
 }
 
-/// The names of commands in the order in which they took effect.
+/// Returns the command ids in the order in which they took effect.
 async fn effects(node: &Runtime, patient: &EntityId) -> Vec<String> {
     let snapshot = node.snapshot().await.unwrap();
     let mut entries = trail::of_entity(&*snapshot, patient, 10_000).await.unwrap();
@@ -63,7 +63,7 @@ async fn a_call_that_is_sent_again_is_not_overtaken_ord_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shard_that_comes_and_goes_keeps_the_order_of_a_source_ord_1() {
+async fn a_moving_shard_preserves_the_order_of_a_source_ord_1() {
     let cluster = Cluster::new(2, &[1]).await;
     let patient = cluster.patients(&[1]).remove(0);
     let node = cluster.nodes[0].clone();
@@ -77,10 +77,10 @@ async fn a_shard_that_comes_and_goes_keeps_the_order_of_a_source_ord_1() {
     assert_eq!(effects(&cluster.nodes[0], &patient).await, names());
 }
 
-/// A commit meets a conflict while further commands are in the mailbox: who cannot be tried again
-/// before those took effect is told so.
+/// A commit conflicts while later commands are in the mailbox. A command that cannot be retried
+/// before those take effect gets an error.
 #[tokio::test(start_paused = true)]
-async fn what_a_conflict_gives_back_overtakes_nobody_ord_1() {
+async fn commands_retried_after_a_conflict_stay_in_order_ord_1() {
     let cluster = Cluster::new(2, &[0]).await;
     let patient = &cluster.patients(&[0]).remove(0);
     let node = &cluster.nodes[0];
@@ -92,7 +92,7 @@ async fn what_a_conflict_gives_back_overtakes_nobody_ord_1() {
         (commits % 8 == 3).then(|| {
             let row = Mutation::set(key.clone(), vec![1]);
             let other = CommitRequest { mutations: vec![row], ..CommitRequest::default() };
-            // Queued now, ahead of this one, which has read what it writes.
+            // Queue a commit ahead of this one that writes a key in its read set.
             drop(store.commit(other));
             let mut late = request.clone();
             late.read_conflicts.push(KeyRange::single(&key));
@@ -116,7 +116,7 @@ async fn what_a_conflict_gives_back_overtakes_nobody_ord_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn commands_behind_each_other_share_a_batch_where_the_owner_is_local() {
+async fn consecutive_commands_share_a_batch_when_the_owner_is_local() {
     let cluster = Cluster::new(2, &[0]).await;
     let patient = cluster.patients(&[0]).remove(0);
     let node = &cluster.nodes[0];

@@ -1,5 +1,5 @@
-//! Several batches in flight: answers in order and only when durable, failures that take what
-//! follows with them, preconditions about what is still in flight.
+//! Tests of pipelined batches: replies are ordered and sent only when durable, a failure also fails
+//! later batches, and preconditions account for writes in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,14 +11,14 @@ use actors_store::{
     keys,
 };
 use futures::FutureExt;
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::ids::EntityKind;
 use tokio::sync::watch;
 
 use super::world::{World, id, patient, potassium, state, submit, until, verified_records};
 use crate::{Attachments, Precondition, Runtime, RuntimeConfig, RuntimeParts, SubmitError, load};
 
-/// A store whose answers to commits wait until they are let through.
+/// A store that withholds commit results until the test releases them.
 pub(super) struct SlowStore {
     inner: Arc<MemoryStore>,
     let_through: watch::Sender<usize>,
@@ -77,7 +77,7 @@ pub(super) async fn start_slow(world: &World, config: RuntimeConfig) -> (Arc<Slo
 type Task = tokio::task::JoinHandle<Result<(), SubmitError>>;
 
 /// Sends a command and waits until its batch is in flight.
-async fn send(store: &SlowStore, runtime: &Runtime, (key, number): (&str, u32)) -> Task {
+async fn send(store: &SlowStore, runtime: &Runtime, key: &str, number: u32) -> Task {
     let before = store.commits.load(Ordering::SeqCst);
     let (runtime, entity) = (runtime.clone(), patient(key));
     let task = tokio::spawn(async move {
@@ -88,20 +88,20 @@ async fn send(store: &SlowStore, runtime: &Runtime, (key, number): (&str, u32)) 
     task
 }
 
-/// Events in the journal of a patient.
+/// Returns the number of events in a patient's journal.
 async fn events_of(runtime: &Runtime, key: &str) -> u64 {
     let snapshot = runtime.snapshot().await.unwrap();
     load::load::<Patient>(&*snapshot, &patient(key)).await.unwrap().sequence
 }
 
 #[tokio::test(start_paused = true)]
-async fn batches_follow_each_other_before_the_first_is_durable_ack_1() {
+async fn later_batches_start_before_the_first_is_durable_ack_1() {
     let world = World::new();
     let (store, runtime) = start(&world).await;
     let begun = store.hold();
-    let first = send(&store, &runtime, ("p1", 1)).await;
-    let second = send(&store, &runtime, ("p1", 2)).await;
-    let third = send(&store, &runtime, ("p2", 3)).await;
+    let first = send(&store, &runtime, "p1", 1).await;
+    let second = send(&store, &runtime, "p1", 2).await;
+    let third = send(&store, &runtime, "p2", 3).await;
     assert!(!first.is_finished() && !second.is_finished() && !third.is_finished());
     store.let_through.send_replace(begun + 1);
     first.await.unwrap().unwrap();
@@ -114,15 +114,15 @@ async fn batches_follow_each_other_before_the_first_is_durable_ack_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_batch_takes_those_in_flight_behind_it_along_ack_1_aud_2() {
+async fn a_failed_batch_also_fails_later_batches_in_flight_ack_1_aud_2() {
     let world = World::new();
     let (store, runtime) = start(&world).await;
-    send(&store, &runtime, ("p1", 1)).await.await.unwrap().unwrap();
+    send(&store, &runtime, "p1", 1).await.await.unwrap().unwrap();
     store.hold();
-    world.store.refuse_next_commit(CommitError::NoSpace);
-    let first = send(&store, &runtime, ("p1", 2)).await;
-    let same_entity = send(&store, &runtime, ("p1", 3)).await;
-    let other_entity = send(&store, &runtime, ("p2", 4)).await;
+    world.store.fail_next_commit(CommitError::NoSpace);
+    let first = send(&store, &runtime, "p1", 2).await;
+    let same_entity = send(&store, &runtime, "p1", 3).await;
+    let other_entity = send(&store, &runtime, "p2", 4).await;
     store.let_all_through();
     assert_eq!(first.await.unwrap(), Err(SubmitError::DiskFull));
     for behind in [same_entity, other_entity] {
@@ -132,26 +132,26 @@ async fn a_failed_batch_takes_those_in_flight_behind_it_along_ack_1_aud_2() {
     assert_eq!(state(&runtime, &patient("p1")).await.observations_total, 1);
     assert_eq!(events_of(&runtime, "p2").await, 0);
     for number in [2, 3] {
-        send(&store, &runtime, ("p1", number)).await.await.unwrap().unwrap();
+        send(&store, &runtime, "p1", number).await.await.unwrap().unwrap();
     }
-    send(&store, &runtime, ("p2", 4)).await.await.unwrap().unwrap();
+    send(&store, &runtime, "p2", 4).await.await.unwrap().unwrap();
     assert_eq!(state(&runtime, &patient("p1")).await.observations_total, 3);
     verified_records(&runtime).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_precondition_waits_for_what_is_in_flight_once_1() {
+async fn a_precondition_waits_for_writes_in_flight_once_1() {
     let (first, second, events) = take_twice(None).await;
     assert_eq!((first, second), (Ok(()), Err(SubmitError::Precondition)));
     assert_eq!(events, 0);
-    // What is refused because something was done before must have been done.
+    // A command may be rejected as a duplicate only if the original really took effect.
     let (first, second, events) = take_twice(Some(CommitError::NoSpace)).await;
     assert_eq!((first, second), (Err(SubmitError::DiskFull), Ok(())));
     assert!(events > 0);
 }
 
-/// Two patients are told the same once, the second one while the first is in flight; with the
-/// events of the second.
+/// Submits the same message to two patients, the second while the first is in flight. Returns both
+/// results and the second patient's event count.
 async fn take_twice(
     failure: Option<CommitError>,
 ) -> (Result<(), SubmitError>, Result<(), SubmitError>, u64) {
@@ -159,7 +159,7 @@ async fn take_twice(
     let (store, runtime) = start(&world).await;
     let begun = store.hold();
     if let Some(failure) = failure {
-        world.store.refuse_next_commit(failure);
+        world.store.fail_next_commit(failure);
     }
     let mark = keys::message_done("t", "test", "A1");
     let take = |key: &'static str| {
@@ -187,9 +187,10 @@ async fn take_twice(
     (ended.0, ended.1, events_of(&runtime, "p2").await)
 }
 
-/// What was decided behind a refused command is void with it, and no reason to turn a reader away.
+/// A read that is decided after a command whose commit fails is invalidated together with that
+/// command, but is retried rather than failed.
 #[tokio::test(start_paused = true)]
-async fn a_read_behind_a_refused_command_is_done_again_live_1() {
+async fn a_read_after_a_rejected_command_is_retried_live_1() {
     let runtime = World::new().start().await;
     let entity = patient("p1");
     submit(&runtime, &entity, "m1", potassium(40, 1)).await.unwrap();

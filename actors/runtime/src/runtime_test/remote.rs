@@ -1,4 +1,4 @@
-//! A call that another node forwards has the same effect, record and answer as one made here.
+//! Tests that a forwarded call has the same effect, audit record and response as a local call.
 
 use std::fmt::Debug;
 
@@ -19,11 +19,12 @@ use schema_types::ids::{CommandId, EntityId, EntityKind, PrincipalId, SourceId};
 use super::cluster::Cluster;
 use super::world::*;
 use crate::cluster::remote::{
-    decode_answer, decode_record_answer, encode_record, encode_record_touching, encode_submit,
+    decode_record_response, decode_submit_response, encode_record, encode_record_touching,
+    encode_submit,
 };
 use crate::{Attachments, HostedEntity, Outcome, Runtime, SubmitError, trail};
 
-/// Every row of the store.
+/// Returns every row of the store.
 async fn all_rows(runtime: &Runtime) -> Vec<(Bytes, Bytes)> {
     let all = RangeQuery::forward(KeyRange::prefix(b""), 10_000);
     let page = runtime.snapshot().await.unwrap().range(all).await.unwrap();
@@ -31,7 +32,8 @@ async fn all_rows(runtime: &Runtime) -> Vec<(Bytes, Bytes)> {
     page.items
 }
 
-/// The same command here and by way of bytes, in two worlds of their own.
+/// Runs the same command locally and as an encoded call, on two independent runtimes, and compares
+/// the results.
 async fn both<E: HostedEntity>(
     (here, there): (&Runtime, &Runtime),
     make: impl Fn() -> (Envelope<E::Command>, Attachments),
@@ -42,7 +44,7 @@ where
     let (envelope, attachments) = make();
     let bytes = encode_submit::<E>(&envelope, &attachments).unwrap();
     let near = here.submit::<E>(envelope, attachments).await;
-    let far = decode_answer::<E>(&there.serve_call(&bytes).await);
+    let far = decode_submit_response::<E>(&there.serve_call(&bytes).await);
     match (near, far) {
         (Ok(Outcome::Done { reply, sequence }), Ok(Outcome::Done { reply: b, sequence: d })) => {
             assert_eq!((reply, sequence), (b, d));
@@ -103,7 +105,7 @@ async fn do_everything(nodes: (&Runtime, &Runtime)) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_served_call_does_what_a_local_one_does_aud_1_once_1() {
+async fn a_forwarded_call_behaves_like_a_local_call_aud_1_once_1() {
     let (near, far) = (World::new(), World::new());
     let (here, there) = (near.start().await, far.start().await);
     do_everything((&here, &there)).await;
@@ -160,18 +162,18 @@ pub(super) fn audit(runtime: &Runtime) -> AuditDraft {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_served_record_is_kept_like_a_local_one_aud_1() {
+async fn a_forwarded_record_is_stored_like_a_local_one_aud_1() {
     let (near, far) = (World::new(), World::new());
     let (here, there) = (near.start().await, far.start().await);
     let draft = audit(&here);
     let rows = vec![Mutation::set(keys::meta("kept"), Bytes::from_static(b"row"))];
     let bytes = encode_record(&draft, &rows).unwrap();
     here.record(draft.clone(), rows).await.unwrap();
-    decode_record_answer(&there.serve_call(&bytes).await).unwrap();
+    decode_record_response(&there.serve_call(&bytes).await).unwrap();
     let touched = [patient("p1"), patient("p2")];
     let bytes = encode_record_touching(&draft, &touched).unwrap();
     here.record_touching(draft, &touched).await.unwrap();
-    decode_record_answer(&there.serve_call(&bytes).await).unwrap();
+    decode_record_response(&there.serve_call(&bytes).await).unwrap();
     assert_eq!(all_rows(&here).await, all_rows(&there).await);
 }
 
@@ -188,11 +190,11 @@ async fn a_record_follows_a_shard_that_has_just_moved_own_1_aud_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn bytes_that_are_no_call_are_answered_and_change_nothing() {
+async fn invalid_calls_get_an_error_response_and_change_nothing() {
     let world = World::new();
     let runtime = world.start().await;
     let before = all_rows(&runtime).await;
-    let answer = async |bytes: &[u8]| decode_record_answer(&runtime.serve_call(bytes).await);
+    let answer = async |bytes: &[u8]| decode_record_response(&runtime.serve_call(bytes).await);
     let code = |answer: Result<(), SubmitError>| answer.unwrap_err().code();
     assert_eq!(code(answer(b"").await), ErrorCode::BadRequest);
     assert_eq!(code(answer(&[1, 17, 0, 0, 0, 1, 0xc0]).await), ErrorCode::BadRequest);
@@ -200,7 +202,7 @@ async fn bytes_that_are_no_call_are_answered_and_change_nothing() {
     assert_eq!(code(answer(&[1, 99, 0, 0, 0, 0]).await), ErrorCode::NotAvailable);
     let an_answer = runtime.serve_call(b"").await;
     assert_eq!(code(answer(&an_answer).await), ErrorCode::NotAvailable);
-    // A patient's command for a device.
+    // A patient command addressed to a device.
     let stray = envelope(id(EntityKind::Device, "d"), "m1", runtime.now(), admit("W", "m1"));
     let stray = encode_submit::<Patient>(&stray, &once()).unwrap();
     assert_eq!(code(answer(&stray).await), ErrorCode::BadRequest);

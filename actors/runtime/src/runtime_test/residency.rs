@@ -1,5 +1,6 @@
-//! Bounds of residency: as many as wanted stay awake, others sleep and wake as they were, and past
-//! the hard bound who sleeps is refused until there is room (LIM-1).
+//! Tests of the residency limits. The target number of entities stays resident, others are
+//! passivated and reactivated unchanged, and at the hard limit activations are rejected until
+//! capacity is free (LIM-1).
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use crate::{Runtime, RuntimeConfig, SubmitError, load};
 
 const WANTED: u64 = 100;
 const IN_FLIGHT: usize = 64;
-/// The quarter is less than what may be in flight.
+/// The hard limit is the target plus the in-flight limit, which here exceeds a quarter of the
+/// target.
 const MOST: usize = 164;
 
 fn config() -> RuntimeConfig {
@@ -26,7 +28,7 @@ fn config() -> RuntimeConfig {
     }
 }
 
-/// Submits until there is room.
+/// Retries a command until it is no longer rejected as overloaded.
 async fn insist(runtime: &Runtime, entity: &EntityId, number: u32) -> Result<(), SubmitError> {
     loop {
         let command = potassium(40, number);
@@ -73,7 +75,7 @@ async fn residents_stay_within_bounds_and_nothing_is_lost_lim_1_ack_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_journal_gets_a_snapshot_before_its_entity_sleeps_det_1() {
+async fn a_long_journal_gets_a_snapshot_before_passivation_det_1() {
     let world = World::new();
     let runtime = world.start_with(RuntimeConfig { snapshot_interval_events: 1_000, ..config() });
     let (runtime, long) = (runtime.await, patient("long"));
@@ -96,7 +98,7 @@ async fn a_long_journal_gets_a_snapshot_before_its_entity_sleeps_det_1() {
 
 type Task = tokio::task::JoinHandle<Result<(), SubmitError>>;
 
-/// The shell's own way in, which admission does not bound.
+/// Submits through the runtime's internal path, which bypasses admission control.
 fn send(runtime: &Runtime, number: usize) -> Task {
     let node = Arc::clone(&runtime.node);
     tokio::spawn(async move {
@@ -109,7 +111,7 @@ fn send(runtime: &Runtime, number: usize) -> Task {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_sleeps_is_refused_while_everybody_is_busy_and_let_in_later_lim_1() {
+async fn activation_is_rejected_while_all_are_busy_and_succeeds_later_lim_1() {
     const PATIENTS: usize = 400;
     let world = World::new();
     let (store, runtime): (Arc<SlowStore>, _) = start_slow(&world, config()).await;
@@ -139,7 +141,7 @@ async fn who_sleeps_is_refused_while_everybody_is_busy_and_let_in_later_lim_1() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_snapshot_keeps_nobody_awake_live_1() {
+async fn a_failed_snapshot_does_not_prevent_passivation_live_1() {
     let world = World::new();
     let runtime = world.start_with(RuntimeConfig { snapshot_interval_events: 1_000, ..config() });
     let (runtime, long) = (runtime.await, patient("long"));
@@ -150,9 +152,9 @@ async fn a_failed_snapshot_keeps_nobody_awake_live_1() {
     for number in 0..99 {
         insist(&runtime, &patient(&format!("p{number}")), 1).await.unwrap();
     }
-    // Moka forgets the first; its snapshot is the next commit.
+    // Evict the first patient from moka. Its snapshot will be the next commit.
     runtime.node.entities.patients.policy.invalidate(&long);
-    world.store.refuse_next_commit(actors_store::CommitError::NoSpace);
+    world.store.fail_next_commit(actors_store::CommitError::NoSpace);
     until(async || runtime.node.entities.patients.find(&long).is_none()).await;
     assert_eq!(runtime.metrics().batches_failed.get(), 1);
     assert_eq!(runtime.metrics().snapshots_written.get(), 0);

@@ -1,4 +1,4 @@
-//! What a command costs over a network: few reads, which wait for the store and not for each other.
+//! Tests the round trips that a command costs with a remote store: few reads, issued concurrently.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::{Attachments, Outcome, Precondition, Runtime, RuntimeConfig, SubmitEr
 
 const ROUND_TRIP: Duration = Duration::from_millis(10);
 
-/// Answers everything after one round trip of simulated time.
+/// A wrapper that delays every response by one round trip of simulated time.
 struct Far<T>(T);
 
 async fn later<T>(answer: impl Future<Output = T>) -> T {
@@ -50,8 +50,9 @@ impl Snapshot for Far<Arc<dyn Snapshot>> {
     }
 }
 
-/// A result as an HL7 message brings it: taken once, and only while the message has no mark.
-async fn send(runtime: &Runtime, (number, round): (u32, u32)) -> Result<(), SubmitError> {
+/// Submits a result as an HL7 message would: deduplicated, and only if the message has no
+/// idempotency record.
+async fn send(runtime: &Runtime, number: u32, round: u32) -> Result<(), SubmitError> {
     let (name, entity) = (format!("m{number}-{round}"), patient(&format!("p{number}")));
     let preconditions = vec![Precondition::Absent(keys::message_done("t", "lab", &name))];
     let attachments = Attachments { once: true, preconditions, ..Attachments::default() };
@@ -65,14 +66,15 @@ async fn round_trips_of_a_batch_do_not_grow_with_its_messages_and_shards() {
     let store = Arc::new(Far(Arc::clone(&world.store)));
     let runtime = world.start_over(store, RuntimeConfig::default()).await;
     let all = |round| {
-        try_join_all((0..200).map(|number| send(&runtime, (number, round))).collect::<Vec<_>>())
+        try_join_all((0..200).map(|number| send(&runtime, number, round)).collect::<Vec<_>>())
     };
     all(0).await.unwrap();
     all(1).await.unwrap();
     let began = Instant::now();
-    send(&runtime, (0, 2)).await.unwrap();
+    send(&runtime, 0, 2).await.unwrap();
     let alone = began.elapsed();
-    // A version, the reads of the batch, the commit; the actor knows that the command is new.
+    // One round trip each for the read version, the batch's reads and the commit. The actor already
+    // knows that the command is new.
     assert_eq!(alone, ROUND_TRIP * 3);
     let began = Instant::now();
     all(3).await.unwrap();
@@ -86,9 +88,10 @@ async fn is_repeat(runtime: &Runtime, number: u32) -> bool {
     matches!(outcome, Outcome::Repeated { .. })
 }
 
-/// Each history is listed at another read; the longest only after two lists that were too short.
+/// Each history length triggers the listing of idempotency records at a different read. The longest
+/// history is listed completely only after two listings whose limits were too low.
 #[tokio::test(start_paused = true)]
-async fn repeats_are_found_before_and_after_the_marks_are_listed_once_1() {
+async fn duplicates_are_detected_before_and_after_key_listing_once_1() {
     for history in [1, 62, 63, 64, 300] {
         let world = World::new();
         let start = || {
@@ -100,7 +103,7 @@ async fn repeats_are_found_before_and_after_the_marks_are_listed_once_1() {
             assert!(!is_repeat(&before, number).await);
         }
         let runtime = start().await;
-        // These are on their way while the marks are listed.
+        // These commands are in flight while the idempotency records are listed.
         let new = join_all((1_000..1_040).map(|number| is_repeat(&runtime, number))).await;
         assert_eq!(new, [false; 40]);
         let began = Instant::now();

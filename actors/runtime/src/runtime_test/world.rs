@@ -9,7 +9,7 @@ use actors_core::{Authority, Envelope, Header};
 use actors_patient::Patient;
 use actors_patient::command::{AdtReport, Command, ObservationReport, Read, Reply};
 use actors_store::{MemoryStore, RangeQuery, Store, keys};
-use node_env::fake::ManualClock;
+use schema_env::fake::ManualClock;
 use schema_types::Decimal;
 use schema_types::clinical::{
     Code, EncounterClass, Location, Movement, MovementKind, Observation, ObservationStatus,
@@ -38,7 +38,7 @@ pub(super) struct World {
 impl World {
     pub(super) fn new() -> Self {
         let clock = Arc::new(ManualClock::new(START));
-        let store = Arc::new(MemoryStore::new(Arc::clone(&clock) as Arc<dyn node_env::Clock>));
+        let store = Arc::new(MemoryStore::new(Arc::clone(&clock) as Arc<dyn schema_env::Clock>));
         Self { clock, store }
     }
 
@@ -46,7 +46,7 @@ impl World {
         [node.bytes().next().unwrap_or(7); 32]
     }
 
-    /// The public key under which a node of this name signs audit heads.
+    /// Returns the public key with which the named node signs audit tree heads.
     pub(super) fn audit_key(node: &str) -> [u8; 32] {
         HeadSigner::new(&Self::seed(node)).public()
     }
@@ -60,11 +60,11 @@ impl World {
         self.start_over(Arc::clone(&self.store) as Arc<dyn Store>, config).await
     }
 
-    /// Starts over something that stands before the world's store.
+    /// Starts a runtime over a wrapper around this fixture's store.
     pub(super) async fn start_over(&self, store: Arc<dyn Store>, config: RuntimeConfig) -> Runtime {
         let parts = RuntimeParts {
             store,
-            clock: Arc::clone(&self.clock) as Arc<dyn node_env::Clock>,
+            clock: Arc::clone(&self.clock) as Arc<dyn schema_env::Clock>,
             signer: Arc::new(HeadSigner::new(&Self::seed(&config.node))),
             config,
         };
@@ -164,7 +164,7 @@ pub(super) fn potassium(value: i64, number: u32) -> Command {
     }))
 }
 
-/// A heart rate, which concerns no alert about potassium.
+/// Builds a heart rate observation, which does not affect potassium alerts.
 pub(super) fn heart_rate(value: i64, number: u32) -> Command {
     let Command::RecordObservations(mut report) = potassium(40, number) else { unreachable!() };
     let value = Decimal::new(value, 0);
@@ -175,7 +175,7 @@ pub(super) fn heart_rate(value: i64, number: u32) -> Command {
     Command::RecordObservations(report)
 }
 
-/// How many timers are stored.
+/// Returns the number of stored timers.
 pub(super) async fn timer_rows(runtime: &Runtime) -> usize {
     let timers = keys::family_range(keys::Family::Timer);
     let page = runtime.snapshot().await.unwrap().range(RangeQuery::forward(timers, 100)).await;
@@ -209,7 +209,8 @@ pub(super) async fn state(runtime: &Runtime, entity: &EntityId) -> PatientState 
     *state
 }
 
-/// Lets background tasks run until `condition` holds; the paused clock jumps, nobody sleeps.
+/// Runs background tasks until `condition` is true. It advances the paused clock instead of
+/// sleeping.
 pub(super) async fn until<F: Future<Output = bool>>(mut condition: impl FnMut() -> F) {
     for _ in 0..2_000 {
         if condition().await {

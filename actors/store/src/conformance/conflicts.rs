@@ -1,9 +1,10 @@
-//! Cases about conflicts: what must be refused, and what must not.
+//! Conformance cases for conflict detection: which commits must be rejected and which must succeed.
 
 use futures::FutureExt;
 
 use super::{
-    Case, Outcome, Subject, equal, holds, key, put, range, set, text, version, write_after_read,
+    Case, Outcome, Subject, ensure_that, equal, key, put, range, set, text, version,
+    write_after_read,
 };
 use crate::error::CommitError;
 use crate::mutation::{KeyRange, Mutation};
@@ -17,9 +18,9 @@ pub(super) const CASES: [(&str, Case); 10] = [
     ("only the part of a range that was read conflicts", |subject| partial(subject).boxed()),
     ("blind writes do not conflict", |subject| blind(subject).boxed()),
     ("snapshot reads do not conflict", |subject| snapshot_reads(subject).boxed()),
-    ("explicit conflict ranges count", |subject| explicit(subject).boxed()),
-    ("write skew is refused", |subject| write_skew(subject).boxed()),
-    ("a refused commit leaves nothing behind", |subject| refused(subject).boxed()),
+    ("explicit conflict ranges are honoured", |subject| explicit(subject).boxed()),
+    ("write skew is rejected", |subject| write_skew(subject).boxed()),
+    ("a rejected commit writes nothing", |subject| rejected_commit(subject).boxed()),
     ("concurrent counters lose no increment", |subject| increments(subject).boxed()),
 ];
 
@@ -28,13 +29,13 @@ async fn point(subject: &dyn Subject) -> Outcome {
     set(&store, "a", "1").await?;
     let read_version = version(&store).await?;
     let unaffected = write_after_read(&store, read_version, KeyRange::single(b"b"), "x").await;
-    holds("an untouched key does not conflict", unaffected.is_ok())?;
+    ensure_that("an untouched key does not conflict", unaffected.is_ok())?;
     set(&store, "a", "2").await?;
     let found = write_after_read(&store, read_version, KeyRange::single(b"a"), "x").await;
     equal("stale read of a key", &found, &Err(CommitError::Conflict))?;
     let read_version = version(&store).await?;
     let found = write_after_read(&store, read_version, KeyRange::single(b"a"), "x").await;
-    holds("a fresh read commits", found.is_ok())
+    ensure_that("a fresh read commits", found.is_ok())
 }
 
 async fn cleared(subject: &dyn Subject) -> Outcome {
@@ -53,7 +54,10 @@ async fn phantom(subject: &dyn Subject) -> Outcome {
     let store = subject.store();
     let mut reader = Transaction::begin(&store).await.map_err(text)?;
     let query = RangeQuery::forward(range("a", "c"), 10);
-    holds("nothing yet", reader.get_range(query).await.map_err(text)?.items.is_empty())?;
+    ensure_that(
+        "the range is initially empty",
+        reader.get_range(query).await.map_err(text)?.items.is_empty(),
+    )?;
     reader.set(key("z"), key("nothing was there"));
     set(&store, "b", "phantom").await?;
     equal("phantom", &reader.commit().await, &Err(CommitError::Conflict))
@@ -138,16 +142,16 @@ async fn write_skew(subject: &dyn Subject) -> Outcome {
     equal("second of a write skew", &second.commit().await, &Err(CommitError::Conflict))
 }
 
-async fn refused(subject: &dyn Subject) -> Outcome {
+async fn rejected_commit(subject: &dyn Subject) -> Outcome {
     let store = subject.store();
     let read_version = version(&store).await?;
     set(&store, "a", "1").await?;
     let after_first = version(&store).await?;
     let found = write_after_read(&store, read_version, KeyRange::single(b"a"), "x").await;
     equal("stale commit", &found, &Err(CommitError::Conflict))?;
-    equal("its write", &super::read(&store, "x").await?, &None)?;
+    equal("write of the rejected commit", &super::read(&store, "x").await?, &None)?;
     let found = write_after_read(&store, after_first, KeyRange::single(b"x"), "y").await;
-    holds("its write does not conflict with others", found.is_ok())
+    ensure_that("a rejected write does not conflict with other commits", found.is_ok())
 }
 
 async fn increments(subject: &dyn Subject) -> Outcome {

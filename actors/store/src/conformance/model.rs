@@ -1,11 +1,11 @@
-//! The random case: the same operations on the adapter and on the reference model must give
-//! the same answers. Seeded, so a failure comes back.
+//! Randomised conformance case: the adapter and the reference model must return the same results
+//! for the same operations. The seed is fixed, so failures are reproducible.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use node_env::Clock;
+use schema_env::Clock;
 
 use super::{Case, Outcome, Subject, equal, text};
 use crate::memory::MemoryStore;
@@ -18,10 +18,10 @@ pub(super) const CASES: [(&str, Case); 1] =
 const STEPS: usize = 1_500;
 const SNAPSHOTS_HELD_MAX: usize = 6;
 
-/// A clock that stands still: the window never passes in the reference model.
-struct StillClock;
+/// A frozen clock, so that the transaction window never expires in the reference model.
+struct FrozenClock;
 
-impl Clock for StillClock {
+impl Clock for FrozenClock {
     fn wall_unix_micros(&self) -> i64 {
         0
     }
@@ -41,7 +41,7 @@ impl Draw {
         usize::try_from(self.0 >> 33).unwrap_or(0).checked_rem(bound).unwrap_or(0)
     }
 
-    /// Few and short keys, so that operations meet.
+    /// Generates a short key from a small key space, so that operations often collide.
     fn key(&mut self) -> Bytes {
         let length = 1 + self.below(2);
         Bytes::from((0..length).map(|_| [0, b'a', b'b', 0xFF][self.below(4)]).collect::<Vec<_>>())
@@ -75,7 +75,7 @@ type Pair = (Arc<dyn Snapshot>, Arc<dyn Snapshot>);
 
 async fn random(subject: &dyn Subject) -> Outcome {
     let tested = subject.store();
-    let model: Arc<dyn Store> = Arc::new(MemoryStore::new(Arc::new(StillClock)));
+    let model: Arc<dyn Store> = Arc::new(MemoryStore::new(Arc::new(FrozenClock)));
     let mut draw = Draw(42);
     let mut held: Vec<Pair> = Vec::new();
     for step in 0..STEPS {

@@ -1,20 +1,20 @@
-//! Cases about reading: order, pages, directions, and that a snapshot does not move.
+//! Conformance cases for reads: key order, paging, scan direction and snapshot isolation.
 
 use bytes::Bytes;
 use futures::FutureExt;
 
-use super::{Case, Outcome, Subject, equal, holds, key, pairs, put, range, read, set, text};
+use super::{Case, Outcome, Subject, ensure_that, equal, key, pairs, put, range, read, set, text};
 use crate::mutation::{KeyRange, Mutation};
 use crate::port::RangeQuery;
 use crate::transaction::Transaction;
 
 pub(super) const CASES: [(&str, Case); 7] = [
-    ("an empty store holds nothing", |subject| empty(subject).boxed()),
-    ("keys come in byte order", |subject| ordered(subject).boxed()),
-    ("reverse ranges come from the end", |subject| reverse(subject).boxed()),
-    ("limits cut pages and pages join up", |subject| pages(subject).boxed()),
-    ("range ends are inclusive and exclusive", |subject| ends(subject).boxed()),
-    ("a snapshot shows its version for ever", |subject| isolation(subject).boxed()),
+    ("an empty store contains nothing", |subject| empty(subject).boxed()),
+    ("keys are returned in byte order", |subject| ordered(subject).boxed()),
+    ("reverse ranges start at the end", |subject| reverse(subject).boxed()),
+    ("pages respect the limit and together cover the range", |subject| pages(subject).boxed()),
+    ("a range includes its start and excludes its end", |subject| ends(subject).boxed()),
+    ("a snapshot is not affected by later commits", |subject| isolation(subject).boxed()),
     ("a transaction reads its own writes", |subject| own_writes(subject).boxed()),
 ];
 
@@ -55,7 +55,7 @@ async fn reverse(subject: &dyn Subject) -> Outcome {
     equal("last two", &page.items, &pairs(&[("c", "c"), ("b", "b")]))?;
     equal("more", &page.more, &true)?;
     let rest = RangeQuery::backward(range("a", "d"), 2).after(&page);
-    let rest = rest.ok_or("a page with more has a next query")?;
+    let rest = rest.ok_or("a page with more items must have a next query")?;
     let page = snapshot.range(rest).await.map_err(text)?;
     equal("the rest", &page.items, &pairs(&[("a", "a")]))?;
     equal("more", &page.more, &false)
@@ -75,7 +75,7 @@ async fn pages(subject: &dyn Subject) -> Outcome {
             let mut found = Vec::new();
             while let Some(query) = next {
                 let page = snapshot.range(query.clone()).await.map_err(text)?;
-                holds("a page keeps its limit", page.items.len() <= limit)?;
+                ensure_that("a page does not exceed its limit", page.items.len() <= limit)?;
                 found.extend(page.items.iter().map(|(name, _)| name.clone()));
                 next = query.after(&page);
             }
@@ -122,7 +122,7 @@ async fn isolation(subject: &dyn Subject) -> Outcome {
     let page = before.range(query.clone()).await.map_err(text)?;
     equal("old range", &page.items, &pairs(&[("a", "1"), ("b", "1")]))?;
     let after = store.begin().await.map_err(text)?;
-    holds("versions grow", after.version() > before.version())?;
+    ensure_that("versions increase", after.version() > before.version())?;
     let page = after.range(query).await.map_err(text)?;
     equal("new range", &page.items, &pairs(&[("c", "2")]))
 }
@@ -150,7 +150,11 @@ async fn own_writes(subject: &dyn Subject) -> Outcome {
     let page = transaction.get_range(RangeQuery::backward(range("a", "f"), 2)).await;
     let page = page.map_err(text)?;
     equal("own reverse range", &page.items, &pairs(&[("e", "new"), ("b", "new")]))?;
-    equal("others see nothing yet", &read(&store, "e").await?, &None)?;
+    equal("uncommitted writes are invisible to other readers", &read(&store, "e").await?, &None)?;
     transaction.commit().await.map_err(text)?;
-    equal("others see it now", &read(&store, "e").await?, &Some(key("new")))
+    equal(
+        "committed writes are visible to other readers",
+        &read(&store, "e").await?,
+        &Some(key("new")),
+    )
 }

@@ -1,17 +1,19 @@
-//! Cases about what a commit writes: versionstamps, atomic adds, cleared ranges, order.
+//! Conformance cases for writes: versionstamps, atomic adds, range clears and mutation order.
 
 use bytes::Bytes;
 use futures::FutureExt;
 
-use super::{Case, Outcome, Subject, equal, holds, key, pairs, put, range, read, read_all, set};
+use super::{
+    Case, Outcome, Subject, ensure_that, equal, key, pairs, put, range, read, read_all, set,
+};
 use crate::mutation::{Mutation, VERSIONSTAMP_BYTES};
 
 pub(super) const CASES: [(&str, Case); 6] = [
-    ("versionstamps grow and carry the version", |subject| stamps(subject).boxed()),
+    ("versionstamps increase and contain the version", |subject| stamps(subject).boxed()),
     ("versionstamped keys sort in commit order", |subject| stamped_keys(subject).boxed()),
     ("versionstamped values are filled in", |subject| stamped_values(subject).boxed()),
     ("atomic add wraps, extends and starts at zero", |subject| adds(subject).boxed()),
-    ("a cleared range is empty and its ends remain", |subject| clears(subject).boxed()),
+    ("clearing a range keeps the keys outside it", |subject| clears(subject).boxed()),
     ("mutations of a commit apply in order", |subject| in_order(subject).boxed()),
 ];
 
@@ -20,11 +22,11 @@ async fn stamps(subject: &dyn Subject) -> Outcome {
     let mut last = [0; VERSIONSTAMP_BYTES];
     for _ in 0..20 {
         let committed = set(&store, "a", "1").await?;
-        holds("versionstamps grow", committed.versionstamp > last)?;
+        ensure_that("versionstamps increase", committed.versionstamp > last)?;
         last = committed.versionstamp;
         equal("version in the stamp", &&last[..8], &&committed.version.to_be_bytes()[..])?;
         let seen = super::version(&store).await?;
-        holds("a commit is visible to the next snapshot", seen >= committed.version)?;
+        ensure_that("a commit is visible to the next snapshot", seen >= committed.version)?;
     }
     let together = (0..50).map(|_| set(&store, "a", "1"));
     let together = futures::future::try_join_all(together).await?;
@@ -67,7 +69,7 @@ async fn adds(subject: &dyn Subject) -> Outcome {
     let add = |delta: i64| vec![Mutation::Add { key: key("n"), delta }];
     let number = |value: i64| Some(Bytes::copy_from_slice(&value.to_le_bytes()));
     put(&store, add(5)).await?;
-    equal("from nothing", &read(&store, "n").await?, &number(5))?;
+    equal("add to an absent key", &read(&store, "n").await?, &number(5))?;
     put(&store, add(-7)).await?;
     equal("below zero", &read(&store, "n").await?, &number(-2))?;
     put(&store, [add(i64::MAX), add(3)].concat()).await?;
@@ -77,7 +79,7 @@ async fn adds(subject: &dyn Subject) -> Outcome {
     equal("extended", &read(&store, "n").await?, &number(256))?;
     let together = (0..40).map(|_| put(&store, add(1)));
     futures::future::try_join_all(together).await?;
-    equal("added together", &read(&store, "n").await?, &number(296))
+    equal("concurrent adds", &read(&store, "n").await?, &number(296))
 }
 
 async fn clears(subject: &dyn Subject) -> Outcome {
@@ -85,11 +87,11 @@ async fn clears(subject: &dyn Subject) -> Outcome {
     let mutations = ["a", "b", "b\0", "c", "d"].map(|name| Mutation::set(key(name), key(name)));
     put(&store, mutations.to_vec()).await?;
     put(&store, vec![Mutation::ClearRange { range: range("b", "d") }]).await?;
-    equal("left over", &read_all(&store).await?, &pairs(&[("a", "a"), ("d", "d")]))?;
+    equal("remaining keys", &read_all(&store).await?, &pairs(&[("a", "a"), ("d", "d")]))?;
     put(&store, vec![Mutation::ClearRange { range: range("a", "a") }]).await?;
     equal("an empty range clears nothing", &read_all(&store).await?.len(), &2)?;
     put(&store, vec![Mutation::clear(key("a")), Mutation::clear(key("absent"))]).await?;
-    equal("left over", &read_all(&store).await?, &pairs(&[("d", "d")]))
+    equal("remaining keys", &read_all(&store).await?, &pairs(&[("d", "d")]))
 }
 
 async fn in_order(subject: &dyn Subject) -> Outcome {

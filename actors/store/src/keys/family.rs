@@ -1,20 +1,22 @@
-//! The families of keys with their tags: the map of the store. How each key is built is in `keys`.
+//! The key families and their tags, which give an overview of the store's contents. The key
+//! builders are in `keys`.
 
-/// Which kind of record a key belongs to; the first element of every key.
+/// The kind of record that a key identifies. Its tag is the first element of every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Family {
-    /// `own/{shard}`: who owns a shard, with which epoch.
+    /// `own/{shard}`: the owner of a shard and its epoch.
     Owner,
-    /// `h/{shard}`: mark that is current for as long as a shard's owner stands by the entities that
-    /// it holds for groups of other nodes.
+    /// `h/{shard}`: the shard's fencing mark. It is replaced on every claim, and when the shard's
+    /// owner stops keeping its entities locked for the atomic groups of other nodes.
     HoldMark,
     /// `j/{entity}/{sequence}`: journal of an entity.
     Journal,
     /// `s/{entity}`: snapshot of an entity.
     Snapshot,
-    /// `d/{entity}/{source}/{command id}`: command already done, with its reply digest.
+    /// `d/{entity}/{source}/{command id}`: idempotency record of a command, with the digest of its
+    /// reply.
     CommandDone,
-    /// `m/{tenant}/{source}/{message control id}`: message already taken.
+    /// `m/{tenant}/{source}/{message control id}`: idempotency record of an ingested message.
     MessageDone,
     /// `a/{shard}/{index}`: audit leaf.
     AuditLeaf,
@@ -22,32 +24,34 @@ pub enum Family {
     AuditHead,
     /// `ap/{entity}/{shard}/{index}`: audit leaves that concern an entity.
     AuditByEntity,
-    /// `o/{entity}/{sequence}`: message to another entity that waits for delivery.
+    /// `o/{entity}/{sequence}`: message awaiting delivery to another entity.
     Outbox,
-    /// `oi/{entity}/…`: reserved. Nothing writes such rows; a store that has some opens.
+    /// `oi/{entity}/…`: reserved. These rows are never written, but a store that contains them can
+    /// still be opened.
     Inbox,
     /// `t/{shard}/{due}/{entity}/{name}`: timer.
     Timer,
-    /// `f/{entity}/{resource type}/{id}/{version}`: resource kept whole.
+    /// `f/{entity}/{resource type}/{id}/{version}`: resource stored in full.
     Resource,
-    /// `w/{entity}/{part}/{time}/{sequence}`: where in its journal something that was true at a
-    /// time is recorded.
+    /// `w/{entity}/{part}/{time}/{sequence}`: time index that maps an effective time to a position
+    /// in the entity's journal.
     Moment,
     /// `x/{index}/{tenant}/...`: index entry.
     Index,
-    /// `k/{entity}`: stands for the entity's key; see `node/store-sealed`.
+    /// `k/{entity}`: represents the entity's data key; see `node/store-sealed`.
     DataKey,
     /// `q/{quarantine id}`: quarantined input.
     Quarantine,
-    /// `r/{sha256}/{tenant}/{kind}/{key}/{chunk}`: raw archive, by whose key it is sealed; of what
-    /// is nobody's alone `r/{sha256}/{chunk}`.
+    /// `r/{sha256}/{tenant}/{kind}/{key}/{chunk}`: raw message archive. The key names the entity
+    /// whose data key encrypts the message. Messages that do not belong to a single entity use
+    /// `r/{sha256}/{chunk}`.
     Raw,
-    /// `meta/{name}`: facts about the store itself.
+    /// `meta/{name}`: store metadata.
     Meta,
 }
 
 impl Family {
-    /// Tag with which the keys of the family start.
+    /// Returns the tag that starts every key of this family.
     #[must_use]
     pub const fn tag(self) -> &'static str {
         match self {
@@ -73,9 +77,9 @@ impl Family {
         }
     }
 
-    /// The family whose keys start with a tag.
+    /// Returns the family with the given tag, if any.
     #[must_use]
-    pub const fn of_tag(tag: &[u8]) -> Option<Self> {
+    pub const fn from_tag(tag: &[u8]) -> Option<Self> {
         Some(match tag {
             b"own" => Self::Owner,
             b"h" => Self::HoldMark,

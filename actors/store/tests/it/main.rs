@@ -1,4 +1,4 @@
-//! The reference model passes the conformance suite, and its injected failures do as told.
+//! Tests that the reference model passes the conformance suite and that its fault injection works.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
 
@@ -8,7 +8,7 @@ use actors_store::conformance::{Subject, run_all};
 use actors_store::limits::TRANSACTION_WINDOW_MICROS_MAX;
 use actors_store::{CommitError, CommitRequest, MemoryStore, Mutation, Store};
 use futures::executor::block_on;
-use node_env::fake::ManualClock;
+use schema_env::fake::ManualClock;
 
 struct Memory {
     clock: Arc<ManualClock>,
@@ -43,9 +43,9 @@ fn the_reference_model_conforms() {
 }
 
 #[test]
-fn injected_failures_do_as_told() {
+fn injected_failures_take_effect() {
     let store = memory().store;
-    store.refuse_next_commit(CommitError::NoSpace);
+    store.fail_next_commit(CommitError::NoSpace);
     store.lose_next_reply();
     assert_eq!(block_on(store.commit(set("refused"))), Err(CommitError::NoSpace));
     let lost = block_on(store.commit(set("lost")));
@@ -62,7 +62,7 @@ fn injected_failures_do_as_told() {
 }
 
 #[test]
-fn versions_outside_the_window_are_forgotten_and_data_stays() {
+fn expired_versions_are_pruned_and_current_data_is_kept() {
     let subject = memory();
     for _ in 0..3 {
         block_on(subject.store.commit(set("a"))).unwrap();

@@ -1,24 +1,24 @@
-//! C1, C2 and C3 of the Early Aberration Reporting System (Hutwagner 2003), which need no more
-//! than a week or two of counts.
+//! Methods C1, C2 and C3 of the Early Aberration Reporting System (EARS; Hutwagner 2003). They need
+//! only one or two weeks of history.
 
-use super::{AlarmError, Checked};
+use super::{AlarmError, CheckedStep};
 use crate::distributions::normal_quantile;
-use crate::figures::{deviation, mean};
+use crate::statistics::{deviation, mean};
 
-/// Steps that a count is compared with.
+/// The number of steps in the baseline.
 const BASELINE: usize = 7;
-/// Known ones among them, without which there is no comparison.
-const BASELINE_KNOWN_MIN: usize = 5;
-/// Steps that C2 leaves out between the baseline and the count.
+/// The minimum number of non-missing values in the baseline.
+const BASELINE_VALUES_MIN: usize = 5;
+/// The guard band of C2: the number of steps between the baseline and the evaluated step.
 const GUARD: usize = 2;
-/// Chance of an alarm in an ordinary step, for C1 and C2.
-const CHANCE: f64 = 0.001;
-/// The same for C3.
-const CHANCE_C3: f64 = 0.025;
-/// The sum of scores that is an alarm in C3.
+/// The false alarm probability per step for C1 and C2.
+const ALPHA_C1_C2: f64 = 0.001;
+/// The false alarm probability per step for C3.
+const ALPHA_C3: f64 = 0.025;
+/// The sum of scores above which C3 raises an alarm.
 const SUM_MAX: f64 = 2.0;
 
-/// What a count is compared with.
+/// The baseline statistics that a count is compared with.
 #[derive(Debug, Clone, Copy)]
 struct Baseline {
     mean: f64,
@@ -26,74 +26,77 @@ struct Baseline {
 }
 
 impl Baseline {
-    /// The steps before `at`, leaving out the last `guard`.
+    /// Computes the baseline from the steps before `at`, excluding the last `guard` steps.
     fn before(values: &[Option<f64>], at: usize, guard: usize, least: f64) -> Option<Self> {
         let until = at.checked_sub(guard)?;
         let known: Vec<f64> =
             values[until.checked_sub(BASELINE)?..until].iter().flatten().copied().collect();
-        (known.len() >= BASELINE_KNOWN_MIN)
+        (known.len() >= BASELINE_VALUES_MIN)
             .then(|| Self { mean: mean(&known), deviation: deviation(&known).max(least) })
     }
 
-    /// The deviations above one deviation, as C3 adds them up.
+    /// Returns the score that C3 sums: the z-score of `value` minus one, or zero if that is
+    /// negative.
     fn excess(self, value: f64) -> f64 {
         let above = value - self.mean;
         if above <= 0.0 {
             return 0.0;
         }
-        // Above a week without any change, every rise is endless: hence the smallest deviation.
+        // A constant baseline would give any increase an infinite score, which is why the deviation
+        // has a lower bound.
         (above / self.deviation - 1.0).max(0.0)
     }
 }
 
-/// Above the mean of the 7 steps before by more than chance.
-pub(super) fn c1(values: &[Option<f64>], least: f64) -> Result<Vec<Checked>, AlarmError> {
-    against_baseline(values, least, 0)
+/// Runs C1, which signals a count significantly above the mean of the previous 7 steps.
+pub(super) fn c1(values: &[Option<f64>], least: f64) -> Result<Vec<CheckedStep>, AlarmError> {
+    check_against_baseline(values, least, 0)
 }
 
-/// The same with the baseline ending 2 steps earlier.
-pub(super) fn c2(values: &[Option<f64>], least: f64) -> Result<Vec<Checked>, AlarmError> {
-    against_baseline(values, least, GUARD)
+/// Runs C2, which is C1 with a baseline that ends 2 steps earlier.
+pub(super) fn c2(values: &[Option<f64>], least: f64) -> Result<Vec<CheckedStep>, AlarmError> {
+    check_against_baseline(values, least, GUARD)
 }
 
-fn against_baseline(
+fn check_against_baseline(
     values: &[Option<f64>],
     least: f64,
     guard: usize,
-) -> Result<Vec<Checked>, AlarmError> {
-    let far = normal_quantile(1.0 - CHANCE);
-    each(values, BASELINE + guard, |at_index, observed| {
+) -> Result<Vec<CheckedStep>, AlarmError> {
+    let far = normal_quantile(1.0 - ALPHA_C1_C2);
+    check_each_step(values, BASELINE + guard, |at_index, observed| {
         let Baseline { mean, deviation } = Baseline::before(values, at_index, guard, least)?;
-        Some(Checked { at_index, observed, expected: mean, threshold: mean + far * deviation })
+        Some(CheckedStep { at_index, observed, expected: mean, threshold: mean + far * deviation })
     })
 }
 
-/// The excess over C2's baseline, summed over this step and the two before, above 2.
-pub(super) fn c3(values: &[Option<f64>], least: f64) -> Result<Vec<Checked>, AlarmError> {
-    each(values, BASELINE + 2 * GUARD, |at_index, observed| {
+/// Runs C3, which signals when the excess over the C2 baseline, summed over this step and the
+/// previous two, is above 2.
+pub(super) fn c3(values: &[Option<f64>], least: f64) -> Result<Vec<CheckedStep>, AlarmError> {
+    check_each_step(values, BASELINE + 2 * GUARD, |at_index, observed| {
         let Baseline { mean, deviation } = Baseline::before(values, at_index, GUARD, least)?;
         let missing = SUM_MAX - excess_before(values, at_index, least);
-        // With a sum that is reached already, any case prolongs the alarm.
+        // If the sum is already above the limit, any case prolongs the alarm.
         let threshold = if missing < 0.0 { 0.0 } else { mean + deviation * (1.0 + missing) };
-        Some(Checked { at_index, observed, expected: mean, threshold })
+        Some(CheckedStep { at_index, observed, expected: mean, threshold })
     })
 }
 
-/// The threshold of `earsC(method = "C3")`.
+/// Runs C3 with the threshold used by R's `earsC(method = "C3")`.
 pub(super) fn c3_as_in_surveillance(
     values: &[Option<f64>],
     least: f64,
-) -> Result<Vec<Checked>, AlarmError> {
-    let far = normal_quantile(1.0 - CHANCE_C3);
-    each(values, BASELINE + 2 * GUARD, |at_index, observed| {
+) -> Result<Vec<CheckedStep>, AlarmError> {
+    let far = normal_quantile(1.0 - ALPHA_C3);
+    check_each_step(values, BASELINE + 2 * GUARD, |at_index, observed| {
         let Baseline { mean, deviation } = Baseline::before(values, at_index, GUARD, least)?;
         let missing = far - excess_before(values, at_index, least);
         let threshold = (observed + deviation * missing).max(0.0);
-        Some(Checked { at_index, observed, expected: mean, threshold })
+        Some(CheckedStep { at_index, observed, expected: mean, threshold })
     })
 }
 
-/// The excess of the two steps before.
+/// Returns the total excess of the two previous steps.
 fn excess_before(values: &[Option<f64>], at: usize, least: f64) -> f64 {
     let excess = |at: usize| {
         let baseline = Baseline::before(values, at, GUARD, least)?;
@@ -102,11 +105,11 @@ fn excess_before(values: &[Option<f64>], at: usize, least: f64) -> f64 {
     (1..=2).filter_map(|back| excess(at.checked_sub(back)?)).sum()
 }
 
-fn each(
+fn check_each_step(
     values: &[Option<f64>],
     needed: usize,
-    check: impl Fn(usize, f64) -> Option<Checked>,
-) -> Result<Vec<Checked>, AlarmError> {
+    check: impl Fn(usize, f64) -> Option<CheckedStep>,
+) -> Result<Vec<CheckedStep>, AlarmError> {
     if values.len() <= needed {
         return Err(AlarmError::TooShort { have: values.len(), needed });
     }

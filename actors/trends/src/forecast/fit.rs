@@ -1,10 +1,10 @@
-//! Finds the paces with which smoothing would have erred least: a few first guesses, then steps
-//! from the best of them that get smaller. No chance is involved, so equal values give equal
+//! Finds the smoothing parameters that minimise the error: a small grid search, followed by a local
+//! search with decreasing step sizes. The search is deterministic, so equal inputs give equal
 //! forecasts.
 
-use super::smoothing::{Pace, Smoothing};
+use super::smoothing::{Smoothing, SmoothingParams};
 
-/// First guesses, and how far the search goes from them.
+/// Initial guesses and step sizes of the search.
 const LEVELS: [f64; 3] = [0.1, 0.4, 0.8];
 const SEASONS: [f64; 2] = [0.01, 0.1];
 const DAMPING: f64 = 0.9;
@@ -12,86 +12,90 @@ const STEP_FIRST: f64 = 0.16;
 const STEP_AGAIN: f64 = 0.04;
 const STEP_LAST: f64 = 0.02;
 
-/// What the damping can be: above, a trend would run away from the values.
+/// The allowed range of the damping factor. Above it, the trend would diverge from the data.
 const DAMPING_RANGE: (f64, f64) = (0.7, 0.98);
 
-/// Errors must be smaller than this share of the best ones so far.
-const WORTH_IT: f64 = 0.9995;
+/// A candidate is only accepted if its error is below this fraction of the best error so far.
+const IMPROVEMENT_RATIO_MAX: f64 = 0.9995;
 
-/// What is tried out: a start, and the values that follow.
+/// The state of a parameter search: the initial model, the values to fit and the best result so
+/// far.
 struct Search<'a> {
     start: Smoothing,
     values: &'a [Option<f64>],
-    /// Sum of squared errors of the best pace so far.
+    /// The sum of squared errors of the best parameters so far.
     squares: f64,
-    best: Pace,
+    best: SmoothingParams,
 }
 
-/// Smoothing at the start of the values, at the pace with the smallest one-step errors.
+/// Returns a model in its initial state, with the parameters that minimise the one-step errors on
+/// `values`.
 pub(crate) fn fit(values: &[Option<f64>], period: usize, has_trend: bool) -> Smoothing {
     let start = Smoothing::start(values, period);
-    let best = Pace { level: 0.5, trend: 0.0, season: 0.0, damping: 0.0 };
+    let best = SmoothingParams { level: 0.5, trend: 0.0, season: 0.0, damping: 0.0 };
     let mut search = Search { start, values, squares: f64::INFINITY, best };
     let seasons = if period == 1 { &[0.0][..] } else { &SEASONS[..] };
     for level in LEVELS {
         for &season in seasons {
             let (trend, damping) = if has_trend { (level / 20.0, DAMPING) } else { (0.0, 0.0) };
-            search.try_out(Pace { level, trend, season, damping });
+            search.try_candidate(SmoothingParams { level, trend, season, damping });
         }
     }
     search.descend(STEP_FIRST, period > 1)
 }
 
-/// The same for more values of a series that was fitted before: the best paces are near.
+/// Refits a model to a longer version of its series, searching near the previous parameters.
 pub(crate) fn refit(fitted: &Smoothing, values: &[Option<f64>]) -> Smoothing {
     let period = fitted.period();
     let start = Smoothing::start(values, period);
     let best = fitted.pace();
     let mut search = Search { start, values, squares: f64::INFINITY, best };
-    search.try_out(best);
+    search.try_candidate(best);
     search.descend(STEP_AGAIN, period > 1)
 }
 
 impl Search<'_> {
-    /// Goes to better paces until there are none within the last step.
+    /// Moves to better parameters, halving the step size whenever there is no improvement, until it
+    /// reaches `STEP_LAST`.
     fn descend(&mut self, mut step: f64, has_season: bool) -> Smoothing {
         while step > STEP_LAST {
             if !self.improve(step, has_season) {
                 step /= 2.0;
             }
         }
-        self.start.at(self.best)
+        self.start.with_params(self.best)
     }
 
-    /// One step up and down for each pace.
+    /// Tries one step up and one step down for each parameter. Returns whether any step improved
+    /// the fit.
     fn improve(&mut self, step: f64, has_season: bool) -> bool {
         let mut is_better = false;
         for step in [step, -step] {
             let level = (self.best.level + step).clamp(0.01, 1.0);
-            is_better |= self.try_out(Pace { level, ..self.best });
+            is_better |= self.try_candidate(SmoothingParams { level, ..self.best });
             if has_season {
                 let season = (self.best.season + step / 5.0).clamp(0.0, 0.5);
-                is_better |= self.try_out(Pace { season, ..self.best });
+                is_better |= self.try_candidate(SmoothingParams { season, ..self.best });
             }
             if self.best.damping > 0.0 {
                 let trend = (self.best.trend + step / 4.0).clamp(0.0, self.best.level);
-                is_better |= self.try_out(Pace { trend, ..self.best });
+                is_better |= self.try_candidate(SmoothingParams { trend, ..self.best });
                 let (least, most) = DAMPING_RANGE;
                 let damping = (self.best.damping + step / 4.0).clamp(least, most);
-                is_better |= self.try_out(Pace { damping, ..self.best });
+                is_better |= self.try_candidate(SmoothingParams { damping, ..self.best });
             }
         }
         is_better
     }
 
-    /// Takes a pace if its errors are clearly smaller; a hair's breadth is not worth another
-    /// round.
-    fn try_out(&mut self, pace: Pace) -> bool {
-        let mut smoothing = self.start.at(pace);
-        let most = self.squares * WORTH_IT;
+    /// Accepts the parameters if they clearly reduce the error. A marginal gain is not worth
+    /// another iteration.
+    fn try_candidate(&mut self, pace: SmoothingParams) -> bool {
+        let mut smoothing = self.start.with_params(pace);
+        let most = self.squares * IMPROVEMENT_RATIO_MAX;
         let mut squares = 0.0;
         for value in self.values {
-            squares += smoothing.take(*value).map_or(0.0, |error| error * error);
+            squares += smoothing.observe(*value).map_or(0.0, |error| error * error);
             if squares >= most {
                 return false;
             }

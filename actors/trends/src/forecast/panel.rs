@@ -1,12 +1,12 @@
-//! All methods side by side, fed with the same values.
+//! Runs all forecasting methods side by side on the same values.
 
 use super::Method;
 use super::fit::{fit, refit};
 use super::season::{LevelAndProfile, SeasonalNaive};
 use super::smoothing::Smoothing;
 
-/// How much of the last level comes from the newest value: calm and lively series differ.
-const SHARES: [f64; 3] = [0.2, 0.5, 0.8];
+/// Candidate weights of the latest value in the level, to suit both stable and volatile series.
+const LEVEL_WEIGHTS: [f64; 3] = [0.2, 0.5, 0.8];
 
 #[derive(Debug, Clone)]
 enum Model {
@@ -15,20 +15,21 @@ enum Model {
     Smoothing(Smoothing),
 }
 
-/// The methods that fit a series, the naive one first, and last the mean of the others.
+/// The candidate methods for a series. The naive method is first, and the mean of the others is
+/// last.
 #[derive(Debug, Clone)]
 pub(crate) struct Panel {
     models: Vec<(Method, Model)>,
 }
 
 impl Panel {
-    /// At the start of `values`, with the paces that would have suited them.
-    /// `is_season_sure` leaves out the methods without a season.
+    /// Fits all models to `values` and returns them in their initial state. If `is_season_sure` is
+    /// set, the non-seasonal methods are omitted.
     pub(crate) fn fit(values: &[Option<f64>], period: usize, is_season_sure: bool) -> Self {
         let profile = |share| Model::Profile(LevelAndProfile::new(share, period));
         let smoothing = |period, has_trend| Model::Smoothing(fit(values, period, has_trend));
         let mut models = vec![(Method::SeasonalNaive, Model::Naive(SeasonalNaive::new(period)))];
-        models.extend(SHARES.map(|share| (Method::LevelAndProfile, profile(share))));
+        models.extend(LEVEL_WEIGHTS.map(|share| (Method::LevelAndProfile, profile(share))));
         models.push((Method::HoltWinters, smoothing(period, false)));
         models.push((Method::HoltWintersDamped, smoothing(period, true)));
         if period > 1 && !is_season_sure {
@@ -38,12 +39,12 @@ impl Panel {
         Self { models }
     }
 
-    /// The same methods at the start of more values, with the paces that suit those.
+    /// Refits the same methods to a longer series and returns them in their initial state.
     pub(crate) fn refit(&self, values: &[Option<f64>]) -> Self {
         let models = self.models.iter().map(|(method, model)| {
             let model = match model {
-                Model::Naive(model) => Model::Naive(model.anew()),
-                Model::Profile(model) => Model::Profile(model.anew()),
+                Model::Naive(model) => Model::Naive(model.fresh_copy()),
+                Model::Profile(model) => Model::Profile(model.fresh_copy()),
                 Model::Smoothing(model) => Model::Smoothing(refit(model, values)),
             };
             (*method, model)
@@ -51,24 +52,24 @@ impl Panel {
         Self { models: models.collect() }
     }
 
-    pub(crate) fn take(&mut self, value: Option<f64>) {
+    pub(crate) fn observe(&mut self, value: Option<f64>) {
         for (_, model) in &mut self.models {
             match model {
-                Model::Naive(model) => model.take(value),
-                Model::Profile(model) => model.take(value),
+                Model::Naive(model) => model.observe(value),
+                Model::Profile(model) => model.observe(value),
                 Model::Smoothing(model) => {
-                    model.take(value);
+                    model.observe(value);
                 }
             }
         }
     }
 
-    /// The methods, in the order of [`Panel::ahead`].
+    /// Returns the methods, in the same order as [`Panel::ahead`].
     pub(crate) fn methods(&self) -> impl Iterator<Item = Method> {
         self.models.iter().map(|(method, _)| *method).chain([Method::Mean])
     }
 
-    /// What each method says of a later step.
+    /// Fills `said` with each method's forecast for `steps` steps ahead.
     pub(crate) fn ahead(&self, steps: usize, said: &mut Vec<f64>) {
         said.clear();
         said.extend(self.models.iter().map(|(_, model)| match model {
@@ -76,7 +77,7 @@ impl Panel {
             Model::Profile(model) => model.ahead(steps),
             Model::Smoothing(model) => model.ahead(steps),
         }));
-        // Methods err in different ways, and in their mean much of that cancels out.
-        said.push(crate::figures::mean(&said[1..]));
+        // The methods make different errors, which largely cancel out in their mean.
+        said.push(crate::statistics::mean(&said[1..]));
     }
 }

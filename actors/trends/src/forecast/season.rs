@@ -1,16 +1,18 @@
-//! Forecasts that need no fitting: the season before, and the last level with the usual profile.
+//! Forecasting methods that need no fitting: seasonal naive, and the latest level plus a seasonal
+//! profile.
 
 use std::collections::VecDeque;
 
-use crate::figures::mean;
+use crate::statistics::mean;
 
-/// Cycles that the usual profile is taken from: half a year of weeks. Fewer let chance in.
+/// The number of cycles averaged for the seasonal profile (half a year of weeks). Fewer cycles
+/// would make it noisy.
 const PROFILE_CYCLES: usize = 26;
 
-/// What came at the same place of the cycle before comes again.
+/// Predicts the value at the same position in the previous cycle.
 #[derive(Debug, Clone)]
 pub(crate) struct SeasonalNaive {
-    /// The newest value by place in the cycle.
+    /// The latest value at each position in the cycle.
     newest: Vec<Option<f64>>,
     place: usize,
     mean: f64,
@@ -22,12 +24,12 @@ impl SeasonalNaive {
         Self { newest: vec![None; period], place: 0, mean: 0.0, known: 0.0 }
     }
 
-    /// The same before its first value.
-    pub(crate) fn anew(&self) -> Self {
+    /// Returns the same model in its initial state.
+    pub(crate) fn fresh_copy(&self) -> Self {
         Self::new(self.newest.len())
     }
 
-    pub(crate) fn take(&mut self, value: Option<f64>) {
+    pub(crate) fn observe(&mut self, value: Option<f64>) {
         if let Some(known) = value {
             self.known += 1.0;
             self.mean += (known - self.mean) / self.known;
@@ -36,22 +38,24 @@ impl SeasonalNaive {
         self.place = (self.place + 1) % self.newest.len();
     }
 
-    /// A place of the cycle that was never seen gets the mean of all.
+    /// Forecasts `steps` steps ahead. A position in the cycle that was never observed gets the
+    /// overall mean.
     pub(crate) fn ahead(&self, steps: usize) -> f64 {
         self.newest[(self.place + steps - 1) % self.newest.len()].unwrap_or(self.mean)
     }
 }
 
-/// The last level, and what each place of the cycle usually has above or below it.
+/// Predicts the latest level plus the typical offset of each position in the cycle.
 #[derive(Debug, Clone)]
 pub(crate) struct LevelAndProfile {
-    /// How much of the level comes from the newest value.
+    /// The weight of the latest value in the level.
     share: f64,
-    /// The cycle that is under way.
+    /// The values of the current, incomplete cycle.
     cycle: Vec<Option<f64>>,
-    /// The newest whole cycles, oldest first: each value less the mean of its cycle.
+    /// The most recent complete cycles, oldest first. Each value is stored as its offset from the
+    /// mean of its cycle.
     past: VecDeque<Vec<Option<f64>>>,
-    /// For each place the sum of `past`, and how many there are.
+    /// The sum and count of the values in `past` for each position in the cycle.
     sums: Vec<(f64, f64)>,
     profile: Vec<f64>,
     level: Option<f64>,
@@ -69,21 +73,21 @@ impl LevelAndProfile {
         }
     }
 
-    /// The same before its first value.
-    pub(crate) fn anew(&self) -> Self {
+    /// Returns the same model in its initial state.
+    pub(crate) fn fresh_copy(&self) -> Self {
         Self::new(self.share, self.profile.len())
     }
 
-    pub(crate) fn take(&mut self, value: Option<f64>) {
+    pub(crate) fn observe(&mut self, value: Option<f64>) {
         if let Some(value) = value {
             let now = value - self.profile[self.cycle.len()];
             let level = self.level.unwrap_or(now);
             self.level = Some(level + self.share * (now - level));
         }
         self.cycle.push(value);
-        // Once a cycle is enough: a profile moves slowly.
+        // The profile changes slowly, so one update per cycle is enough.
         if self.cycle.len() == self.profile.len() {
-            self.renew();
+            self.update_profile();
         }
     }
 
@@ -92,12 +96,14 @@ impl LevelAndProfile {
         self.level.unwrap_or_default() + self.profile[place]
     }
 
-    /// Each value against the mean of its own cycle, so that a rise over weeks is not taken for
-    /// a profile. The level moves along, so that the newest value still stands for the same.
-    fn renew(&mut self) {
+    /// Updates the profile with the completed cycle. Values are taken relative to their own cycle's
+    /// mean, so that a trend over weeks is not mistaken for seasonality. The level is adjusted to
+    /// compensate for the change in the profile at the latest value.
+    fn update_profile(&mut self) {
         let mut cycle = std::mem::take(&mut self.cycle);
         let known: Vec<f64> = cycle.iter().flatten().copied().collect();
-        // The mean of a few days says which days they were, not how high the week was.
+        // Ignore a cycle unless more than half of its values are present: the mean would reflect
+        // the particular days rather than the level.
         let is_sure = known.len() * 2 > cycle.len();
         let mean = mean(&known);
         for (value, (sum, count)) in cycle.iter_mut().zip(&mut self.sums) {

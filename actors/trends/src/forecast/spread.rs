@@ -1,42 +1,46 @@
-//! Intervals from the errors of trial forecasts.
+//! Prediction intervals derived from backtest errors.
 
 use crate::distributions::normal_quantile;
 
-/// The outermost of one or two errors lies about here; less would stretch it without end.
+/// A lower bound on the z-score assumed for the most extreme backtest error. With only one or two
+/// errors, that z-score is near zero, so the interval could otherwise be scaled up without limit.
 const STRETCH_DEVIATIONS_MIN: f64 = 0.4;
 
-/// The share of values that should lie outside on either side, in thousandths, with the distance
-/// of that share from the middle in a normal distribution.
+/// The confidence level of an interval: the fraction of values in each tail, in thousandths, and
+/// the corresponding normal z-score.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Level {
     outside_thousandths: usize,
     deviations: f64,
 }
 
-/// 10 % on either side.
+/// The 80% interval, with 10% in each tail.
 pub(crate) const LEVEL_80: Level = Level { outside_thousandths: 100, deviations: 1.2816 };
-/// 2.5 % on either side.
+/// The 95% interval, with 2.5% in each tail.
 pub(crate) const LEVEL_95: Level = Level { outside_thousandths: 25, deviations: 1.96 };
 
-/// Errors that say enough of a step; with fewer, those of an earlier step are stretched.
+/// The minimum number of errors for a horizon step. With fewer, the errors of an earlier step are
+/// scaled up instead.
 const ERRORS_MIN: usize = 5;
 
-/// With as many errors, a step needs none of its neighbours'.
+/// A horizon step with at least this many errors is not pooled with its neighbours.
 const ERRORS_ENOUGH: usize = 200;
 
-/// The errors of one step, smallest first.
+/// The backtest errors of one horizon step, in ascending order.
 #[derive(Debug, Default)]
 pub(crate) struct Spread {
     sorted: Vec<f64>,
-    /// How many trials they are from: neighbours err alike, and count once.
+    /// The number of backtest forecasts. Errors pooled from neighbouring steps are correlated, so
+    /// they are not counted again.
     trials: usize,
 }
 
 impl Spread {
-    /// One for each step, from the errors of that step, and of its neighbours where there are few.
+    /// Builds the error distribution of each horizon step, pooling the errors of neighbouring steps
+    /// if there are few.
     pub(crate) fn by_step(errors: &[Vec<f64>]) -> Vec<Self> {
         let mut spreads: Vec<Self> = Vec::with_capacity(errors.len());
-        // The last step with enough errors: 1 for the first.
+        // The last step that had enough errors, numbered from 1.
         let mut sure = 1;
         for step in 1..=errors.len() {
             let own = &errors[step - 1];
@@ -46,7 +50,7 @@ impl Spread {
             if own.len() >= ERRORS_MIN || step == 1 {
                 sure = step;
             } else {
-                // Errors that add up by chance grow with the root of the time.
+                // Accumulated random errors grow with the square root of time.
                 let stretch = (step as f64 / sure as f64).sqrt();
                 let known = &spreads[sure - 1].sorted;
                 sorted = known.iter().map(|error| error * stretch).collect();
@@ -58,9 +62,9 @@ impl Spread {
         spreads
     }
 
-    /// The error below and the one above which only the outside of a level lies. The rank counts
-    /// the value to come as one more (conformal prediction); where that asks for more errors than
-    /// there are, the outermost is stretched as in a normal distribution.
+    /// Returns the lower and upper error quantiles for `level`. The rank includes the future value
+    /// as an additional sample (conformal prediction). If there are too few errors for that rank,
+    /// the extreme errors are scaled up assuming a normal distribution.
     pub(crate) fn bounds(&self, level: Level) -> (f64, f64) {
         let count = self.sorted.len();
         let (Some(first), Some(last)) = (self.sorted.first(), self.sorted.last()) else {

@@ -1,15 +1,16 @@
-//! Numbers as people write them: `1,5`, `1.234,5`, `1,234.5`, `12 000`.
+//! Parses numbers in common regional formats: `1,5`, `1.234,5`, `1,234.5`, `12 000`.
 
-/// What stands for "not known".
-const UNKNOWN: [&str; 10] = ["", "-", "–", "na", "n/a", "nan", "null", "none", "k.a.", "."];
+/// Cell contents that denote a missing value.
+const MISSING_MARKERS: [&str; 10] = ["", "-", "–", "na", "n/a", "nan", "null", "none", "k.a.", "."];
 
-/// Whether a cell says that nothing is known.
-pub(super) fn is_unknown(text: &str) -> bool {
-    UNKNOWN.contains(&text.to_lowercase().as_str())
+/// Returns whether a cell denotes a missing value.
+pub(super) fn is_missing_value(text: &str) -> bool {
+    MISSING_MARKERS.contains(&text.to_lowercase().as_str())
 }
 
-/// What the only kind of separator in a number stands for. One cell cannot show it, a column can:
-/// `1.234` beside `980` is a thousand, beside `0.98` it is not.
+/// The meaning of the separator in a number that contains only dots or only commas. It must be
+/// inferred from the entire column: `1.234` has a thousands separator next to `980`, but a decimal
+/// point next to `0.98`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Separator {
     Decimal,
@@ -17,8 +18,9 @@ pub(super) enum Separator {
 }
 
 impl Separator {
-    /// Thousands if all that have a separator have groups of three digits.
-    pub(super) fn of<'a>(cells: impl Iterator<Item = &'a str>) -> Self {
+    /// Returns `Thousands` if all cells with a separator have groups of three digits, otherwise
+    /// `Decimal`.
+    pub(super) fn detect<'a>(cells: impl Iterator<Item = &'a str>) -> Self {
         let mut is_grouped = false;
         for cell in cells {
             let mut groups = cell.trim_start_matches(['-', '+']).split(['.', ',']);
@@ -34,8 +36,8 @@ impl Separator {
     }
 }
 
-/// A number, or `None` if it is none.
-pub(super) fn number(text: &str, separator: Separator) -> Option<f64> {
+/// Parses a number, or returns `None` if the text is not a number.
+pub(super) fn parse_number(text: &str, separator: Separator) -> Option<f64> {
     let plain: String =
         text.chars().filter(|letter| !letter.is_whitespace() && *letter != '\'').collect();
     let (dot, comma) = (plain.rfind('.'), plain.rfind(','));
@@ -46,7 +48,7 @@ pub(super) fn number(text: &str, separator: Separator) -> Option<f64> {
         _ if separator == Separator::Thousands => plain.replace(['.', ','], ""),
         _ => plain.replace(',', "."),
     };
-    // `inf`, `nan` and the like are numbers to Rust only.
+    // Reject `inf`, `nan` and similar strings, which Rust would parse as numbers.
     let is_number =
         plain.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b'-' | b'+' | b'e' | b'E'));
     plain.parse().ok().filter(|number: &f64| is_number && number.is_finite())
@@ -57,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_read_as_the_column_writes_them() {
+    fn number_format_is_inferred_from_the_column() {
         let cases: [(&[&str], &[Option<f64>]); 8] = [
             (&["1.234", "980"], &[Some(1234.0), Some(980.0)]),
             (&["1.234", "0.98"], &[Some(1.234), Some(0.98)]),
@@ -69,8 +71,8 @@ mod tests {
             (&["<5", "12 cases", "inf"], &[None, None, None]),
         ];
         for (cells, expected) in cases {
-            let separator = Separator::of(cells.iter().copied());
-            let found: Vec<_> = cells.iter().map(|cell| number(cell, separator)).collect();
+            let separator = Separator::detect(cells.iter().copied());
+            let found: Vec<_> = cells.iter().map(|cell| parse_number(cell, separator)).collect();
             assert_eq!(found, expected, "{cells:?}");
         }
     }

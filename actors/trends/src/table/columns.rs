@@ -1,12 +1,12 @@
-//! Which columns hold the dates, the counts and the areas.
+//! Identifies the date, count and area columns.
 
-use super::Choice;
-use super::cell::{Separator, is_unknown, number};
-use super::date::{DayOrder, Odd, When};
+use super::TableOptions;
+use super::cell::{Separator, is_missing_value, parse_number};
+use super::date::{DateParseError, DayOrder, ParsedTime};
 use super::error::TableError;
 use super::grid::Grid;
 
-/// Usual names, in lower case, the likeliest first.
+/// Common column names in lower case, most likely first.
 const DATES: [&str; 14] = [
     "date",
     "datum",
@@ -38,7 +38,7 @@ const COUNTS: [&str; 12] = [
     "attendances",
 ];
 
-/// Places of columns in the rows.
+/// The indices of the columns.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Columns {
     pub(super) date: usize,
@@ -47,26 +47,28 @@ pub(super) struct Columns {
 }
 
 impl Columns {
-    pub(super) fn find(grid: &Grid, choice: &Choice<'_>) -> Result<Self, TableError> {
-        let area = choice.area.map(|name| named(grid, name)).transpose()?;
+    pub(super) fn find(grid: &Grid, choice: &TableOptions<'_>) -> Result<Self, TableError> {
+        let area = choice.area.map(|name| find_by_name(grid, name)).transpose()?;
         let date = match choice.date {
-            Some(name) => named(grid, name)?,
-            None => {
-                usual(grid, &DATES).or_else(|| first_of_dates(grid)).ok_or(TableError::NoDates)?
-            }
+            Some(name) => find_by_name(grid, name)?,
+            None => find_by_common_name(grid, &DATES)
+                .or_else(|| first_date_column(grid))
+                .ok_or(TableError::NoDates)?,
         };
         let count = match choice.count {
-            Some(name) => named(grid, name)?,
-            None => match usual(grid, &COUNTS).filter(|at| Some(*at) != area && *at != date) {
+            Some(name) => find_by_name(grid, name)?,
+            None => match find_by_common_name(grid, &COUNTS)
+                .filter(|at| Some(*at) != area && *at != date)
+            {
                 Some(at) => at,
-                None => only_numbers(grid, date, area)?,
+                None => sole_numeric_column(grid, date, area)?,
             },
         };
         Ok(Self { date, count, area })
     }
 }
 
-fn named(grid: &Grid, name: &str) -> Result<usize, TableError> {
+fn find_by_name(grid: &Grid, name: &str) -> Result<usize, TableError> {
     let wanted = name.trim().to_lowercase();
     grid.names
         .iter()
@@ -74,27 +76,32 @@ fn named(grid: &Grid, name: &str) -> Result<usize, TableError> {
         .ok_or_else(|| TableError::NoColumn { name: name.to_owned(), columns: grid.names.clone() })
 }
 
-fn usual(grid: &Grid, usual: &[&str]) -> Option<usize> {
+fn find_by_common_name(grid: &Grid, usual: &[&str]) -> Option<usize> {
     let names: Vec<String> = grid.names.iter().map(|name| name.to_lowercase()).collect();
     usual.iter().find_map(|usual| names.iter().position(|name| name == usual))
 }
 
-/// The first text of a column says what it holds.
-fn first_of_dates(grid: &Grid) -> Option<usize> {
+/// Returns the first column whose first non-missing cell is a date.
+fn first_date_column(grid: &Grid) -> Option<usize> {
     (0..grid.names.len()).find(|at| {
-        let first = grid.column(*at).map(|(_, text)| text).find(|text| !is_unknown(text));
+        let first = grid.column(*at).map(|(_, text)| text).find(|text| !is_missing_value(text));
         first.is_some_and(|text| {
-            matches!(When::parse(text, DayOrder::AsShown), Ok(_) | Err(Odd::Ambiguous))
+            matches!(
+                ParsedTime::parse(text, DayOrder::AsShown),
+                Ok(_) | Err(DateParseError::Ambiguous)
+            )
         })
     })
 }
 
-/// The only column of numbers beside the dates.
-fn only_numbers(grid: &Grid, date: usize, area: Option<usize>) -> Result<usize, TableError> {
+/// Returns the only numeric column other than the date and area columns. Fails unless there is
+/// exactly one.
+fn sole_numeric_column(grid: &Grid, date: usize, area: Option<usize>) -> Result<usize, TableError> {
     let others = (0..grid.names.len()).filter(|at| *at != date && Some(*at) != area);
     let numbers = others.filter(|at| {
-        let mut cells = grid.column(*at).map(|(_, text)| text).filter(|text| !is_unknown(text));
-        cells.next().is_some_and(|text| number(text, Separator::Decimal).is_some())
+        let mut cells =
+            grid.column(*at).map(|(_, text)| text).filter(|text| !is_missing_value(text));
+        cells.next().is_some_and(|text| parse_number(text, Separator::Decimal).is_some())
     });
     match numbers.collect::<Vec<_>>()[..] {
         [only] => Ok(only),

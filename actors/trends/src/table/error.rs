@@ -1,72 +1,74 @@
-//! Why a file gives no series.
+//! Errors from reading series from a file.
 
 use thiserror::Error;
 
 use crate::limits::{FILE_BYTES_MAX, SERIES_MAX, VALUES_MAX};
 use crate::series::SeriesError;
 
-/// Why a file gives no series. Rows are numbered as a spreadsheet does.
+/// An error from reading series from a file. Rows are numbered as in a spreadsheet.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum TableError {
-    /// Larger than [`FILE_BYTES_MAX`].
-    #[error("the file has {bytes} bytes, and {FILE_BYTES_MAX} is the most")]
+    /// The file is larger than [`FILE_BYTES_MAX`].
+    #[error("the file has {bytes} bytes; the maximum is {FILE_BYTES_MAX}")]
     TooLarge {
-        /// Its size.
+        /// The file size in bytes.
         bytes: usize,
     },
-    /// No names of columns, or no row below them.
-    #[error("the file has no rows below the names of its columns")]
+    /// The file has no header row or no data rows.
+    #[error("the file has no data rows below its header row")]
     Empty,
-    /// Not a table.
+    /// A row is malformed.
     #[error("row {row} cannot be read as part of a table")]
     Row {
         /// The row.
         row: u64,
     },
-    /// A column was named that is not there.
+    /// A requested column does not exist.
     #[error("there is no column \"{name}\"; the columns are {}", list(.columns))]
     NoColumn {
-        /// The name asked for.
+        /// The requested name.
         name: String,
-        /// Those there are.
+        /// The names of the existing columns.
         columns: Vec<String>,
     },
     /// No column looks like dates.
-    #[error("no column has dates; name it, or write dates as 2026-12-31, 2026-W05 or 2026-12")]
+    #[error(
+        "no date column was found; specify it, or write dates as 2026-12-31, 2026-W05 or 2026-12"
+    )]
     NoDates,
-    /// No column, or more than one, could be the counts.
+    /// There is no candidate for the count column, or more than one.
     #[error("which column is to be counted? {}", choices(.columns))]
     WhichCount {
-        /// Columns with numbers.
+        /// The names of the numeric columns.
         columns: Vec<String>,
     },
-    /// A cell that cannot be read.
+    /// A cell cannot be parsed.
     #[error("row {row}, column \"{column}\": \"{text}\" {reason}")]
     Cell {
         /// The row.
         row: u64,
         /// The name of the column.
         column: String,
-        /// What is written there, shortened.
+        /// The cell's text, truncated.
         text: String,
-        /// What is wrong with it.
+        /// A description of the fault.
         reason: &'static str,
     },
-    /// Days and months could be either way round.
+    /// The order of day and month is ambiguous.
     #[error(
-        "row {row}, column \"{column}\": in \"{text}\" day and month could be either; \
-         say which comes first"
+        "row {row}, column \"{column}\": the order of day and month in \"{text}\" is ambiguous; \
+         specify which comes first"
     )]
     DayOrMonth {
-        /// The first such row.
+        /// The first row with an ambiguous date.
         row: u64,
         /// The name of the column.
         column: String,
-        /// What is written there.
+        /// The cell's text.
         text: String,
     },
-    /// Two rows for one time.
-    #[error("rows {first} and {second} are both for {when}{}", apart(.columns))]
+    /// Two rows have the same time and area.
+    #[error("rows {first} and {second} are both for {when}{}", duplicate_row_hint(.columns))]
     Doubled {
         /// The earlier row.
         first: u64,
@@ -74,10 +76,10 @@ pub enum TableError {
         second: u64,
         /// The time, and the area if there is one.
         when: String,
-        /// Columns in which the rows differ, and which could tell groups apart.
+        /// The columns in which the rows differ, which may identify separate groups.
         columns: Vec<String>,
     },
-    /// Dates that lie too far apart.
+    /// The dates span too many steps.
     #[error("from {first} to {last} there are more than {VALUES_MAX} values: is a date mistyped?")]
     TooLong {
         /// The first time.
@@ -85,46 +87,48 @@ pub enum TableError {
         /// The last time.
         last: String,
     },
-    /// More than [`SERIES_MAX`].
+    /// There are more than [`SERIES_MAX`] areas.
     #[error("column \"{column}\" has more than {SERIES_MAX} different areas")]
     TooManyAreas {
         /// The name of the column.
         column: String,
     },
-    /// Weeks among days, or the like.
-    #[error("row {row}, column \"{column}\": \"{text}\" is no date like those above")]
+    /// The date column mixes precisions, such as weeks and days.
+    #[error(
+        "row {row}, column \"{column}\": \"{text}\" is not the same kind of date as those above"
+    )]
     Mixed {
         /// The row.
         row: u64,
         /// The name of the column.
         column: String,
-        /// What is written there.
+        /// The cell's text.
         text: String,
     },
-    /// The values are no series.
+    /// The values do not form a valid series.
     #[error(transparent)]
     Series(#[from] SeriesError),
 }
 
-/// Columns that a message names.
-const NAMED_MAX: usize = 12;
+/// The maximum number of columns listed in an error message.
+const LISTED_COLUMNS_MAX: usize = 12;
 
 fn list(columns: &[String]) -> String {
     let named: Vec<String> =
-        columns.iter().take(NAMED_MAX).map(|name| format!("\"{name}\"")).collect();
-    let more = columns.len().saturating_sub(NAMED_MAX);
+        columns.iter().take(LISTED_COLUMNS_MAX).map(|name| format!("\"{name}\"")).collect();
+    let more = columns.len().saturating_sub(LISTED_COLUMNS_MAX);
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     format!("{}{more}", named.join(", "))
 }
 
 fn choices(columns: &[String]) -> String {
     if columns.is_empty() {
-        return "No column has numbers only".to_owned();
+        return "No numeric column was found".to_owned();
     }
     format!("It could be {}", list(columns))
 }
 
-fn apart(columns: &[String]) -> String {
+fn duplicate_row_hint(columns: &[String]) -> String {
     if columns.is_empty() {
         return ": correct the file, or have such rows added up".to_owned();
     }

@@ -1,18 +1,18 @@
-//! Bytes to rows of cells: character sets, separators, and empty rows.
+//! Parses a file into rows of cells, handling character encodings, delimiters and empty rows.
 
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
 use super::error::TableError;
 use crate::limits::FILE_BYTES_MAX;
 
-/// What separates cells: the most frequent in the first row.
+/// The candidate delimiters. The one that is most frequent in the first row is used.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
 /// A table in memory.
 #[derive(Debug)]
 pub(super) struct Grid {
     pub(super) names: Vec<String>,
-    /// Each with its number; rows without any text are left out.
+    /// The data rows with their row numbers. Empty rows are skipped.
     pub(super) rows: Vec<(u64, csv::StringRecord)>,
 }
 
@@ -21,8 +21,8 @@ impl Grid {
         if bytes.len() > FILE_BYTES_MAX {
             return Err(TableError::TooLarge { bytes: bytes.len() });
         }
-        let text = text(bytes);
-        // Spreadsheets can name the separator in a line of its own.
+        let text = decode_text(bytes);
+        // Spreadsheets may declare the delimiter in a leading `sep=` line.
         let stated = text.strip_prefix("sep=").and_then(|rest| rest.bytes().next());
         let first = text.lines().find(|line| !line.trim().is_empty() && !line.starts_with("sep="));
         let first = first.unwrap_or_default();
@@ -36,7 +36,7 @@ impl Grid {
                 row: error.position().map_or(0, csv::Position::line),
             })?;
             let row = record.position().map_or(0, |position| line(&text, position));
-            // A quotation mark that is not closed makes one cell of the rows after it.
+            // Detect an unclosed quotation mark, which merges the following rows into one cell.
             let width =
                 rows.first().map_or(usize::MAX, |(_, names): &(_, csv::StringRecord)| names.len());
             let is_row =
@@ -56,21 +56,23 @@ impl Grid {
         Ok(Self { names: names.iter().map(|name| name.trim().to_owned()).collect(), rows })
     }
 
-    /// The cells of a column, each with the number of its row.
+    /// Returns the cells of a column with their row numbers.
     pub(super) fn column(&self, at: usize) -> impl Iterator<Item = (u64, &str)> {
         self.rows.iter().map(move |(row, cells)| (*row, cells.get(at).unwrap_or_default().trim()))
     }
 }
 
-/// The line on which a record begins. Its position is that of the empty lines above it.
+/// Returns the line on which a record starts. The position reported by the CSV reader is before any
+/// blank lines that precede the record, so those lines are added.
 fn line(text: &str, position: &csv::Position) -> u64 {
     let from = usize::try_from(position.byte()).unwrap_or(usize::MAX);
     let above = text.bytes().skip(from).take_while(|byte| matches!(byte, b'\r' | b'\n'));
     position.line() + above.filter(|byte| *byte == b'\n').map(|_| 1).sum::<u64>()
 }
 
-/// What is no UTF-8 and has no mark is from an older Windows.
-fn text(bytes: &[u8]) -> String {
+/// Decodes the file. Input that has no byte order mark and is not valid UTF-8 is treated as
+/// Windows-1252.
+fn decode_text(bytes: &[u8]) -> String {
     if let Some((encoding, mark)) = Encoding::for_bom(bytes) {
         return encoding.decode_without_bom_handling(&bytes[mark..]).0.into_owned();
     }

@@ -1,34 +1,34 @@
-//! Rows to series: times in order, gaps where there is no row.
+//! Converts rows to series, sorted by time and with gaps for times that have no row.
 
 use std::collections::BTreeMap;
 
 use chrono::{NaiveDateTime, Timelike};
 
-use super::cell::{Separator, is_unknown, number};
+use super::cell::{Separator, is_missing_value, parse_number};
 use super::columns::Columns;
-use super::date::{DayOrder, Odd, When, months_between, shown_order};
+use super::date::{DateParseError, DayOrder, ParsedTime, infer_day_order, months_between};
 use super::error::TableError;
 use super::grid::Grid;
-use super::{Absent, Choice, Doubled};
+use super::{Absent, DuplicateRows, TableOptions};
 use crate::limits::{SERIES_MAX, VALUES_MAX};
 use crate::series::{Series, Step};
 
-/// Letters of a cell that a message repeats.
-const LETTERS_SHOWN_MAX: usize = 40;
+/// The maximum number of characters of a cell quoted in an error message.
+const QUOTED_CHARS_MAX: usize = 40;
 
-/// What one row says, and which row it was (by its place in the grid).
+/// The count of one row, and the row's index in the grid.
 #[derive(Debug, Clone, Copy)]
-struct Counted {
+struct RowCount {
     count: Option<f64>,
     at: usize,
 }
 
-type ByTime = BTreeMap<NaiveDateTime, Counted>;
+type ByTime = BTreeMap<NaiveDateTime, RowCount>;
 
 pub(super) fn series(
     grid: &Grid,
     columns: &Columns,
-    choice: &Choice<'_>,
+    choice: &TableOptions<'_>,
 ) -> Result<Vec<Series>, TableError> {
     let times = times(grid, columns.date, choice.day_order)?;
     let step = step(&times);
@@ -48,44 +48,49 @@ pub(super) fn series(
         let start = start.and_then(|time| time.with_nanosecond(0)).unwrap_or(time.start());
         let by_time = areas.entry(area.to_owned()).or_default();
         let Some(before) = by_time.get_mut(&start) else {
-            by_time.insert(start, Counted { count, at });
+            by_time.insert(start, RowCount { count, at });
             continue;
         };
-        if choice.doubled == Doubled::Refuse {
+        if choice.doubled == DuplicateRows::Refuse {
             let first = grid.rows[before.at].0;
-            let when =
-                if area.is_empty() { shown(start) } else { format!("{} in {area}", shown(start)) };
-            let columns = telling_apart(grid, before.at, at, columns);
+            let when = if area.is_empty() {
+                format_time(start)
+            } else {
+                format!("{} in {area}", format_time(start))
+            };
+            let columns = distinguishing_columns(grid, before.at, at, columns);
             return Err(TableError::Doubled { first, second: *row, when, columns });
         }
-        // A sum with a part that is not known is not known.
+        // The sum is missing if either part is missing.
         before.count = before.count.zip(count).map(|(before, count)| before + count);
     }
     let count_name = &grid.names[columns.count];
     let all = areas.into_iter().map(|(area, by_time)| {
         let name = if area.is_empty() { count_name.clone() } else { area };
-        filled(name, step, &by_time, choice.absent)
+        build_filled_series(name, step, &by_time, choice.absent)
     });
     all.collect()
 }
 
-fn times(grid: &Grid, column: usize, order: DayOrder) -> Result<Vec<When>, TableError> {
+fn times(grid: &Grid, column: usize, order: DayOrder) -> Result<Vec<ParsedTime>, TableError> {
     let name = || grid.names[column].clone();
-    // One 13 shows the order of the whole column.
-    let shown = || grid.column(column).find_map(|(_, text)| shown_order(text));
+    // A single unambiguous date determines the order for the entire column.
+    let shown = || grid.column(column).find_map(|(_, text)| infer_day_order(text));
     let order = if order == DayOrder::AsShown { shown().unwrap_or(order) } else { order };
-    let mut times: Vec<When> = Vec::with_capacity(grid.rows.len());
+    let mut times: Vec<ParsedTime> = Vec::with_capacity(grid.rows.len());
     for (row, text) in grid.column(column) {
-        let time = When::parse(text, order).map_err(|odd| match odd {
-            Odd::Ambiguous => TableError::DayOrMonth { row, column: name(), text: short(text) },
-            Odd::Reason(reason) => {
-                TableError::Cell { row, column: name(), text: short(text), reason }
+        let time = ParsedTime::parse(text, order).map_err(|odd| match odd {
+            DateParseError::Ambiguous => {
+                TableError::DayOrMonth { row, column: name(), text: truncate_cell(text) }
+            }
+            DateParseError::Reason(reason) => {
+                TableError::Cell { row, column: name(), text: truncate_cell(text), reason }
             }
         })?;
         let is_alike =
-            |first: &When| std::mem::discriminant(first) == std::mem::discriminant(&time);
+            |first: &ParsedTime| std::mem::discriminant(first) == std::mem::discriminant(&time);
         if !times.first().is_none_or(is_alike) {
-            return Err(TableError::Mixed { row, column: name(), text: short(text) });
+            return Err(TableError::Mixed { row, column: name(), text: truncate_cell(text) });
         }
         times.push(time);
     }
@@ -93,34 +98,34 @@ fn times(grid: &Grid, column: usize, order: DayOrder) -> Result<Vec<When>, Table
 }
 
 fn counts(grid: &Grid, column: usize) -> Result<Vec<Option<f64>>, TableError> {
-    let known = grid.column(column).map(|(_, text)| text).filter(|text| !is_unknown(text));
-    let separator = Separator::of(known);
+    let known = grid.column(column).map(|(_, text)| text).filter(|text| !is_missing_value(text));
+    let separator = Separator::detect(known);
     let counts = grid.column(column).map(|(row, text)| {
-        if is_unknown(text) {
+        if is_missing_value(text) {
             return Ok(None);
         }
-        number(text, separator).map(Some).ok_or_else(|| TableError::Cell {
+        parse_number(text, separator).map(Some).ok_or_else(|| TableError::Cell {
             row,
             column: grid.names[column].clone(),
-            text: short(text),
-            reason: "is no number",
+            text: truncate_cell(text),
+            reason: "is not a number",
         })
     });
     counts.collect()
 }
 
-/// What the dates are written as, or, for days, what lies between them: a file with every Friday
-/// is one of weeks, and one with every first of a month is one of months.
-fn step(times: &[When]) -> Step {
+/// Infers the step from the date format or, for plain dates, from their spacing: a file that lists
+/// every Friday is weekly, and one that lists the first of every month is monthly.
+fn step(times: &[ParsedTime]) -> Step {
     let mut days = Vec::new();
     for time in times {
         match time {
-            When::Month(_) => return Step::Month,
-            When::Week(_) => return Step::Week,
-            // Midnight only is a day with a superfluous time.
-            When::Hour(at) if at.hour() != 0 || at.minute() != 0 => return Step::Hour,
-            When::Hour(at) => days.push(at.date()),
-            When::Day(day) => days.push(*day),
+            ParsedTime::Month(_) => return Step::Month,
+            ParsedTime::Week(_) => return Step::Week,
+            // If all times are midnight, treat them as plain dates.
+            ParsedTime::Hour(at) if at.hour() != 0 || at.minute() != 0 => return Step::Hour,
+            ParsedTime::Hour(at) => days.push(at.date()),
+            ParsedTime::Day(day) => days.push(*day),
         }
     }
     days.sort_unstable();
@@ -135,8 +140,8 @@ fn step(times: &[When]) -> Step {
     Step::Day
 }
 
-/// One value for each step from the first to the last.
-fn filled(
+/// Builds a series with one value for each step from the first time to the last.
+fn build_filled_series(
     name: String,
     step: Step,
     by_time: &ByTime,
@@ -148,7 +153,7 @@ fn filled(
     let mut time = first;
     while time <= last {
         if values.len() == VALUES_MAX {
-            return Err(TableError::TooLong { first: shown(first), last: shown(last) });
+            return Err(TableError::TooLong { first: format_time(first), last: format_time(last) });
         }
         let missing = match absent {
             Absent::Gap => None,
@@ -163,22 +168,28 @@ fn filled(
     Ok(Series::counts(name, first, step, values)?)
 }
 
-/// Columns of words in which two rows differ.
-fn telling_apart(grid: &Grid, first: usize, second: usize, columns: &Columns) -> Vec<String> {
+/// Returns the names of the text columns in which two rows differ.
+fn distinguishing_columns(
+    grid: &Grid,
+    first: usize,
+    second: usize,
+    columns: &Columns,
+) -> Vec<String> {
     let (first, second) = (&grid.rows[first].1, &grid.rows[second].1);
     let others = grid.names.iter().enumerate().filter(|(at, _)| {
         let (a, b) = (first.get(*at).unwrap_or_default(), second.get(*at).unwrap_or_default());
-        let is_word = |text: &str| !text.is_empty() && number(text, Separator::Decimal).is_none();
+        let is_word =
+            |text: &str| !text.is_empty() && parse_number(text, Separator::Decimal).is_none();
         *at != columns.date && *at != columns.count && a != b && (is_word(a) || is_word(b))
     });
     others.map(|(_, name)| name.clone()).collect()
 }
 
-fn shown(time: NaiveDateTime) -> String {
+fn format_time(time: NaiveDateTime) -> String {
     let form = if time.hour() == 0 { "%Y-%m-%d" } else { "%Y-%m-%d %H:%M" };
     time.format(form).to_string()
 }
 
-fn short(text: &str) -> String {
-    text.chars().take(LETTERS_SHOWN_MAX).collect()
+fn truncate_cell(text: &str) -> String {
+    text.chars().take(QUOTED_CHARS_MAX).collect()
 }

@@ -1,6 +1,7 @@
-//! Alarms against published vectors and the R package `surveillance`, and on invented outbreaks.
+//! Tests of outbreak detection against published test vectors, the R package `surveillance` and
+//! synthetic outbreaks.
 
-use actors_trends::alarms::{AlarmError, Checked, Method, Settings};
+use actors_trends::alarms::{AlarmError, CheckedStep, Method, Settings};
 use actors_trends::{Series, Step};
 
 use crate::vectors::{
@@ -11,7 +12,7 @@ use crate::{Chance, date, days};
 const COUNTS: [f64; 18] =
     [3.0, 5.0, 2.0, 4.0, 6.0, 3.0, 4.0, 5.0, 2.0, 3.0, 4.0, 12.0, 5.0, 4.0, 15.0, 16.0, 4.0, 3.0];
 
-/// As in `surveillance`, which has no smallest deviation by default.
+/// Settings that match `surveillance`, which has no minimum standard deviation by default.
 const AS_IN_R: Settings =
     Settings { deviation_min: 0.0, cusum_slack: 0.5, cusum_sum_max: 5.0, false_alarms: 0.05 };
 
@@ -19,13 +20,13 @@ fn close(found: f64, expected: f64) -> bool {
     (found - expected).abs() <= 6e-5 * expected.abs().max(1.0)
 }
 
-fn alarms(checked: &[Checked]) -> Vec<usize> {
-    // Counted from 1, as the vectors are.
+fn alarms(checked: &[CheckedStep]) -> Vec<usize> {
+    // The test vectors number steps from 1.
     checked.iter().filter(|one| one.is_alarm()).map(|one| one.at_index + 1).collect()
 }
 
 #[test]
-fn ears_gives_the_thresholds_of_surveillance() {
+fn ears_thresholds_match_r_surveillance() {
     let cases: [(Method, &[f64], &[usize]); 3] = [
         (
             Method::C1,
@@ -56,9 +57,10 @@ fn ears_gives_the_thresholds_of_surveillance() {
     }
 }
 
-/// The sum is 4.5385 in steps 12 to 14, 2.0682 in 15, 4.4363 in 16 and 17, and 2.3680 in 18.
+/// The C3 sum of scores is 4.5385 in steps 12 to 14, 2.0682 in 15, 4.4363 in 16 and 17, and 2.3680
+/// in 18.
 #[test]
-fn the_sum_of_c3_calls_at_once_and_stays() {
+fn c3_signals_immediately_and_persists() {
     let checked = Method::C3.check(&days(COUNTS.to_vec()), &AS_IN_R).unwrap();
     assert_eq!(alarms(&checked), [12, 13, 14, 15, 16, 17, 18]);
 }
@@ -68,14 +70,14 @@ fn weeks(counts: &[u16]) -> Series {
     Series::counts("cases", date(2016, 1, 4), Step::Week, values).unwrap()
 }
 
-fn from_week_299(method: Method, counts: &[u16]) -> Vec<Checked> {
+fn from_week_299(method: Method, counts: &[u16]) -> Vec<CheckedStep> {
     let mut checked = method.check(&weeks(counts), &AS_IN_R).unwrap();
     checked.retain(|one| one.at_index >= 299);
     checked
 }
 
 #[test]
-fn farrington_gives_the_thresholds_of_surveillance() {
+fn farrington_thresholds_match_r_surveillance() {
     let checked = from_week_299(Method::Farrington, &WEEKS);
     assert_eq!(checked.len(), OF_1996.len());
     for (found, expected) in checked.iter().zip(OF_1996) {
@@ -90,7 +92,7 @@ fn farrington_gives_the_thresholds_of_surveillance() {
 }
 
 #[test]
-fn farrington_flexible_gives_the_thresholds_of_surveillance() {
+fn farrington_flexible_thresholds_match_r_surveillance() {
     let checked = from_week_299(Method::FarringtonFlexible, &WEEKS);
     assert_eq!(checked.len(), FLEXIBLE.len());
     for (found, (expected, threshold)) in checked.iter().zip(FLEXIBLE_EXPECTED.iter().zip(FLEXIBLE))
@@ -108,7 +110,7 @@ fn farrington_flexible_gives_the_thresholds_of_surveillance() {
 }
 
 #[test]
-fn an_alarm_says_what_rose_when_and_how_far() {
+fn alarm_reports_series_time_and_magnitude() {
     let mut counts = vec![4.0, 5.0, 3.0, 4.0, 4.0, 5.0, 3.0, 4.0, 4.0, 5.0, 3.0, 4.0];
     counts.push(20.0);
     let alarms = Method::C1.alarms(&days(counts), &Settings::default()).unwrap();
@@ -118,9 +120,9 @@ fn an_alarm_says_what_rose_when_and_how_far() {
     assert!(alarm.threshold > 4.0 && alarm.threshold < 20.0);
 }
 
-/// A third more each day is too little for any one day, and much in sum.
+/// An increase of one third is too small to detect on any single day, but large cumulatively.
 #[test]
-fn the_sum_of_errors_finds_a_small_steady_rise() {
+fn cusum_detects_a_small_sustained_increase() {
     let mut chance = Chance(5);
     let quiet = (0..120).map(|_| chance.count(20.0));
     let mut counts: Vec<f64> = quiet.collect();
@@ -134,7 +136,7 @@ fn the_sum_of_errors_finds_a_small_steady_rise() {
 }
 
 #[test]
-fn a_first_case_after_days_without_any_is_no_alarm_by_default() {
+fn first_case_after_zero_counts_is_not_an_alarm_by_default() {
     let mut counts = vec![0.0; 20];
     counts.push(1.0);
     let series = days(counts);
@@ -143,12 +145,12 @@ fn a_first_case_after_days_without_any_is_no_alarm_by_default() {
 }
 
 #[test]
-fn series_that_a_method_cannot_watch_are_refused() {
+fn unsuitable_series_are_rejected() {
     let settings = Settings::default();
     let short = days(vec![1.0; 7]);
     let refused = Method::C1.check(&short, &settings);
     assert_eq!(refused, Err(AlarmError::TooShort { have: 7, needed: 7 }));
     assert_eq!(Method::Farrington.check(&short, &settings), Err(AlarmError::OnlyWeeks));
-    assert_eq!(Method::suitable(&weeks(&WEEKS))[0], Method::FarringtonFlexible);
-    assert_eq!(Method::suitable(&short)[0], Method::Cusum);
+    assert_eq!(Method::suitable_for(&weeks(&WEEKS))[0], Method::FarringtonFlexible);
+    assert_eq!(Method::suitable_for(&short)[0], Method::Cusum);
 }

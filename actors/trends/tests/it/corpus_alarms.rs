@@ -1,16 +1,17 @@
-//! How early known outbreaks are told, and how often quiet series call.
+//! Measures how early historical outbreaks are detected, and the false alarm rate on series without
+//! outbreaks.
 
 use std::collections::BTreeMap;
 
 use actors_trends::alarms::{Method, Settings};
-use actors_trends::table::{Absent, Choice, Doubled, read};
+use actors_trends::table::{Absent, DuplicateRows, TableOptions, read};
 use actors_trends::{Series, Step};
 use chrono::{Days, NaiveDateTime};
 
 use crate::{Chance, corpus, date};
 
-/// Steps without cases put before an outbreak that is recorded from its first case on: those who
-/// watch have them.
+/// The number of zero counts prepended to a data set that starts at its first case. Real
+/// surveillance data would include them.
 const QUIET_BEFORE: usize = 28;
 
 fn after_quiet(series: &Series) -> Series {
@@ -22,7 +23,7 @@ fn after_quiet(series: &Series) -> Series {
     Series::counts(series.name(), start, step, values).unwrap()
 }
 
-/// For each method, how many steps before the first peak the outbreak was told.
+/// Returns, for each method, how many steps before the first peak the outbreak was detected.
 fn told_before(series: &Series, peak: NaiveDateTime) -> BTreeMap<Method, Option<usize>> {
     let series = after_quiet(series);
     let peak = (0..series.values().len()).find(|at| series.time_of(*at) == peak).unwrap();
@@ -42,21 +43,21 @@ fn told_before(series: &Series, peak: NaiveDateTime) -> BTreeMap<Method, Option<
 }
 
 #[test]
-fn known_outbreaks_are_told_before_their_peak() {
+fn historical_outbreaks_are_detected_before_their_peak() {
     let Some(influenza) = corpus("surveillance/outbreak-influenza_england_1978_school.csv") else {
         return;
     };
-    let choice = Choice { count: Some("in_bed"), ..Choice::default() };
+    let choice = TableOptions { count: Some("in_bed"), ..TableOptions::default() };
     let influenza = read(&influenza, &choice).unwrap();
     let told = told_before(&influenza[0], date(1978, 1, 27));
     assert!(told.values().all(|before| before.is_some_and(|before| before >= 4)));
 
     let zika = corpus("surveillance/outbreak-zika_yap_2007.csv").unwrap();
-    let zika = read(&zika, &Choice::default()).unwrap();
+    let zika = read(&zika, &TableOptions::default()).unwrap();
     let told = told_before(&zika[0], date(2007, 5, 27));
     assert!(told.values().all(|before| before.is_some_and(|before| before >= 1)));
 
-    // One column for each way of infection: added up by day.
+    // The file has one column per transmission route; sum them by day.
     let text = String::from_utf8(corpus("surveillance/outbreak-sars_canada_2003.csv").unwrap());
     let text = text.unwrap();
     let mut rows = vec!["date,cases".to_owned()];
@@ -64,30 +65,35 @@ fn known_outbreaks_are_told_before_their_peak() {
         let (day, counts) = line.split_once(',').unwrap();
         rows.extend(counts.split(',').map(|count| format!("{day},{count}")));
     }
-    let choice = Choice { doubled: Doubled::AddUp, ..Choice::default() };
+    let choice = TableOptions { doubled: DuplicateRows::AddUp, ..TableOptions::default() };
     let sars = read(rows.join("\n").as_bytes(), &choice).unwrap();
     let told = told_before(&sars[0], date(2003, 3, 19));
     assert!(told.values().all(|before| before.is_some_and(|before| before >= 2)));
 
-    // One line for each pupil, with the day on which the illness began; day 1 is a Monday here.
+    // The file has one row per pupil, with the day of onset. Day 1 is mapped to a fixed calendar
+    // date.
     let text = corpus("surveillance/outbreak-norovirus_derbyshire_2001_school.csv").unwrap();
     let text = String::from_utf8(text).unwrap();
     let begun = text.lines().skip(1).filter_map(|line| line.split(',').nth(2)?.parse().ok());
     let days = begun.filter(|day| *day > 0).map(|day| date(2001, 5, 1) + Days::new(day));
     let rows: Vec<String> = days.map(|day| format!("{},1", day.date())).collect();
-    let choice = Choice { doubled: Doubled::AddUp, absent: Absent::Zero, ..Choice::default() };
+    let choice = TableOptions {
+        doubled: DuplicateRows::AddUp,
+        absent: Absent::Zero,
+        ..TableOptions::default()
+    };
     let text = format!("date,ill\n{}", rows.join("\n"));
     let norovirus = read(text.as_bytes(), &choice).unwrap();
     let told = told_before(&norovirus[0], date(2001, 5, 17));
     assert!(told.values().all(|before| before.is_some()));
 }
 
-/// Ten years of chance alone, with fewer cases at weekends, at three sizes.
+/// Uses ten years of random daily counts, with fewer cases at weekends, at three mean levels.
 #[test]
-fn quiet_days_seldom_call() {
+fn false_alarms_are_rare_in_daily_series() {
     let mut chance = Chance(20);
     let settings = Settings::default();
-    // By method: the sum of errors, C1, C2, C3.
+    // The limits are in the order CUSUM, C1, C2, C3.
     let sizes = [(0.3, [0.5; 4]), (4.0, [2.0, 9.0, 9.0, 35.0]), (40.0, [1.0, 2.0, 2.0, 10.0])];
     for (mean, most) in sizes {
         let values = (0..3_650).map(|day| {
@@ -106,9 +112,9 @@ fn quiet_days_seldom_call() {
     }
 }
 
-/// The price of a smaller deviation: single cases that come close together.
+/// A lower minimum deviation causes more false alarms when sporadic cases occur close together.
 #[test]
-fn early_alarms_have_their_price() {
+fn more_sensitive_settings_raise_more_false_alarms() {
     let mut chance = Chance(20);
     let values = (0..3_650).map(|_| Some(chance.count(0.3)));
     let series = Series::counts("rare", date(2014, 1, 6), Step::Day, values.collect()).unwrap();
@@ -119,9 +125,10 @@ fn early_alarms_have_their_price() {
     assert!(sure < 0.5 && early > sure && early < 10.0);
 }
 
-/// Ten years of weeks by chance alone, with a season: what Farrington's methods call in five.
+/// Generates ten years of random seasonal weekly counts and measures the false alarms of the
+/// Farrington methods over five of them.
 #[test]
-fn quiet_weeks_seldom_call() {
+fn false_alarms_are_rare_in_weekly_series() {
     let mut chance = Chance(21);
     for mean in [2.0, 20.0, 200.0] {
         let values = (0..10 * 52).map(|week| {
@@ -142,12 +149,13 @@ fn quiet_weeks_seldom_call() {
 
 /// Weekly deaths in the regions of England and Wales: the spring of 2020 stands out.
 #[test]
-fn the_spring_of_2020_is_told() {
+fn excess_deaths_in_spring_2020_are_detected() {
     let Some(bytes) = corpus("surveillance/ons-weekly-deaths.csv.gz") else { return };
     let text = String::from_utf8(bytes).unwrap();
     let regions = text.lines().filter(|line| line.starts_with("Region,") || line.contains("date"));
     let regions = regions.collect::<Vec<_>>().join("\n");
-    let choice = Choice { count: Some("counts"), area: Some("category_2"), ..Choice::default() };
+    let choice =
+        TableOptions { count: Some("counts"), area: Some("category_2"), ..TableOptions::default() };
     let regions = read(regions.as_bytes(), &choice).unwrap();
     let (mut before, mut weeks) = (0, 0);
     for region in &regions {

@@ -1,17 +1,17 @@
-//! How well forecasts did on what hospitals counted: every forecast knows only what was before.
+//! Measures forecast accuracy on real hospital data. Each forecast uses only earlier values.
 
 use std::collections::BTreeMap;
 
 use actors_trends::Series;
 use actors_trends::forecast::{Method, forecast};
-use actors_trends::table::{Choice, Doubled, read};
+use actors_trends::table::{DuplicateRows, TableOptions, read};
 
 use crate::corpus;
 
-/// What was reached over many forecasts.
+/// Accuracy statistics accumulated over many forecasts.
 #[derive(Debug, Default)]
 struct Reached {
-    /// Sums of errors, each in units of the seasonal naive error in what was learned from (MASE).
+    /// Sums of errors, each scaled by the seasonal naive error on the training data (MASE).
     scaled: f64,
     scaled_naive: f64,
     forecasts: f64,
@@ -21,15 +21,15 @@ struct Reached {
     methods: BTreeMap<Method, usize>,
 }
 
-/// Which forecasts are made of a series.
+/// The schedule of forecasts for a series.
 #[derive(Debug, Clone, Copy)]
 struct Plan {
-    /// Values before the first.
+    /// The number of values before the first forecast.
     first: usize,
-    /// Steps from one to the next.
+    /// The number of steps between forecasts.
     stride: usize,
     horizon: usize,
-    /// The newest values that each knows.
+    /// The number of most recent values available to each forecast.
     known: usize,
 }
 
@@ -71,8 +71,8 @@ impl Reached {
         }
     }
 
-    /// The error relative to the naive one in training, that of the naive forecast itself, and
-    /// the shares inside the intervals.
+    /// Returns the MASE of the forecasts, the MASE of the naive forecast, and the coverage of the
+    /// 80% and 95% intervals.
     fn figures(&self, what: &str) -> [f64; 4] {
         let figures = [
             self.scaled / self.forecasts,
@@ -90,15 +90,15 @@ impl Reached {
     }
 }
 
-/// Two years of days known, forecasts once a week over the last three.
+/// Forecasts once a week over the last three years, each time from two years of daily values.
 #[test]
 fn intensive_care_beds_of_germany() {
     let path = "hospital-ops/rki-Intensivregister_Deutschland_Kapazitaeten.csv.gz";
     let Some(bytes) = corpus(path) else { return };
-    let choice = Choice {
+    let choice = TableOptions {
         count: Some("intensivbetten_belegt"),
         area: Some("behandlungsgruppe_level_2"),
-        ..Choice::default()
+        ..TableOptions::default()
     };
     let groups = read(&bytes, &choice).unwrap();
     for (horizon, most) in [(7, [0.71, 0.79, 0.73]), (14, [0.9, 0.95, 0.89])] {
@@ -114,15 +114,15 @@ fn intensive_care_beds_of_germany() {
     }
 }
 
-/// Two years of months known, forecasts of the next three, for each organisation.
+/// Forecasts three months ahead for each organisation, from two years of monthly values.
 #[test]
 fn emergency_admissions_in_england() {
     let Some(bytes) = corpus("hospital-ops/nhs-ae-attendances.csv.gz") else { return };
-    let choice = Choice {
+    let choice = TableOptions {
         count: Some("admissions"),
         area: Some("org_code"),
-        doubled: Doubled::AddUp,
-        ..Choice::default()
+        doubled: DuplicateRows::AddUp,
+        ..TableOptions::default()
     };
     let mut reached = Reached::default();
     for organisation in read(&bytes, &choice).unwrap() {
@@ -138,13 +138,13 @@ fn emergency_admissions_in_england() {
     assert!(inside95 >= 0.9);
 }
 
-/// Two years of weeks known, forecasts of the next four, for each state: an epidemic that may or
-/// may not begin is the hardest case.
+/// Forecasts four weeks ahead for each state, from two years of weekly values. The uncertain onset
+/// of an epidemic makes this the hardest case.
 #[test]
 fn influenza_admissions_in_the_united_states() {
     let path = "surveillance/cdc-target-hospital-admissions.csv.gz";
     let Some(bytes) = corpus(path) else { return };
-    let choice = Choice { area: Some("location_name"), ..Choice::default() };
+    let choice = TableOptions { area: Some("location_name"), ..TableOptions::default() };
     let mut reached = Reached::default();
     for state in read(&bytes, &choice).unwrap() {
         reached.add(&state, Plan { first: 104, stride: 19, horizon: 4, known: 230 });

@@ -1,4 +1,4 @@
-//! Forecasts of invented series whose course is known.
+//! Tests of forecasts on synthetic series with known behaviour.
 
 use actors_trends::forecast::{Forecast, ForecastError, Method, forecast};
 use actors_trends::{Series, SeriesError, Step};
@@ -15,7 +15,7 @@ fn assert_ordered(forecast: &Forecast) {
 }
 
 #[test]
-fn a_repeated_week_comes_again_and_the_naive_forecast_is_named() {
+fn repeating_week_selects_the_naive_forecast() {
     let series = days(WEEK.repeat(10));
     let forecast = forecast(&series, 14).unwrap();
     assert_eq!(forecast.method, Method::SeasonalNaive);
@@ -27,7 +27,7 @@ fn a_repeated_week_comes_again_and_the_naive_forecast_is_named() {
 }
 
 #[test]
-fn chance_is_evened_out_and_the_intervals_hold() {
+fn noise_is_smoothed_and_intervals_have_expected_coverage() {
     let mut chance = Chance(7);
     let mut draw = || WEEK.map(|mean| chance.count(mean)).to_vec();
     let (mut inside80, mut inside95, mut all) = (0, 0, 0);
@@ -49,7 +49,7 @@ fn chance_is_evened_out_and_the_intervals_hold() {
 }
 
 #[test]
-fn a_forecast_stays_between_nothing_and_the_beds_there_are() {
+fn forecast_is_between_zero_and_capacity() {
     let mut chance = Chance(3);
     let falling = (0..60).map(|day| (30.0 - f64::from(day) / 2.0 + 3.0 * chance.next()).max(0.0));
     let forecast_low = forecast(&days(falling.collect()), 30).unwrap();
@@ -63,7 +63,7 @@ fn a_forecast_stays_between_nothing_and_the_beds_there_are() {
 }
 
 #[test]
-fn gaps_are_no_zeros() {
+fn missing_values_are_not_treated_as_zero() {
     let mut values: Vec<Option<f64>> = WEEK.repeat(12).into_iter().map(Some).collect();
     for gap in [3, 20, 21, 22, 50, 83] {
         values[gap] = None;
@@ -76,7 +76,7 @@ fn gaps_are_no_zeros() {
 }
 
 #[test]
-fn short_series_are_forecast_without_a_season_or_refused() {
+fn short_series_are_forecast_without_seasonality_or_rejected() {
     let forecast_short = forecast(&days(vec![5.0, 6.0, 4.0, 5.0, 7.0, 5.0, 6.0, 5.0, 4.0]), 3);
     let forecast_short = forecast_short.unwrap();
     assert_eq!(forecast_short.period, 1);
@@ -89,7 +89,7 @@ fn short_series_are_forecast_without_a_season_or_refused() {
 }
 
 #[test]
-fn intervals_widen_where_the_past_shows_nothing_of_the_step() {
+fn intervals_widen_for_steps_without_backtest_errors() {
     let mut chance = Chance(11);
     let values = (0..30).map(|month| Some(100.0 + chance.count(20.0) + f64::from(month)));
     let series = Series::counts("visits", date(2023, 1, 1), Step::Month, values.collect());
@@ -99,7 +99,7 @@ fn intervals_widen_where_the_past_shows_nothing_of_the_step() {
 }
 
 #[test]
-fn values_that_are_no_series_are_refused() {
+fn invalid_series_values_are_rejected() {
     let series = |values| Series::counts("x", date(2024, 1, 1), Step::Hour, values);
     assert_eq!(series(Vec::new()), Err(SeriesError::Empty));
     let odd = series(vec![Some(1.0), Some(f64::NAN)]);

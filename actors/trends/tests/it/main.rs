@@ -1,5 +1,5 @@
-//! Forecasts and alarms against known results, and against the public corpus, where
-//! `MEDULLA_CORPUS` names it.
+//! Tests of forecasts and alarms against known results and, if `MEDULLA_CORPUS` is set, against the
+//! public corpus.
 
 #![expect(clippy::print_stdout, reason = "the figures reached are for whoever runs the test")]
 #![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
@@ -40,11 +40,11 @@ fn corpus(path: &str) -> Option<Vec<u8>> {
     Some(text)
 }
 
-/// Chance that is the same on every run (xorshift).
+/// A deterministic pseudo-random number generator (xorshift).
 struct Chance(u64);
 
 impl Chance {
-    /// From 0 to 1.
+    /// Returns a uniform value between 0 and 1.
     fn next(&mut self) -> f64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -52,7 +52,7 @@ impl Chance {
         f64::from(u32::try_from(self.0 >> 32).unwrap()) / 4_294_967_296.0
     }
 
-    /// A count with this mean (Poisson, by Knuth's product).
+    /// Returns a Poisson-distributed count with the given mean (Knuth's algorithm).
     fn count(&mut self, mean: f64) -> f64 {
         let end = (-mean).exp();
         let mut product = self.next();

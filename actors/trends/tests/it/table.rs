@@ -1,24 +1,24 @@
-//! Files as people keep them.
+//! Tests of reading CSV and TSV files in real-world formats.
 
-use actors_trends::table::{Absent, Choice, DayOrder, Doubled, read};
+use actors_trends::table::{Absent, DayOrder, DuplicateRows, TableOptions, read};
 use actors_trends::{Series, Step};
 
 use crate::date;
 
 fn one(text: &str) -> Series {
-    let mut series = read(text.as_bytes(), &Choice::default()).unwrap_or_else(|error| {
+    let mut series = read(text.as_bytes(), &TableOptions::default()).unwrap_or_else(|error| {
         panic!("{error}: {text}");
     });
     assert_eq!(series.len(), 1, "{text}");
     series.remove(0)
 }
 
-fn refusal(text: &str, choice: &Choice<'_>) -> String {
+fn refusal(text: &str, choice: &TableOptions<'_>) -> String {
     read(text.as_bytes(), choice).unwrap_err().to_string()
 }
 
 #[test]
-fn the_same_days_in_many_spellings_are_the_same_series() {
+fn different_date_formats_yield_the_same_series() {
     let expected = [Some(1_200.0), None, Some(980.5)];
     let spellings = [
         "date,count\n2026-01-30,1200\n2026-02-01,980.5\n",
@@ -36,7 +36,7 @@ fn the_same_days_in_many_spellings_are_the_same_series() {
 }
 
 #[test]
-fn weeks_months_and_hours_are_told_by_their_dates() {
+fn step_is_inferred_from_dates() {
     let cases = [
         ("week,n\n2026-W05,1\n2026-W06,2\n", Step::Week, date(2026, 1, 26)),
         ("Woche;n\nKW 5/2026;1\nKW 6/2026;2\n", Step::Week, date(2026, 1, 26)),
@@ -54,9 +54,10 @@ fn weeks_months_and_hours_are_told_by_their_dates() {
 }
 
 #[test]
-fn areas_become_series_of_their_own() {
+fn each_area_becomes_a_separate_series() {
     let text = "date,ward,beds\n2026-01-01,B,2\n2026-01-01,A,1\n2026-01-02,A,3\n";
-    let series = read(text.as_bytes(), &Choice { area: Some("Ward"), ..Choice::default() });
+    let series =
+        read(text.as_bytes(), &TableOptions { area: Some("Ward"), ..TableOptions::default() });
     let series = series.unwrap();
     let names: Vec<&str> = series.iter().map(Series::name).collect();
     assert_eq!(names, ["A", "B"]);
@@ -64,22 +65,22 @@ fn areas_become_series_of_their_own() {
 }
 
 #[test]
-fn doubled_days_are_refused_or_added_up() {
+fn duplicate_days_are_rejected_or_summed() {
     let text =
         "date,kind,n\n2026-01-01,walk-in,2\n\n2026-01-01,ambulance,3\n2026-01-02,walk-in,4\n";
     assert_eq!(
-        refusal(text, &Choice::default()),
+        refusal(text, &TableOptions::default()),
         "rows 2 and 4 are both for 2026-01-01: name the column that tells them apart (\"kind\"), \
          or have them added up"
     );
-    let choice = Choice { doubled: Doubled::AddUp, ..Choice::default() };
+    let choice = TableOptions { doubled: DuplicateRows::AddUp, ..TableOptions::default() };
     let series = read(text.as_bytes(), &choice).unwrap();
     assert_eq!(series[0].values(), [Some(5.0), Some(4.0)]);
 }
 
 #[test]
-fn days_without_a_row_can_be_days_without_cases() {
-    let choice = Choice { absent: Absent::Zero, ..Choice::default() };
+fn absent_days_can_be_treated_as_zero() {
+    let choice = TableOptions { absent: Absent::Zero, ..TableOptions::default() };
     let series = read(b"date,n\n2026-01-01,2\n2026-01-04,1\n", &choice).unwrap();
     assert_eq!(series[0].values(), [Some(2.0), Some(0.0), Some(0.0), Some(1.0)]);
 }
@@ -87,33 +88,35 @@ fn days_without_a_row_can_be_days_without_cases() {
 #[test]
 fn messages_name_row_and_column() {
     let cases = [
-        ("date,n\n2026-01-01,<5\n", "row 2, column \"n\": \"<5\" is no number"),
+        ("date,n\n2026-01-01,<5\n", "row 2, column \"n\": \"<5\" is not a number"),
         (
             "date,n\n2026-01-01,1\n\n2026-02-30,1\n",
             "row 4, column \"date\": \"2026-02-30\" is a date that does not exist",
         ),
         (
             "date,n\r\n2026-01-01,1\r\n\r\n2026-01-02,x\r\n",
-            "row 4, column \"n\": \"x\" is no number",
+            "row 4, column \"n\": \"x\" is not a number",
         ),
-        ("date,n\n2026-01-01,1\nSum,1\n", "row 3, column \"date\": \"Sum\" is no date"),
+        ("date,n\n2026-01-01,1\nSum,1\n", "row 3, column \"date\": \"Sum\" is not a date"),
         (
             "date,n\n02/03/2026,1\n03/03/2026,1\n",
-            "row 2, column \"date\": in \"02/03/2026\" day and month could be either; say which \
+            "row 2, column \"date\": the order of day and month in \"02/03/2026\" is ambiguous; \
+             specify which \
              comes first",
         ),
         (
             "date,n\n2026-01-01,1\n2026-W05,1\n",
-            "row 3, column \"date\": \"2026-W05\" is no date like those above",
+            "row 3, column \"date\": \"2026-W05\" is not the same kind of date as those above",
         ),
         (
             "date,beds,visits\n2026-01-01,1,2\n",
             "which column is to be counted? It could be \"beds\", \"visits\"",
         ),
-        ("date,n\n", "the file has no rows below the names of its columns"),
+        ("date,n\n", "the file has no data rows below its header row"),
         (
             "a,b\nx,1\n",
-            "no column has dates; name it, or write dates as 2026-12-31, 2026-W05 or 2026-12",
+            "no date column was found; specify it, or write dates as 2026-12-31, 2026-W05 or \
+             2026-12",
         ),
         (
             "date,n\n1026-01-01,1\n2026-01-01,1\n2026-01-02,1\n",
@@ -121,14 +124,14 @@ fn messages_name_row_and_column() {
         ),
     ];
     for (text, message) in cases {
-        assert_eq!(refusal(text, &Choice::default()), message, "{text}");
+        assert_eq!(refusal(text, &TableOptions::default()), message, "{text}");
     }
-    let choice = Choice { count: Some("beds"), ..Choice::default() };
+    let choice = TableOptions { count: Some("beds"), ..TableOptions::default() };
     assert_eq!(
         refusal("date,n\n2026-01-01,1\n", &choice),
         "there is no column \"beds\"; the columns are \"date\", \"n\""
     );
-    let choice = Choice { day_order: DayOrder::MonthFirst, ..Choice::default() };
+    let choice = TableOptions { day_order: DayOrder::MonthFirst, ..TableOptions::default() };
     let series = read(b"date,n\n02/03/2026,1\n", &choice).unwrap();
     assert_eq!(series[0].time_of(0), date(2026, 2, 3));
 }

@@ -1,7 +1,8 @@
-//! Thresholds that the R package `surveillance` 1.26.1 gives (R 4.5, conda-forge), for two invented
-//! series of weeks from Monday 2016-01-04 on.
+//! Reference thresholds from the R package `surveillance` 1.26.1 (R 4.5, conda-forge) for two
+//! synthetic weekly series that start on Monday 2016-01-04.
 
-/// A season, a slow rise, and outbreaks in weeks 149 to 153, 329, and 360 to 362, from 0.
+/// A seasonal series with a slow upward trend and outbreaks in weeks 149 to 153, 329, and 360 to
+/// 362 (zero-based).
 pub(crate) const WEEKS: [u16; 390] = [
     29, 25, 33, 29, 25, 32, 28, 23, 30, 25, 20, 27, 28, 23, 18, 24, 19, 13, 20, 15, 9, 16, 11, 6,
     13, 14, 10, 5, 13, 8, 4, 12, 8, 5, 13, 10, 6, 15, 18, 15, 12, 21, 18, 15, 24, 21, 18, 27, 23,
@@ -36,8 +37,8 @@ pub(crate) const OF_1996: [f64; 91] = [
     28.9336,
 ];
 
-/// `farringtonFlexible(b = 5, w = 3, noPeriods = 10, pastWeeksNotIncluded = 26,
-/// weightsThreshold = 2.58, pThresholdTrend = 1, thresholdMethod = "nbPlugin")`: what is expected.
+/// The expected counts from `farringtonFlexible(b = 5, w = 3, noPeriods = 10, pastWeeksNotIncluded
+/// = 26, weightsThreshold = 2.58, pThresholdTrend = 1, thresholdMethod = "nbPlugin")`.
 pub(crate) const FLEXIBLE_EXPECTED: [f64; 91] = [
     19.0798, 20.0060, 21.2607, 22.7784, 23.4457, 24.9684, 26.7784, 27.4167, 30.2675, 31.3760,
     32.7392, 33.0164, 33.7735, 34.5502, 35.2710, 34.6032, 35.2501, 34.8622, 35.8682, 35.4978,
@@ -51,7 +52,7 @@ pub(crate) const FLEXIBLE_EXPECTED: [f64; 91] = [
     17.1531,
 ];
 
-/// The thresholds of the same, for `alpha = 0.05`.
+/// The thresholds from the same `farringtonFlexible` call, with `alpha = 0.05`.
 pub(crate) const FLEXIBLE: [f64; 91] = [
     27.0, 28.0, 29.0, 31.0, 32.0, 33.0, 36.0, 36.0, 40.0, 41.0, 42.0, 43.0, 44.0, 44.0, 45.0, 45.0,
     45.0, 45.0, 46.0, 46.0, 45.0, 45.0, 44.0, 43.0, 42.0, 40.0, 40.0, 38.0, 37.0, 36.0, 33.0, 33.0,
@@ -78,7 +79,8 @@ pub(crate) const RARE: [u16; 390] = [
     0, 0, 0, 2, 0, 0,
 ];
 
-/// Week, expectation and threshold of `farringtonFlexible` for it; it is silent in all others.
+/// Week, expected count and threshold from `farringtonFlexible` for `RARE`. It gives no result for
+/// the other weeks.
 pub(crate) const RARE_FLEXIBLE: [(usize, f64, f64); 10] = [
     (339, 0.5184, 2.0),
     (340, 0.5556, 2.0),
@@ -92,7 +94,7 @@ pub(crate) const RARE_FLEXIBLE: [(usize, f64, f64); 10] = [
     (382, 0.3317, 2.0),
 ];
 
-/// Week and threshold of `farrington` for it.
+/// Week and threshold from `farrington` for `RARE`.
 pub(crate) const RARE_OF_1996: [(usize, f64); 10] = [
     (339, 2.0588),
     (340, 2.0862),

@@ -1,4 +1,4 @@
-//! `medulla-chaos`: hurts real nodes and says what was left.
+//! `medulla-chaos`: injects faults into real nodes and reports on the resulting state.
 
 fn main() -> std::process::ExitCode {
     chaos_runner::main()

@@ -1,5 +1,5 @@
-//! A disk that can be hurt: ext4 on a loop device of its own. The kernel does the harm, so that
-//! what a node relies on is tried as it is.
+//! A disk for fault injection: ext4 on a dedicated loop device. The kernel produces the faults, so
+//! the node is tested against real file system behaviour.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -26,7 +26,7 @@ impl Disk {
             ["image", "disk"].map(|it| folder.path().join(it).display().to_string());
         std::fs::File::create(&image)?.set_len(BYTES)?;
         std::fs::create_dir(&mounted)?;
-        // No blocks are kept for root, who runs the nodes here.
+        // Reserve no blocks for root, because the nodes run as root here.
         tool("mkfs.ext4", &["-q", "-m", "0", "-b", "4096", &image])?;
         let disk = Self { image, mounted, _folder: folder };
         disk.mount().map(|()| disk)
@@ -44,25 +44,28 @@ impl Disk {
         tool("mount", &["-o", "loop", &self.image, &self.mounted])
     }
 
-    /// Every write and sync waits so long.
+    /// Blocks all writes and syncs for the given time.
     pub(super) fn stall(&self, time: Duration) -> Result<()> {
         tool("fsfreeze", &["--freeze", &self.mounted])?;
         pause(time);
         tool("fsfreeze", &["--unfreeze", &self.mounted])
     }
 
-    /// Nothing more reaches the device: what was not synced is gone.
+    /// Simulates a power failure: no more data reaches the device, and unsynced data is lost.
     pub(super) fn cut_power(&self) -> Result<()> {
         std::fs::write(self.path().join(UNSYNCED), UNSYNCED)?;
         tool("xfs_io", &["-x", "-c", "shutdown", &self.mounted])
     }
 
-    /// After a cut, once nobody has a file of it open.
-    pub(super) fn bring_back(&self) -> Result<()> {
+    /// Remounts the disk after a power cut. All files on it must have been closed.
+    pub(super) fn remount(&self) -> Result<()> {
         tool("umount", &[&self.mounted])?;
         self.mount()?;
         let kept = std::fs::read(self.path().join(UNSYNCED)).unwrap_or_default();
-        ensure!(kept.is_empty(), "the power cut kept what was never synced, and so shows nothing");
+        ensure!(
+            kept.is_empty(),
+            "unsynced data survived the simulated power cut, so the test is not valid"
+        );
         Ok(())
     }
 }

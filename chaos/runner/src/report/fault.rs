@@ -1,4 +1,4 @@
-//! The classes of fault: how each is done to a site, and repaired.
+//! The fault classes, and how each is injected and repaired.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,15 +13,17 @@ use crate::scenario::disk_full::fill;
 use crate::store::StoreProcess;
 use crate::workload::Progress;
 
-/// How long a slow disk stands still at a time.
+/// The duration of each stall of a slow disk.
 const STALL: Duration = Duration::from_millis(250);
-/// How long a store may go on with the room that it made ready before its disk filled up.
+/// How long a store may keep running on preallocated space after its disk fills up.
 const RESERVE_TIME_MAX: Duration = Duration::from_secs(180);
-/// A message that is sent for the time in its acknowledgement.
-const WHAT_TIME: &str = "MSH|^~\\&|CLOCK|LAB|||20260301||ADT^A28|1|P|2.5.1\rPID|1||C^^^CHAOS^MR\r";
+/// A message sent only to read the node's clock from the ACK.
+const CLOCK_PROBE_MESSAGE: &str =
+    "MSH|^~\\&|CLOCK|LAB|||20260301||ADT^A28|1|P|2.5.1\rPID|1||C^^^CHAOS^MR\r";
 const JUMP_SECONDS: i64 = 3_600;
-/// A run without a fault is so many times as long as a fault, for enough alerts to have a tail.
-const UNHURT_TIMES: u32 = 5;
+/// The fault-free run lasts this many times as long as a fault, to collect enough alerts for tail
+/// latencies.
+const NO_FAULT_TIME_FACTOR: u32 = 5;
 
 /// A class of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -39,32 +41,33 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// Its name, and what is done.
-    pub(super) const fn words(self) -> (&'static str, &'static str) {
+    /// Returns the name and description of the fault.
+    pub(super) const fn name_and_description(self) -> (&'static str, &'static str) {
         match self {
-            Self::None => ("none", "nothing, for five times as long as a fault"),
+            Self::None => ("none", "no fault; the run lasts five times as long as a fault"),
             Self::Kill => (
                 "kill",
-                "`kill -9`. A node alone is started again at once, one of three after the fault",
+                "`kill -9`. A single node is restarted immediately; one of three nodes is \
+                 restarted when the fault ends",
             ),
-            Self::Stop => ("stop", "the process is frozen (`SIGSTOP`), then goes on"),
+            Self::Stop => ("stop", "the process is suspended (`SIGSTOP`), then resumed"),
             Self::Partition => (
                 "partition",
-                "packets are dropped: a node alone loses its clients; one of three loses the other \
-                 nodes and the store, and keeps its clients",
+                "packets are dropped: a single node is cut off from its clients; one of three \
+                 nodes is cut off from the other nodes and the store, but not from its clients",
             ),
             Self::SlowDisk => {
-                ("slow disk", "the store's file system stands still for 250 ms, again and again")
+                ("slow disk", "the store's file system is repeatedly frozen for 250 ms")
             }
             Self::FullDisk => (
                 "full disk",
-                "the store's file system has no byte left; the fault counts from the first failed \
-                 call. `fdbserver` is started again afterwards",
+                "the store's file system is filled completely; the fault is timed from the first \
+                 failed call. `fdbserver` is restarted afterwards",
             ),
             Self::PowerCut => (
                 "power cut",
-                "every process ends, and every disk loses what was not synced; all start again \
-                 at once",
+                "every process is killed and every disk loses its unsynced data; all processes \
+                 are restarted immediately",
             ),
             Self::ClockJump => {
                 ("clock jump", "the node's wall clock is an hour ahead, then an hour behind")
@@ -78,7 +81,7 @@ impl Fault {
         setup != Setup::One || !matches!(self, Self::LostMajority | Self::LostStore)
     }
 
-    /// What nodes have to be started with for it.
+    /// Returns the environment variables that nodes need for this fault.
     pub(super) fn variables(self) -> Result<Vec<(&'static str, String)>> {
         if self != Self::ClockJump {
             return Ok(Vec::new());
@@ -94,10 +97,11 @@ impl Fault {
         ])
     }
 
-    /// Hurts a site for a time, and repairs it; does not wait until it serves again.
+    /// Injects the fault for the given time and repairs it. Does not wait for the deployment to
+    /// recover.
     pub(super) fn inject(self, site: &mut Site, time: Duration, progress: &Progress) -> Result<()> {
         match self {
-            Self::None => pause(time * UNHURT_TIMES),
+            Self::None => pause(time * NO_FAULT_TIME_FACTOR),
             Self::Kill => kill(site, 1, time)?,
             Self::LostMajority => kill(site, 2, time)?,
             Self::Stop => {
@@ -169,7 +173,7 @@ fn partition(site: &mut Site, time: Duration) -> Result<()> {
 
 fn full_disk(site: &mut Site, time: Duration, progress: &Progress) -> Result<()> {
     let (ballast, begin) = (site.store_disk.ballast(), now());
-    // FoundationDB refuses nothing: it stands still.
+    // Count all failed calls, because FoundationDB stalls instead of rejecting writes.
     let before = progress.failed_calls();
     fill(&ballast)?;
     while progress.failed_calls() == before {
@@ -186,20 +190,20 @@ fn power_cut(site: &mut Site) -> Result<()> {
     site.node_disk.cut_power()?;
     site.store().map_or(Ok(()), |store| store.kill())?;
     site.nodes().iter_mut().try_for_each(NodeProcess::kill)?;
-    site.store_disk.bring_back()?;
-    site.node_disk.bring_back()?;
+    site.store_disk.remount()?;
+    site.node_disk.remount()?;
     site.store().map_or(Ok(()), |store| store.start())?;
     site.nodes().iter_mut().try_for_each(NodeProcess::start)
 }
 
-/// Waits until the node's own answers show it.
+/// Offsets the victim's wall clock and waits until its ACKs show the new time.
 fn set_clock(site: &mut Site, off_seconds: i64) -> Result<()> {
     let file = site.clock_file(site.victim);
     std::fs::write(file.with_extension("new"), format!("{off_seconds:+}"))?;
     std::fs::rename(file.with_extension("new"), file)?;
     let begin = now();
     loop {
-        let said = MllpClient::connect(site.victim().mllp)?.exchange(WHAT_TIME)?.text;
+        let said = MllpClient::connect(site.victim().mllp)?.exchange(CLOCK_PROBE_MESSAGE)?.text;
         let at = said.split('|').nth(6).context("the acknowledgement has no time")?;
         let at = DateTime::parse_from_str(at, "%Y%m%d%H%M%S%z")?.to_utc();
         if ((at - wall_time()).num_seconds() - off_seconds).abs() < 60 {

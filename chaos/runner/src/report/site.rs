@@ -1,4 +1,5 @@
-//! What is hurt: one node with its own store, or three over a shared one, on disks that can fail.
+//! The deployment under test: one node with an embedded store, or three nodes with a shared store,
+//! on disks that support fault injection.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -7,21 +8,22 @@ use anyhow::{Context, Result};
 
 use super::disk::Disk;
 use crate::cluster::Cluster;
+use crate::http;
 use crate::process::NodeProcess;
-use crate::store::StoreProcess;
-use crate::{foundationdb, http};
+use crate::store::{StoreProcess, foundationdb};
 
-/// The group of the first node; the others follow.
+/// The group id of the first node. The other nodes use consecutive ids.
 const FIRST_GROUP: u32 = 61_001;
 
-/// How nodes and store are put together.
+/// The topology of nodes and store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Setup {
     /// One node with the embedded store.
     One,
-    /// Three nodes over `medulla store`.
+    /// Three nodes that share `medulla store`.
     Three,
-    /// Three nodes over FoundationDB: `fdbserver` and `fdbcli` on the PATH, the feature `fdb`.
+    /// Three nodes that share FoundationDB. Requires `fdbserver` and `fdbcli` on the PATH, and the
+    /// `fdb` feature.
     Fdb,
 }
 
@@ -34,31 +36,33 @@ impl Setup {
         }
     }
 
-    pub(super) fn is_at_hand(self) -> bool {
-        self != Self::Fdb || foundationdb::is_at_hand()
+    pub(super) fn is_available(self) -> bool {
+        self != Self::Fdb || foundationdb::is_available()
     }
 }
 
-/// The processes of a site.
+/// The processes of a deployment.
 pub(super) enum Processes {
     Alone(Box<NodeProcess>),
     Several(Box<Cluster>),
 }
 
-/// A site that runs. Its processes end before its disks go.
+/// A running deployment. The field order ensures that its processes exit before its disks are
+/// unmounted.
 pub(super) struct Site {
     pub(super) processes: Processes,
-    /// The node that is hurt: of several, the leader.
+    /// The index of the node that faults target. In a cluster, this is the leader.
     pub(super) victim: usize,
-    /// Has the records.
+    /// The disk that contains the store's data.
     pub(super) store_disk: Disk,
-    /// Has what nodes of a cluster keep for themselves.
+    /// The disk that contains the local data of cluster nodes.
     pub(super) node_disk: Disk,
     folder: tempfile::TempDir,
 }
 
 impl Site {
-    /// Starts it and waits until it serves; `variables` are for every node.
+    /// Starts the deployment and waits until it is ready. `variables` is added to every node's
+    /// environment.
     pub(super) fn start(
         binary: &Path,
         setup: Setup,
@@ -68,14 +72,14 @@ impl Site {
         let data = store_disk.path().join("data");
         let processes = if setup == Setup::One {
             let node = NodeProcess::new(binary.to_path_buf(), &data, Vec::new())?;
-            Processes::Alone(Box::new(node.logging_to(folder.path().join("node.log"))))
+            Processes::Alone(Box::new(node.with_log_file(folder.path().join("node.log"))))
         } else {
             let logs = tempfile::tempdir()?;
             let store = match setup == Setup::Fdb {
                 true => StoreProcess::foundationdb(&data, logs.path())?,
-                false => StoreProcess::served(binary, &data, logs.path(), Vec::new())?,
+                false => StoreProcess::start_medulla_store(binary, &data, logs.path(), Vec::new())?,
             };
-            let mut cluster = Cluster::over(store, logs);
+            let mut cluster = Cluster::with_store(store, logs);
             (0..3).try_for_each(|_| cluster.add(binary, node_disk.path()))?;
             Processes::Several(Box::new(cluster))
         };
@@ -86,13 +90,13 @@ impl Site {
             let node = &mut site.nodes()[at];
             node.variables.clone_from(&variables);
             node.variables.push(("FAKETIME_TIMESTAMP_FILE", clock.display().to_string()));
-            // As on a node for real patients.
+            // Use the same setting as a production node.
             node.variables.push(("MEDULLA_SERVE_LAKE_WRITE", "never".to_owned()));
             node.group = Some(group);
             node.start()?;
             node.wait_ready()?;
         }
-        site.settle()?;
+        site.wait_until_serving()?;
         site.victim = site.leader()?;
         Ok(site)
     }
@@ -116,7 +120,7 @@ impl Site {
         }
     }
 
-    /// The file that says by how much a node's clock is off.
+    /// Returns the path of the file that contains a node's clock offset.
     pub(super) fn clock_file(&self, at: usize) -> PathBuf {
         self.folder.path().join(format!("clock-{at}"))
     }
@@ -128,11 +132,12 @@ impl Site {
         };
         match self.nodes() {
             [_] => Ok(0),
-            nodes => nodes.iter().position(leads).context("no node leads"),
+            nodes => nodes.iter().position(leads).context("no node is the leader"),
         }
     }
 
-    /// MLLP and HTTP of all nodes, from the one before the victim backwards: the victim is last.
+    /// Returns the MLLP and HTTP addresses of all nodes in reverse order, starting with the node
+    /// before the victim and ending with the victim.
     pub(super) fn addresses(&mut self) -> (Vec<SocketAddr>, Vec<SocketAddr>) {
         let victim = self.victim;
         let mut all: Vec<_> = self.nodes().iter().map(|node| (node.mllp, node.http)).collect();
@@ -140,18 +145,18 @@ impl Site {
         all.into_iter().rev().unzip()
     }
 
-    /// Waits until everything serves.
-    pub(super) fn settle(&mut self) -> Result<()> {
+    /// Waits until all nodes are ready to serve requests.
+    pub(super) fn wait_until_serving(&mut self) -> Result<()> {
         match &mut self.processes {
             Processes::Alone(node) => node.wait_ready().map(drop),
-            Processes::Several(cluster) => cluster.settle(),
+            Processes::Several(cluster) => cluster.wait_until_balanced(),
         }
     }
 
-    /// Whether the audit logs verify (AUD-2).
+    /// Returns whether the audit logs pass verification (AUD-2).
     pub(super) fn audit_ok(&mut self) -> Result<bool> {
         let node = &self.nodes()[0];
         let url = format!("http://{}", node.http);
-        Ok(node.ask(&["audit", "verify", "--to", &url, "--json"])?["ok"] == true)
+        Ok(node.run_json_command(&["audit", "verify", "--to", &url, "--json"])?["ok"] == true)
     }
 }

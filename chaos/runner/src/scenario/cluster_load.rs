@@ -1,4 +1,4 @@
-//! What the scenarios over several nodes share: a cluster under load, and the verdict at its end.
+//! Shared code for multi-node scenarios: a cluster under load, and the final checks.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,44 +8,43 @@ use std::thread::JoinHandle;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::Outcome;
-use crate::arguments::Run;
 use crate::cluster::Cluster;
 use crate::process;
-use crate::workload::{self, Acknowledged, Progress};
+use crate::scenario::Run;
+use crate::workload::{self, Acknowledged, Outcome, Progress};
 
-/// Nodes of the clusters under test.
+/// The number of nodes in a test cluster.
 pub(crate) const NODES: usize = 3;
 
-/// A cluster whose clients send.
-pub(crate) struct Loaded {
+/// A cluster with clients that are sending messages.
+pub(crate) struct LoadedCluster {
     pub(crate) cluster: Cluster,
     pub(crate) progress: Arc<Progress>,
     clients: Vec<JoinHandle<Acknowledged>>,
 }
 
-impl Loaded {
+impl LoadedCluster {
     pub(crate) fn start(run: &Run) -> Result<Self> {
         Self::start_with(&process::binary(run.binary.as_deref())?, run, Progress::default())
     }
 
-    /// The same with another binary, and clients of another temper.
+    /// Starts a cluster with the given binary and client settings.
     pub(crate) fn start_with(binary: &Path, run: &Run, progress: Progress) -> Result<Self> {
-        Ok(Self::on(Cluster::start(binary, NODES, run.tls)?, run, progress))
+        Ok(Self::start_clients(Cluster::start(binary, NODES, run.tls)?, run, progress))
     }
 
-    /// Starts the clients of a cluster that runs.
-    pub(crate) fn on(cluster: Cluster, run: &Run, progress: Progress) -> Self {
+    /// Starts the clients against a running cluster.
+    pub(crate) fn start_clients(cluster: Cluster, run: &Run, progress: Progress) -> Self {
         let progress = Arc::new(progress);
         let clients = workload::start(run.clients, &cluster.mllp(), &progress);
         Self { cluster, progress, clients }
     }
 
-    /// Ends the load and checks that all that was acknowledged is there once (ACK-1, ONCE-1) and
-    /// that the audit logs verify (AUD-2).
-    pub(crate) fn conclude(self, outcome: &mut Outcome, notes: &Value) -> Result<()> {
+    /// Stops the load, then checks that every acknowledged message is stored exactly once (ACK-1,
+    /// ONCE-1) and that the audit logs pass verification (AUD-2).
+    pub(crate) fn stop_and_verify(self, outcome: &mut Outcome, notes: &Value) -> Result<()> {
         let Self { cluster, progress, clients } = self;
-        workload::judge(cluster.nodes[0].http, clients, &progress, outcome)?;
+        workload::verify_acknowledged(cluster.nodes[0].http, clients, &progress, outcome)?;
         outcome.audit_ok = cluster.audit_ok()?;
         let load = |counter: &std::sync::atomic::AtomicU64| counter.load(Ordering::Relaxed);
         outcome.notes = json!({
@@ -58,14 +57,14 @@ impl Loaded {
         Ok(())
     }
 
-    /// Calls that a client saw fail so far.
+    /// Returns the number of client calls that have failed so far.
     pub(crate) fn failed_calls(&self) -> u64 {
         self.progress.failed_calls()
     }
 }
 
-/// Median, 99th percentile and maximum of ascending numbers.
-pub(crate) fn spread(sorted: &[u64]) -> Value {
+/// Returns the count, median, 99th percentile and maximum of sorted numbers.
+pub(crate) fn percentile_summary(sorted: &[u64]) -> Value {
     let at = |percent: usize| {
         sorted.get((sorted.len() * percent / 100).min(sorted.len().saturating_sub(1)))
     };

@@ -1,5 +1,5 @@
-//! The disk fills up under load and gets space again: refusals instead of loss, reads go on, work
-//! resumes. Needs root (a small tmpfs).
+//! Fills the disk under load, then frees the space. Writes must be rejected rather than lost, reads
+//! must keep working, and ingestion must resume. Requires root to mount a small tmpfs.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,15 +10,15 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::json;
 
-use super::{Outcome, verify_audit};
-use crate::arguments::Run;
+use super::verify_audit;
 use crate::http;
 use crate::process::{self, NodeProcess, now, pause};
-use crate::workload::{self, Progress};
+use crate::scenario::Run;
+use crate::workload::{self, Outcome, Progress};
 
 const DISK_MEGABYTES: u64 = 160;
 
-/// A small file system in memory, unmounted when dropped.
+/// A small in-memory file system, unmounted when dropped.
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
@@ -51,17 +51,18 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     let progress = Arc::new(Progress::default());
     let clients = workload::start(run.clients, &[node.mllp], &progress);
     let mut outcome = Outcome { scenario: "disk-full", ..Outcome::default() };
-    wait_for(|| progress.acknowledged.load(Ordering::Relaxed) > 200).context("no load")?;
+    wait_for(|| progress.acknowledged.load(Ordering::Relaxed) > 200)
+        .context("the clients produced no load")?;
     let ballast = disk.0.join("ballast");
     let refused_before = progress.refused.load(Ordering::Relaxed);
     fill(&ballast)?;
     outcome.faults = 1;
     let is_refusing = || progress.refused.load(Ordering::Relaxed) > refused_before;
     if wait_for(is_refusing).is_err() {
-        outcome.violations.push("a full disk refused nothing".to_owned());
+        outcome.violations.push("no message was rejected while the disk was full".to_owned());
     }
     if !node.is_running()? {
-        outcome.violations.push("the node ended when the disk was full".to_owned());
+        outcome.violations.push("the node exited when the disk was full".to_owned());
     } else if http::get(node.http, "/health").map_or(0, |response| response.status) != 200 {
         outcome.violations.push("the node is not healthy on a full disk".to_owned());
     }
@@ -70,10 +71,10 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     let acknowledged_full = progress.acknowledged.load(Ordering::Relaxed);
     let resumes = || progress.acknowledged.load(Ordering::Relaxed) > acknowledged_full + 200;
     if wait_for(resumes).is_err() {
-        outcome.violations.push("work did not resume when space returned".to_owned());
+        outcome.violations.push("ingestion did not resume after space was freed".to_owned());
     }
     outcome.rto_ms = freed.elapsed().as_millis();
-    workload::judge(node.http, clients, &progress, &mut outcome)?;
+    workload::verify_acknowledged(node.http, clients, &progress, &mut outcome)?;
     outcome.failed_calls = progress.refused.load(Ordering::Relaxed);
     outcome.notes = json!({ "resent": progress.resent.load(Ordering::Relaxed) });
     node.terminate()?;
@@ -90,10 +91,10 @@ fn wait_for(condition: impl Fn() -> bool) -> Result<()> {
         }
         pause(Duration::from_millis(20));
     }
-    Err(anyhow!("not within {SECONDS_MAX} s"))
+    Err(anyhow!("timed out after {SECONDS_MAX} s"))
 }
 
-/// Writes until the file system has no byte left.
+/// Writes to a file until the file system is full.
 pub(crate) fn fill(path: &Path) -> Result<()> {
     use std::io::Write as _;
     let mut file = std::fs::File::create(path)?;

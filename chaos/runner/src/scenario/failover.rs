@@ -1,26 +1,27 @@
-//! kill -9 of one node after the other under load: their shards serve again within seconds, nothing
-//! acknowledged is lost, nothing takes effect twice (ACK-1, ONCE-1, LIVE-1).
+//! Runs `kill -9` on one node at a time under load. Its shards must be available again within
+//! seconds, no acknowledged message may be lost, and none may be applied twice (ACK-1, ONCE-1,
+//! LIVE-1).
 
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::json;
 
-use super::Outcome;
-use super::cluster_load::{Loaded, spread};
-use crate::arguments::Run;
+use super::cluster_load::{LoadedCluster, percentile_summary};
 use crate::process::{now, pause};
 use crate::random::Random;
+use crate::scenario::Run;
+use crate::workload::Outcome;
 
-/// Time between a kill and the start of the node again, milliseconds: longer than a call may take,
-/// so that a cluster which only waits for its node is found out.
+/// The time between killing and restarting a node, in milliseconds. It exceeds the call latency
+/// limit, so a cluster that merely waits for the node to return fails the test.
 const DOWN_MS: u64 = 11_000;
-/// The longest that a call may take when its owner is killed, milliseconds. The goal is 3 s; this
-/// is what no slow machine excuses.
+/// The maximum latency of a call whose shard owner is killed, in milliseconds. The target is 3 s;
+/// this limit allows for slow machines.
 const GAP_MS_MAX: u64 = 10_000;
 
 pub(crate) fn run(run: &Run) -> Result<Outcome> {
-    let mut loaded = Loaded::start(run)?;
+    let mut loaded = LoadedCluster::start(run)?;
     let mut random = Random::new(run.seed);
     let mut outcome = Outcome { scenario: "failover", ..Outcome::default() };
     let mut gaps_ms = Vec::new();
@@ -36,9 +37,9 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
         outcome.faults += 1;
         pause(Duration::from_millis(DOWN_MS));
         loaded.cluster.nodes[victim].start()?;
-        loaded.cluster.settle()?;
-        // The longest call that ended since the kill is the time to success on the victim's
-        // shards; one that no other node answered ends when the victim is back.
+        loaded.cluster.wait_until_balanced()?;
+        // The longest call completed since the kill is the recovery time of the victim's shards. If
+        // no other node took over, that call completes only when the victim is back.
         let longest = loaded.progress.take_latencies_ms().last().copied();
         gaps_ms.push(longest.context("no message was acknowledged after a kill")?);
     }
@@ -49,6 +50,6 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
         outcome.violations.push(format!("a call took {worst_ms} ms after a kill (LIVE-1)"));
     }
     outcome.failed_calls = loaded.failed_calls();
-    loaded.conclude(&mut outcome, &json!({ "gaps_ms": spread(&gaps_ms) }))?;
+    loaded.stop_and_verify(&mut outcome, &json!({ "gaps_ms": percentile_summary(&gaps_ms) }))?;
     Ok(outcome)
 }

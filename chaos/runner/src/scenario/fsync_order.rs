@@ -1,15 +1,16 @@
-//! By the kernel's account (strace): between the message that the node reads and the
-//! acknowledgement that it writes lies a completed fdatasync (ACK-1).
+//! Uses strace to verify that an fdatasync completes between the node reading a message and writing
+//! its ACK (ACK-1).
 
 use std::path::Path;
 
 use anyhow::{Context, Result};
 use serde_json::json;
 
-use super::{Outcome, verify_audit};
-use crate::arguments::Run;
+use super::verify_audit;
 use crate::mllp::MllpClient;
 use crate::process::{self, NodeProcess};
+use crate::scenario::Run;
+use crate::workload::Outcome;
 
 const MESSAGES: u64 = 200;
 
@@ -62,21 +63,22 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Counted {
+struct TraceCounts {
     messages: u64,
     acknowledgements: u64,
     syncs: u64,
     without_sync: u64,
 }
 
-fn read_trace(path: &Path) -> Result<Counted> {
+fn read_trace(path: &Path) -> Result<TraceCounts> {
     Ok(count(&std::fs::read_to_string(path)?))
 }
 
-/// Walks the trace: one client, one message at a time, so order is all that matters. A sync
-/// counts when it has returned 0, in one line or as `<... fdatasync resumed>`.
-fn count(trace: &str) -> Counted {
-    let mut counted = Counted::default();
+/// Counts the events in the trace. One client sends one message at a time, so only the order
+/// matters. A sync is counted when it returns 0, either on the same line or as `<... fdatasync
+/// resumed>`.
+fn count(trace: &str) -> TraceCounts {
+    let mut counted = TraceCounts::default();
     let mut synced_since_message = false;
     for line in trace.lines() {
         let is_receive = line.contains("recvfrom(")
@@ -110,7 +112,7 @@ mod tests {
                     2 fdatasync(5 <unfinished ...>\n\
                     2 <... fdatasync resumed>)          = 0\n\
                     1 sendto(9, \"\\vMSH|^~\"..., 120, 0, NULL, 0) = 120\n";
-        let expected = Counted { messages: 1, acknowledgements: 1, syncs: 1, without_sync: 0 };
+        let expected = TraceCounts { messages: 1, acknowledgements: 1, syncs: 1, without_sync: 0 };
         assert_eq!(count(good), expected);
         let lines: Vec<&str> = good.lines().collect();
         let early = [lines[0], lines[1], lines[3], lines[2]].join("\n");

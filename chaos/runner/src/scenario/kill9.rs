@@ -1,5 +1,5 @@
-//! kill -9 at random moments under load: nothing acknowledged is lost, nothing takes effect twice
-//! (ACK-1, ONCE-1), and the audit log verifies afterwards (AUD-2).
+//! Runs `kill -9` at random times under load. No acknowledged message may be lost or applied twice
+//! (ACK-1, ONCE-1), and the audit log must pass verification afterwards (AUD-2).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,13 +8,13 @@ use std::time::Duration;
 use anyhow::Result;
 use serde_json::json;
 
-use super::{Outcome, verify_audit};
-use crate::arguments::Run;
+use super::verify_audit;
 use crate::process::{self, NodeProcess, now, pause};
 use crate::random::Random;
-use crate::workload::{self, Progress};
+use crate::scenario::Run;
+use crate::workload::{self, Outcome, Progress};
 
-/// Longest time between readiness and the next kill, milliseconds.
+/// The maximum time between readiness and the next kill, in milliseconds.
 const LIFE_MS_MAX: u64 = 400;
 
 pub(crate) fn run(run: &Run) -> Result<Outcome> {
@@ -37,7 +37,7 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
         outcome.faults += 1;
         let down = now();
         node.start()?;
-        // Every third time the node is killed again while it still recovers.
+        // Every third time, kill the node again during recovery.
         if outcome.faults.is_multiple_of(3) {
             pause(Duration::from_millis(random.below(30)));
             node.kill()?;
@@ -47,7 +47,7 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
         node.wait_ready()?;
         waits_ms.push(down.elapsed().as_millis());
     }
-    workload::judge(node.http, clients, &progress, &mut outcome)?;
+    workload::verify_acknowledged(node.http, clients, &progress, &mut outcome)?;
     outcome.failed_calls = progress.refused.load(Ordering::Relaxed);
     outcome.rto_ms = waits_ms.iter().copied().max().unwrap_or(0);
     waits_ms.sort_unstable();
@@ -58,7 +58,7 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
         "seconds": begin.elapsed().as_secs(),
     });
     if !node.terminate()?.success() {
-        outcome.violations.push("the node did not end cleanly on SIGTERM".to_owned());
+        outcome.violations.push("the node did not exit cleanly on SIGTERM".to_owned());
     }
     verify_audit(&node, &data, &mut outcome)?;
     Ok(outcome)

@@ -1,20 +1,20 @@
-//! A hundred shards move from node to node under load: no call fails.
+//! Moves a hundred shards between nodes under load. No call may fail.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::json;
 
-use super::Outcome;
-use super::cluster_load::{Loaded, spread};
-use crate::arguments::Run;
+use super::cluster_load::{LoadedCluster, percentile_summary};
 use crate::process::{now, pause};
 use crate::random::Random;
+use crate::scenario::Run;
+use crate::workload::Outcome;
 
 const MOVES: u64 = 100;
 
 pub(crate) fn run(run: &Run) -> Result<Outcome> {
-    let loaded = Loaded::start(run)?;
+    let loaded = LoadedCluster::start(run)?;
     let mut random = Random::new(run.seed);
     let mut outcome = Outcome { scenario: "moves", ..Outcome::default() };
     pause(Duration::from_secs(2));
@@ -30,11 +30,11 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
             .collect();
         let to = &others[usize::try_from(random.below(u64::try_from(others.len())?))?];
         let number = shard["shard"].as_u64().context("a shard without a number")?;
-        // The planner may have moved it meanwhile: then the next one is tried.
+        // The move can fail if the planner has just moved the shard; in that case, try another.
         if loaded.cluster.move_shard(0, number, to).is_ok() {
             outcome.faults += 1;
         }
-        loaded.cluster.until("a moved shard did not open", |cluster| {
+        loaded.cluster.wait_until("a moved shard did not open", |cluster| {
             let shards = cluster.list("shards")?;
             Ok(shards.iter().all(|shard| shard["state"] == "open"))
         })?;
@@ -47,9 +47,9 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     }
     let notes = json!({
         "seconds": seconds,
-        "before_ms": spread(&before_ms),
-        "during_ms": spread(&during_ms),
+        "before_ms": percentile_summary(&before_ms),
+        "during_ms": percentile_summary(&during_ms),
     });
-    loaded.conclude(&mut outcome, &notes)?;
+    loaded.stop_and_verify(&mut outcome, &notes)?;
     Ok(outcome)
 }

@@ -1,7 +1,7 @@
-//! Three nodes over a FoundationDB in two regions, each of whose three data centres is lost in turn
-//! under load: the nodes go on by themselves, nothing acknowledged is lost, nothing takes effect
-//! twice (ACK-1, ONCE-1, LIVE-1). The centre that was active at first stays lost, so the verdict is
-//! read from the other region.
+//! Runs three nodes on a two-region FoundationDB cluster and fails each of its three data centres
+//! in turn under load. The nodes must recover automatically, and no acknowledged message may be
+//! lost or applied twice (ACK-1, ONCE-1, LIVE-1). The initially active data centre stays down, so
+//! the final checks read from the other region.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,65 +9,65 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::{Map, Value, json};
 
-use super::Outcome;
-use super::cluster_load::{Loaded, NODES};
-use crate::arguments::Run;
+use super::cluster_load::{LoadedCluster, NODES};
 use crate::cluster::Cluster;
-use crate::foundationdb::{self, Database};
 use crate::process::{self, free_address, now, pause};
-use crate::workload::Progress;
+use crate::scenario::Run;
+use crate::store::foundationdb::{self, Database};
+use crate::workload::{Outcome, Progress};
 
 const ACTIVE: &str = "active";
-/// Near the active one; commits wait for its log.
+/// The data centre close to the active one. Commits wait for its log.
 const SATELLITE: &str = "satellite";
-/// Follows behind.
+/// The data centre that replicates asynchronously.
 const REMOTE: &str = "remote";
-/// Between an acknowledgement and a client's next message: a region that is to catch up needs time.
-const REST: Duration = Duration::from_millis(20);
-/// How far the following region may be behind before the next fault, seconds.
+/// The delay between an acknowledgement and a client's next message, which gives a lagging region
+/// time to catch up.
+const SEND_DELAY: Duration = Duration::from_millis(20);
+/// The maximum replication lag of the remote region before the next fault, in seconds.
 const LAG_SECONDS_MAX: f64 = 2.0;
-const WHOLE_TIME_MAX: Duration = Duration::from_secs(300);
+const REPLICATION_WAIT_MAX: Duration = Duration::from_secs(300);
 
 pub(crate) fn run(run: &Run) -> Result<Outcome> {
-    ensure!(foundationdb::is_at_hand(), "this scenario needs fdbserver and fdbcli on the PATH");
-    ensure!(!run.tls, "this scenario has no TLS");
+    ensure!(foundationdb::is_available(), "this scenario needs fdbserver and fdbcli on the PATH");
+    ensure!(!run.tls, "this scenario does not support TLS");
     let binary = process::binary(run.binary.as_deref())?;
     let (folder, logs) = (tempfile::tempdir()?, tempfile::tempdir()?);
     let addresses = [free_address()?, free_address()?, free_address()?];
     let database = Database::new(&addresses, logs.path())?;
     let serve =
         |centre, at: usize| database.serve(centre, addresses[at], &folder.path().join(centre));
-    let mut cluster = Cluster::over(serve(ACTIVE, 0)?, logs);
+    let mut cluster = Cluster::with_store(serve(ACTIVE, 0)?, logs);
     let mut others = [(REMOTE, serve(REMOTE, 1)?), (SATELLITE, serve(SATELLITE, 2)?)];
     database.create(&regions())?;
     for at in 0..NODES {
         cluster.add(&binary, folder.path())?;
         cluster.nodes[at].start()?;
     }
-    cluster.settle()?;
+    cluster.wait_until_balanced()?;
 
-    let mut loaded = Loaded::on(cluster, run, Progress::paced(REST, None));
+    let mut loaded = LoadedCluster::start_clients(cluster, run, Progress::paced(SEND_DELAY, None));
     let mut gaps_ms = Map::new();
     let time = Duration::from_secs(run.seconds) / 3;
     for (centre, server) in &mut others {
-        until_whole(&loaded, &database)?;
+        wait_until_replicated(&loaded, &database)?;
         server.kill()?;
         gaps_ms.insert((*centre).to_owned(), longest_call_ms(&loaded, centre, time)?.into());
         server.start()?;
     }
-    until_whole(&loaded, &database)?;
+    wait_until_replicated(&loaded, &database)?;
     loaded.cluster.store.kill()?;
     gaps_ms.insert(ACTIVE.to_owned(), longest_call_ms(&loaded, ACTIVE, time)?.into());
-    loaded.cluster.settle()?;
+    loaded.cluster.wait_until_balanced()?;
 
     let mut outcome = Outcome { scenario: "regions", faults: 3, ..Outcome::default() };
     outcome.rto_ms = gaps_ms.values().filter_map(Value::as_u64).max().unwrap_or(0).into();
     outcome.failed_calls = loaded.failed_calls();
-    loaded.conclude(&mut outcome, &json!({ "gaps_ms": gaps_ms }))?;
+    loaded.stop_and_verify(&mut outcome, &json!({ "gaps_ms": gaps_ms }))?;
     Ok(outcome)
 }
 
-/// The words of `configure`, with quotation marks that `fdbcli` leaves in place.
+/// Returns the arguments for `configure`, with quotation marks escaped for `fdbcli`.
 fn regions() -> String {
     let near = [
         json!({ "id": ACTIVE, "priority": 1 }),
@@ -80,9 +80,9 @@ fn regions() -> String {
     format!("usable_regions=2 regions={}", regions.to_string().replace('"', "\\\""))
 }
 
-/// Waits until every centre has its role and both regions have every row. A new database takes
-/// work long before that.
-fn until_whole(loaded: &Loaded, database: &Database) -> Result<()> {
+/// Waits until every data centre has its role and both regions are fully replicated. A new database
+/// accepts writes long before that.
+fn wait_until_replicated(loaded: &LoadedCluster, database: &Database) -> Result<()> {
     let is_whole = |status: Value| {
         let lag_seconds = status["datacenter_lag"]["seconds"].as_f64();
         status["active_primary_dc"] == ACTIVE
@@ -93,20 +93,24 @@ fn until_whole(loaded: &Loaded, database: &Database) -> Result<()> {
     };
     let begin = now();
     while !database.status().is_ok_and(is_whole) {
-        ensure!(begin.elapsed() < WHOLE_TIME_MAX, "the database did not become whole");
+        ensure!(
+            begin.elapsed() < REPLICATION_WAIT_MAX,
+            "the database did not reach full replication"
+        );
         pause(Duration::from_secs(1));
     }
     drop(loaded.progress.take_latencies_ms());
     Ok(())
 }
 
-/// Waits for a time, and then until messages are acknowledged while the centre is still lost.
-fn longest_call_ms(loaded: &Loaded, centre: &str, time: Duration) -> Result<u64> {
+/// Waits for `time`, then until messages are acknowledged while the data centre is still down.
+/// Returns the longest call latency.
+fn longest_call_ms(loaded: &LoadedCluster, centre: &str, time: Duration) -> Result<u64> {
     pause(time);
     let acknowledged = || loaded.progress.acknowledged.load(Ordering::Relaxed);
-    // Enough for each client to have been answered.
+    // Enough acknowledgements for every client to have received one.
     let wanted = acknowledged() + 200;
-    let what = format!("without the {centre} centre, the nodes did not go on");
-    loaded.cluster.until(&what, |_| Ok(acknowledged() >= wanted))?;
+    let what = format!("without the {centre} data centre, the nodes did not resume");
+    loaded.cluster.wait_until(&what, |_| Ok(acknowledged() >= wanted))?;
     Ok(loaded.progress.take_latencies_ms().last().copied().unwrap_or(0))
 }

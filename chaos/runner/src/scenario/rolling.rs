@@ -1,17 +1,17 @@
-//! Every node is drained, ended and started again, one after the other, under load: no call fails.
+//! Drains, stops and restarts each node in turn under load. No call may fail.
 
 use std::time::Duration;
 
 use anyhow::Result;
 use serde_json::json;
 
-use super::Outcome;
-use super::cluster_load::{Loaded, spread};
-use crate::arguments::Run;
+use super::cluster_load::{LoadedCluster, percentile_summary};
 use crate::process::{now, pause};
+use crate::scenario::Run;
+use crate::workload::Outcome;
 
 pub(crate) fn run(run: &Run) -> Result<Outcome> {
-    let mut loaded = Loaded::start(run)?;
+    let mut loaded = LoadedCluster::start(run)?;
     let mut outcome = Outcome { scenario: "rolling", ..Outcome::default() };
     let begin = now();
     pause(Duration::from_millis(500));
@@ -29,7 +29,7 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     if outcome.failed_calls > 0 {
         outcome.violations.push(format!("{} calls failed", outcome.failed_calls));
     }
-    let notes = json!({ "rounds": rounds, "latencies_ms": spread(&latencies_ms) });
-    loaded.conclude(&mut outcome, &notes)?;
+    let notes = json!({ "rounds": rounds, "latencies_ms": percentile_summary(&latencies_ms) });
+    loaded.stop_and_verify(&mut outcome, &notes)?;
     Ok(outcome)
 }

@@ -1,5 +1,6 @@
-//! A cluster of an earlier release is upgraded node by node under load, taken back, and upgraded
-//! for good: no call fails, nothing is lost, and each release reads what the other wrote (UPG-1).
+//! Upgrades a cluster from an earlier release node by node under load, rolls it back, then upgrades
+//! it permanently. No call may fail, no data may be lost, and each release must read what the other
+//! wrote (UPG-1).
 
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -8,27 +9,29 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::Outcome;
-use super::cluster_load::Loaded;
-use crate::arguments::Run;
+use super::cluster_load::LoadedCluster;
 use crate::cluster::Cluster;
 use crate::http;
 use crate::process::{self, pause};
+use crate::scenario::Run;
 use crate::ward::{self, Ward};
-use crate::workload::Progress;
+use crate::workload::{Outcome, Progress};
 
-/// Leaves the processors time for the other client.
-const REST: Duration = Duration::from_millis(20);
-/// Violations of one kind that are shown.
-const SHOWN_MAX: usize = 8;
+/// The delay between a client's messages, which leaves CPU time for the other client.
+const SEND_DELAY: Duration = Duration::from_millis(20);
+/// The maximum number of violations reported per kind.
+const REPORTED_VIOLATIONS_MAX: usize = 8;
 
 pub(crate) fn run(run: &Run) -> Result<Outcome> {
-    let old = run.previous.as_deref().context("--previous names the earlier release's binary")?;
+    let old = run
+        .previous
+        .as_deref()
+        .context("this scenario requires --previous with the binary of the earlier release")?;
     let (old, new) = (process::binary(Some(old))?, process::binary(run.binary.as_deref())?);
-    let mut loaded = Loaded::start_with(&old, run, Progress::paced(REST, None))?;
+    let mut loaded = LoadedCluster::start_with(&old, run, Progress::paced(SEND_DELAY, None))?;
     let mut outcome = Outcome { scenario: "upgrade", ..Outcome::default() };
     let mixed = Duration::from_millis(run.seconds * 1_000 / 10);
-    // `medulla store` is one process: while it is replaced, calls wait or are to be repeated.
+    // `medulla store` is a single process, so calls wait or must be retried while it is replaced.
     let before = Ward::start(&loaded.cluster.nodes, 0);
     pause(mixed);
     let before = before.finish()?;
@@ -38,17 +41,19 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     store.start()?;
     let acknowledged = || loaded.progress.acknowledged.load(Ordering::Relaxed);
     let enough = acknowledged() + 10 * u64::try_from(run.clients)?;
-    loaded.cluster.until("the new store did not serve", |_| Ok(acknowledged() > enough))?;
+    loaded
+        .cluster
+        .wait_until("the upgraded store did not serve requests", |_| Ok(acknowledged() > enough))?;
     let without_store = loaded.failed_calls();
 
     let ward = Ward::start(&loaded.cluster.nodes, before.next);
-    let stepped = steps(&mut loaded.cluster, (&old, &new), mixed, &mut outcome);
+    let stepped = run_upgrade_steps(&mut loaded.cluster, &old, &new, mixed, &mut outcome);
     let mut visits = ward.finish()?;
     visits.whole.extend(before.whole);
     visits.failures.extend(before.failures);
     outcome.failed_calls =
         loaded.failed_calls() - without_store + u64::try_from(visits.failures.len())?;
-    outcome.violations.extend(visits.failures.into_iter().take(SHOWN_MAX));
+    outcome.violations.extend(visits.failures.into_iter().take(REPORTED_VIOLATIONS_MAX));
     outcome.violations.extend(stepped.err().map(|error| format!("{error:#}")));
     if outcome.failed_calls > 0 {
         outcome.violations.push(format!("{} calls failed", outcome.failed_calls));
@@ -57,16 +62,19 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     let check =
         |number: &u64| ward::check_read(node, *number).and(ward::check_found(node, *number));
     let wrong = visits.whole.iter().filter_map(|number| check(number).err());
-    outcome.violations.extend(wrong.take(SHOWN_MAX).map(|error| format!("{error:#}")));
+    outcome
+        .violations
+        .extend(wrong.take(REPORTED_VIOLATIONS_MAX).map(|error| format!("{error:#}")));
     let notes = json!({ "visits": visits.whole.len(), "repeated_without_store": without_store });
-    loaded.conclude(&mut outcome, &notes)?;
+    loaded.stop_and_verify(&mut outcome, &notes)?;
     Ok(outcome)
 }
 
-/// Each mix of releases serves for a time.
-fn steps(
+/// Performs the upgrade, rollback and final upgrade, running each mix of releases for `mixed`.
+fn run_upgrade_steps(
     cluster: &mut Cluster,
-    (old, new): (&Path, &Path),
+    old: &Path,
+    new: &Path,
     mixed: Duration,
     outcome: &mut Outcome,
 ) -> Result<()> {
@@ -77,31 +85,41 @@ fn steps(
     };
     replace(cluster, 0, new)?;
     upgrade(cluster, "hold")?;
-    // The first search, after which the older nodes store more that must be found.
+    // Run the first search now. Data that the older nodes store afterwards must also become
+    // searchable.
     let node = cluster.nodes[0].http;
     let is_found = |_: &Cluster| Ok(http::get(node, "/fhir/Condition?code=c0")?.status == 200);
-    cluster.until("what the earlier release stored was not searched", is_found)?;
+    cluster.wait_until("data stored by the earlier release did not become searchable", is_found)?;
     (1..cluster.nodes.len()).try_for_each(|at| replace(cluster, at, new))?;
     let waiting = upgrade(cluster, "status")?["waiting"].clone();
-    ensure!(waiting != json!([]), "nothing waits: the two releases have the same features");
+    ensure!(
+        waiting != json!([]),
+        "no features are pending: the two releases have the same features"
+    );
     (0..cluster.nodes.len()).try_for_each(|at| replace(cluster, at, old))?;
     let stored = (0..).take_while(|number| {
         let path = format!("/fhir/Condition/c{number}");
         http::get(node, &path).is_ok_and(|answer| answer.status == 200)
     });
     for number in stored.take(1_000).collect::<Vec<u64>>() {
-        ward::check_read(node, number).context("back on the earlier release")?;
+        ward::check_read(node, number).context("after rolling back to the earlier release")?;
     }
     (0..cluster.nodes.len()).try_for_each(|at| replace(cluster, at, new))?;
     upgrade(cluster, "finish")?;
     let is_finished = |cluster: &Cluster| Ok(upgrade(cluster, "status")?["waiting"] == json!([]));
-    cluster.until("the features did not become active", is_finished)?;
+    cluster.wait_until("the features did not become active", is_finished)?;
     pause(mixed);
     Ok(())
 }
 
 fn upgrade(cluster: &Cluster, verb: &str) -> Result<Value> {
     let node = &cluster.nodes[0];
-    let said = node.ask(&["upgrade", verb, "--to", &format!("http://{}", node.http), "--json"]);
+    let said = node.run_json_command(&[
+        "upgrade",
+        verb,
+        "--to",
+        &format!("http://{}", node.http),
+        "--json",
+    ]);
     said.with_context(|| format!("medulla upgrade {verb}"))
 }

@@ -1,25 +1,27 @@
-//! SIGSTOP of a node until its shards are with others, then SIGCONT: what it still has in hand is
-//! refused by the store (OWN-1), and it becomes a node like the others again.
+//! Suspends a node with SIGSTOP until its shards have moved to other nodes, then resumes it with
+//! SIGCONT. The store must reject its in-flight writes (OWN-1), and the node must rejoin the
+//! cluster normally.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::json;
 
-use super::Outcome;
-use super::cluster_load::{Loaded, spread};
-use crate::arguments::Run;
+use super::cluster_load::{LoadedCluster, percentile_summary};
 use crate::process::{now, pause};
 use crate::random::Random;
+use crate::scenario::Run;
+use crate::workload::Outcome;
 
-/// How long a node stands still, milliseconds; less when the run is shorter.
-const STILL_MS_MAX: u64 = 30_000;
+/// The maximum time for which a node is suspended, in milliseconds. A short run suspends the node
+/// for less time.
+const SUSPEND_MS_MAX: u64 = 30_000;
 
 pub(crate) fn run(run: &Run) -> Result<Outcome> {
-    let mut loaded = Loaded::start(run)?;
+    let mut loaded = LoadedCluster::start(run)?;
     let mut random = Random::new(run.seed);
     let mut outcome = Outcome { scenario: "zombie", ..Outcome::default() };
-    let still_ms = STILL_MS_MAX.min(run.seconds * 1_000 / 2).max(4_000);
+    let still_ms = SUSPEND_MS_MAX.min(run.seconds * 1_000 / 2).max(4_000);
     let mut gaps_ms = Vec::new();
     let begin = now();
     while begin.elapsed() < Duration::from_secs(run.seconds)
@@ -33,14 +35,14 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
         outcome.faults += 1;
         pause(Duration::from_millis(still_ms));
         loaded.cluster.nodes[victim].signal("CONT")?;
-        loaded.cluster.settle()?;
+        loaded.cluster.wait_until_balanced()?;
         let longest = loaded.progress.take_latencies_ms().last().copied();
-        gaps_ms.push(longest.context("no message was acknowledged while a node stood still")?);
+        gaps_ms.push(longest.context("no message was acknowledged while a node was suspended")?);
     }
     outcome.rto_ms = u128::from(gaps_ms.iter().copied().max().unwrap_or(0));
     outcome.failed_calls = loaded.failed_calls();
     gaps_ms.sort_unstable();
-    let notes = json!({ "still_ms": still_ms, "gaps_ms": spread(&gaps_ms) });
-    loaded.conclude(&mut outcome, &notes)?;
+    let notes = json!({ "still_ms": still_ms, "gaps_ms": percentile_summary(&gaps_ms) });
+    loaded.stop_and_verify(&mut outcome, &notes)?;
     Ok(outcome)
 }

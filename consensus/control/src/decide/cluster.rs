@@ -1,13 +1,16 @@
-//! Decisions about the cluster as a whole: forming it, its timeouts, its features.
+//! Cluster-wide commands: formation, timeouts and feature activation.
 
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardCount;
 use schema_types::time::Timestamp;
 
-use super::{Decided, Declined, done, happened, node_changed, shard_changed, without_feature};
+use super::{
+    DecisionResult, Declined, accept_with_event, done, node_changed, nodes_lacking_feature,
+    shard_changed,
+};
 use crate::bytes::JoinKey;
-use crate::command::{Formation, TakenOver};
-use crate::event::{Answer, Event, NodeChange, ShardChange};
+use crate::command::{ExistingShardLayout, Formation};
+use crate::event::{CommandReply, Event, NodeChange, ShardChange};
 use crate::feature::Feature;
 use crate::limits::{
     EPOCH_TAKEN_OVER_MAX, FEATURES_MAX, NODES_NAMED_MAX, SHARD_IDS_MAX, SHARDS_MAX,
@@ -16,14 +19,15 @@ use crate::limits::{
 use crate::node::{Node, NodeLifecycle, NodeSpec};
 use crate::refusal::{Ignored, Refusal};
 use crate::shard::Shard;
-use crate::state::{ControlState, Timeouts};
+use crate::state::ControlState;
+use crate::timeouts::Timeouts;
 
 const FIRST_NODE: NodeId = NodeId(1);
 
-pub(super) fn form(state: &ControlState, formation: &Formation, at: Timestamp) -> Decided {
+pub(super) fn form(state: &ControlState, formation: &Formation, at: Timestamp) -> DecisionResult {
     match &state.cluster {
         Some(cluster) if cluster.join_key == formation.join_key => {
-            return done(Answer::Node(FIRST_NODE), Vec::new());
+            return done(CommandReply::Node(FIRST_NODE), Vec::new());
         }
         Some(_) => return Err(Refusal::AlreadyFormed.into()),
         None => {}
@@ -36,16 +40,16 @@ pub(super) fn form(state: &ControlState, formation: &Formation, at: Timestamp) -
     let (join_key, shards, timeouts) = (*join_key, *shards, *timeouts);
     let shard_next = taken_over.next_id;
     let mut events = vec![Event::ClusterFormed { join_key, shards, timeouts, shard_next }];
-    // A cluster of one node can do what that node can.
+    // A single-node cluster activates every feature that its node supports.
     let features = first.features.iter().filter(|feature| **feature != Feature::BASE);
     events.extend(features.map(|feature| Event::FeatureActivated(*feature)));
-    let node = joining(join_key, first, at);
+    let node = new_joining_node(join_key, first, at);
     events.push(node_changed(FIRST_NODE, NodeChange::Joined, node));
     for (shard, range) in ranges {
         let record = Shard::unowned(range, *epoch_floor, at);
         events.push(shard_changed(shard, ShardChange::Created, record));
     }
-    done(Answer::Node(FIRST_NODE), events)
+    done(CommandReply::Node(FIRST_NODE), events)
 }
 
 fn check(formation: &Formation) -> Result<(), Declined> {
@@ -53,7 +57,7 @@ fn check(formation: &Formation) -> Result<(), Declined> {
     if formation.shards == 0 || usize::from(formation.shards) > SHARDS_MAX {
         return Err(part("shards"));
     }
-    let TakenOver { begins, gone, next_id } = &formation.taken_over;
+    let ExistingShardLayout { begins, gone, next_id } = &formation.taken_over;
     if begins.len() + gone.len() > SHARDS_TAKEN_OVER_MAX || *next_id > SHARD_IDS_MAX {
         return Err(part("shards that are taken over"));
     }
@@ -73,8 +77,8 @@ fn check(formation: &Formation) -> Result<(), Declined> {
     Ok(())
 }
 
-/// A node that has an id and has not started.
-pub(super) fn joining(join_key: JoinKey, spec: &NodeSpec, at: Timestamp) -> Node {
+/// Creates the record of a node that has an id but has not started yet.
+pub(super) fn new_joining_node(join_key: JoinKey, spec: &NodeSpec, at: Timestamp) -> Node {
     Node {
         join_key,
         spec: spec.clone(),
@@ -87,14 +91,14 @@ pub(super) fn joining(join_key: JoinKey, spec: &NodeSpec, at: Timestamp) -> Node
     }
 }
 
-pub(super) fn set_timeouts(timeouts: Timeouts) -> Decided {
+pub(super) fn set_timeouts(timeouts: Timeouts) -> DecisionResult {
     if !timeouts.is_within_limits() {
         return Err(Refusal::PartLimit { part: "timeouts".to_owned() }.into());
     }
-    happened(Event::TimeoutsSet(timeouts))
+    accept_with_event(Event::TimeoutsSet(timeouts))
 }
 
-pub(super) fn activate(state: &ControlState, feature: Feature) -> Decided {
+pub(super) fn activate(state: &ControlState, feature: Feature) -> DecisionResult {
     if state.is_active(feature) {
         return Err(Ignored::AlreadyDone.into());
     }
@@ -102,10 +106,10 @@ pub(super) fn activate(state: &ControlState, feature: Feature) -> Decided {
         let max = u64::try_from(FEATURES_MAX).unwrap_or(u64::MAX);
         return Err(Refusal::TooMany { what: "features".to_owned(), max }.into());
     }
-    let mut nodes = without_feature(state, feature);
+    let mut nodes = nodes_lacking_feature(state, feature);
     if !nodes.is_empty() {
         nodes.truncate(NODES_NAMED_MAX);
         return Err(Refusal::FeatureMissing { feature, nodes }.into());
     }
-    happened(Event::FeatureActivated(feature))
+    accept_with_event(Event::FeatureActivated(feature))
 }

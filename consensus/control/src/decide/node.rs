@@ -1,19 +1,19 @@
-//! Decisions about nodes: joining, starting, stopping, leases, draining, leaving.
+//! Node commands: joining, starting, stopping, leases, draining and removal.
 
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardId;
 
-use super::{Decided, DecisionContext, Declined, done, node_changed, shard_changed};
+use super::{DecisionContext, DecisionResult, Declined, done, node_changed, shard_changed};
 use crate::bytes::JoinKey;
 use crate::command::{LeaseObservation, NodeStart};
-use crate::decide::cluster::joining;
-use crate::event::{Answer, Event, NodeChange, ShardChange};
+use crate::decide::cluster::new_joining_node;
+use crate::event::{CommandReply, Event, NodeChange, ShardChange};
 use crate::limits::{NODES_LEFT_MAX, NODES_MAX, OBSERVER_RENEWALS_MIN};
 use crate::node::{Drain, Node, NodeLifecycle, NodeSpec};
 use crate::refusal::{Ignored, Refusal};
 use crate::shard::{HandOffCause, Shard};
 
-/// Checks what a node says about itself, with the name free but for the node's own.
+/// Validates a node's specification, and checks that no node other than `own` uses its name.
 fn check_spec(
     scene: DecisionContext<'_>,
     spec: &NodeSpec,
@@ -22,7 +22,7 @@ fn check_spec(
     if !spec.is_within_limits() {
         return Err(Refusal::PartLimit { part: "node".to_owned() }.into());
     }
-    if let Some(feature) = scene.state.lacking(spec) {
+    if let Some(feature) = scene.state.first_missing_feature(spec) {
         return Err(Refusal::SoftwareTooOld { feature }.into());
     }
     let namesake = scene.state.nodes.iter().find(|(node, record)| {
@@ -34,13 +34,17 @@ fn check_spec(
     }
 }
 
-pub(super) fn join(scene: DecisionContext<'_>, join_key: JoinKey, spec: &NodeSpec) -> Decided {
+pub(super) fn join(
+    scene: DecisionContext<'_>,
+    join_key: JoinKey,
+    spec: &NodeSpec,
+) -> DecisionResult {
     let known = scene.state.nodes.iter().find(|(_, record)| record.join_key == join_key);
     if let Some((node, record)) = known {
         if record.life == NodeLifecycle::Left {
             return Err(Refusal::NodeLeft { node: *node }.into());
         }
-        return done(Answer::Node(*node), Vec::new());
+        return done(CommandReply::Node(*node), Vec::new());
     }
     check_spec(scene, spec, None)?;
     let staying =
@@ -50,11 +54,11 @@ pub(super) fn join(scene: DecisionContext<'_>, join_key: JoinKey, spec: &NodeSpe
         return Err(Refusal::TooMany { what: "nodes".to_owned(), max }.into());
     }
     let node = NodeId(scene.cluster()?.node_next);
-    let record = joining(join_key, spec, scene.at);
-    done(Answer::Node(node), vec![node_changed(node, NodeChange::Joined, record)])
+    let record = new_joining_node(join_key, spec, scene.at);
+    done(CommandReply::Node(node), vec![node_changed(node, NodeChange::Joined, record)])
 }
 
-pub(super) fn start(scene: DecisionContext<'_>, start: &NodeStart) -> Decided {
+pub(super) fn start(scene: DecisionContext<'_>, start: &NodeStart) -> DecisionResult {
     let node = start.node;
     let known = scene.node(node)?;
     if start.incarnation < known.incarnation {
@@ -75,14 +79,20 @@ pub(super) fn start(scene: DecisionContext<'_>, start: &NodeStart) -> Decided {
         since: scene.at,
     };
     let mut events = vec![node_changed(node, NodeChange::Started, record)];
-    let concern = scene.state.shards.concern(node);
-    events.extend(concern.into_iter().filter_map(|shard| restarted(scene, node, shard)));
-    done(Answer::Node(node), events)
+    let concern = scene.state.shards.shards_involving(node);
+    events
+        .extend(concern.into_iter().filter_map(|shard| reassign_after_restart(scene, node, shard)));
+    done(CommandReply::Node(node), events)
 }
 
-/// A shard of a node that restarted: an earlier run of the process may still be about, so what
-/// the node owns gets a new epoch, and what it was to let go of is fenced by the claim (OWN-1).
-fn restarted(scene: DecisionContext<'_>, node: NodeId, shard: ShardId) -> Option<Event> {
+/// Updates a shard of a node that has restarted. An earlier incarnation may still be running, so
+/// shards that the node owns get a new epoch. For shards that it was releasing, its remaining steps
+/// are skipped, and the new owner's claim fences it off (OWN-1).
+fn reassign_after_restart(
+    scene: DecisionContext<'_>,
+    node: NodeId,
+    shard: ShardId,
+) -> Option<Event> {
     let before = scene.state.shards.get(shard)?;
     let is_source = |record: &Shard| record.source().is_some_and(|source| source.node == node);
     let mut record = before.clone();
@@ -92,14 +102,14 @@ fn restarted(scene: DecisionContext<'_>, node: NodeId, shard: ShardId) -> Option
     if record.owner != Some(node) {
         return Some(shard_changed(shard, ShardChange::SourceSkipped, record));
     }
-    record = record.given_to(node, shard, HandOffCause::OwnerRestarted, scene.at);
+    record = record.with_new_owner(node, shard, HandOffCause::OwnerRestarted, scene.at);
     if is_source(&record) {
         record = record.without_source(scene.at);
     }
     Some(shard_changed(shard, ShardChange::Given, record))
 }
 
-pub(super) fn stop(scene: DecisionContext<'_>, node: NodeId, incarnation: u64) -> Decided {
+pub(super) fn stop(scene: DecisionContext<'_>, node: NodeId, incarnation: u64) -> DecisionResult {
     let known = scene.node(node)?;
     if incarnation != known.incarnation {
         return Err(Ignored::RunPassed.into());
@@ -108,16 +118,19 @@ pub(super) fn stop(scene: DecisionContext<'_>, node: NodeId, incarnation: u64) -
         NodeLifecycle::Stopped => Err(Ignored::AlreadyDone.into()),
         NodeLifecycle::Up | NodeLifecycle::Down | NodeLifecycle::Joining | NodeLifecycle::Left => {
             let record = Node { life: NodeLifecycle::Stopped, since: scene.at, ..known.clone() };
-            done(Answer::Done, gone(scene, node, NodeChange::Stopped, record))
+            done(
+                CommandReply::Done,
+                node_unavailable_events(scene, node, NodeChange::Stopped, record),
+            )
         }
     }
 }
 
-/// What an observer saw. The lease is over when its counter stood still for the whole lease by a
-/// monotonic clock, while the store took renewals from the observer: a store that stands still
-/// makes no node dead. That a node is wrongly held for down is a loss of time, never of safety:
-/// its commits succeed until another node claims (OWN-1, TIME-1).
-pub(super) fn observe_lease(scene: DecisionContext<'_>, seen: LeaseObservation) -> Decided {
+/// Applies a lease observation. A lease expires if its counter was unchanged for the full lease
+/// duration on a monotonic clock while the store accepted the observer's own renewals, so a stalled
+/// store does not cause nodes to be declared down. Wrongly declaring a node down costs time but is
+/// safe: its commits succeed until another node claims the shard (OWN-1, TIME-1).
+pub(super) fn observe_lease(scene: DecisionContext<'_>, seen: LeaseObservation) -> DecisionResult {
     let node = seen.node;
     let known = scene.node(node)?;
     if seen.incarnation != known.incarnation {
@@ -132,7 +145,7 @@ pub(super) fn observe_lease(scene: DecisionContext<'_>, seen: LeaseObservation) 
             Err(Ignored::RunPassed.into())
         }
         NodeLifecycle::Up | NodeLifecycle::Down if is_renewed => {
-            done(Answer::Done, vec![renewed(scene, seen, known)])
+            done(CommandReply::Done, vec![lease_renewal_event(scene, seen, known)])
         }
         NodeLifecycle::Down => Err(Ignored::AlreadyDone.into()),
         NodeLifecycle::Up if seen.observer_renewals < OBSERVER_RENEWALS_MIN => {
@@ -143,12 +156,15 @@ pub(super) fn observe_lease(scene: DecisionContext<'_>, seen: LeaseObservation) 
         }
         NodeLifecycle::Up => {
             let record = Node { life: NodeLifecycle::Down, since: scene.at, ..known.clone() };
-            done(Answer::Done, gone(scene, node, NodeChange::WentDown, record))
+            done(
+                CommandReply::Done,
+                node_unavailable_events(scene, node, NodeChange::WentDown, record),
+            )
         }
     }
 }
 
-fn renewed(scene: DecisionContext<'_>, seen: LeaseObservation, known: &Node) -> Event {
+fn lease_renewal_event(scene: DecisionContext<'_>, seen: LeaseObservation, known: &Node) -> Event {
     let is_back = known.life == NodeLifecycle::Down;
     let change = if is_back { NodeChange::CameBack } else { NodeChange::LeaseRenewed };
     let since = if is_back { scene.at } else { known.since };
@@ -157,29 +173,41 @@ fn renewed(scene: DecisionContext<'_>, seen: LeaseObservation, known: &Node) -> 
     node_changed(seen.node, change, record)
 }
 
-/// A node that does not work any longer, and each shard that depended on it.
-fn gone(scene: DecisionContext<'_>, node: NodeId, change: NodeChange, record: Node) -> Vec<Event> {
+/// Returns the events for a node that has stopped or gone down, and for each shard that depended on
+/// it.
+fn node_unavailable_events(
+    scene: DecisionContext<'_>,
+    node: NodeId,
+    change: NodeChange,
+    record: Node,
+) -> Vec<Event> {
     let mut events = vec![node_changed(node, change, record)];
-    for shard in scene.state.shards.concern(node) {
+    for shard in scene.state.shards.shards_involving(node) {
         let Some(before) = scene.state.shards.get(shard) else { continue };
-        events.push(without(scene, node, shard, before));
+        events.push(detach_node_from_shard(scene, node, shard, before));
     }
     events
 }
 
-fn without(scene: DecisionContext<'_>, node: NodeId, shard: ShardId, before: &Shard) -> Event {
+fn detach_node_from_shard(
+    scene: DecisionContext<'_>,
+    node: NodeId,
+    shard: ShardId,
+    before: &Shard,
+) -> Event {
     let source = before.source().map(|source| source.node);
     let is_owner = before.owner == Some(node);
     match source {
-        // The target is gone before the source let go: back to where it was.
+        // The new owner failed before the previous owner released the shard, so cancel the move.
         Some(source) if is_owner && source != node && scene.is_alive(source) => {
-            let record = before.given_to(source, shard, HandOffCause::MoveCancelled, scene.at);
+            let record =
+                before.with_new_owner(source, shard, HandOffCause::MoveCancelled, scene.at);
             shard_changed(shard, ShardChange::Given, record)
         }
         _ if is_owner => shard_changed(
             shard,
             ShardChange::Released,
-            before.released(HandOffCause::OwnerDown, scene.at),
+            before.without_owner(HandOffCause::OwnerDown, scene.at),
         ),
         Some(_) | None => {
             let record = before.without_source(scene.at);
@@ -193,7 +221,7 @@ pub(super) fn drain(
     node: NodeId,
     drain: Option<Drain>,
     incarnation: Option<u64>,
-) -> Decided {
+) -> DecisionResult {
     let known = scene.node(node)?;
     let is_passed = incarnation.is_some_and(|run| run != known.incarnation);
     if is_passed {
@@ -207,15 +235,15 @@ pub(super) fn drain(
         None => NodeChange::DrainEnded,
     };
     let record = Node { drain, since: scene.at, ..known.clone() };
-    done(Answer::Done, vec![node_changed(node, change, record)])
+    done(CommandReply::Done, vec![node_changed(node, change, record)])
 }
 
-pub(super) fn remove(scene: DecisionContext<'_>, node: NodeId) -> Decided {
+pub(super) fn remove(scene: DecisionContext<'_>, node: NodeId) -> DecisionResult {
     let known = match scene.node(node) {
         Err(Refusal::NodeLeft { .. }) => return Err(Ignored::AlreadyDone.into()),
         known => known?,
     };
-    let shards = scene.state.shards.concern(node).len();
+    let shards = scene.state.shards.shards_involving(node).len();
     if shards > 0 {
         let shards = u64::try_from(shards).unwrap_or(u64::MAX);
         return Err(Refusal::NodeHasShards { node, shards }.into());
@@ -227,5 +255,5 @@ pub(super) fn remove(scene: DecisionContext<'_>, node: NodeId) -> Decided {
         oldest.map(|(node, _)| Event::NodeForgotten { node: *node }).into_iter().collect();
     let record = Node { life: NodeLifecycle::Left, drain: None, since: scene.at, ..known.clone() };
     events.push(node_changed(node, NodeChange::Left, record));
-    done(Answer::Done, events)
+    done(CommandReply::Done, events)
 }

@@ -1,18 +1,18 @@
-//! Decisions about ranges: splitting and merging shards online. Both are hand-offs from the owner
-//! to itself, so that the old epochs are fenced before anything new serves the same hashes
-//! (OWN-1): the upper half of a split waits until the lower half is claimed, because that claim
-//! refuses the old owner of both; the claim of a merged shard writes both owner rows.
+//! Commands that split and merge shards online. Both are hand-offs from the owner to itself, so the
+//! old epochs are fenced before any new shard serves the same hashes (OWN-1). In a split, the upper
+//! half waits until the lower half is claimed, because that claim fences the old owner of both
+//! halves. In a merge, the claim writes both owner rows.
 
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardId;
 
-use super::{Decided, DecisionContext, done, shard_changed};
-use crate::event::{Answer, Event, ShardChange};
+use super::{DecisionContext, DecisionResult, done, shard_changed};
+use crate::event::{CommandReply, Event, ShardChange};
 use crate::limits::{SHARD_IDS_MAX, SHARDS_MAX};
 use crate::refusal::Refusal;
-use crate::shard::{HandOff, HandOffCause, Holding, ReleasingOwner, Shard, Step};
+use crate::shard::{HandOff, HandOffCause, ReleasingOwner, Shard, ShardEpoch, Step};
 
-pub(super) fn split(scene: DecisionContext<'_>, holding: Holding, at: u64) -> Decided {
+pub(super) fn split(scene: DecisionContext<'_>, holding: ShardEpoch, at: u64) -> DecisionResult {
     let shard = holding.shard;
     let before = scene.open_shard(holding)?;
     let Some(node) = before.owner else { return Err(Refusal::ShardUnknown { shard }.into()) };
@@ -35,7 +35,7 @@ pub(super) fn split(scene: DecisionContext<'_>, holding: Holding, at: u64) -> De
         shard_changed(shard, ShardChange::Split, lower),
         shard_changed(new, ShardChange::Created, upper),
     ];
-    done(Answer::Shard(Holding { shard: new, epoch }), events)
+    done(CommandReply::Shard(ShardEpoch { shard: new, epoch }), events)
 }
 
 fn new_id(scene: DecisionContext<'_>) -> Result<ShardId, Refusal> {
@@ -48,7 +48,11 @@ fn new_id(scene: DecisionContext<'_>) -> Result<ShardId, Refusal> {
     Ok(ShardId(id))
 }
 
-pub(super) fn merge(scene: DecisionContext<'_>, lower: Holding, upper: Holding) -> Decided {
+pub(super) fn merge(
+    scene: DecisionContext<'_>,
+    lower: ShardEpoch,
+    upper: ShardEpoch,
+) -> DecisionResult {
     let (left, right) = (scene.open_shard(lower)?, scene.open_shard(upper)?);
     let range = left.range.join(right.range).ok_or(Refusal::NotNeighbours)?;
     let node = same_owner(left, right)?;
@@ -62,7 +66,7 @@ pub(super) fn merge(scene: DecisionContext<'_>, lower: Holding, upper: Holding) 
         Event::ShardRetired { shard: upper.shard, into: lower.shard },
         shard_changed(lower.shard, ShardChange::Merged, merged),
     ];
-    done(Answer::Shard(Holding { shard: lower.shard, epoch }), events)
+    done(CommandReply::Shard(ShardEpoch { shard: lower.shard, epoch }), events)
 }
 
 fn same_owner(left: &Shard, right: &Shard) -> Result<NodeId, Refusal> {

@@ -1,8 +1,9 @@
-//! Decisions about what is kept for others: tenants, policies, audit heads.
+//! Commands for data that the control plane stores for other components: tenants, policies and
+//! audit heads.
 
 use sha2::{Digest, Sha256};
 
-use super::{Decided, happened};
+use super::{DecisionResult, accept_with_event};
 use crate::bytes::Digest32;
 use crate::command::{AuditHeadChange, PolicyChange, TenantChange};
 use crate::event::Event;
@@ -13,83 +14,83 @@ use crate::limits::{
 use crate::node::Node;
 use crate::refusal::{Ignored, Refusal};
 use crate::registry::{AuditHead, Policy, Tenant};
-use crate::shard::Holding;
+use crate::shard::ShardEpoch;
 use crate::state::ControlState;
 
-fn within(part: &str, bytes: usize, max: usize) -> Result<(), Refusal> {
+fn check_part_size(part: &str, bytes: usize, max: usize) -> Result<(), Refusal> {
     if bytes > max { Err(Refusal::PartLimit { part: part.to_owned() }) } else { Ok(()) }
 }
 
-fn named(part: &str, name: &str) -> Result<(), Refusal> {
+fn check_name_length(part: &str, name: &str) -> Result<(), Refusal> {
     let bytes = if name.is_empty() { usize::MAX } else { name.len() };
-    within(part, bytes, NAME_BYTES_MAX)
+    check_part_size(part, bytes, NAME_BYTES_MAX)
 }
 
-fn room(what: &str, count: usize, max: usize) -> Result<(), Refusal> {
+fn check_capacity(what: &str, count: usize, max: usize) -> Result<(), Refusal> {
     if count < max {
         return Ok(());
     }
     Err(Refusal::TooMany { what: what.to_owned(), max: u64::try_from(max).unwrap_or(u64::MAX) })
 }
 
-/// The revision after the current one.
-fn follows(current: u64, proposed: u64) -> Result<(), Refusal> {
+/// Checks that the proposed revision immediately follows the current one.
+fn check_next_revision(current: u64, proposed: u64) -> Result<(), Refusal> {
     if current.checked_add(1) == Some(proposed) {
         return Ok(());
     }
     Err(Refusal::RevisionMoved { current })
 }
 
-pub(super) fn put_tenant(state: &ControlState, change: &TenantChange) -> Decided {
-    named("tenant", change.tenant.as_str())?;
-    within("settings", change.settings.0.len(), TENANT_SETTINGS_BYTES_MAX)?;
+pub(super) fn put_tenant(state: &ControlState, change: &TenantChange) -> DecisionResult {
+    check_name_length("tenant", change.tenant.as_str())?;
+    check_part_size("settings", change.settings.0.len(), TENANT_SETTINGS_BYTES_MAX)?;
     let TenantChange { tenant, revision, standing, settings } = change;
     let record = Tenant { revision: *revision, standing: *standing, settings: settings.clone() };
     let known = state.tenants.get(tenant);
     if known == Some(&record) {
         return Err(Ignored::AlreadyDone.into());
     }
-    follows(known.map_or(0, |known| known.revision), *revision)?;
+    check_next_revision(known.map_or(0, |known| known.revision), *revision)?;
     if known.is_none() {
-        room("tenants", state.tenants.len(), TENANTS_MAX)?;
+        check_capacity("tenants", state.tenants.len(), TENANTS_MAX)?;
     }
-    happened(Event::TenantChanged { tenant: tenant.clone(), record })
+    accept_with_event(Event::TenantChanged { tenant: tenant.clone(), record })
 }
 
-pub(super) fn put_policy(state: &ControlState, change: &PolicyChange) -> Decided {
+pub(super) fn put_policy(state: &ControlState, change: &PolicyChange) -> DecisionResult {
     let PolicyChange { name, version, digest, content } = change;
-    named("policy", name)?;
-    within("policy", content.0.len(), POLICY_BYTES_MAX)?;
+    check_name_length("policy", name)?;
+    check_part_size("policy", content.0.len(), POLICY_BYTES_MAX)?;
     let record = Policy { version: *version, digest: *digest, content: content.clone() };
     let known = state.policies.get(name);
     if known == Some(&record) {
         return Err(Ignored::AlreadyDone.into());
     }
-    follows(known.map_or(0, |known| known.version), *version)?;
+    check_next_revision(known.map_or(0, |known| known.version), *version)?;
     if *digest != Digest32::of(&content.0) {
         return Err(Refusal::DigestDiffers.into());
     }
     let others = state.policies.iter().filter(|(other, _)| *other != name);
     let bytes: usize = others.map(|(_, policy)| policy.content.0.len()).sum();
-    within("all policies", bytes.saturating_add(content.0.len()), POLICIES_BYTES_MAX)?;
+    check_part_size("all policies", bytes.saturating_add(content.0.len()), POLICIES_BYTES_MAX)?;
     if known.is_none() {
-        room("policies", state.policies.len(), POLICIES_MAX)?;
+        check_capacity("policies", state.policies.len(), POLICIES_MAX)?;
     }
-    happened(Event::PolicyChanged { name: name.clone(), record })
+    accept_with_event(Event::PolicyChanged { name: name.clone(), record })
 }
 
 impl Digest32 {
-    /// The SHA-256 digest of `bytes`.
+    /// Returns the SHA-256 digest of `bytes`.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
     }
 }
 
-/// A head is taken when it is larger than the known one: a log that was cut, forked or rolled
-/// back is told by the refusal (AUD-2).
-pub(super) fn anchor(state: &ControlState, change: &AuditHeadChange) -> Decided {
-    within("audit head", change.signed.0.len(), AUDIT_HEAD_BYTES_MAX)?;
+/// Accepts an audit head if its log size exceeds that of the stored head. A rejection reveals a log
+/// that was truncated, forked or rolled back (AUD-2).
+pub(super) fn anchor(state: &ControlState, change: &AuditHeadChange) -> DecisionResult {
+    check_part_size("audit head", change.signed.0.len(), AUDIT_HEAD_BYTES_MAX)?;
     may_anchor(state, change)?;
     let AuditHeadChange { holding, size, root, signed, .. } = change;
     if let Some(known) = state.audit_heads.get(&holding.shard) {
@@ -105,11 +106,11 @@ pub(super) fn anchor(state: &ControlState, change: &AuditHeadChange) -> Decided 
         }
     }
     let head = AuditHead { size: *size, root: *root, signed: signed.clone() };
-    happened(Event::AuditHeadAnchored { shard: holding.shard, head })
+    accept_with_event(Event::AuditHeadAnchored { shard: holding.shard, head })
 }
 
 fn may_anchor(state: &ControlState, change: &AuditHeadChange) -> Result<(), Refusal> {
-    let Holding { shard, epoch } = change.holding;
+    let ShardEpoch { shard, epoch } = change.holding;
     let node = change.node;
     if !state.nodes.get(&node).is_some_and(Node::is_alive) {
         return Err(Refusal::NodeNotUp { node });

@@ -1,25 +1,25 @@
-//! Decisions about one shard's owner and hand-off.
+//! Commands that change a shard's owner or advance its hand-off.
 
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::ids::ShardId;
 
-use super::{Decided, DecisionContext, Declined, done, shard_changed};
+use super::{DecisionContext, DecisionResult, Declined, done, shard_changed};
 use crate::command::StepReport;
-use crate::event::{Answer, Event, ShardChange};
+use crate::event::{CommandReply, Event, ShardChange};
 use crate::limits::EPOCH_TAKEN_OVER_MAX;
 use crate::node::Node;
 use crate::refusal::{Ignored, Refusal};
-use crate::shard::{HandOff, HandOffCause, Holding, Shard, Step};
+use crate::shard::{HandOff, HandOffCause, Shard, ShardEpoch, Step};
 
-fn changed(shard: ShardId, change: ShardChange, record: Shard) -> Decided {
-    let answer = Answer::Shard(Holding { shard, epoch: record.epoch });
+fn accept_shard_change(shard: ShardId, change: ShardChange, record: Shard) -> DecisionResult {
+    let answer = CommandReply::Shard(ShardEpoch { shard, epoch: record.epoch });
     done(answer, vec![shard_changed(shard, change, record)])
 }
 
-/// The hand-off of a shard in the epoch that the command assumes.
+/// Looks up a shard and its hand-off, and checks that it is in the epoch that the command expects.
 fn hand_off<'a>(
     scene: DecisionContext<'a>,
-    holding: Holding,
+    holding: ShardEpoch,
 ) -> Result<(&'a Shard, &'a HandOff), Refusal> {
     let record = scene.shard(holding)?;
     let shard = holding.shard;
@@ -27,7 +27,11 @@ fn hand_off<'a>(
     Ok((record, hand_off))
 }
 
-pub(super) fn give(scene: DecisionContext<'_>, holding: Holding, to: NodeId) -> Decided {
+pub(super) fn assign_owner(
+    scene: DecisionContext<'_>,
+    holding: ShardEpoch,
+    to: NodeId,
+) -> DecisionResult {
     let shard = holding.shard;
     let record = scene.shard(holding)?;
     if !scene.node(to)?.may_get_shards() {
@@ -38,10 +42,10 @@ pub(super) fn give(scene: DecisionContext<'_>, holding: Holding, to: NodeId) -> 
     }
     let why = record.hand_off.as_ref().filter(|_| record.owner.is_none());
     let why = why.map_or(HandOffCause::Moved, |hand_off| hand_off.why);
-    changed(shard, ShardChange::Given, record.given_to(to, shard, why, scene.at))
+    accept_shard_change(shard, ShardChange::Given, record.with_new_owner(to, shard, why, scene.at))
 }
 
-pub(super) fn cancel(scene: DecisionContext<'_>, holding: Holding) -> Decided {
+pub(super) fn cancel(scene: DecisionContext<'_>, holding: ShardEpoch) -> DecisionResult {
     let shard = holding.shard;
     let (record, hand_off) = hand_off(scene, holding)?;
     let Some(source) = &hand_off.source else {
@@ -50,20 +54,20 @@ pub(super) fn cancel(scene: DecisionContext<'_>, holding: Holding) -> Decided {
     if record.owner == Some(source.node) {
         return Err(Refusal::NoChange { shard }.into());
     }
-    let record = record.given_to(source.node, shard, HandOffCause::MoveCancelled, scene.at);
-    changed(shard, ShardChange::Given, record)
+    let record = record.with_new_owner(source.node, shard, HandOffCause::MoveCancelled, scene.at);
+    accept_shard_change(shard, ShardChange::Given, record)
 }
 
-pub(super) fn skip_source(scene: DecisionContext<'_>, holding: Holding) -> Decided {
+pub(super) fn skip_source(scene: DecisionContext<'_>, holding: ShardEpoch) -> DecisionResult {
     let shard = holding.shard;
     let (record, hand_off) = hand_off(scene, holding)?;
     if hand_off.source.is_none() {
         return Err(Refusal::StepPassed { shard, step: hand_off.step }.into());
     }
-    changed(shard, ShardChange::SourceSkipped, record.without_source(scene.at))
+    accept_shard_change(shard, ShardChange::SourceSkipped, record.without_source(scene.at))
 }
 
-pub(super) fn release(scene: DecisionContext<'_>, holding: Holding) -> Decided {
+pub(super) fn release(scene: DecisionContext<'_>, holding: ShardEpoch) -> DecisionResult {
     let shard = holding.shard;
     let record = scene.shard(holding)?;
     if record.owner.is_none() {
@@ -74,17 +78,18 @@ pub(super) fn release(scene: DecisionContext<'_>, holding: Holding) -> Decided {
             Err(Refusal::StepAhead { shard, step: hand_off.step }.into())
         }
         Some(_) | None => {
-            let record = record.released(HandOffCause::Released, scene.at);
-            changed(shard, ShardChange::Released, record)
+            let record = record.without_owner(HandOffCause::Released, scene.at);
+            accept_shard_change(shard, ShardChange::Released, record)
         }
     }
 }
 
-/// A report counts when it is about the step that is due, in the epoch of the plan, from the node
-/// whose turn it is. Everything else is late, early or somebody else's, and changes nothing.
-pub(super) fn report(scene: DecisionContext<'_>, report: StepReport) -> Decided {
+/// Applies a step report. The report is only valid if it is for the step that is due, in the plan's
+/// epoch, and from the node responsible for that step. Late or early reports, and reports from
+/// other nodes, have no effect.
+pub(super) fn report(scene: DecisionContext<'_>, report: StepReport) -> DecisionResult {
     let shard = report.shard;
-    let record = current(scene, shard, report.epoch)?;
+    let record = shard_in_epoch(scene, shard, report.epoch)?;
     let hand_off = record.hand_off.as_ref().ok_or(Ignored::AlreadyDone)?;
     if report.step < hand_off.step {
         return Err(Ignored::AlreadyDone.into());
@@ -93,27 +98,27 @@ pub(super) fn report(scene: DecisionContext<'_>, report: StepReport) -> Decided 
     if report.step > hand_off.step || is_tied {
         return Err(Ignored::StepAhead.into());
     }
-    if record.turn() != Some(report.node) {
+    if record.responsible_node() != Some(report.node) {
         return Err(Ignored::NotItsTurn.into());
     }
-    let stepped = record.stepped(scene.at);
+    let stepped = record.with_step_completed(scene.at);
     let change =
         if stepped.is_open() { ShardChange::Opened } else { ShardChange::Stepped(report.step) };
     let mut events = vec![shard_changed(shard, change, stepped)];
     if report.step == Step::Claim {
-        events.extend(freed(scene, hand_off));
+        events.extend(unblock_waiting_shard(scene, hand_off));
     }
-    done(Answer::Shard(Holding { shard, epoch: report.epoch }), events)
+    done(CommandReply::Shard(ShardEpoch { shard, epoch: report.epoch }), events)
 }
 
-fn freed(scene: DecisionContext<'_>, hand_off: &HandOff) -> Option<Event> {
+fn unblock_waiting_shard(scene: DecisionContext<'_>, hand_off: &HandOff) -> Option<Event> {
     let waiting = hand_off.frees?;
-    let record = scene.state.shards.get(waiting)?.freed(scene.at);
+    let record = scene.state.shards.get(waiting)?.with_wait_cleared(scene.at);
     Some(shard_changed(waiting, ShardChange::Freed, record))
 }
 
-/// The shard, when it is in this epoch.
-fn current<'a>(
+/// Looks up a shard and checks that it is in the given epoch.
+fn shard_in_epoch<'a>(
     scene: DecisionContext<'a>,
     shard: ShardId,
     epoch: Epoch,
@@ -128,16 +133,16 @@ fn current<'a>(
     Ok(record)
 }
 
-/// The store holds a higher epoch than the claim was to write: the plan was made from nothing
-/// over a store that was in use. The claimant gets an epoch above it.
+/// Handles a claim that found a higher epoch in the store, which happens when a new plan was
+/// created for an existing store. The claiming node is assigned an epoch above the stored one.
 pub(super) fn raise_epoch(
     scene: DecisionContext<'_>,
     node: NodeId,
-    holding: Holding,
+    holding: ShardEpoch,
     stored: Epoch,
-) -> Decided {
-    let Holding { shard, epoch } = holding;
-    let record = current(scene, shard, epoch)?;
+) -> DecisionResult {
+    let ShardEpoch { shard, epoch } = holding;
+    let record = shard_in_epoch(scene, shard, epoch)?;
     let hand_off = record.hand_off.as_ref().ok_or(Ignored::AlreadyDone)?;
     if hand_off.step > Step::Claim {
         return Err(Ignored::AlreadyDone.into());
@@ -155,6 +160,6 @@ pub(super) fn raise_epoch(
         return Err(Refusal::EpochImplausible.into());
     }
     let raised = Shard { epoch: stored, ..record.clone() };
-    let record = raised.given_to(node, shard, HandOffCause::EpochRaised, scene.at);
-    changed(shard, ShardChange::Given, record)
+    let record = raised.with_new_owner(node, shard, HandOffCause::EpochRaised, scene.at);
+    accept_shard_change(shard, ShardChange::Given, record)
 }

@@ -1,5 +1,5 @@
-//! Feature barriers and stored forms: mixed versions refuse alike, newer software's data are told
-//! from damage, and the stored forms of today are read for ever.
+//! Tests of feature gates and storage formats: all releases reject the same commands, data from
+//! later releases is distinguished from corruption, and current formats remain readable.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use schema_types::cluster::NodeId;
 
 use crate::world::{World, first_features, formation, join_key, spec};
 
-/// What newer software will write.
+/// A feature and a command from a hypothetical later release.
 const NEWER: Feature = Feature(77);
 const NEWER_COMMAND: &[u8] =
     br#"{"form":2,"feature":77,"at":5,"command":{"GrowWings":{"pairs":2,"why":["a",null]}}}"#;
@@ -20,7 +20,7 @@ fn old() -> NodeSpec {
     NodeSpec { features: BTreeSet::new(), ..spec("a1") }
 }
 
-/// A cluster of one node with old software.
+/// Builds a single-node cluster that runs an earlier release.
 fn old_world() -> World {
     let mut world = World::default();
     world.propose(Command::FormCluster(Formation { first: old(), ..formation(2) }));
@@ -42,7 +42,7 @@ fn with_newer_active() -> World {
 }
 
 #[test]
-fn a_feature_is_active_when_all_living_nodes_have_it() {
+fn feature_activates_when_all_running_nodes_support_it() {
     let mut world = old_world();
     let at = world.state.shard_map().unwrap().places()[0].range.middle().unwrap();
     let split = Command::SplitShard { holding: world.holding(0), at };
@@ -68,7 +68,7 @@ fn a_feature_is_active_when_all_living_nodes_have_it() {
 }
 
 #[test]
-fn a_node_that_is_down_keeps_no_feature_back_and_starts_only_with_it() {
+fn down_node_does_not_block_a_feature_but_needs_it_to_start() {
     let mut world = old_world();
     world.join("b", 2);
     world.start(NodeId(2));
@@ -85,7 +85,7 @@ fn a_node_that_is_down_keeps_no_feature_back_and_starts_only_with_it() {
 }
 
 #[test]
-fn a_command_of_newer_software_is_refused_until_its_feature_is_active() {
+fn newer_command_is_rejected_until_its_feature_is_active() {
     let mut world = World::formed(1, 2);
     let before = world.state.clone();
     let refused = world.state.apply_bytes(NEWER_COMMAND);
@@ -102,7 +102,7 @@ fn a_command_of_newer_software_is_refused_until_its_feature_is_active() {
 }
 
 #[test]
-fn a_snapshot_of_newer_software_is_told_from_damage() {
+fn newer_snapshot_is_distinguished_from_corruption() {
     let world = with_newer_active();
     let bytes = world.state.encode().unwrap();
     let newer = DecodeError::SoftwareTooOld { feature: NEWER };
@@ -126,7 +126,7 @@ fn a_snapshot_of_newer_software_is_told_from_damage() {
 }
 
 #[test]
-fn damaged_proposals_are_refused_and_never_panic() {
+fn corrupt_proposals_are_rejected_without_panic() {
     let mut world = World::formed(1, 2);
     let proposal = world.log.last().unwrap().clone();
     let bytes = proposal.encode().unwrap();
@@ -154,7 +154,7 @@ fn damaged_proposals_are_refused_and_never_panic() {
 }
 
 #[test]
-fn outcomes_travel_without_their_events() {
+fn outcomes_are_encoded_without_their_events() {
     let mut world = World::formed(1, 2);
     let outcome = world.join("b", 2);
     assert_eq!(outcome.events().len(), 1);

@@ -1,10 +1,11 @@
-//! Stored forms as the first release wrote them: they are in Raft logs and snapshots, so they are
-//! read for ever. Lines are only added; a new form of a command gets a line of its own.
+//! Golden files with the storage formats of the first release. They exist in Raft logs and
+//! snapshots and must remain readable. Lines may only be added; a new format of a command gets its
+//! own line.
 
 use std::collections::BTreeSet;
 
 use consensus_control::command::{AuditHeadChange, PolicyChange, TenantChange};
-use consensus_control::registry::TenantStanding;
+use consensus_control::registry::TenantServiceStatus;
 use consensus_control::{
     Blob, Command, ControlState, Digest32, Drain, Feature, Outcome, Proposal, Timeouts,
 };
@@ -16,7 +17,7 @@ use crate::world::{World, first_features, formation, join_key, spec};
 const PROPOSALS: &str = include_str!("golden/proposals_1.txt");
 const SNAPSHOT: &str = include_str!("golden/snapshot_1.txt");
 
-/// Every command at least once.
+/// Builds a history that contains every command at least once.
 fn history() -> World {
     let mut world = World::default();
     let features = BTreeSet::new();
@@ -58,7 +59,7 @@ fn registry(world: &mut World) {
     world.done(Command::PutTenant(TenantChange {
         tenant: TenantId::new("north"),
         revision: 1,
-        standing: TenantStanding::Active,
+        standing: TenantServiceStatus::Active,
         settings: Blob(vec![1]),
     }));
     world.done(Command::AnchorAuditHead(AuditHeadChange {
@@ -71,7 +72,7 @@ fn registry(world: &mut World) {
     world.done(Command::SetTimeouts(Timeouts { lease_ms: 2_000, step_patience_ms: 4_000 }));
 }
 
-/// After the only node has the feature.
+/// Activates splitting and merging on the only node, then exercises both.
 fn ranges(world: &mut World) {
     let known = world.state.nodes()[&NodeId(1)].clone();
     let key = join_key(3);
@@ -108,7 +109,7 @@ fn stored_proposals_of_the_first_release_are_read() {
 }
 
 #[test]
-fn todays_forms_are_those_of_the_first_release() {
+fn current_formats_match_the_first_release() {
     let world = history();
     let lines: Vec<String> = world
         .log

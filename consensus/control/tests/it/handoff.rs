@@ -1,9 +1,9 @@
-//! The rules of a hand-off one by one: what is due for whom, which reports count, how an operator
-//! or the watchdog steps in.
+//! Tests of the hand-off rules: which node performs each step, which reports are accepted, and how
+//! an operator or the watchdog intervenes.
 
 use consensus_control::command::StepReport;
 use consensus_control::{
-    Command, HandOffCause, Holding, Ignored, Refusal, Step, WaitsFor, Watchdog,
+    Command, HandOffCause, Ignored, Refusal, ShardEpoch, Step, WaitsFor, Watchdog,
 };
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::ids::ShardId;
@@ -13,7 +13,7 @@ use crate::world::World;
 
 const SHARD: ShardId = ShardId(0);
 
-/// Shard 0 at node 1, open, among three nodes.
+/// Builds a three-node cluster in which shard 0 is open on node 1.
 fn world() -> World {
     let mut world = World::formed(3, 3);
     if world.owner(0) != Some(NodeId(1)) {
@@ -24,7 +24,7 @@ fn world() -> World {
 }
 
 fn report(world: &World, node: u64, step: Step) -> StepReport {
-    let Holding { shard, epoch } = world.holding(0);
+    let ShardEpoch { shard, epoch } = world.holding(0);
     StepReport { node: NodeId(node), shard, epoch, step }
 }
 
@@ -58,7 +58,7 @@ fn a_move_goes_through_its_steps() {
 }
 
 #[test]
-fn only_the_due_report_of_the_right_node_and_epoch_counts() {
+fn only_reports_for_the_due_step_node_and_epoch_are_accepted() {
     let mut world = world();
     let due = report(&world, 1, Step::Open);
     assert_eq!(world.ignored(Command::ReportStep(due)), Ignored::AlreadyDone, "it is open");
@@ -82,11 +82,11 @@ fn only_the_due_report_of_the_right_node_and_epoch_counts() {
 }
 
 #[test]
-fn a_move_must_make_sense_when_it_is_applied() {
+fn move_is_validated_when_applied() {
     let mut world = world();
     let holding = world.holding(0);
-    let stale = Holding { epoch: Epoch(0), ..holding };
-    let unknown = Holding { shard: ShardId(99), ..holding };
+    let stale = ShardEpoch { epoch: Epoch(0), ..holding };
+    let unknown = ShardEpoch { shard: ShardId(99), ..holding };
     let to = |holding, node| Command::MoveShard { holding, to: NodeId(node) };
     let current = holding.epoch;
     let cases = [
@@ -105,7 +105,7 @@ fn a_move_must_make_sense_when_it_is_applied() {
 }
 
 #[test]
-fn a_move_is_called_off_until_the_source_has_let_go() {
+fn move_can_be_cancelled_until_the_source_releases_the_shard() {
     for step in [Step::Fence, Step::Drain] {
         let mut world = world();
         world.begin_move(0, 2);
@@ -152,7 +152,7 @@ fn a_moving_shard_can_be_given_to_another_node() {
 }
 
 #[test]
-fn the_watchdog_names_what_is_stuck_and_its_remedy_frees_it() {
+fn watchdog_reports_stuck_hand_offs_and_its_remedy_unblocks_them() {
     const PATIENCE_MS: u64 = 5_000;
     for step in Step::ALL {
         let mut world = world();
@@ -162,19 +162,23 @@ fn the_watchdog_names_what_is_stuck_and_its_remedy_frees_it() {
                 world.act(NodeId(turn));
             }
         }
-        let paused = world.state.paused().next().unwrap();
+        let paused = world.state.waiting_shards().next().unwrap();
         let node = NodeId(if step.is_source_side() { 1 } else { 2 });
         assert_eq!(
             (paused.why, paused.waits_for),
             (HandOffCause::Moved, WaitsFor::Node { node, step })
         );
         let mut watchdog = Watchdog::default();
-        assert_eq!(watchdog.look(&world.state, 100), []);
-        assert_eq!(watchdog.look(&world.state, 100 + PATIENCE_MS), []);
-        let overdue = watchdog.look(&world.state, 101 + PATIENCE_MS).remove(0);
+        assert_eq!(watchdog.find_overdue(&world.state, 100), []);
+        assert_eq!(watchdog.find_overdue(&world.state, 100 + PATIENCE_MS), []);
+        let overdue = watchdog.find_overdue(&world.state, 101 + PATIENCE_MS).remove(0);
         assert_eq!((overdue.waited_ms, overdue.paused), (5_001, paused));
         let late_ms = 10 * PATIENCE_MS;
-        assert_eq!(Watchdog::default().look(&world.state, late_ms), [], "a new leader is patient");
+        assert_eq!(
+            Watchdog::default().find_overdue(&world.state, late_ms),
+            [],
+            "a new leader is patient"
+        );
         world.done(overdue.remedy.unwrap());
         if step.is_source_side() {
             assert_eq!(world.step(0), Some(Step::Claim));
@@ -183,17 +187,21 @@ fn the_watchdog_names_what_is_stuck_and_its_remedy_frees_it() {
             let hand_off = record.hand_off.as_ref().unwrap();
             assert_eq!((record.owner, hand_off.taken_from), (None, Some(NodeId(2))));
             assert_eq!(hand_off.failures, 1);
-            let paused = world.state.paused().next().unwrap();
+            let paused = world.state.waiting_shards().next().unwrap();
             assert_eq!(paused.waits_for, WaitsFor::Owner);
-            assert_eq!(watchdog.look(&world.state, late_ms), [], "it waits for something else");
-            let late = watchdog.look(&world.state, 2 * late_ms);
+            assert_eq!(
+                watchdog.find_overdue(&world.state, late_ms),
+                [],
+                "it waits for something else"
+            );
+            let late = watchdog.find_overdue(&world.state, 2 * late_ms);
             assert_eq!(late[0].remedy, None);
         }
         world.settle();
     }
 }
 
-/// A node whose clock is years wrong proposed the move: nothing is early and nothing is late.
+/// A move proposed by a node whose clock is wrong by years must not become overdue early or late.
 #[test]
 fn the_watchdog_does_not_compare_the_clocks_of_machines_time_1() {
     for clock in [i64::MIN, 0, i64::MAX] {
@@ -201,17 +209,17 @@ fn the_watchdog_does_not_compare_the_clocks_of_machines_time_1() {
         let at = Timestamp::from_unix_micros(clock);
         let moved = Command::MoveShard { holding: world.holding(0), to: NodeId(2) };
         assert!(world.propose_at(moved, at).is_done());
-        let paused = world.state.paused().next().unwrap();
+        let paused = world.state.waiting_shards().next().unwrap();
         assert_eq!(paused.step_since, at);
         let mut watchdog = Watchdog::default();
-        assert_eq!(watchdog.look(&world.state, 7), [], "{clock}");
-        let overdue = watchdog.look(&world.state, 5_008).remove(0);
+        assert_eq!(watchdog.find_overdue(&world.state, 7), [], "{clock}");
+        let overdue = watchdog.find_overdue(&world.state, 5_008).remove(0);
         assert_eq!(overdue.remedy, Some(Command::SkipSource(paused.holding)), "{clock}");
     }
 }
 
 #[test]
-fn an_owner_gives_an_open_shard_up() {
+fn owner_can_release_an_open_shard() {
     let mut world = world();
     world.done(Command::ReleaseShard(world.holding(0)));
     let again = Command::ReleaseShard(world.holding(0));
@@ -225,7 +233,7 @@ fn an_owner_gives_an_open_shard_up() {
 }
 
 #[test]
-fn a_store_that_is_ahead_raises_the_epoch() {
+fn higher_epoch_in_the_store_raises_the_planned_epoch() {
     let mut world = world();
     world.begin_move(0, 2);
     world.act(NodeId(1));

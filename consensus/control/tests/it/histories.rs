@@ -1,15 +1,16 @@
-//! Random histories: joins, crashes, restarts, moves, splits, merges, late, repeated and invented
-//! reports. After each command everything that must hold does; at the end the same commands give
-//! the same bytes (DET-1), and the nodes that are left open every shard within the bound (LIVE-1).
+//! Property tests with random histories of joins, crashes, restarts, moves, splits, merges, and
+//! late, duplicate or fabricated reports. All invariants are checked after each command. At the
+//! end, replaying the commands must produce the same bytes (DET-1), and the remaining nodes must
+//! open every shard within the round limit (LIVE-1).
 
 use consensus_control::command::StepReport;
-use consensus_control::{Command, Drain, DueStep, Holding, Outcome, Step};
+use consensus_control::{Command, Drain, DueStep, Outcome, ShardEpoch, Step};
 use proptest::prelude::*;
 use schema_types::cluster::{Epoch, NodeId};
 
 use crate::world::World;
 
-/// One thing that happens; numbers choose among what there is.
+/// An action in a random history. The numbers select among the existing nodes and shards.
 #[derive(Debug, Clone, Copy)]
 enum Happening {
     Join(u8),
@@ -26,17 +27,17 @@ enum Happening {
     Release(u8),
     Split(u8, u8),
     Merge(u8),
-    /// A node does the first thing that is due.
+    /// A node performs its first due step.
     ActOnce(u8),
-    /// A node does the first thing that is due, and its report is lost.
+    /// A node performs its first due step, but the report is lost.
     ActUnheard(u8),
     ActAll,
     Assign,
-    /// A node learns what is due and goes to sleep over it.
+    /// A node reads its due steps and stalls before performing them.
     Learn(u8),
-    /// A node wakes up and does what was due when it learned of it.
+    /// A stalled node resumes and performs the steps that it read earlier.
     WakeUp(u8),
-    /// A command of the past arrives again.
+    /// An earlier command is delivered again.
     Repeat(u16),
     Invent {
         node: u8,
@@ -44,7 +45,7 @@ enum Happening {
         epoch: i8,
         step: u8,
     },
-    /// The store holds a higher epoch than the plan knows.
+    /// The store contains a higher epoch than the plan.
     StoreAhead(u8, u8),
 }
 
@@ -84,10 +85,10 @@ fn node(world: &World, number: u8) -> NodeId {
     world.state.nodes().keys().nth(usize::from(number) % count).copied().unwrap()
 }
 
-fn shard(world: &World, number: u8) -> Holding {
+fn shard(world: &World, number: u8) -> ShardEpoch {
     let count = world.state.shards().len();
     let (shard, record) = world.state.shards().iter().nth(usize::from(number) % count).unwrap();
-    Holding { shard: *shard, epoch: record.epoch }
+    ShardEpoch { shard: *shard, epoch: record.epoch }
 }
 
 fn happen(world: &mut World, happening: Happening) {
@@ -179,7 +180,7 @@ fn command(world: &World, happening: Happening) -> Option<Command> {
             return (!is_lie(world, &command)).then_some(command);
         }
         Invent { node: number, shard: place, epoch, step } => {
-            let Holding { shard, epoch: current } = shard(world, place);
+            let ShardEpoch { shard, epoch: current } = shard(world, place);
             let epoch = Epoch(current.0.saturating_add_signed(i64::from(epoch / 32)));
             let step = Step::ALL[usize::from(step) % Step::ALL.len()];
             let node = node(world, number);
@@ -191,8 +192,9 @@ fn command(world: &World, happening: Happening) -> Option<Command> {
     })
 }
 
-/// Whether a report says of a step that is due that it is done. Nodes report what they did right
-/// after it; those that lie are not in this world, nor are inventions that come true.
+/// Returns whether a report claims completion of a step that is still due. The model excludes such
+/// reports, because nodes only report steps that they have performed. A fabricated report that is
+/// valid by chance is therefore not proposed.
 fn is_lie(world: &World, command: &Command) -> bool {
     let Command::ReportStep(report) = command else { return false };
     let is_due = |action: &DueStep| action.done_by(report.node) == *command;
@@ -207,9 +209,10 @@ fn act_once(world: &mut World, node: NodeId, is_heard: bool) {
     }
 }
 
-/// Only before a claim: a store that is ahead of an open shard has lost nothing but the owner,
-/// which then gives the shard up.
-fn store_ahead(world: &mut World, holding: Holding, by: u8) {
+/// Raises the stored epoch, but only for a shard whose hand-off has not yet passed the claim step.
+/// For an open shard, a higher stored epoch would only invalidate the owner, which would then give
+/// the shard up.
+fn store_ahead(world: &mut World, holding: ShardEpoch, by: u8) {
     if world.step(holding.shard.0).is_none_or(|step| step > Step::Claim) {
         return;
     }

@@ -1,6 +1,6 @@
-//! Each step of a hand-off with either side killed: before the step is done, or after it is done
-//! and before it is reported, with the report arriving late. All shards open again within the
-//! bound (LIVE-1), and no two holders can ever commit for one hash (OWN-1).
+//! Kills either side at each step of a hand-off: before the step, or between the step and its
+//! report, which then arrives late. All shards must reopen within the round limit (LIVE-1), and two
+//! nodes must never both be able to commit for the same hash (OWN-1).
 
 use consensus_control::{Command, DueStep, Outcome, Step};
 use schema_types::cluster::NodeId;
@@ -12,21 +12,22 @@ const SOURCE: NodeId = NodeId(1);
 const TARGET: NodeId = NodeId(2);
 const SHARD: u16 = 0;
 
-/// How the killed node goes on.
+/// The behaviour of the killed node afterwards.
 #[derive(Debug, Clone, Copy)]
 enum After {
     StaysAway,
     Restarts,
-    /// Its lease is over and then renewed: it was stopped for a while and knows of nothing.
+    /// The node was only suspended: its lease expires and is then renewed, and it is unaware of any
+    /// changes.
     WakesUp,
-    /// It restarts before anybody noticed.
+    /// The node restarts before its failure is detected.
     RestartsAtOnce,
 }
 
 const AFTERS: [After; 4] =
     [After::StaysAway, After::Restarts, After::WakesUp, After::RestartsAtOnce];
 
-/// A move of a shard from source to target at which `step` is due.
+/// Starts moving a shard from source to target and advances until `step` is due.
 fn moving(step: Step) -> World {
     let mut world = World::formed(3, 6);
     if world.owner(SHARD) != Some(SOURCE) {
@@ -41,7 +42,7 @@ fn moving(step: Step) -> World {
 fn advance(world: &mut World, step: Step) {
     for _ in Step::ALL {
         if world.step(SHARD) != Some(step) {
-            let node = world.state.shards()[&ShardId(SHARD)].turn().unwrap();
+            let node = world.state.shards()[&ShardId(SHARD)].responsible_node().unwrap();
             let action = due(world, node).unwrap();
             let report = world.perform(node, &action);
             world.done(report);
@@ -54,12 +55,12 @@ fn due(world: &World, node: NodeId) -> Option<DueStep> {
     world.state.due_actions(node).into_iter().find(|action| action.shard == ShardId(SHARD))
 }
 
-/// Kills `victims` when `step` is due, then lets the others go on.
+/// Kills `victims` when `step` is due, then lets the other nodes continue.
 fn kill(begin: impl Fn(Step) -> World, step: Step, victims: &[NodeId]) {
     for after in AFTERS {
         for is_performed in [false, true] {
             let mut world = begin(step);
-            let turn = world.state.shards()[&ShardId(SHARD)].turn().unwrap();
+            let turn = world.state.shards()[&ShardId(SHARD)].responsible_node().unwrap();
             let action = due(&world, turn).unwrap();
             let late = is_performed.then(|| world.perform(turn, &action));
             for victim in victims {
@@ -138,7 +139,7 @@ kills! {
     owner_killed_at_open_of_merge: merging, Open, [SOURCE];
 }
 
-/// Both of the first two shards at the source.
+/// Builds a cluster in which the source owns the first two shards.
 fn gathered() -> World {
     let mut world = World::formed(3, 6);
     for shard in [SHARD, 1] {

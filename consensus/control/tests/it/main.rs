@@ -1,5 +1,5 @@
-//! The control plane from outside: its rules one by one, each step of a hand-off with either side
-//! killed, and random histories with a store that knows who owns what.
+//! Black-box tests of the control plane: individual rules, failures of either side at each hand-off
+//! step, and random histories against a model of the store's ownership rows.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
 
 mod barrier;

@@ -1,9 +1,9 @@
-//! The rules about nodes: ids, starts, leases, drains, leaving.
+//! Tests of the node rules: ids, starts, leases, drains and removal.
 
 use consensus_control::command::{Formation, LeaseObservation, NodeStart};
 use consensus_control::limits::{ADDRESS_BYTES_MAX, NODES_LEFT_MAX, NODES_MAX, SHARDS_MAX};
 use consensus_control::{
-    Answer, Command, Drain, Ignored, NodeSpec, NodeState, Outcome, Refusal, Timeouts,
+    Command, CommandReply, Drain, Ignored, NodeSpec, NodeState, Outcome, Refusal, Timeouts,
 };
 use schema_types::cluster::{Epoch, NodeId};
 
@@ -16,7 +16,7 @@ fn state(world: &World, node: u64) -> NodeState {
 }
 
 fn node_of(outcome: &Outcome) -> NodeId {
-    let Outcome::Done { answer: Answer::Node(node), .. } = outcome else {
+    let Outcome::Done { answer: CommandReply::Node(node), .. } = outcome else {
         panic!("no node: {outcome:?}")
     };
     *node
@@ -54,7 +54,7 @@ fn a_cluster_is_formed_once() {
 }
 
 #[test]
-fn a_node_joins_once_per_request_and_ids_do_not_return() {
+fn join_is_idempotent_and_node_ids_are_not_reused() {
     let mut world = World::formed(1, 2);
     let second = node_of(&world.join("b", 2));
     assert_eq!((second, node_of(&world.join("b", 2))), (NodeId(2), NodeId(2)));
@@ -106,7 +106,7 @@ fn nodes_are_bounded_lim_1() {
 }
 
 #[test]
-fn a_start_gives_what_the_node_owned_new_epochs() {
+fn restart_assigns_new_epochs_to_owned_shards() {
     let mut world = World::formed(2, 4);
     let owned: Vec<_> = world.state.owned_by(FIRST).collect();
     assert_eq!(owned.len(), 2);
@@ -130,7 +130,7 @@ fn a_start_gives_what_the_node_owned_new_epochs() {
 }
 
 #[test]
-fn a_lease_is_over_by_counters_and_monotonic_time_only_time_1() {
+fn lease_expiry_uses_only_counters_and_monotonic_time_time_1() {
     let mut world = World::formed(2, 4);
     let seen = world.observation(FIRST, 0);
     let observe = Command::ObserveLease;
@@ -157,7 +157,7 @@ fn a_lease_is_over_by_counters_and_monotonic_time_only_time_1() {
 }
 
 #[test]
-fn a_run_that_died_before_it_was_heard_of_ends_the_one_before_live_1() {
+fn unreported_dead_incarnation_ends_the_previous_one_live_1() {
     let mut world = World::formed(2, 4);
     let known = world.state.nodes()[&FIRST].clone();
     let lease_ms = Timeouts::default().lease_ms;
@@ -166,17 +166,17 @@ fn a_run_that_died_before_it_was_heard_of_ends_the_one_before_live_1() {
     let unheard =
         LeaseObservation { incarnation: seen.incarnation + 1, unchanged_ms: lease_ms, ..patient };
     let early = LeaseObservation { unchanged_ms: lease_ms - 1, ..unheard };
-    assert_eq!(early.news(&known, lease_ms), []);
-    for command in unheard.news(&known, lease_ms) {
+    assert_eq!(early.commands_to_propose(&known, lease_ms), []);
+    for command in unheard.commands_to_propose(&known, lease_ms) {
         world.done(command);
     }
     assert_eq!(state(&world, 1), NodeState::Down);
     assert_eq!(world.state.owned_by(FIRST).count(), 0, "others have its shards");
-    assert_eq!(unheard.news(&world.state.nodes()[&FIRST], lease_ms), []);
+    assert_eq!(unheard.commands_to_propose(&world.state.nodes()[&FIRST], lease_ms), []);
 }
 
 #[test]
-fn a_stopped_node_comes_back_by_a_start_only() {
+fn stopped_node_returns_only_by_restarting() {
     let mut world = World::formed(2, 4);
     let incarnation = world.state.nodes()[&FIRST].incarnation;
     let stop = Command::StopNode { node: FIRST, incarnation };
@@ -210,10 +210,10 @@ fn a_drain_for_restart_ends_with_the_restart() {
     }
 }
 
-/// Found by simulation: a node that had asked to be drained and restarted was drained when its
-/// question came through at last, and got no shard any more.
+/// Regression test for a bug found by simulation: a node requested a drain and restarted, the
+/// delayed request then drained the new incarnation, and the node never received shards again.
 #[test]
-fn a_drain_that_an_earlier_run_asked_for_is_over_live_1() {
+fn drain_requested_by_earlier_incarnation_is_ignored_live_1() {
     let mut world = World::formed(2, 4);
     let incarnation = Some(world.state.nodes()[&FIRST].incarnation);
     let drain = Command::DrainNode { node: FIRST, drain: Drain::ForRestart, incarnation };

@@ -1,10 +1,10 @@
-//! Splits and merges: what is refused, and that the ranges, ids and epochs come out right.
+//! Tests of splits and merges: rejected commands, and the resulting ranges, ids and epochs.
 
 use consensus_control::command::Formation;
 use consensus_control::limits::SHARD_IDS_MAX;
 use consensus_control::{
-    Command, Feature, HandOffCause, Holding, Ignored, NodeSpec, Proposal, Refusal, Step, TakenOver,
-    WaitsFor,
+    Command, ExistingShardLayout, Feature, HandOffCause, Ignored, NodeSpec, Proposal, Refusal,
+    ShardEpoch, Step, WaitsFor,
 };
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::{ShardCount, ShardId};
@@ -22,7 +22,7 @@ fn merge(world: &World, lower: u16, upper: u16) -> Command {
 }
 
 #[test]
-fn a_split_gives_two_ranges_that_together_are_the_old_one() {
+fn split_ranges_together_cover_the_original_range() {
     let mut world = World::formed(1, 1);
     let before = world.holding(0);
     world.done(split(&world, 0));
@@ -30,12 +30,13 @@ fn a_split_gives_two_ranges_that_together_are_the_old_one() {
     assert_eq!(range(0).join(range(1)), Some(HashRange::WHOLE));
     assert_eq!(world.holding(0).epoch, before.epoch.next());
     assert_eq!(world.holding(1).epoch, before.epoch.next());
-    let upper = world.state.paused().find(|paused| paused.holding.shard == ShardId(1)).unwrap();
+    let upper =
+        world.state.waiting_shards().find(|paused| paused.holding.shard == ShardId(1)).unwrap();
     assert_eq!((upper.why, upper.waits_for), (HandOffCause::Split, WaitsFor::Shard(ShardId(0))));
     let due: Vec<_> = world.state.due_actions(NodeId(1));
     assert_eq!(due.len(), 1, "the upper half is not due before the lower is claimed");
     assert_eq!((due[0].step, due[0].closes.as_slice()), (Step::Fence, [before].as_slice()));
-    let Holding { shard, epoch } = world.holding(1);
+    let ShardEpoch { shard, epoch } = world.holding(1);
     let early =
         consensus_control::command::StepReport { node: NodeId(1), shard, epoch, step: Step::Claim };
     assert_eq!(world.ignored(Command::ReportStep(early)), Ignored::StepAhead);
@@ -46,7 +47,7 @@ fn a_split_gives_two_ranges_that_together_are_the_old_one() {
 }
 
 #[test]
-fn a_merge_takes_in_the_upper_shard_and_retires_its_id() {
+fn merge_absorbs_the_upper_shard_and_retires_its_id() {
     let mut world = World::formed(1, 2);
     world.done(Command::ReleaseShard(world.holding(1)));
     world.settle();
@@ -68,7 +69,7 @@ fn a_merge_takes_in_the_upper_shard_and_retires_its_id() {
 }
 
 #[test]
-fn what_cannot_be_split_or_merged_is_refused() {
+fn invalid_splits_and_merges_are_rejected() {
     let mut world = World::formed(2, 4);
     let first = world.holding(0);
     let range = world.state.shards()[&ShardId(0)].range;
@@ -81,7 +82,7 @@ fn what_cannot_be_split_or_merged_is_refused() {
     assert_eq!(world.refusal(merge(&world, 0, 0)), Refusal::NotNeighbours);
     assert_ne!(world.owner(0), world.owner(1));
     assert_eq!(world.refusal(merge(&world, 0, 1)), Refusal::OwnersDiffer);
-    let stale = Holding { epoch: Epoch(0), ..first };
+    let stale = ShardEpoch { epoch: Epoch(0), ..first };
     let command = Command::SplitShard { holding: stale, at: 5 };
     let current = first.epoch;
     assert_eq!(world.refusal(command), Refusal::EpochMoved { shard: ShardId(0), current });
@@ -96,7 +97,7 @@ fn what_cannot_be_split_or_merged_is_refused() {
 }
 
 #[test]
-fn shard_ids_run_out_and_are_refused_then_lim_1() {
+fn split_is_rejected_when_shard_ids_are_exhausted_lim_1() {
     let mut world = World::formed(1, 1);
     let mut newest = 0;
     for _ in 1..600 {
@@ -107,7 +108,8 @@ fn shard_ids_run_out_and_are_refused_then_lim_1() {
         world.settle();
     }
     assert_eq!(world.state.shards().len(), 1);
-    // The rest of the numbers would take minutes: the counter is stored, so it can be set there.
+    // Exhausting the remaining ids would take minutes, so set the counter in the encoded state
+    // instead.
     let text = String::from_utf8(world.state.encode().unwrap()).unwrap();
     let text = text.replace("\"shard_next\":600", &format!("\"shard_next\":{SHARD_IDS_MAX}"));
     world.state = consensus_control::ControlState::decode(text.as_bytes()).unwrap();
@@ -116,9 +118,9 @@ fn shard_ids_run_out_and_are_refused_then_lim_1() {
     assert_eq!(world.refusal(split(&world, 0)), refusal);
 }
 
-/// The plan that split and merged them is lost; the store still knows the ranges.
+/// The plan that split and merged the shards is lost, but the store still records their ranges.
 #[test]
-fn a_cluster_is_formed_over_shards_that_are_not_equal() {
+fn cluster_can_be_formed_over_unequal_shards() {
     const COUNT: ShardCount = ShardCount(4);
     let mut old = World::formed(1, 4);
     old.done(split(&old, 1));
@@ -131,7 +133,7 @@ fn a_cluster_is_formed_over_shards_that_are_not_equal() {
         old.state.shards_in_order().map(|(shard, record)| (shard, record.range)).collect();
     assert_eq!(ranges.len(), 5);
 
-    let taken_over = TakenOver::of(&ranges, COUNT, 6);
+    let taken_over = ExistingShardLayout::from_ranges(&ranges, COUNT, 6);
     assert_eq!(taken_over.ranges(COUNT), Some(ranges.clone()));
     let formation = Formation { taken_over, ..formation(COUNT.0) };
     let missing = World::default().refusal(Command::FormCluster(formation.clone()));
@@ -159,14 +161,17 @@ fn a_cluster_is_formed_over_shards_that_are_not_equal() {
 }
 
 #[test]
-fn a_cluster_is_not_formed_over_hashes_that_are_in_no_shard_or_in_two() {
-    let begins =
-        |begins: &[(u16, u64)]| TakenOver { begins: begins.to_vec(), gone: vec![], next_id: 9 };
+fn formation_is_rejected_if_ranges_have_gaps_or_overlap() {
+    let begins = |begins: &[(u16, u64)]| ExistingShardLayout {
+        begins: begins.to_vec(),
+        gone: vec![],
+        next_id: 9,
+    };
     let wrong = [
         begins(&[(0, 1)]),
         begins(&[(7, 0)]),
-        TakenOver { gone: vec![0], ..begins(&[]) },
-        TakenOver { next_id: SHARD_IDS_MAX + 1, ..begins(&[]) },
+        ExistingShardLayout { gone: vec![0], ..begins(&[]) },
+        ExistingShardLayout { next_id: SHARD_IDS_MAX + 1, ..begins(&[]) },
     ];
     for taken_over in wrong {
         let mut world = World::default();

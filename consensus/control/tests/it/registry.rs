@@ -1,18 +1,18 @@
-//! Tenants, policies and audit heads: what is kept, and what is refused and why.
+//! Tests of storing and rejecting tenants, policies and audit heads.
 
 use consensus_control::command::{AuditHeadChange, PolicyChange, TenantChange};
 use consensus_control::limits::{
     AUDIT_HEAD_BYTES_MAX, POLICY_BYTES_MAX, PROPOSAL_BYTES_MAX, TENANT_SETTINGS_BYTES_MAX,
 };
-use consensus_control::registry::TenantStanding;
-use consensus_control::{Blob, Command, Digest32, Holding, Ignored, Proposal, Refusal};
+use consensus_control::registry::TenantServiceStatus;
+use consensus_control::{Blob, Command, Digest32, Ignored, Proposal, Refusal, ShardEpoch};
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::ids::{ShardId, TenantId};
 use schema_types::time::Timestamp;
 
 use crate::world::World;
 
-fn tenant(revision: u64, standing: TenantStanding) -> TenantChange {
+fn tenant(revision: u64, standing: TenantServiceStatus) -> TenantChange {
     TenantChange { tenant: TenantId::new("t1"), revision, standing, settings: Blob(vec![1, 2]) }
 }
 
@@ -20,20 +20,21 @@ fn tenant(revision: u64, standing: TenantStanding) -> TenantChange {
 fn a_tenant_changes_one_revision_at_a_time() {
     let mut world = World::formed(1, 1);
     let put = Command::PutTenant;
-    let early = put(tenant(2, TenantStanding::Active));
+    let early = put(tenant(2, TenantServiceStatus::Active));
     assert_eq!(world.refusal(early), Refusal::RevisionMoved { current: 0 });
-    world.done(put(tenant(1, TenantStanding::Active)));
-    let again = put(tenant(1, TenantStanding::Active));
+    world.done(put(tenant(1, TenantServiceStatus::Active)));
+    let again = put(tenant(1, TenantServiceStatus::Active));
     assert_eq!(world.ignored(again), Ignored::AlreadyDone);
-    let other = put(tenant(1, TenantStanding::Closed));
+    let other = put(tenant(1, TenantServiceStatus::Closed));
     assert_eq!(world.refusal(other), Refusal::RevisionMoved { current: 1 });
-    world.done(put(tenant(2, TenantStanding::Suspended)));
+    world.done(put(tenant(2, TenantServiceStatus::Suspended)));
     let kept = &world.state.tenants()[&TenantId::new("t1")];
-    assert_eq!((kept.revision, kept.standing), (2, TenantStanding::Suspended));
+    assert_eq!((kept.revision, kept.standing), (2, TenantServiceStatus::Suspended));
     let settings = Blob(vec![0; TENANT_SETTINGS_BYTES_MAX + 1]);
-    let large = TenantChange { settings, ..tenant(3, TenantStanding::Active) };
+    let large = TenantChange { settings, ..tenant(3, TenantServiceStatus::Active) };
     assert!(matches!(world.refusal(put(large)), Refusal::PartLimit { .. }));
-    let nameless = TenantChange { tenant: TenantId::new(""), ..tenant(1, TenantStanding::Active) };
+    let nameless =
+        TenantChange { tenant: TenantId::new(""), ..tenant(1, TenantServiceStatus::Active) };
     assert!(matches!(world.refusal(put(nameless)), Refusal::PartLimit { .. }));
     world.check_replay();
 }
@@ -48,7 +49,7 @@ fn policy(version: u64, content: &[u8]) -> PolicyChange {
 }
 
 #[test]
-fn a_policy_has_the_content_of_its_digest() {
+fn policy_content_must_match_its_digest() {
     let mut world = World::formed(1, 1);
     let put = Command::PutPolicy;
     let wrong = PolicyChange { digest: Digest32::of(b"other"), ..policy(1, b"permit") };
@@ -79,7 +80,7 @@ fn head(world: &World, size: u64, root: u8) -> AuditHeadChange {
 }
 
 #[test]
-fn audit_heads_only_grow_and_forks_are_told_aud_2() {
+fn audit_heads_only_grow_and_forks_are_detected_aud_2() {
     let mut world = World::formed(2, 2);
     let anchor = Command::AnchorAuditHead;
     world.done(anchor(head(&world, 10, 1)));
@@ -97,7 +98,7 @@ fn audit_heads_only_grow_and_forks_are_told_aud_2() {
 }
 
 #[test]
-fn only_the_owner_anchors_and_the_source_until_it_let_go_own_1() {
+fn only_the_owner_or_releasing_source_can_anchor_own_1() {
     let mut world = World::formed(2, 2);
     let owner = world.owner(0).unwrap();
     let other = NodeId(3 - owner.0);
@@ -106,9 +107,9 @@ fn only_the_owner_anchors_and_the_source_until_it_let_go_own_1() {
     let moved = Refusal::EpochMoved { shard: ShardId(0), current };
     let before = head(&world, 5, 1);
     assert_eq!(world.refusal(anchor(AuditHeadChange { node: other, ..before.clone() })), moved);
-    let holding = Holding { epoch: Epoch(0), ..before.holding };
+    let holding = ShardEpoch { epoch: Epoch(0), ..before.holding };
     assert_eq!(world.refusal(anchor(AuditHeadChange { holding, ..before.clone() })), moved);
-    let unknown = Holding { shard: ShardId(9), epoch: current };
+    let unknown = ShardEpoch { shard: ShardId(9), epoch: current };
     let unknown = AuditHeadChange { holding: unknown, ..before.clone() };
     assert_eq!(world.refusal(anchor(unknown)), Refusal::ShardUnknown { shard: ShardId(9) });
     world.begin_move(0, other.0);

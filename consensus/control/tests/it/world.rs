@@ -1,24 +1,25 @@
-//! A small world around the control plane: a store with owner rows, nodes that do what is due and
-//! never forget what they held unless they drain it (so each is its own zombie), and checks of
-//! what must hold after every command.
+//! A test harness for the control plane. It models the store's owner rows and nodes that perform
+//! their due steps, and checks the invariants after every command. A node only drops a shard when
+//! it drains it, so every node can act as a stale owner (zombie).
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consensus_control::command::{Formation, LeaseObservation, NodeStart, TakenOver};
+use consensus_control::command::{ExistingShardLayout, Formation, LeaseObservation, NodeStart};
 use consensus_control::limits::OBSERVER_RENEWALS_MIN;
 use consensus_control::{
-    Command, ControlState, DueStep, Feature, Holding, Ignored, JoinKey, NodeSpec, NodeState,
-    Outcome, Proposal, Refusal, Step, Timeouts,
+    Command, ControlState, DueStep, Feature, Ignored, JoinKey, NodeSpec, NodeState, Outcome,
+    Proposal, Refusal, ShardEpoch, Step, Timeouts,
 };
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
 
-/// In so many rounds every shard is open: one to find an owner, at most two times the steps for a
-/// half that waits for the other, and one more for each claim that the store sends back.
+/// The number of rounds within which every shard must open. It allows one round to find an owner,
+/// twice the number of hand-off steps (one half of a split shard may wait for the other half), and
+/// one more round for each claim that the store rejects.
 pub(crate) const ROUNDS_MAX: usize = 14;
 
-/// What the first release could do beyond the base.
+/// Returns the features of the first release, excluding the base feature.
 pub(crate) fn first_features() -> BTreeSet<Feature> {
     BTreeSet::from([Feature::SPLIT_AND_MERGE])
 }
@@ -50,7 +51,7 @@ pub(crate) fn formation(shards: u16) -> Formation {
         shards,
         epoch_floor: Epoch(0),
         timeouts: Timeouts::default(),
-        taken_over: TakenOver::default(),
+        taken_over: ExistingShardLayout::default(),
     }
 }
 
@@ -59,13 +60,13 @@ pub(crate) struct World {
     pub(crate) state: ControlState,
     /// Every proposal, in order.
     pub(crate) log: Vec<Proposal>,
-    /// `own/{shard}` as the store has it.
+    /// The `own/{shard}` rows of the store.
     pub(crate) owners: BTreeMap<ShardId, (Epoch, NodeId)>,
-    /// Who believes to hold what.
-    pub(crate) held: BTreeSet<(NodeId, Holding, HashRange)>,
-    /// What nodes once learned was due.
+    /// The shards that each node believes it owns.
+    pub(crate) held: BTreeSet<(NodeId, ShardEpoch, HashRange)>,
+    /// Due steps that nodes have read at some earlier time.
     pub(crate) learned: Vec<(NodeId, DueStep)>,
-    /// Every owner of every epoch that was ever seen.
+    /// The owner of every epoch observed so far.
     epochs: BTreeMap<(ShardId, Epoch), NodeId>,
     retired: BTreeSet<ShardId>,
     shards_seen: BTreeSet<ShardId>,
@@ -74,7 +75,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// A cluster of nodes that have started, with every shard open.
+    /// Builds a cluster in which all nodes have started and every shard is open.
     pub(crate) fn formed(nodes: u64, shards: u16) -> Self {
         let mut world = Self::default();
         assert!(world.propose(Command::FormCluster(formation(shards))).is_done());
@@ -126,7 +127,7 @@ impl World {
         self.propose(Command::JoinNode { join_key: join_key(key), spec: spec(name) })
     }
 
-    /// A start of the node's process, with the lease row written before.
+    /// Reports a start of the node's process, as if it had just written its lease row.
     pub(crate) fn start(&mut self, node: NodeId) -> Outcome {
         let Some(known) = self.state.nodes().get(&node) else {
             return self.propose(Command::ResumeNode { node });
@@ -159,9 +160,9 @@ impl World {
         }
     }
 
-    pub(crate) fn holding(&self, shard: u16) -> Holding {
+    pub(crate) fn holding(&self, shard: u16) -> ShardEpoch {
         let shard = ShardId(shard);
-        Holding { shard, epoch: self.state.shards()[&shard].epoch }
+        ShardEpoch { shard, epoch: self.state.shards()[&shard].epoch }
     }
 
     pub(crate) fn owner(&self, shard: u16) -> Option<NodeId> {
@@ -182,7 +183,7 @@ impl World {
         self.done(Command::MoveShard { holding, to: NodeId(to) });
     }
 
-    /// Does what an action says, without reporting it: gives the report.
+    /// Performs a step and returns its report without proposing it.
     pub(crate) fn perform(&mut self, node: NodeId, action: &DueStep) -> Command {
         let DueStep { step, shard, epoch, range, .. } = action;
         match step {
@@ -198,18 +199,18 @@ impl World {
                 if let Some((stored, holder)) = highest
                     && (stored > *epoch || (stored == *epoch && holder != node))
                 {
-                    let holding = Holding { shard: *shard, epoch: *epoch };
+                    let holding = ShardEpoch { shard: *shard, epoch: *epoch };
                     return Command::RaiseEpoch { node, holding, stored };
                 }
                 self.owners.extend(rows.iter().flatten().map(|row| (*row, wanted)));
-                let holding = Holding { shard: *shard, epoch: *epoch };
+                let holding = ShardEpoch { shard: *shard, epoch: *epoch };
                 self.held.insert((node, holding, *range));
             }
         }
         action.done_by(node)
     }
 
-    /// Everything that is due on a node, once.
+    /// Performs and reports each of a node's due steps once.
     pub(crate) fn act(&mut self, node: NodeId) {
         for action in self.state.due_actions(node) {
             let report = self.perform(node, &action);
@@ -219,7 +220,7 @@ impl World {
         }
     }
 
-    /// Gives shards without an owner to nodes that are up, in turn.
+    /// Assigns unowned shards round-robin to nodes that are up.
     pub(crate) fn assign(&mut self) {
         let up = self.nodes_up();
         let unowned = self.state.not_open().iter().copied();
@@ -233,7 +234,8 @@ impl World {
         }
     }
 
-    /// Rounds until every shard is open; each living node does once per round what is due.
+    /// Runs rounds until every shard is open and returns the number of rounds. In each round, every
+    /// running node performs its due steps once.
     pub(crate) fn settle(&mut self) -> usize {
         for round in 0..ROUNDS_MAX {
             if self.state.not_open().is_empty() {
@@ -245,12 +247,12 @@ impl World {
                 self.act(node);
             }
         }
-        let left: Vec<_> = self.state.paused().collect();
+        let left: Vec<_> = self.state.waiting_shards().collect();
         assert!(left.is_empty(), "not open after {ROUNDS_MAX} rounds: {left:?}");
         ROUNDS_MAX
     }
 
-    /// Whoever serves: the store lets them commit.
+    /// Checks the invariants, including that the store accepts commits from each serving node.
     fn check(&mut self, before: &ControlState) {
         self.state.validate().unwrap();
         self.check_exclusive();
@@ -274,9 +276,9 @@ impl World {
         }
     }
 
-    /// No hash has two holders whose commits succeed (OWN-1), zombies included.
+    /// Checks that no two nodes, including stale owners, can both commit for the same hash (OWN-1).
     fn check_exclusive(&self) {
-        let is_valid = |(node, holding, _): &&(NodeId, Holding, HashRange)| {
+        let is_valid = |(node, holding, _): &&(NodeId, ShardEpoch, HashRange)| {
             self.owners.get(&holding.shard) == Some(&(holding.epoch, *node))
         };
         let mut valid: Vec<_> = self.held.iter().filter(is_valid).collect();
@@ -287,7 +289,8 @@ impl World {
         }
     }
 
-    /// The same commands give the same bytes (DET-1), and the bytes give the same state.
+    /// Checks that replaying the commands produces the same bytes (DET-1), and that those bytes
+    /// decode to the same state.
     pub(crate) fn check_replay(&self) {
         let mut replayed = ControlState::new();
         for proposal in &self.log {

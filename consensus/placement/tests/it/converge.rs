@@ -1,8 +1,8 @@
-//! With loads that stay as they are, rounds come to one that proposes nothing (LIVE-1), whatever
-//! the zones, weights, capacities, deaths and drains: nothing goes back and forth.
+//! Tests that planning converges to an empty plan under constant loads (LIVE-1), without
+//! oscillation, for any zones, weights, capacities, failures and drains.
 
 use consensus_control::NodeState;
-use consensus_placement::{NodeFigure, Rules};
+use consensus_placement::{NodeCapacityMetrics, Rules};
 use proptest::prelude::*;
 use schema_types::cluster::NodeId;
 
@@ -68,7 +68,8 @@ fn setting() -> impl Strategy<Value = Setting> {
     })
 }
 
-/// More rounds than any setting here needs: each of these changes at most once per shard or move.
+/// An upper bound on the rounds that any generated `Setting` needs. Each parameter of a setting
+/// causes at most one change per shard or move.
 const ROUNDS_MAX: usize = 400;
 
 fn run(setting: Setting) {
@@ -83,7 +84,7 @@ fn run(setting: Setting) {
     world.hot = setting.loads.into_iter().collect();
     let figures = setting.weights.into_iter().zip(setting.capacities);
     for (node, (weight, capacity)) in (1..).map(NodeId).zip(figures) {
-        world.figures.nodes.insert(node, NodeFigure { weight, capacity });
+        world.figures.nodes.insert(node, NodeCapacityMetrics { weight, capacity });
     }
     world.settle(ROUNDS_MAX);
     let count = u8::try_from(zones.len()).unwrap();
@@ -105,7 +106,7 @@ fn run(setting: Setting) {
     }
 }
 
-/// A draining node is empty, or somebody says why not.
+/// Checks that each draining node is empty, or that the plan gives a reason why it is not.
 fn check_drained(world: &World, last: &consensus_placement::Plan) {
     for (node, record) in world.state.nodes() {
         if record.state() == NodeState::Draining && world.count_of(node.0) > 0 {
@@ -119,14 +120,14 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
 
     #[test]
-    fn rounds_come_to_an_end_live_1(setting in setting()) {
+    fn planning_converges_live_1(setting in setting()) {
         run(setting);
     }
 }
 
-/// Without zones, capacities or hot shards the end is an even one.
+/// Without zones, capacities or hot shards, the final placement is balanced.
 #[test]
-fn the_end_is_even() {
+fn final_placement_is_balanced() {
     let mut world = World::lopsided(&["a", "a", "a", "a"], 64);
     let loads: Vec<u64> = (0..64).map(|number| number * 7 % 40).collect();
     world.load(&loads);
@@ -136,9 +137,10 @@ fn the_end_is_even() {
     assert!(most * 100 <= least * 120, "{costs:?}");
 }
 
-/// One to three to five nodes and back: how many shards move, against how many have to.
+/// Scales from one to three to five nodes and back, comparing the number of shards moved with the
+/// minimum required.
 #[test]
-fn growing_and_shrinking_moves_little_more_than_it_must() {
+fn scaling_moves_few_more_shards_than_necessary() {
     let mut world = World::lopsided(&["a"], 60);
     let moved = |world: &mut World| {
         let before = world.state.shards().clone();

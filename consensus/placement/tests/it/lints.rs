@@ -1,6 +1,7 @@
-//! The lint finds what would break the state, and takes what a planner makes.
+//! Tests that the lint detects plans that would invalidate the state and accepts the planner's
+//! output.
 
-use consensus_control::{Command, Holding, Refusal};
+use consensus_control::{Command, Refusal, ShardEpoch};
 use consensus_placement::{PlanFault, lint};
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::ids::ShardId;
@@ -13,9 +14,9 @@ fn world() -> World {
     world
 }
 
-fn holding(world: &World, shard: u16) -> Holding {
+fn holding(world: &World, shard: u16) -> ShardEpoch {
     let shard = ShardId(shard);
-    Holding { shard, epoch: world.state.shards()[&shard].epoch }
+    ShardEpoch { shard, epoch: world.state.shards()[&shard].epoch }
 }
 
 fn elsewhere(world: &World, shard: u16) -> NodeId {
@@ -24,11 +25,11 @@ fn elsewhere(world: &World, shard: u16) -> NodeId {
 }
 
 #[test]
-fn each_fault_has_its_name() {
+fn each_fault_is_reported_with_its_variant() {
     let mut world = world();
     let first = holding(&world, 0);
     let away = Command::MoveShard { holding: first, to: elsewhere(&world, 0) };
-    let stale = Holding { epoch: Epoch(0), ..first };
+    let stale = ShardEpoch { epoch: Epoch(0), ..first };
     let current = first.epoch;
     let at = world.state.shards()[&ShardId(0)].range.first();
     let moved = Refusal::EpochMoved { shard: ShardId(0), current };
@@ -71,7 +72,7 @@ fn each_fault_has_its_name() {
 }
 
 #[test]
-fn all_faults_of_a_plan_are_told() {
+fn all_faults_of_a_plan_are_reported() {
     let world = world();
     let moves = |to: u64| Command::MoveShard { holding: holding(&world, 1), to: NodeId(to) };
     let faults = lint(&world.state, &[moves(8), moves(9)]).unwrap_err();

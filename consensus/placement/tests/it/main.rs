@@ -1,5 +1,4 @@
-//! The planner from outside: its rules one by one, its reasons, the lint, and that rounds come to
-//! an end.
+//! Black-box tests of the planner: its rules, its reasons, the lint and convergence.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
 
 mod converge;

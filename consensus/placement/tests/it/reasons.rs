@@ -1,7 +1,9 @@
-//! Why nothing moves, as an operator reads it.
+//! Tests of the reasons that tell an operator why shards are not moving.
 
-use consensus_control::{Command, ControlState, Holding, Step};
-use consensus_placement::{Figures, NodeFigure, NotSplit, Observed, Plan, Rules, WaitReason, plan};
+use consensus_control::{Command, ControlState, ShardEpoch, Step};
+use consensus_placement::{
+    NodeCapacityMetrics, NotSplit, PlacementMetrics, Plan, PlannerInput, Rules, WaitReason, plan,
+};
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardId;
 
@@ -16,14 +18,14 @@ fn nothing_is_planned_without_a_quorum_a_cluster_or_usable_rules() {
     let world = World::new(&["a"], 4);
     let rules = Rules::default();
     let unusable = Rules { shard_cost: 0, ..Rules::default() };
-    let (figures, empty) = (Figures::default(), ControlState::new());
+    let (figures, empty) = (PlacementMetrics::default(), ControlState::new());
     let cases = [
         (&world.state, false, &rules, WaitReason::NoQuorum),
         (&empty, true, &rules, WaitReason::NotFormed),
         (&world.state, true, &unusable, WaitReason::RulesUnusable),
     ];
     for (state, has_quorum, rules, reason) in cases {
-        let plan = plan(Observed { state, figures: &figures, has_quorum }, rules);
+        let plan = plan(PlannerInput { state, figures: &figures, has_quorum }, rules);
         assert_eq!(plan, Plan { commands: vec![], reasons: vec![reason] });
     }
 }
@@ -36,12 +38,12 @@ fn no_node_is_up() {
 }
 
 #[test]
-fn shards_on_their_way_use_the_budget_and_are_named() {
+fn moving_shards_use_the_budget_and_are_reported() {
     let mut world = World::lopsided(&["a", "b"], 40);
     world.rules.moves_at_once_max = 2;
     for shard in [3, 7].map(ShardId) {
         let epoch = world.state.shards()[&shard].epoch;
-        world.done(Command::MoveShard { holding: Holding { shard, epoch }, to: NodeId(2) });
+        world.done(Command::MoveShard { holding: ShardEpoch { shard, epoch }, to: NodeId(2) });
     }
     let plan = world.plan();
     assert!(plan.commands.is_empty());
@@ -51,13 +53,13 @@ fn shards_on_their_way_use_the_budget_and_are_named() {
 }
 
 #[test]
-fn the_share_of_a_round_is_used() {
+fn exhausted_load_share_is_reported() {
     let world = World::lopsided(&["a", "b"], 100);
     says(&world.plan(), &WaitReason::ShareUsed { percent: 10, max_percent: 10 });
 }
 
 #[test]
-fn no_target_is_better_by_enough() {
+fn insufficient_gain_is_reported() {
     let mut world = World::new(&["a", "b"], 20);
     world.settle(3);
     let plan = world.plan();
@@ -78,11 +80,11 @@ fn no_target_is_better_by_enough() {
 }
 
 #[test]
-fn a_drain_without_room_is_told() {
+fn drain_without_capacity_is_reported() {
     let mut world = World::new(&["a", "b"], 10);
     world.settle(3);
     world.drain(1);
-    let full = NodeFigure { weight: 100, capacity: Some(1) };
+    let full = NodeCapacityMetrics { weight: 100, capacity: Some(1) };
     world.figures.nodes.insert(NodeId(2), full);
     let plan = world.plan();
     assert!(plan.commands.is_empty());
@@ -93,18 +95,18 @@ fn a_drain_without_room_is_told() {
 }
 
 #[test]
-fn a_node_that_is_filled_past_its_room_is_told() {
+fn node_over_capacity_is_reported() {
     let mut world = World::new(&["a"], 10);
-    let full = NodeFigure { weight: 100, capacity: Some(1) };
+    let full = NodeCapacityMetrics { weight: 100, capacity: Some(1) };
     world.figures.nodes.insert(NodeId(1), full);
     says(&world.round(), &WaitReason::Overfull { node: NodeId(1) });
     assert!(world.state.not_open().is_empty(), "served all the same");
 }
 
 #[test]
-fn a_full_zone_is_told() {
+fn full_zone_is_reported() {
     let mut world = World::new(&["a", "a", "a", "a", "b"], 50);
-    world.figures.nodes.insert(NodeId(5), NodeFigure { weight: 100, capacity: Some(120) });
+    world.figures.nodes.insert(NodeId(5), NodeCapacityMetrics { weight: 100, capacity: Some(120) });
     let (_, plan) = world.settle(20);
     let zone = plan.reasons.iter().find(|reason| reason.code() == "zone-full");
     let Some(WaitReason::ZoneFull { zone, percent }) = zone else { panic!("{:?}", plan.reasons) };
@@ -112,7 +114,7 @@ fn a_full_zone_is_told() {
 }
 
 #[test]
-fn a_hot_shard_that_stays_whole_is_told() {
+fn unsplit_hot_shard_is_reported() {
     let mut world = World::new(&["a"], 1);
     world.round();
     world.hot.insert(77, 9_000);

@@ -1,8 +1,8 @@
-//! The rules of placement one by one.
+//! Tests of the individual placement rules.
 
 use consensus_control::{Command, Node};
 use consensus_placement::limits::PLAN_COMMANDS_MAX;
-use consensus_placement::{MovePurpose, NodeFigure, Rules, RulesError};
+use consensus_placement::{MovePurpose, NodeCapacityMetrics, Rules, RulesError};
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardId;
 
@@ -13,7 +13,7 @@ fn purposes(plan: &consensus_placement::Plan) -> Vec<MovePurpose> {
 }
 
 #[test]
-fn shards_without_an_owner_go_out_at_once_and_evenly() {
+fn unowned_shards_are_assigned_immediately_and_evenly() {
     let mut world = World::new(&["a", "b", "c"], 300);
     let plan = world.round();
     assert_eq!(purposes(&plan), [MovePurpose::GiveOwner; 300], "no budget holds these back");
@@ -33,7 +33,7 @@ fn a_plan_is_bounded_lim_1() {
 }
 
 #[test]
-fn a_dead_nodes_shards_go_to_the_others_when_its_lease_is_over() {
+fn dead_nodes_shards_are_reassigned_when_its_lease_expires() {
     let mut world = World::new(&["a", "b", "c"], 60);
     world.settle(5);
     let orphans = world.count_of(1);
@@ -52,9 +52,9 @@ fn a_node_that_failed_to_open_a_shard_is_avoided_when_there_is_another() {
         let failed = world.state.shards()[&ShardId(0)].owner.unwrap();
         let epoch = world.state.shards()[&ShardId(0)].epoch;
         let shard = ShardId(0);
-        let holding = consensus_control::Holding { shard, epoch };
+        let holding = consensus_control::ShardEpoch { shard, epoch };
         world.done(Command::ReleaseShard(holding));
-        world.figures.nodes.insert(failed, NodeFigure { weight: 10_000, capacity: None });
+        world.figures.nodes.insert(failed, NodeCapacityMetrics { weight: 10_000, capacity: None });
         let plan = world.plan();
         let Command::MoveShard { to, .. } = plan.commands[0].command else { panic!("{plan:?}") };
         assert_eq!(to == failed, nodes == 1);
@@ -62,7 +62,7 @@ fn a_node_that_failed_to_open_a_shard_is_avoided_when_there_is_another() {
 }
 
 #[test]
-fn a_draining_node_loses_everything_within_budget_and_gets_nothing() {
+fn draining_node_is_emptied_within_budget_and_gets_no_shards() {
     let mut world = World::new(&["a", "b", "c"], 90);
     world.settle(3);
     world.drain(1);
@@ -78,13 +78,13 @@ fn a_draining_node_loses_everything_within_budget_and_gets_nothing() {
 }
 
 #[test]
-fn a_drain_fills_no_node_past_its_room() {
+fn drain_respects_target_capacity() {
     let mut world = World::new(&["a", "b"], 20);
     world.load(&[100; 20]);
     world.settle(3);
     let full = world.cost_of(2) * 2;
     let capacity = Some(full);
-    world.figures.nodes.insert(NodeId(2), NodeFigure { weight: 100, capacity });
+    world.figures.nodes.insert(NodeId(2), NodeCapacityMetrics { weight: 100, capacity });
     world.drain(1);
     world.settle(9);
     assert!(world.count_of(1) > 0, "the rest stays until there is room");
@@ -95,9 +95,9 @@ fn a_drain_fills_no_node_past_its_room() {
 }
 
 #[test]
-fn weights_share_the_load_out() {
+fn load_is_distributed_by_weight() {
     let mut world = World::new(&["a", "a"], 120);
-    world.figures.nodes.insert(NodeId(1), NodeFigure { weight: 300, capacity: None });
+    world.figures.nodes.insert(NodeId(1), NodeCapacityMetrics { weight: 300, capacity: None });
     world.settle(3);
     assert!((85..=95).contains(&world.count_of(1)), "{}", world.count_of(1));
 }
@@ -115,7 +115,7 @@ fn balance_moves_no_more_than_its_share_per_round() {
 }
 
 #[test]
-fn one_shard_that_is_most_of_the_load_stays_alone() {
+fn dominant_shard_gets_a_node_to_itself() {
     let mut world = World::new(&["a", "b"], 4);
     world.settle(3);
     world.load(&[4_000, 10, 10, 10]);
@@ -139,8 +139,9 @@ fn a_small_difference_moves_nothing() {
 }
 
 #[test]
-fn no_zone_holds_more_than_its_part() {
-    // One node in zone b: an even share per node would leave 80% in zone a.
+fn no_zone_exceeds_its_share() {
+    // Zone b has only one of the five nodes, so an even share per node would leave 80% of the load
+    // in zone a.
     let mut world = World::new(&["a", "a", "a", "a", "b"], 100);
     world.rules = Rules { strain_percent_max: 250, ..Rules::default() };
     world.settle(20);
@@ -150,7 +151,7 @@ fn no_zone_holds_more_than_its_part() {
 }
 
 #[test]
-fn a_hot_shard_is_split_where_its_load_halves() {
+fn hot_shard_is_split_at_its_load_median() {
     let mut world = World::new(&["a", "b"], 2);
     world.settle(3);
     let range = world.state.shards()[&ShardId(0)].range;
@@ -170,7 +171,7 @@ fn a_hot_shard_is_split_where_its_load_halves() {
 }
 
 #[test]
-fn cold_neighbours_merge_down_to_the_least_number() {
+fn cold_neighbours_merge_down_to_the_minimum_count() {
     let mut world = World::new(&["a", "b", "c"], 32);
     world.settle(3);
     assert!(world.round().commands.is_empty(), "not below the number at the beginning");
@@ -181,7 +182,7 @@ fn cold_neighbours_merge_down_to_the_least_number() {
 }
 
 #[test]
-fn rules_that_lead_nowhere_are_refused() {
+fn invalid_rules_are_rejected() {
     let ordinary = Rules::default;
     let cases = [
         (ordinary(), Ok(())),

@@ -1,14 +1,16 @@
-//! A cluster whose nodes do at once what is due, and whose loads belong to hashes, so that they
-//! stay what they are however shards are cut.
+//! A test cluster whose nodes perform due steps immediately. Loads are attached to hashes, so they
+//! are unaffected by splits and merges.
 
 use std::collections::BTreeMap;
 
 use consensus_control::bytes::Fixed;
-use consensus_control::command::{Formation, LeaseObservation, NodeStart, TakenOver};
+use consensus_control::command::{ExistingShardLayout, Formation, LeaseObservation, NodeStart};
 use consensus_control::{
     Command, ControlState, Drain, Feature, NodeSpec, Outcome, Proposal, Timeouts,
 };
-use consensus_placement::{Figures, MovePurpose, Observed, Plan, Rules, ShardFigure, lint, plan};
+use consensus_placement::{
+    MovePurpose, PlacementMetrics, Plan, PlannerInput, Rules, ShardLoadMetrics, lint, plan,
+};
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::ShardId;
 use schema_types::time::Timestamp;
@@ -16,7 +18,7 @@ use schema_types::time::Timestamp;
 pub(crate) struct World {
     pub(crate) state: ControlState,
     pub(crate) rules: Rules,
-    pub(crate) figures: Figures,
+    pub(crate) figures: PlacementMetrics,
     /// Load by hash.
     pub(crate) hot: BTreeMap<u64, u64>,
 }
@@ -42,12 +44,12 @@ fn join_key(number: u64) -> consensus_control::JoinKey {
 }
 
 impl World {
-    /// Nodes of these zones that are up, and shards that nobody owns yet.
+    /// Builds a cluster with one running node per entry of `zones`, and unowned shards.
     pub(crate) fn new(zones: &[&str], shards: u16) -> Self {
         let mut world = Self {
             state: ControlState::new(),
             rules: Rules::default(),
-            figures: Figures::default(),
+            figures: PlacementMetrics::default(),
             hot: BTreeMap::new(),
         };
         world.done(Command::FormCluster(Formation {
@@ -56,7 +58,7 @@ impl World {
             shards,
             epoch_floor: Epoch(0),
             timeouts: Timeouts::default(),
-            taken_over: TakenOver::default(),
+            taken_over: ExistingShardLayout::default(),
         }));
         world.start(1);
         for zone in &zones[1..] {
@@ -65,7 +67,7 @@ impl World {
         world
     }
 
-    /// The same with every shard open at the first node, whatever that means for balance.
+    /// Builds a deliberately unbalanced cluster with every shard open on the first node.
     pub(crate) fn lopsided(zones: &[&str], shards: u16) -> Self {
         let mut world = Self::new(&zones[..1], shards);
         world.round();
@@ -118,7 +120,7 @@ impl World {
         let load = |range: HashRange| -> u64 {
             self.hot.range(range.first()..=range.last()).map(|(_, load)| *load).sum()
         };
-        let figure = |range| ShardFigure { load: load(range), split_at: None };
+        let figure = |range| ShardLoadMetrics { load: load(range), split_at: None };
         let shards = self.state.shards().iter();
         self.figures.shards = shards.map(|(shard, it)| (*shard, figure(it.range))).collect();
     }
@@ -132,9 +134,10 @@ impl World {
         self.measure();
     }
 
-    /// A plan that went through the lint and is within its budget.
+    /// Returns a plan after checking that it passes the lint and is within its budget.
     pub(crate) fn plan(&self) -> Plan {
-        let observed = Observed { state: &self.state, figures: &self.figures, has_quorum: true };
+        let observed =
+            PlannerInput { state: &self.state, figures: &self.figures, has_quorum: true };
         let plan = plan(observed, &self.rules);
         let commands = plan.commands.iter().map(|planned| &planned.command);
         assert_eq!(lint(&self.state, commands), Ok(()));
@@ -144,7 +147,7 @@ impl World {
         plan
     }
 
-    /// Plans, proposes, and lets the nodes do what is due.
+    /// Runs one round: plans, applies the commands and lets the nodes perform their due steps.
     pub(crate) fn round(&mut self) -> Plan {
         self.measure();
         let plan = self.plan();
@@ -172,7 +175,7 @@ impl World {
         }
     }
 
-    /// Rounds until a plan proposes nothing, and that plan.
+    /// Runs rounds until a plan is empty. Returns the number of rounds and that plan.
     pub(crate) fn settle(&mut self, rounds_max: usize) -> (usize, Plan) {
         for round in 0..rounds_max {
             let plan = self.round();

@@ -1,11 +1,11 @@
-//! One block of the log: what one append, truncation or purge writes, under one checksum and one
-//! sync. Where blocks lie in files is in `writer`, what they mean in `index`.
+//! A log block: the data written by one append, truncation or purge, with one checksum and one
+//! sync. `writer` places blocks in files, and `index` interprets them.
 
 use crate::codec;
 use crate::limits::BLOCK_ALIGNMENT_BYTES;
 use crate::records::{EntryRecord, LogPosition};
 
-/// Bytes before the payload.
+/// The size of the block header, in bytes.
 pub(crate) const HEADER_BYTES: usize = 48;
 const MAGIC: u32 = u32::from_le_bytes(*b"MRLB");
 const CHECKED_FROM: usize = 8;
@@ -14,18 +14,18 @@ const KIND_START: u32 = 1;
 const KIND_ENTRIES: u32 = 2;
 const KIND_TRUNCATE: u32 = 3;
 const KIND_PURGE: u32 = 4;
-/// Bytes before each entry in a block of entries: length and checksum.
+/// The size of the header (length and checksum) before each entry in a block, in bytes.
 const ENTRY_HEADER_BYTES: usize = 8;
 
-/// Where a block belongs.
+/// The position of a block in its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BlockHeader {
     pub(crate) log_id: u64,
     pub(crate) segment: u64,
-    /// Number of the block; dense over all segments. A block is durable before the next one is
-    /// written, so a later block proves that all before it were acknowledged.
+    /// The block's sequence number, consecutive across all segments. A block is durable before the
+    /// next one is written, so a later block proves that all earlier blocks were acknowledged.
     pub(crate) sequence: u64,
-    /// Checksum of the block before: a missing or exchanged block breaks the chain.
+    /// The checksum of the previous block, so that a missing or substituted block breaks the chain.
     pub(crate) previous_crc: u32,
 }
 
@@ -39,20 +39,20 @@ pub(crate) struct StoredEntry {
     pub(crate) crc: u32,
 }
 
-/// What a block says.
+/// The contents of a block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum BlockBody {
-    /// First block of each segment: what holds before it.
+    /// The first block of each segment, which records the state of the log at that point.
     Start {
         purged: Option<LogPosition>,
         next: u64,
     },
     Entries(Vec<StoredEntry>),
-    /// The entries from this index on are void.
+    /// Discards the entries from this index onwards.
     Truncate {
         from: u64,
     },
-    /// The entries up to this one are in a snapshot.
+    /// Discards the entries up to and including this position, which a snapshot covers.
     Purge {
         through: LogPosition,
     },
@@ -68,14 +68,14 @@ pub(crate) struct Block {
     pub(crate) body: BlockBody,
 }
 
-/// A payload that is not in a file yet.
+/// A block payload that has not been written yet.
 #[derive(Debug, Clone)]
-pub(crate) struct BlockDraft {
+pub(crate) struct PendingBlock {
     kind: u32,
     pub(crate) payload: Vec<u8>,
 }
 
-impl BlockDraft {
+impl PendingBlock {
     pub(crate) fn start(purged: Option<LogPosition>, next: u64) -> Result<Self, codec::CodecError> {
         Ok(Self { kind: KIND_START, payload: codec::encode(&(purged, next))? })
     }
@@ -88,7 +88,7 @@ impl BlockDraft {
         Ok(Self { kind: KIND_PURGE, payload: codec::encode(&through)? })
     }
 
-    /// A block of entries, and where each of them is in it.
+    /// Builds a block of entries and returns it with the location of each entry.
     pub(crate) fn entries(
         records: &[EntryRecord],
     ) -> Result<(Self, Vec<StoredEntry>), codec::CodecError> {
@@ -112,8 +112,8 @@ impl BlockDraft {
         Ok((Self { kind: KIND_ENTRIES, payload }, stored))
     }
 
-    /// The block as it is written, padded, and its checksum.
-    pub(crate) fn seal(&self, header: &BlockHeader) -> (Vec<u8>, u32) {
+    /// Returns the padded on-disk bytes of the block, and its checksum.
+    pub(crate) fn encode_block(&self, header: &BlockHeader) -> (Vec<u8>, u32) {
         let mut bytes = vec![0; HEADER_BYTES];
         bytes[..4].copy_from_slice(&MAGIC.to_le_bytes());
         bytes[8..16].copy_from_slice(&header.log_id.to_le_bytes());
@@ -131,7 +131,7 @@ impl BlockDraft {
     }
 }
 
-/// The block at an offset of a segment, if there is a whole one.
+/// Parses the block at an offset in a segment. Returns `None` unless there is an intact block.
 pub(crate) fn parse(segment: &[u8], at: usize) -> Option<Block> {
     let bytes = segment.get(at..)?;
     let word = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
@@ -202,21 +202,21 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_comes_back() {
+    fn every_block_kind_round_trips() {
         let records = [record(4, 10), record(5, 9_000)];
-        let (entries, stored) = BlockDraft::entries(&records).unwrap();
+        let (entries, stored) = PendingBlock::entries(&records).unwrap();
         let through = records[0].position;
         let cases = [
             (
-                BlockDraft::start(Some(through), 5).unwrap(),
+                PendingBlock::start(Some(through), 5).unwrap(),
                 BlockBody::Start { purged: Some(through), next: 5 },
             ),
             (entries, BlockBody::Entries(stored)),
-            (BlockDraft::truncate(8), BlockBody::Truncate { from: 8 }),
-            (BlockDraft::purge(through).unwrap(), BlockBody::Purge { through }),
+            (PendingBlock::truncate(8), BlockBody::Truncate { from: 8 }),
+            (PendingBlock::purge(through).unwrap(), BlockBody::Purge { through }),
         ];
         for (draft, body) in cases {
-            let (bytes, crc) = draft.seal(&header(6));
+            let (bytes, crc) = draft.encode_block(&header(6));
             assert_eq!(bytes.len() % BLOCK_ALIGNMENT_BYTES, 0);
             let block = parse(&bytes, 0).unwrap();
             assert_eq!((block.header, block.crc, block.body), (header(6), crc, body));
@@ -225,10 +225,10 @@ mod tests {
     }
 
     #[test]
-    fn a_flipped_bit_or_a_missing_end_is_seen() {
-        let (draft, _) = BlockDraft::entries(&[record(4, 20)]).unwrap();
+    fn flipped_bit_or_truncation_is_detected() {
+        let (draft, _) = PendingBlock::entries(&[record(4, 20)]).unwrap();
         let whole = HEADER_BYTES + draft.payload.len();
-        let (bytes, _) = draft.seal(&header(6));
+        let (bytes, _) = draft.encode_block(&header(6));
         for at in 0..whole {
             let mut flipped = bytes.clone();
             flipped[at] ^= 0x10;

@@ -1,13 +1,13 @@
-//! The log against a model of it, with the power cut at any operation: what was acknowledged is
-//! there again, what was not is there whole or not at all.
+//! Model-based tests of the log with a power cut at any operation. Acknowledged changes must
+//! survive, and unacknowledged changes must be applied completely or not at all.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::Disk;
-use node_env::fake::FakeDisk;
 use proptest::prelude::*;
+use schema_env::Disk;
+use schema_env::fake::FakeDisk;
 
 use super::*;
 use crate::codec::Blob;
@@ -26,7 +26,7 @@ enum Step {
     Crash { after: u64 },
 }
 
-/// What a log should hold.
+/// The expected contents of a log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct Model {
     entries: BTreeMap<u64, EntryRecord>,
@@ -51,7 +51,7 @@ impl Model {
         Self { entries, purged: log.purged(), term }
     }
 
-    /// The model after a step, and the call that takes the log there.
+    /// Returns the model after a step, and the corresponding change to the log.
     fn after(&self, step: &Step) -> (Self, Change) {
         let mut next = self.clone();
         match step {
@@ -107,7 +107,7 @@ fn change(log: &mut Log, change: &Change) -> Result<(), DiskError> {
         Change::Append(records) => log.append(records),
         Change::Truncate(from) => log.truncate(*from),
         Change::Purge(through) => log.purge(*through),
-        Change::Note(committed) => log.note_committed(*committed),
+        Change::Note(committed) => log.record_committed(*committed),
         Change::Nothing => Ok(()),
     }
 }
@@ -129,7 +129,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 struct World {
     disk: FakeDisk,
     log: Option<Log>,
-    /// What was acknowledged, and what the step that the power cut off would have made of it.
+    /// The acknowledged state. After a power cut, the result of the interrupted step is also
+    /// allowed.
     model: Model,
 }
 
@@ -146,7 +147,7 @@ impl World {
         Self { disk, log, model: Model::default() }
     }
 
-    /// Opens the log; the power may go once more while it recovers.
+    /// Opens the log, retrying if another power cut occurs during recovery.
     fn open(disk: &FakeDisk) -> Log {
         let shared: Arc<dyn Disk> = Arc::new(disk.clone());
         let open = || Log::open(&shared, Path::new("/raft"), LOG_ID, 16 << 10);
@@ -181,7 +182,7 @@ impl World {
         }
     }
 
-    /// Opens again: the log is one of what it may be.
+    /// Reopens the log and checks that it matches one of the allowed models.
     fn restart(&mut self, allowed: &[Model]) {
         let log = Self::open(&self.disk);
         let found = Model::of(&log, 0);
@@ -200,7 +201,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_was_acknowledged_survives_a_crash_at_any_operation(
+    fn acknowledged_changes_survive_a_crash_at_any_operation(
         seed in any::<u64>(),
         steps in steps(),
     ) {

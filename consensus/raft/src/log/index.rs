@@ -1,28 +1,28 @@
-//! What the log holds, in memory: where each entry lies, and the newest ones as bytes. It follows
-//! the blocks in order, the same way when they are written and when they are read again.
+//! The in-memory index of the log: the location of each entry, and a cache of the latest entries.
+//! It is built by applying blocks in order, in the same way during writing and recovery.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use node_env::squeezed;
+use schema_env::squeezed;
 
 use super::block::BlockBody;
 use crate::limits::LOG_CACHE_BYTES_MAX;
 use crate::records::LogPosition;
 
-/// Where an entry lies.
+/// The location of an entry.
 #[derive(Debug, Clone)]
 pub(crate) struct EntrySlot {
     pub(crate) position: LogPosition,
     pub(crate) segment: u64,
-    /// Offset in the file of the segment.
+    /// The offset in the segment file.
     pub(crate) offset: u64,
     pub(crate) length: usize,
     pub(crate) crc: u32,
     pub(crate) cached: Option<Arc<[u8]>>,
 }
 
-/// A block that cannot follow what is there.
+/// An error for a block that does not continue the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OutOfOrder(pub(crate) &'static str);
 
@@ -33,14 +33,14 @@ pub(crate) struct Index {
     /// Index of the next entry.
     pub(crate) next: u64,
     cached_bytes: usize,
-    /// Entries below this one are not in memory.
+    /// Entries below this index are not cached.
     cached_from: u64,
-    /// Bytes of all entries present.
+    /// The total size of all entries in the log, in bytes.
     bytes: u64,
 }
 
 impl Index {
-    /// Last entry, or the last purged one when there is none.
+    /// Returns the position of the last entry, or of the last purged entry if the log is empty.
     pub(crate) fn last(&self) -> Option<LogPosition> {
         self.slots.last_key_value().map(|(_, slot)| slot.position).or(self.purged)
     }
@@ -53,27 +53,27 @@ impl Index {
         self.slots.get(&index)
     }
 
-    /// The entries from `start` to before `end` that are present.
+    /// Returns the entries in `start..end` that are present.
     pub(crate) fn range(&self, start: u64, end: u64) -> impl Iterator<Item = &EntrySlot> {
         let end = end.max(start);
         self.slots.range(start..end).map(|(_, slot)| slot)
     }
 
-    /// Segment of the oldest entry present.
+    /// Returns the segment of the oldest entry.
     pub(crate) fn lowest_segment(&self) -> Option<u64> {
         self.slots.values().next().map(|slot| slot.segment)
     }
 
-    /// Whether every entry between the purged ones and the end is present.
-    pub(crate) fn is_whole(&self) -> bool {
+    /// Returns whether every entry between the purged prefix and the end is present.
+    pub(crate) fn is_contiguous(&self) -> bool {
         let first = self.purged.map_or(0, |purged| purged.index + 1);
         let present = self.slots.len() as u64;
         let begins = self.slots.first_key_value().is_none_or(|(&index, _)| index == first);
         begins && first + present == self.next
     }
 
-    /// Follows a block whose payload begins at `payload_at` of a segment.
-    pub(crate) fn follow(
+    /// Applies a block whose payload starts at offset `payload_at` of a segment.
+    pub(crate) fn apply_block(
         &mut self,
         body: &BlockBody,
         segment: u64,
@@ -103,7 +103,8 @@ impl Index {
         }
     }
 
-    /// At the first segment what came before is taken as said; later ones have to agree.
+    /// Applies a segment's start block. The first one initialises the index; later ones must match
+    /// it.
     fn start(&mut self, purged: Option<LogPosition>, next: u64) -> Result<(), OutOfOrder> {
         let fresh = self.slots.is_empty() && self.purged.is_none() && self.next == 0;
         if fresh {
@@ -112,12 +113,16 @@ impl Index {
             return Ok(());
         }
         let agrees = self.purged == purged && self.next == next;
-        if agrees { Ok(()) } else { Err(OutOfOrder("a segment does not follow the one before")) }
+        if agrees {
+            Ok(())
+        } else {
+            Err(OutOfOrder("a segment does not continue the previous segment"))
+        }
     }
 
     fn append(&mut self, slot: EntrySlot) -> Result<(), OutOfOrder> {
         if slot.position.index != self.next {
-            return Err(OutOfOrder("an entry does not follow the one before"));
+            return Err(OutOfOrder("an entry's index does not follow that of the previous entry"));
         }
         self.next += 1;
         self.bytes += slot.length as u64;
@@ -127,7 +132,7 @@ impl Index {
 
     fn truncate(&mut self, from: u64) -> Result<(), OutOfOrder> {
         if self.purged.is_some_and(|purged| from <= purged.index) {
-            return Err(OutOfOrder("purged entries are truncated"));
+            return Err(OutOfOrder("cannot truncate purged entries"));
         }
         let removed = self.slots.split_off(&from);
         self.forget(removed.values());
@@ -156,7 +161,7 @@ impl Index {
         }
     }
 
-    /// Keeps the bytes of a new entry, at the expense of the oldest (LIM-1).
+    /// Caches the bytes of a new entry, evicting the oldest entries if necessary (LIM-1).
     pub(crate) fn cache(&mut self, index: u64, bytes: Arc<[u8]>) {
         let Some(slot) = self.slots.get_mut(&index) else { return };
         self.cached_bytes += bytes.len();

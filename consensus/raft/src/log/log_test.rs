@@ -1,10 +1,10 @@
-//! What a log says again after it was closed, and what recovery makes of each kind of damage.
+//! Tests of reopening a log, and of recovery from each kind of corruption.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::fake::FakeDisk;
-use node_env::{Disk, DiskOperation, OpenMode};
+use schema_env::fake::FakeDisk;
+use schema_env::{Disk, DiskOperation, OpenMode};
 
 use super::*;
 use crate::codec::Blob;
@@ -47,7 +47,7 @@ fn contents(log: &Log) -> Vec<EntryRecord> {
     log.find(0, u64::MAX, usize::MAX).iter().map(|found| found.read().unwrap()).collect()
 }
 
-/// A log with five blocks of one entry each, over two segments.
+/// Builds a log with five single-entry blocks across two segments.
 fn five(seed: u64) -> FakeDisk {
     let disk = new_disk(seed);
     let mut log = open(&disk).unwrap();
@@ -62,13 +62,13 @@ fn is_damage(result: Result<Log, StartError>) -> bool {
 }
 
 #[test]
-fn entries_truncations_and_purges_come_back() {
+fn entries_truncations_and_purges_survive_reopening() {
     let disk = five(1);
     let mut log = open(&disk).unwrap();
     log.truncate(3).unwrap();
     log.append(&[record(2, 3, 9_000), record(2, 4, 10), record(2, 5, 10)]).unwrap();
     log.purge(position(1, 1)).unwrap();
-    log.note_committed(Some(position(2, 4))).unwrap();
+    log.record_committed(Some(position(2, 4))).unwrap();
     let expected = vec![record(1, 2, 100), record(2, 3, 9_000), record(2, 4, 10), record(2, 5, 10)];
     assert_eq!(contents(&log), expected);
     drop(log);
@@ -79,7 +79,7 @@ fn entries_truncations_and_purges_come_back() {
 }
 
 #[test]
-fn a_snapshot_beyond_the_end_leaves_an_empty_log_that_goes_on_behind_it() {
+fn purge_beyond_the_end_leaves_an_empty_log_that_continues_after_it() {
     let disk = five(1);
     let mut log = open(&disk).unwrap();
     log.purge(position(4, 40)).unwrap();
@@ -110,7 +110,7 @@ fn purged_segments_are_removed_and_the_disk_stays_bounded() {
 }
 
 #[test]
-fn entries_that_left_the_memory_are_read_from_the_file_and_checked() {
+fn evicted_entries_are_read_from_disk_and_verified() {
     let disk = new_disk(1);
     let mut log = open(&disk).unwrap();
     let large = LOG_CACHE_BYTES_MAX / 4;
@@ -137,7 +137,7 @@ fn a_read_is_bounded_in_bytes_but_never_empty() {
 }
 
 #[test]
-fn a_tail_torn_at_any_byte_is_cut_and_the_log_goes_on() {
+fn tail_torn_at_any_byte_is_truncated_and_the_log_continues() {
     let whole = five(1);
     let name = directory().join(file_name(1));
     let bytes = whole.contents(&name).unwrap();
@@ -157,7 +157,7 @@ fn a_tail_torn_at_any_byte_is_cut_and_the_log_goes_on() {
 }
 
 #[test]
-fn a_flipped_bit_before_the_last_block_is_refused_wherever_it_is() {
+fn flipped_bit_anywhere_before_the_last_block_is_rejected() {
     let whole = five(1);
     let blocks = [(0, 0), (0, 1), (0, 2), (0, 3), (1, 0), (1, 1)];
     for (segment, block) in blocks {
@@ -171,22 +171,22 @@ fn a_flipped_bit_before_the_last_block_is_refused_wherever_it_is() {
 }
 
 #[test]
-fn a_flipped_bit_in_the_last_block_is_refused_once_it_was_noted() {
+fn flipped_bit_in_last_block_is_rejected_once_recorded_as_durable() {
     let disk = five(1);
     let offset = BLOCK_ALIGNMENT_BYTES * 2 + 60;
     let unnoted = disk.fork(2);
     unnoted.flip_bit(&directory().join(file_name(1)), offset, 3);
     assert_eq!(contents(&open(&unnoted).unwrap()).len(), 4, "like a torn tail");
-    open(&disk).unwrap().note_committed(Some(position(1, 4))).unwrap();
+    open(&disk).unwrap().record_committed(Some(position(1, 4))).unwrap();
     disk.flip_bit(&directory().join(file_name(1)), offset, 3);
     assert!(is_damage(open(&disk)));
 }
 
 #[test]
-fn lost_segments_are_refused() {
+fn missing_segments_are_rejected() {
     for segment in [0, 1] {
         let disk = five(1);
-        open(&disk).unwrap().note_committed(Some(position(1, 4))).unwrap();
+        open(&disk).unwrap().record_committed(Some(position(1, 4))).unwrap();
         disk.remove(&directory().join(file_name(segment))).unwrap();
         assert!(is_damage(open(&disk)), "segment {segment}");
     }
@@ -200,17 +200,17 @@ fn lost_segments_are_refused() {
 }
 
 #[test]
-fn a_log_of_another_directory_is_refused() {
+fn log_from_another_directory_is_rejected() {
     let disk = five(1);
     let found = Log::open(&shared(&disk), directory(), LOG_ID + 1, 1 << 20);
     assert!(is_damage(found));
 }
 
 #[test]
-fn after_a_failed_sync_nothing_is_written_any_more() {
+fn nothing_is_written_after_a_failed_sync() {
     let disk = five(1);
     let mut log = open(&disk).unwrap();
-    disk.inject(DiskOperation::SyncData, 0, node_env::fake::Fault::Io);
+    disk.inject(DiskOperation::SyncData, 0, schema_env::fake::Fault::Io);
     assert!(log.append(&[record(1, 5, 10)]).is_err());
     let operations = disk.operations();
     assert!(log.append(&[record(1, 5, 10)]).is_err());
@@ -218,14 +218,14 @@ fn after_a_failed_sync_nothing_is_written_any_more() {
     assert_eq!(disk.operations(), operations, "no second try");
 }
 
-/// After a failed sync the system's cache may show what the disk never got, and a further sync
-/// may succeed without doing anything.
+/// After a failed sync, the page cache may contain data that never reached the disk, and another
+/// sync may succeed without writing it.
 #[test]
-fn what_a_restart_finds_after_a_failed_sync_is_durable_again() {
+fn entries_recovered_after_a_failed_sync_are_made_durable() {
     for seed in 0..100 {
         let disk = five(seed);
         let mut log = open(&disk).unwrap();
-        disk.inject(DiskOperation::SyncData, 0, node_env::fake::Fault::Io);
+        disk.inject(DiskOperation::SyncData, 0, schema_env::fake::Fault::Io);
         log.append(&[record(1, 5, 100)]).unwrap_err();
         disk.halt();
         drop(log);

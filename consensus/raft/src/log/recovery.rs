@@ -1,20 +1,20 @@
-//! Reads the log again. A block that does not follow is a torn tail, and is cut, only when
-//! nothing says that it was acknowledged: no later block, no note. Otherwise the log is damaged
-//! and the node refuses to start, because it would forget what it promised.
+//! Log recovery at startup. If a later block or the `ProgressNote` shows that an invalid block was
+//! acknowledged, the log is corrupt and the node does not start, because it would lose acknowledged
+//! entries. Otherwise the invalid block is treated as a torn write and truncated.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::{Disk, DiskError, OpenMode, sometimes};
+use schema_env::{Disk, DiskError, OpenMode, sometimes};
 
 use super::block::{self, Block, HEADER_BYTES};
 use super::index::Index;
-use super::writer::{LogEnd, file_name, number_of};
+use super::writer::{LogEnd, file_name, parse_segment_number};
 use crate::error::StartError;
 use crate::files::ProgressNote;
 use crate::limits::BLOCK_ALIGNMENT_BYTES;
 
-/// What was found.
+/// The result of recovery.
 pub(crate) struct Recovered {
     pub(crate) index: Index,
     pub(crate) end: LogEnd,
@@ -26,12 +26,12 @@ struct Reader<'a> {
     directory: &'a Path,
     log_id: u64,
     index: Index,
-    /// Behind the last block that was followed.
+    /// The position after the last block that was replayed.
     end: LogEnd,
     followed_any: bool,
 }
 
-/// Follows the segments to the end of the log and cuts a torn tail.
+/// Replays the segments to the end of the log and truncates a torn tail.
 pub(crate) fn recover(
     disk: &Arc<dyn Disk>,
     directory: &Path,
@@ -50,32 +50,33 @@ pub(crate) fn recover(
     };
     for (place, &number) in numbers.iter().enumerate() {
         let bytes = reader.load(number)?;
-        if !reader.follow_segment(number, &bytes)? {
+        if !reader.replay_segment(number, &bytes)? {
             reader.check_torn(&numbers[place..], note)?;
-            reader.cut(&numbers[place..], bytes.len() as u64)?;
+            reader.truncate_torn_tail(&numbers[place..], bytes.len() as u64)?;
             break;
         }
     }
     reader.finish(numbers[0], note)
 }
 
-/// Numbers of the segments, which have to be consecutive.
+/// Returns the segment numbers, which must be consecutive.
 fn segments(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>, StartError> {
     let names = disk.list(directory)?;
-    let mut numbers: Vec<u64> = names.iter().filter_map(|name| number_of(name)).collect();
+    let mut numbers: Vec<u64> =
+        names.iter().filter_map(|name| parse_segment_number(name)).collect();
     numbers.sort_unstable();
     if numbers.is_empty() {
-        return Err(damage(0, 0, "the log is missing"));
+        return Err(corrupt_segment_error(0, 0, "the log is missing"));
     }
     for pair in numbers.windows(2) {
         if pair[1] != pair[0] + 1 {
-            return Err(damage(pair[0] + 1, 0, "a segment of the log is missing"));
+            return Err(corrupt_segment_error(pair[0] + 1, 0, "a segment of the log is missing"));
         }
     }
     Ok(numbers)
 }
 
-fn damage(segment: u64, offset: u64, what: &'static str) -> StartError {
+fn corrupt_segment_error(segment: u64, offset: u64, what: &'static str) -> StartError {
     StartError::Damaged { file: file_name(segment), offset, what }
 }
 
@@ -85,22 +86,24 @@ impl Reader<'_> {
         Ok(crate::files::read_file(self.disk, &path)?.unwrap_or_default())
     }
 
-    /// Follows the blocks of a segment; false when one of them does not follow.
-    fn follow_segment(&mut self, number: u64, bytes: &[u8]) -> Result<bool, StartError> {
+    /// Replays the blocks of a segment. Returns false at the first block that is invalid or does
+    /// not continue the log.
+    fn replay_segment(&mut self, number: u64, bytes: &[u8]) -> Result<bool, StartError> {
         let mut at = 0;
         loop {
             let whole_end = at > 0 && at == bytes.len();
             if whole_end {
                 return Ok(true);
             }
-            let Some(block) = block::parse(bytes, at).filter(|block| self.follows(number, block))
+            let Some(block) =
+                block::parse(bytes, at).filter(|block| self.continues_log(number, block))
             else {
                 return Ok(false);
             };
             let payload_at = (at + HEADER_BYTES) as u64;
             self.index
-                .follow(&block.body, number, payload_at)
-                .map_err(|impossible| damage(number, at as u64, impossible.0))?;
+                .apply_block(&block.body, number, payload_at)
+                .map_err(|impossible| corrupt_segment_error(number, at as u64, impossible.0))?;
             at += block.stored_bytes;
             self.followed_any = true;
             self.end = LogEnd {
@@ -112,7 +115,7 @@ impl Reader<'_> {
         }
     }
 
-    fn follows(&self, number: u64, block: &Block) -> bool {
+    fn continues_log(&self, number: u64, block: &Block) -> bool {
         let header = &block.header;
         let ours = header.log_id == self.log_id && header.segment == number;
         let next = header.sequence == self.end.next_sequence
@@ -120,12 +123,12 @@ impl Reader<'_> {
         ours && (next || !self.followed_any)
     }
 
-    /// Refuses when anything says that what is broken was acknowledged.
+    /// Fails if there is evidence that the invalid block was acknowledged.
     fn check_torn(&self, numbers: &[u64], note: ProgressNote) -> Result<(), StartError> {
-        let lost = "an acknowledged part of the log is damaged or missing";
+        let lost = "an acknowledged part of the log is corrupt or missing";
         let broken_at = if numbers[0] == self.end.segment { self.end.offset } else { 0 };
         if !self.followed_any || note.sequence >= self.end.next_sequence {
-            return Err(damage(numbers[0], broken_at, lost));
+            return Err(corrupt_segment_error(numbers[0], broken_at, lost));
         }
         for &number in numbers {
             let bytes = self.load(number)?;
@@ -136,7 +139,7 @@ impl Reader<'_> {
                         && block.header.sequence > self.end.next_sequence
                 });
                 if later {
-                    return Err(damage(numbers[0], broken_at, lost));
+                    return Err(corrupt_segment_error(numbers[0], broken_at, lost));
                 }
                 at += BLOCK_ALIGNMENT_BYTES;
             }
@@ -144,8 +147,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Removes the torn block, and segments that were begun behind it.
-    fn cut(&self, numbers: &[u64], length: u64) -> Result<(), DiskError> {
+    /// Removes the torn block and any segments started after it.
+    fn truncate_torn_tail(&self, numbers: &[u64], length: u64) -> Result<(), DiskError> {
         sometimes!(length > self.end.offset, "raft.log.torn_tail");
         for &number in numbers.iter().rev() {
             let path = self.directory.join(file_name(number));
@@ -163,19 +166,19 @@ impl Reader<'_> {
         let end = &self.end;
         if note.sequence >= end.next_sequence {
             let what = "the end of the log is missing";
-            return Err(damage(end.segment, end.offset, what));
+            return Err(corrupt_segment_error(end.segment, end.offset, what));
         }
-        if !self.index.is_whole() {
-            return Err(damage(
+        if !self.index.is_contiguous() {
+            return Err(corrupt_segment_error(
                 lowest_segment,
                 0,
                 "entries at the beginning of the log are missing",
             ));
         }
-        // After a killed process the last block may be in the system's cache only, its segment's
-        // name too, and from now on both count as durable. A new file, because after a failed sync
-        // the cache may be taken for clean and a further sync does nothing (Rebello et al., USENIX
-        // ATC 2020).
+        // After a process kill, the last block and its segment's directory entry may exist only in
+        // the page cache. From now on they are treated as durable, so rewrite the segment as a new
+        // file. Syncing the existing file is not enough: after a failed sync the cached pages may
+        // be marked clean, and another sync would do nothing (Rebello et al., USENIX ATC 2020).
         let (name, bytes) = (file_name(end.segment), self.load(end.segment)?);
         crate::files::replace_file(self.disk, self.directory, &name, &bytes)?;
         Ok(Recovered { index: self.index, end: self.end, lowest_segment })

@@ -1,27 +1,28 @@
-//! Writes blocks: one write and one sync each, the next only after the one before is durable. A
-//! segment that is full is followed by a new one. After any failure nothing is written again.
+//! Writes log blocks with one write and one sync each, starting a block only after the previous one
+//! is durable. A new segment is started when the current one is full. After any failure, all
+//! further writes fail.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use node_env::{Disk, DiskError, DiskFile, OpenMode};
+use schema_env::{Disk, DiskError, DiskFile, OpenMode};
 
-use super::block::{BlockDraft, BlockHeader, HEADER_BYTES};
+use super::block::{BlockHeader, HEADER_BYTES, PendingBlock};
 use crate::records::LogPosition;
 
 const PREFIX: &str = "log-";
 
-/// Name of the file of a segment.
+/// Returns the file name of a segment.
 pub(crate) fn file_name(segment: u64) -> String {
     format!("{PREFIX}{segment:016x}")
 }
 
-/// The number of a segment from the name of its file.
-pub(crate) fn number_of(name: &str) -> Option<u64> {
+/// Parses the segment number from a file name.
+pub(crate) fn parse_segment_number(name: &str) -> Option<u64> {
     u64::from_str_radix(name.strip_prefix(PREFIX)?, 16).ok()
 }
 
-/// Where a block was written.
+/// The location of a written block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct WrittenBlock {
     pub(crate) segment: u64,
@@ -43,7 +44,7 @@ pub(crate) struct BlockWriter {
     failed: Option<DiskError>,
 }
 
-/// Where the next block goes.
+/// The position at which the next block will be written.
 pub(crate) struct LogEnd {
     pub(crate) segment: u64,
     pub(crate) offset: u64,
@@ -52,7 +53,7 @@ pub(crate) struct LogEnd {
 }
 
 impl BlockWriter {
-    /// Makes the first segment of a new log.
+    /// Creates the first segment of a new log.
     pub(crate) fn create(
         disk: Arc<dyn Disk>,
         directory: &Path,
@@ -104,21 +105,21 @@ impl BlockWriter {
         self
     }
 
-    /// The file of the segment that is written.
+    /// Returns the file of the current segment.
     pub(crate) fn file(&self) -> Arc<dyn DiskFile> {
         Arc::clone(&self.file)
     }
 
-    /// Number of the last block that is durable.
+    /// Returns the sequence number of the last durable block.
     pub(crate) fn last_sequence(&self) -> u64 {
         self.next_sequence.saturating_sub(1)
     }
 
-    /// Writes a block and makes it durable. `purged` and `next` describe the log before it, for
-    /// the case that a new segment begins.
+    /// Writes and syncs a block. `purged` and `next` describe the log before this block, in case a
+    /// new segment must be started.
     pub(crate) fn append(
         &mut self,
-        draft: &BlockDraft,
+        draft: &PendingBlock,
         purged: Option<LogPosition>,
         next: u64,
     ) -> Result<WrittenBlock, DiskError> {
@@ -127,20 +128,20 @@ impl BlockWriter {
         }
         let written = self.roll_when_full(purged, next).and_then(|()| self.put(draft));
         if let Err(error) = &written {
-            // What is on the disk is unknown now; a second try could hide a lost first one.
+            // The state on disk is now unknown, and a successful retry could hide the lost write.
             self.failed = Some(error.clone());
         }
         written
     }
 
-    fn put(&mut self, draft: &BlockDraft) -> Result<WrittenBlock, DiskError> {
+    fn put(&mut self, draft: &PendingBlock) -> Result<WrittenBlock, DiskError> {
         let header = BlockHeader {
             log_id: self.log_id,
             segment: self.segment,
             sequence: self.next_sequence,
             previous_crc: self.previous_crc,
         };
-        let (bytes, crc) = draft.seal(&header);
+        let (bytes, crc) = draft.encode_block(&header);
         self.file.write_at(self.offset, &bytes)?;
         self.file.sync_data()?;
         let payload_at = self.offset + HEADER_BYTES as u64;
@@ -163,7 +164,7 @@ impl BlockWriter {
         self.disk.sync_dir(&self.directory)
     }
 
-    /// Removes the segments below this one.
+    /// Deletes the segments in `lowest..segment`.
     pub(crate) fn remove_below(&self, segment: u64, lowest: u64) -> Result<(), DiskError> {
         for number in lowest..segment {
             self.disk.remove(&self.directory.join(file_name(number)))?;
@@ -176,9 +177,9 @@ fn start_draft(
     path: &Path,
     purged: Option<LogPosition>,
     next: u64,
-) -> Result<BlockDraft, DiskError> {
-    BlockDraft::start(purged, next).map_err(|_codec| DiskError::Io {
-        operation: node_env::DiskOperation::Write,
+) -> Result<PendingBlock, DiskError> {
+    PendingBlock::start(purged, next).map_err(|_codec| DiskError::Io {
+        operation: schema_env::DiskOperation::Write,
         path: path.to_path_buf(),
         kind: std::io::ErrorKind::InvalidData,
     })

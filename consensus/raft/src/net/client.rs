@@ -1,12 +1,12 @@
-//! Calls to one other node over one connection that is made again when it breaks. A call that
-//! was never written is told apart from one whose answer was lost: only the first may be tried
-//! again blindly.
+//! The RPC client. Each peer has one connection, which is re-established when it fails. A request
+//! that was never sent is distinguished from one whose response was lost, because only the former
+//! is always safe to retry.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use node_env::BoxedDuplex;
+use schema_env::BoxedDuplex;
 use schema_types::cluster::NodeId;
 use tokio::io::{AsyncWriteExt, BufWriter, ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, oneshot};
@@ -24,14 +24,14 @@ use crate::limits::{
 };
 use crate::transport::{Connection, Transport};
 
-/// Why a call has no answer.
+/// The reason why a call received no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
-    /// It was not written; nothing happened.
+    /// The request was not sent and had no effect.
     #[error("not sent: {0}")]
     NotSent(String),
-    /// It was written and its answer was lost or is late.
-    #[error("no answer")]
+    /// The request was sent, but the response was lost or timed out.
+    #[error("no response")]
     NoAnswer,
 }
 
@@ -40,14 +40,14 @@ struct OutgoingCall {
     answer: oneshot::Sender<Result<Response, CallError>>,
 }
 
-type PendingAnswers = BTreeMap<u64, oneshot::Sender<Result<Response, CallError>>>;
+type PendingResponses = BTreeMap<u64, oneshot::Sender<Result<Response, CallError>>>;
 
-/// One other node.
+/// The id, address and incarnation of a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PeerAddress {
     pub(crate) node: NodeId,
     pub(crate) address: String,
-    /// Disk that it has to have.
+    /// The disk incarnation that the peer must have.
     pub(crate) incarnation: Incarnation,
 }
 
@@ -56,7 +56,7 @@ struct PeerConnection {
     calls: mpsc::Sender<OutgoingCall>,
 }
 
-/// Connections to the other nodes. Dropping it ends them.
+/// The connections to the other nodes. Dropping this value closes them.
 pub(crate) struct Peers {
     me: LocalIdentity,
     transport: Arc<dyn Transport>,
@@ -71,7 +71,8 @@ struct PeersState {
 }
 
 impl Peers {
-    /// `on_reused` hears when another node says that this node's id belongs to another disk.
+    /// Creates the connection set. `on_reused` is called if a peer reports that this node's id is
+    /// bound to another disk.
     pub(crate) fn new(
         me: LocalIdentity,
         transport: Arc<dyn Transport>,
@@ -85,7 +86,7 @@ impl Peers {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Calls another node.
+    /// Sends a request to a peer and waits for the response.
     pub(crate) async fn call(
         self: &Arc<Self>,
         to: &PeerAddress,
@@ -94,22 +95,26 @@ impl Peers {
     ) -> Result<Response, CallError> {
         let body = codec::encode(request).map_err(|error| CallError::NotSent(error.to_string()))?;
         if body.len() > crate::limits::FRAME_BYTES_MAX {
-            return Err(CallError::NotSent("request is over the limit".to_owned()));
+            return Err(CallError::NotSent("request exceeds the size limit".to_owned()));
         }
         let (answer, answered) = oneshot::channel();
         let queued = self.queue_of(to).try_send(OutgoingCall { body, answer });
-        queued.map_err(|_full| CallError::NotSent("too many requests wait".to_owned()))?;
+        queued.map_err(|_full| CallError::NotSent("too many requests are queued".to_owned()))?;
         let waited = tokio::time::timeout(timeout, answered).await;
         waited.unwrap_or(Ok(Err(CallError::NoAnswer))).unwrap_or(Err(CallError::NoAnswer))
     }
 
-    /// Asks a node which disk it has.
-    pub(crate) async fn ask(&self, node: NodeId, address: &str) -> Result<Incarnation, HelloError> {
+    /// Connects to a node and returns its disk incarnation.
+    pub(crate) async fn fetch_incarnation(
+        &self,
+        node: NodeId,
+        address: &str,
+    ) -> Result<Incarnation, HelloError> {
         let mut connection = self.connect(node, address).await?;
         hello::dial(&mut connection, &self.me, node, None).await
     }
 
-    /// Ends the connections to nodes that are no longer members.
+    /// Closes the connections to nodes that are no longer members.
     pub(crate) fn retain(&self, keep: impl Fn(NodeId) -> bool) {
         self.state().peers.retain(|&node, _| keep(node));
     }
@@ -146,8 +151,8 @@ impl Peers {
     }
 }
 
-/// Serves the calls to one node until nobody can make any more. Holds the set of connections
-/// only weakly, or dropping it would end nothing.
+/// Sends the calls for one peer until all senders are dropped. Uses a weak reference to `Peers`, so
+/// that dropping `Peers` ends this task.
 async fn serve_peer(
     peers: std::sync::Weak<Peers>,
     to: PeerAddress,
@@ -165,22 +170,22 @@ async fn serve_peer(
             }
             Err(error) => {
                 tracing::debug!(peer = %to.node, %error, "peer cannot be reached");
-                refuse_for(pause, &error, first, &mut calls).await;
+                reject_during_backoff(pause, &error, first, &mut calls).await;
                 pause = (pause * 2).min(Duration::from_millis(RECONNECT_PAUSE_MS_MAX));
             }
         }
     }
 }
 
-/// Refuses every call for a while.
-async fn refuse_for(
+/// Rejects all calls for the duration of the backoff.
+async fn reject_during_backoff(
     pause: Duration,
     error: &HelloError,
     first: OutgoingCall,
     calls: &mut mpsc::Receiver<OutgoingCall>,
 ) {
     let refuse = |call: OutgoingCall| {
-        // A caller that has given up gets no answer.
+        // The send fails if the caller has already given up.
         let _gone = call.answer.send(Err(CallError::NotSent(error.to_string())));
     };
     refuse(first);
@@ -190,14 +195,14 @@ async fn refuse_for(
     }
 }
 
-/// What both directions of a connection share.
+/// The state shared by the reader and writer of a connection.
 struct ConnectionShared {
-    answers: Mutex<PendingAnswers>,
+    answers: Mutex<PendingResponses>,
     heard_at: Mutex<Instant>,
 }
 
 impl ConnectionShared {
-    fn answers(&self) -> MutexGuard<'_, PendingAnswers> {
+    fn lock_pending_responses(&self) -> MutexGuard<'_, PendingResponses> {
         self.answers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -206,7 +211,7 @@ impl ConnectionShared {
     }
 }
 
-/// Uses a connection until it breaks; answers that are open then are lost.
+/// Sends calls on a connection until it fails. Calls that are still awaiting a response then fail.
 async fn use_connection(
     connection: Connection,
     first: OutgoingCall,
@@ -218,17 +223,17 @@ async fn use_connection(
     tokio::select! {
         biased;
         () = write_calls(writer, first, calls, &shared) => {}
-        () = read_answers(reader, &shared) => {}
+        () = read_responses(reader, &shared) => {}
     }
-    for answer in std::mem::take(&mut *shared.answers()).into_values() {
+    for answer in std::mem::take(&mut *shared.lock_pending_responses()).into_values() {
         let _gone = answer.send(Err(CallError::NoAnswer));
     }
 }
 
-async fn read_answers(mut reader: ReadHalf<BoxedDuplex>, shared: &ConnectionShared) {
+async fn read_responses(mut reader: ReadHalf<BoxedDuplex>, shared: &ConnectionShared) {
     while let Ok(frame) = frame::read(&mut reader).await {
         *shared.heard_at() = Instant::now();
-        let waiting = shared.answers().remove(&frame.id);
+        let waiting = shared.lock_pending_responses().remove(&frame.id);
         let Ok(response) = codec::decode::<Response>(&frame.body) else { return };
         if let Some(waiting) = waiting {
             let _gone = waiting.send(Ok(response));
@@ -254,7 +259,7 @@ async fn write_calls(
             },
         };
         id += 1;
-        if !admit(id, call.answer, shared) {
+        if !register_pending_call(id, call.answer, shared) {
             continue;
         }
         if frame::write(&mut writer, &Frame { id, body: call.body }).await.is_err() {
@@ -262,35 +267,37 @@ async fn write_calls(
         }
         next = calls.try_recv().ok();
         let flushed = next.is_some() || writer.flush().await.is_ok();
-        if !flushed || is_silent(shared) {
+        if !flushed || is_unresponsive(shared) {
             return;
         }
     }
 }
 
-/// Notes who waits for the answer; false, and told so, when too many do.
-fn admit(
+/// Registers a caller as awaiting a response. If too many are already waiting, fails the call and
+/// returns false.
+fn register_pending_call(
     id: u64,
     answer: oneshot::Sender<Result<Response, CallError>>,
     shared: &ConnectionShared,
 ) -> bool {
-    let mut answers = shared.answers();
+    let mut answers = shared.lock_pending_responses();
     if answers.is_empty() {
-        // Silence counts from the first question that is open.
+        // The inactivity timeout starts with the first outstanding request.
         *shared.heard_at() = Instant::now();
     }
     if answers.len() >= PEER_PENDING_MAX {
         answers.retain(|_, waiting| !waiting.is_closed());
     }
     if answers.len() >= PEER_PENDING_MAX {
-        let _gone = answer.send(Err(CallError::NotSent("too many requests are open".to_owned())));
+        let _gone = answer
+            .send(Err(CallError::NotSent("too many requests are awaiting a response".to_owned())));
         return false;
     }
     answers.insert(id, answer);
     true
 }
 
-fn is_silent(shared: &ConnectionShared) -> bool {
-    let open = !shared.answers().is_empty();
+fn is_unresponsive(shared: &ConnectionShared) -> bool {
+    let open = !shared.lock_pending_responses().is_empty();
     open && shared.heard_at().elapsed() > Duration::from_millis(SILENCE_MS_MAX)
 }

@@ -1,4 +1,4 @@
-//! Frames: a length, a request id, a body. The length is checked before anything is allocated.
+//! Message framing: a length, a request id and a body. The length is checked before any allocation.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::limits::FRAME_BYTES_MAX;
 
-/// Bytes before the body: length of the body and request id.
+/// The size of the frame header, which contains the body length and the request id.
 const HEADER_BYTES: usize = 12;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,20 +28,20 @@ impl Frame {
 /// Writes a frame without flushing.
 pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), frame: &Frame) -> io::Result<()> {
     if frame.body.len() > FRAME_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "frame is over the limit"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "frame exceeds the size limit"));
     }
     stream.write_all(&frame.header()).await?;
     stream.write_all(&frame.body).await
 }
 
-/// Reads the next frame. Not to be dropped half way.
+/// Reads the next frame. This method is not cancel safe.
 pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Frame> {
     let mut header = [0; HEADER_BYTES];
     stream.read_exact(&mut header).await?;
     let [a, b, c, d, id @ ..] = header;
     let length = usize::try_from(u32::from_le_bytes([a, b, c, d])).unwrap_or(usize::MAX);
     if length > FRAME_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "frame is over the limit"));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "frame exceeds the size limit"));
     }
     let mut body = vec![0; length];
     stream.read_exact(&mut body).await?;
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn frames_come_back_and_long_ones_are_refused() {
+    async fn frames_round_trip_and_oversized_frames_are_rejected() {
         let (mut near, mut far) = tokio::io::duplex(1 << 10);
         let frame = Frame { id: 9, body: b"body".to_vec() };
         write(&mut near, &frame).await.unwrap();

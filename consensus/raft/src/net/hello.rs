@@ -1,11 +1,11 @@
-//! The first frame in each direction: which cluster, who speaks, to whom, and with which disk.
-//! Wrong clusters and node ids that came back with another disk are refused here, before any
-//! request is read.
+//! The connection handshake. The first frame identifies the cluster, the sender, the recipient and
+//! the disk incarnation. Nodes of other clusters, and node ids reused with another disk, are
+//! rejected before any request is read.
 
 use std::io;
 use std::time::Duration;
 
-use node_env::Duplex;
+use schema_env::Duplex;
 use schema_types::cluster::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -17,11 +17,11 @@ use crate::error::IdReused;
 use crate::limits::HELLO_TIMEOUT_MS;
 use crate::transport::Connection;
 
-/// First bytes of a connection, with the version of the protocol.
+/// The first bytes of a connection, including the protocol version.
 const MAGIC: [u8; 6] = *b"MRFT\x01\0";
 const HELLO_FRAME: u64 = 0;
 
-/// Who a node is to the others.
+/// The identity that this node presents to its peers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LocalIdentity {
     pub(crate) cluster: ClusterId,
@@ -35,30 +35,30 @@ struct Hello {
     from: u64,
     incarnation: Incarnation,
     to: u64,
-    /// Disk that the dialled node is known to have; nothing when it is to be asked.
+    /// The expected incarnation of the recipient, or `None` if the sender is requesting it.
     expected: Option<Incarnation>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-enum HelloAnswer {
+enum HelloResponse {
     Welcome { incarnation: Incarnation },
     WrongCluster,
     WrongNode,
     IdReused(IdReused),
 }
 
-/// Why a connection did not come about.
+/// The reason why a connection could not be established.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum HelloError {
-    #[error("no connection: {0}")]
+    #[error("connection failed: {0}")]
     Connect(io::ErrorKind),
-    #[error("no hello in time")]
+    #[error("handshake timed out")]
     Timeout,
-    #[error("the other side speaks something else")]
+    #[error("the peer uses a different protocol")]
     Garbage,
-    #[error("the other side belongs to another cluster")]
+    #[error("the peer belongs to another cluster")]
     WrongCluster,
-    #[error("another node answers there")]
+    #[error("the peer is not the expected node")]
     WrongNode,
     #[error(transparent)]
     IdReused(IdReused),
@@ -81,7 +81,7 @@ async fn send<T: Serialize>(stream: &mut dyn Duplex, value: &T) -> Result<(), He
     Ok(stream.flush().await?)
 }
 
-/// Says hello on a connection that this node made, and answers which disk the other one has.
+/// Performs the handshake on an outbound connection and returns the peer's disk incarnation.
 pub(crate) async fn dial(
     connection: &mut Connection,
     me: &LocalIdentity,
@@ -104,18 +104,19 @@ pub(crate) async fn dial(
         send(stream, &hello).await?;
         let mut raw = stream;
         let answer = frame::read(&mut raw).await?;
-        codec::decode::<HelloAnswer>(&answer.body).map_err(|_codec| HelloError::Garbage)
+        codec::decode::<HelloResponse>(&answer.body).map_err(|_codec| HelloError::Garbage)
     };
     let answer = tokio::time::timeout(deadline(), work).await;
     match answer.map_err(|_elapsed| HelloError::Timeout)?? {
-        HelloAnswer::Welcome { incarnation } => Ok(incarnation),
-        HelloAnswer::WrongCluster => Err(HelloError::WrongCluster),
-        HelloAnswer::WrongNode => Err(HelloError::WrongNode),
-        HelloAnswer::IdReused(reused) => Err(HelloError::IdReused(reused)),
+        HelloResponse::Welcome { incarnation } => Ok(incarnation),
+        HelloResponse::WrongCluster => Err(HelloError::WrongCluster),
+        HelloResponse::WrongNode => Err(HelloError::WrongNode),
+        HelloResponse::IdReused(reused) => Err(HelloError::IdReused(reused)),
     }
 }
 
-/// Takes the hello of another node. `known` answers which disk an id has had.
+/// Performs the handshake on an inbound connection. `known` returns the incarnation recorded for a
+/// node id.
 pub(crate) async fn accept(
     connection: &mut Connection,
     me: &LocalIdentity,
@@ -131,29 +132,29 @@ pub(crate) async fn accept(
         }
         let first = frame::read(&mut stream).await?;
         let hello: Hello = codec::decode(&first.body).map_err(|_codec| HelloError::Garbage)?;
-        let (answer, outcome) = judge(&hello, me, proved, known(NodeId(hello.from)));
+        let (answer, outcome) = validate_hello(&hello, me, proved, known(NodeId(hello.from)));
         send(stream, &answer).await?;
         outcome
     };
     tokio::time::timeout(deadline(), work).await.map_err(|_elapsed| HelloError::Timeout)?
 }
 
-fn judge(
+fn validate_hello(
     hello: &Hello,
     me: &LocalIdentity,
     proved: Option<NodeId>,
     known: Option<Incarnation>,
-) -> (HelloAnswer, Result<NodeId, HelloError>) {
+) -> (HelloResponse, Result<NodeId, HelloError>) {
     let from = NodeId(hello.from);
     if hello.cluster != me.cluster.0 {
-        return (HelloAnswer::WrongCluster, Err(HelloError::WrongCluster));
+        return (HelloResponse::WrongCluster, Err(HelloError::WrongCluster));
     }
     if hello.to != me.node.0 || proved.is_some_and(|proved| proved != from) {
-        return (HelloAnswer::WrongNode, Err(HelloError::WrongNode));
+        return (HelloResponse::WrongNode, Err(HelloError::WrongNode));
     }
     let reused = |node: NodeId, known, found| {
         let reused = IdReused { node: node.0, known, found };
-        (HelloAnswer::IdReused(reused), Err(HelloError::IdReused(reused)))
+        (HelloResponse::IdReused(reused), Err(HelloError::IdReused(reused)))
     };
     if let Some(expected) = hello.expected.filter(|expected| *expected != me.incarnation) {
         return reused(me.node, expected, me.incarnation);
@@ -161,7 +162,7 @@ fn judge(
     if let Some(known) = known.filter(|known| *known != hello.incarnation) {
         return reused(from, known, hello.incarnation);
     }
-    (HelloAnswer::Welcome { incarnation: me.incarnation }, Ok(from))
+    (HelloResponse::Welcome { incarnation: me.incarnation }, Ok(from))
 }
 
 #[cfg(test)]
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_right_ones_meet() {
+    async fn handshake_succeeds_between_matching_nodes() {
         let expected = Some(me(2).incarnation);
         let met = meet(me(1), 2, expected, [Some(NodeId(2)), Some(NodeId(1))]).await;
         assert_eq!(met, (Ok(me(2).incarnation), Ok(NodeId(1))));
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn strangers_are_refused() {
+    async fn wrong_cluster_or_node_is_rejected() {
         let stranger = LocalIdentity { cluster: ClusterId([9; 16]), ..me(1) };
         let met = meet(stranger, 2, None, [None, None]).await;
         assert_eq!(met, (Err(HelloError::WrongCluster), Err(HelloError::WrongCluster)));
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_id_with_another_disk_is_refused_on_either_side() {
+    async fn id_reused_with_another_disk_is_rejected_on_both_sides() {
         let fresh = LocalIdentity { incarnation: Incarnation([8; 16]), ..me(1) };
         let reused = IdReused { node: 1, known: me(1).incarnation, found: fresh.incarnation };
         let error = HelloError::IdReused(reused);
@@ -226,7 +227,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn garbage_and_silence_end_the_connection() {
+    async fn invalid_bytes_or_timeout_close_the_connection() {
         for (bytes, error) in [
             (&b"GET / HTTP/1.1\r\n\r\n"[..], HelloError::Garbage),
             (

@@ -1,5 +1,5 @@
-//! Requests and answers between nodes, and their conversion from and to openraft's. Variants are
-//! only ever added at the end.
+//! Requests and responses between nodes, and their conversions to and from openraft's types. New
+//! variants must only be added at the end.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub(crate) enum Request {
         command: Blob,
         timeout_ms: u64,
     },
-    /// From which index on a read is linearizable.
+    /// A request for the log index that must be applied before a read is linearizable.
     ReadIndex,
     Change(MembershipChange),
 }
@@ -44,7 +44,7 @@ pub(crate) enum Response {
     SnapshotTaken {
         ballot: Ballot,
     },
-    /// A piece of a snapshot that does not follow the one before: begin again.
+    /// A snapshot chunk did not follow the previous one; the transfer must restart.
     SnapshotMismatch,
     Outcome(Blob),
     ReadIndex(Option<u64>),
@@ -52,7 +52,7 @@ pub(crate) enum Response {
     Refused(RequestRefusal),
 }
 
-/// Why a request was not carried out.
+/// The reason why a request was not completed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RequestRefusal {
     NotLeader {
@@ -60,7 +60,7 @@ pub(crate) enum RequestRefusal {
     },
     NoQuorum,
     Overloaded,
-    /// It was begun and may still have its effect.
+    /// The request was started and may still take effect.
     OutcomeUnknown,
     NotUnderstood,
     /// The node has stopped or is about to.
@@ -92,7 +92,7 @@ pub(crate) struct SnapshotPiece {
     done: bool,
 }
 
-/// A change of the membership.
+/// A membership change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum MembershipChange {
     AddLearner { node: u64, address: String },
@@ -101,14 +101,14 @@ pub(crate) enum MembershipChange {
 }
 
 impl Append {
-    /// Whose entries they are.
+    /// Returns the ballot of the leader that sent the entries.
     pub(crate) fn ballot(&self) -> Ballot {
         self.ballot
     }
 }
 
 impl SnapshotPiece {
-    /// Whose snapshot it is.
+    /// Returns the ballot of the leader that sent the snapshot.
     pub(crate) fn ballot(&self) -> Ballot {
         self.ballot
     }
@@ -201,7 +201,7 @@ impl From<SnapshotPiece> for InstallSnapshotRequest<TypeConfig> {
     }
 }
 
-/// A refusal that names another leader.
+/// Builds a `NotLeader` rejection, with an optional hint about the current leader.
 pub(crate) fn not_leader(hint: Option<NodeId>) -> RequestRefusal {
     RequestRefusal::NotLeader { hint: hint.map(|node| node.0) }
 }
@@ -213,7 +213,7 @@ mod tests {
     use crate::records::Payload;
 
     #[test]
-    fn an_append_comes_back_through_openraft() {
+    fn append_round_trips_through_openraft() {
         let position = |index| LogPosition { term: 2, leader: 1, index };
         let entry = |index, payload| EntryRecord { position: position(index), payload };
         let append = Append {
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn the_encoding_of_each_variant_stays_what_it_is() {
+    fn encoding_of_each_variant_is_stable() {
         let cases = [
             (codec::encode(&Request::ReadIndex).unwrap(), vec![1, 4]),
             (

@@ -1,12 +1,12 @@
-//! Takes connections of other nodes, checks their hello and hands their requests to a handler.
-//! Connections, and requests of one connection, are bounded (LIM-1).
+//! Accepts connections from other nodes, performs the handshake and passes their requests to a
+//! handler. The numbers of connections and of requests per connection are limited (LIM-1).
 
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_env::BoxedDuplex;
+use schema_env::BoxedDuplex;
 use schema_types::cluster::NodeId;
 use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -23,17 +23,17 @@ use crate::transport::{Connection, Transport};
 
 pub(crate) type ResponseFuture = Pin<Box<dyn Future<Output = Response> + Send>>;
 
-/// What a server asks of the node behind it.
+/// The interface between the server and its node.
 pub(crate) trait Handler: Send + Sync + 'static {
-    /// Carries out a request.
+    /// Handles a request.
     fn handle(&self, from: NodeId, request: Request) -> ResponseFuture;
-    /// Which disk an id has had.
+    /// Returns the disk incarnation recorded for a node id.
     fn known_incarnation(&self, node: NodeId) -> Option<Incarnation>;
-    /// The cluster knows this node's id with another disk.
+    /// Reports that the cluster has this node's id bound to another disk.
     fn reused(&self, reused: IdReused);
 }
 
-/// Accepts until it is dropped.
+/// Accepts connections until the future is dropped.
 pub(crate) async fn serve(
     transport: Arc<dyn Transport>,
     me: LocalIdentity,
@@ -46,7 +46,7 @@ pub(crate) async fn serve(
         let connection = match transport.accept().await {
             Ok(connection) => connection,
             Err(error) => {
-                tracing::warn!(kind = ?error.kind(), "connection cannot be accepted");
+                tracing::warn!(kind = ?error.kind(), "could not accept a connection");
                 tokio::time::sleep(Duration::from_millis(ACCEPT_RETRY_PAUSE_MS)).await;
                 continue;
             }
@@ -55,7 +55,7 @@ pub(crate) async fn serve(
             Ok(place) => {
                 connections.spawn(serve_connection(connection, me, Arc::clone(&handler), place));
             }
-            Err(_full) => tracing::warn!("too many connections, one is refused"),
+            Err(_full) => tracing::warn!("too many connections; rejecting a new connection"),
         }
     }
 }
@@ -70,14 +70,14 @@ async fn serve_connection(
     let from = match hello::accept(&mut connection, &me, known).await {
         Ok(from) => from,
         Err(HelloError::IdReused(reused)) => {
-            tracing::warn!(%reused, "connection refused");
+            tracing::warn!(%reused, "connection rejected");
             if reused.node == me.node.0 {
                 handler.reused(reused);
             }
             return;
         }
         Err(error) => {
-            tracing::warn!(%error, "connection refused");
+            tracing::warn!(%error, "connection rejected");
             return;
         }
     };
@@ -98,18 +98,18 @@ async fn serve_connection(
             let (handling, answers) = (handler.handle(from, request), answers.clone());
             requests.spawn(async move {
                 let response = handling.await;
-                // A connection that is gone takes no answer.
+                // The send fails if the connection has already closed.
                 let _gone = answers.send((frame.id, response)).await;
             });
         }
     };
     tokio::select! {
         () = read => {}
-        () = write_answers(writer, to_write) => {}
+        () = write_responses(writer, to_write) => {}
     }
 }
 
-async fn write_answers(
+async fn write_responses(
     writer: WriteHalf<BoxedDuplex>,
     mut answers: mpsc::Receiver<(u64, Response)>,
 ) {

@@ -1,4 +1,5 @@
-//! Proposals share entries, and what waits is bounded. Entries are counted, not seconds.
+//! Tests that proposals are batched into entries and that queues are bounded. The tests count
+//! entries rather than measuring time.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +39,7 @@ async fn many_proposals_need_few_entries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn past_the_limit_proposals_are_refused_and_the_others_go_through() {
+async fn proposals_over_the_limit_are_rejected_and_the_rest_commit() {
     let world = World::with_voters(3, 2).await;
     let leader = world.leader().await;
     world.isolate(leader, Cut::Silent);
@@ -48,7 +49,7 @@ async fn past_the_limit_proposals_are_refused_and_the_others_go_through() {
         let plane = world.planes[&leader].clone();
         proposals.spawn(async move { put(&plane, number).await });
     }
-    // Nothing is committed, so what comes back now was refused.
+    // Nothing can be committed, so any proposal that returns now was rejected.
     let mut refused = 0;
     while proposals.len() > PROPOSALS_MAX + BATCH_COMMANDS_MAX {
         let answer = proposals.join_next().await.unwrap().unwrap().unwrap_err();
@@ -81,7 +82,7 @@ async fn calls_that_wait_for_a_leader_are_bounded_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_over_the_limit_is_refused() {
+async fn oversized_command_is_rejected() {
     let world = World::with_voters(1, 3).await;
     let fits = world.plane(1).propose(&Command::Fill(vec![1; COMMAND_BYTES_MAX - 16])).await;
     assert_eq!(fits.unwrap().bytes, (COMMAND_BYTES_MAX - 16) as u64);

@@ -1,5 +1,5 @@
-//! What a cluster promises: what is acknowledged stays, whoever fails; what cannot be promised is
-//! refused.
+//! Tests of the cluster's guarantees: acknowledged commands survive node failures, and requests
+//! that cannot be guaranteed are rejected.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::ledger::Size;
 use crate::world::{World, node, put, until};
 
 #[tokio::test(start_paused = true)]
-async fn one_node_commits_alone_and_comes_back() {
+async fn single_node_commits_and_recovers_after_a_restart() {
     let mut world = World::with_voters(1, 1).await;
     for number in 0..20 {
         assert_eq!(put(world.plane(1), number).await.unwrap().numbers, number + 1);
@@ -24,7 +24,7 @@ async fn one_node_commits_alone_and_comes_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_committed_is_readable_at_once_after_a_restart() {
+async fn committed_state_is_readable_immediately_after_a_restart() {
     let mut world = World::with_voters(3, 2).await;
     for number in 0..5 {
         put(world.plane(2), number).await.unwrap();
@@ -38,10 +38,10 @@ async fn what_was_committed_is_readable_at_once_after_a_restart() {
     assert_eq!(numbers, [0, 1, 2, 3, 4], "without hearing from anybody");
 }
 
-/// openraft 0.9 lets a leader lead on after a restart, and knows nothing then of what its earlier
-/// run committed since the last sync.
+/// In openraft 0.9, a restarted leader continues to lead without knowing what it committed since
+/// the last sync.
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_starts_again_shows_all_that_was_acknowledged() {
+async fn restarted_leader_returns_all_acknowledged_commands() {
     for seed in 100..110 {
         let mut world = World::with_voters(3, seed).await;
         let leader = world.leader().await;
@@ -62,7 +62,7 @@ async fn a_leader_that_starts_again_shows_all_that_was_acknowledged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_node_takes_proposals_and_all_agree() {
+async fn every_node_accepts_proposals_and_all_agree() {
     let world = World::with_voters(3, 3).await;
     for number in 0..30 {
         put(world.plane(1 + number % 3), number).await.unwrap();
@@ -90,7 +90,7 @@ async fn a_linearizable_read_sees_what_another_node_just_acknowledged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_acknowledged_is_lost_when_the_leader_loses_its_power() {
+async fn no_acknowledged_command_is_lost_when_the_leader_loses_power() {
     for seed in 10..20 {
         let mut world = World::with_voters(3, seed).await;
         let mut acknowledged = Vec::new();
@@ -105,7 +105,7 @@ async fn nothing_acknowledged_is_lost_when_the_leader_loses_its_power() {
             }
             let plane = world.planes[&leader].clone();
             let mut doubtful = Box::pin(put(&plane, 1_000 + round));
-            // Polled once, so that it is under way when the power goes.
+            // Poll once, so that the proposal is in flight when the power is cut.
             let started = futures_now(&mut doubtful).await;
             assert!(started.is_none());
             world.crash(leader).await;
@@ -123,7 +123,7 @@ async fn nothing_acknowledged_is_lost_when_the_leader_loses_its_power() {
     }
 }
 
-/// What a future answers when it is polled once.
+/// Polls a future once and returns its output if it is ready.
 async fn futures_now<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
     let mut once = std::pin::Pin::new(future);
     std::future::poll_fn(|context| {
@@ -157,7 +157,7 @@ async fn a_power_cut_of_all_nodes_loses_nothing_acknowledged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_is_cut_off_promises_nothing() {
+async fn isolated_leader_acknowledges_nothing() {
     for cut in [Cut::Reset, Cut::Silent] {
         let world = World::with_voters(3, 50).await;
         put(world.plane(1), 0).await.unwrap();
@@ -181,7 +181,7 @@ async fn a_leader_that_is_cut_off_promises_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_proposal_under_way_when_the_leader_is_cut_off_has_an_unknown_outcome() {
+async fn in_flight_proposal_has_unknown_outcome_if_leader_is_isolated() {
     let world = World::with_voters(3, 60).await;
     put(world.plane(1), 0).await.unwrap();
     let old = world.leader().await;
@@ -197,7 +197,7 @@ async fn a_proposal_under_way_when_the_leader_is_cut_off_has_an_unknown_outcome(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_that_is_cut_off_neither_reads_nor_proposes_and_deposes_nobody() {
+async fn isolated_follower_cannot_read_propose_or_depose_the_leader() {
     let world = World::with_voters(3, 70).await;
     put(world.plane(1), 0).await.unwrap();
     let leader = world.leader().await;
@@ -237,7 +237,7 @@ async fn without_a_majority_nothing_is_proposed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn agents_watch_what_is_applied() {
+async fn applied_index_can_be_watched() {
     let world = World::with_voters(3, 90).await;
     let mut applied = world.plane(3).applied();
     let before = *applied.borrow_and_update();
@@ -247,7 +247,7 @@ async fn agents_watch_what_is_applied() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_was_shut_down_says_so_to_everybody() {
+async fn calls_to_a_stopped_node_return_the_stop_reason() {
     let world = World::with_voters(1, 95).await;
     let plane = world.plane(1).clone();
     plane.shutdown().await;
@@ -258,10 +258,11 @@ async fn a_node_that_was_shut_down_says_so_to_everybody() {
     assert_eq!(read, Err(ReadError::Stopped { reason: StopReason::Requested }));
 }
 
-/// openraft issue 2080: `bridge` hears the old leader and refuses its vote to `a` and `b`, which
-/// need it for a majority; the old leader reaches nobody else and commits nothing.
+/// openraft issue 2080: `bridge` receives the old leader's heartbeats and refuses to vote for `a`
+/// or `b`, which need its vote for a majority. The old leader reaches no other node and cannot
+/// commit.
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_reaches_a_minority_keeps_nobody_from_leading() {
+async fn leader_that_reaches_a_minority_does_not_block_elections() {
     for (seed, cut) in [(300, Cut::Reset), (301, Cut::Silent), (302, Cut::Reset)] {
         let world = World::with_voters(5, seed).await;
         put(world.plane(1), 0).await.unwrap();
@@ -284,10 +285,10 @@ async fn a_leader_that_reaches_a_minority_keeps_nobody_from_leading() {
     }
 }
 
-/// Nobody was elected while all were apart: the old leader has entries that nobody else has, and
-/// would give its vote to none of them.
+/// No leader was elected while all nodes were isolated. The old leader has entries that no other
+/// node has, so it would not vote for any of them.
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_majority_comes_back_leads_on_or_is_replaced() {
+async fn leader_continues_or_is_replaced_when_its_majority_returns() {
     for seed in 310..314 {
         let world = World::with_voters(3, seed).await;
         put(world.plane(1), 0).await.unwrap();
@@ -296,7 +297,7 @@ async fn a_leader_whose_majority_comes_back_leads_on_or_is_replaced() {
         world.hub.keep_only(&[], &nodes, Cut::Silent);
         let lost = put(&world.planes[&old], 1).await;
         assert!(lost.is_err(), "{lost:?}");
-        // One of the others stays away.
+        // One of the other nodes remains isolated.
         let back = nodes.iter().copied().find(|id| *id != old).unwrap();
         world.hub.keep_only(&[(old, back)], &nodes, Cut::Silent);
         until("two of three commit", || async { put(&world.planes[&back], 2).await.is_ok() }).await;

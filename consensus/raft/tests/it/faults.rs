@@ -1,10 +1,11 @@
-//! Disks that fail or lie: the node stops or does not start, says why, and promises nothing.
+//! Tests of failing or corrupting disks: the node stops or does not start, reports the reason and
+//! acknowledges nothing.
 
 use std::path::{Path, PathBuf};
 
 use consensus_raft::{ControlPlane, ProposeError, StartError, StopReason};
-use node_env::fake::Fault;
-use node_env::{Disk, DiskOperation, OpenMode};
+use schema_env::fake::Fault;
+use schema_env::{Disk, DiskOperation, OpenMode};
 
 use crate::hub::address;
 use crate::ledger::{Command, OldLedger};
@@ -48,7 +49,7 @@ async fn a_disk_error_stops_the_node_with_its_reason() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_whose_disk_fails_stops_and_the_others_go_on() {
+async fn follower_with_a_failed_disk_stops_and_the_others_continue() {
     let mut world = World::with_voters(3, 2).await;
     let leader = world.leader().await;
     let follower = node(leader.0 % 3 + 1);
@@ -80,7 +81,7 @@ async fn a_leader_whose_disk_fails_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_lost_or_damaged_a_promise_does_not_start() {
+async fn node_with_missing_or_corrupt_durable_state_does_not_start() {
     let cases: [(&str, Hurt); 5] = [
         ("vote", lose),
         ("identity", lose),
@@ -112,7 +113,7 @@ fn lose(disk: &dyn Disk, path: &Path) {
     disk.remove(path).unwrap();
 }
 
-/// Damages a byte in the second page, or near the end of a small file.
+/// Corrupts a byte in the second page, or near the end of a small file.
 fn flip(disk: &dyn Disk, path: &Path) {
     let file = disk.open(path, OpenMode::ReadWrite).unwrap();
     let at = if file.length().unwrap() > 8_192 { 4_096 + 60 } else { 20 };
@@ -129,7 +130,7 @@ async fn two_nodes_do_not_share_a_directory() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_was_interrupted_while_it_was_made_can_be_made_again() {
+async fn interrupted_node_creation_can_be_retried() {
     for cut in 1..=16 {
         let mut world = World::new(cut);
         let disk = world.disk(node(1));
@@ -147,7 +148,7 @@ async fn a_node_that_was_interrupted_while_it_was_made_can_be_made_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_old_leader_refuses_a_new_command_and_an_old_follower_stops_at_it() {
+async fn old_leader_rejects_a_new_command_and_old_follower_stops_on_it() {
     let mut world = World::new(6);
     let options = world.options(node(1));
     let environment = world.environment(&options);

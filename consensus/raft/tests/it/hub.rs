@@ -1,4 +1,4 @@
-//! A network in memory: addresses, streams between them, and cuts of two kinds.
+//! An in-memory network with addresses, streams and two kinds of partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,12 +11,12 @@ use schema_types::cluster::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::sync::{Mutex as AsyncMutex, mpsc};
 
-/// How a cut shows.
+/// The behaviour of a network partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cut {
-    /// Streams break.
+    /// Connections are reset.
     Reset,
-    /// What is written is lost, nothing is heard.
+    /// Written data is silently dropped, and nothing is received.
     Silent,
 }
 
@@ -24,12 +24,12 @@ pub(crate) enum Cut {
 struct State {
     listeners: BTreeMap<String, mpsc::Sender<Connection>>,
     alone: BTreeSet<NodeId>,
-    /// Pairs that are cut apart, each both ways round.
+    /// The pairs of nodes that are partitioned, each listed in both orders.
     apart: BTreeSet<(NodeId, NodeId)>,
     cut: Option<Cut>,
 }
 
-/// Clones are the same network.
+/// The in-memory network. Clones share the same network.
 #[derive(Clone, Default)]
 pub(crate) struct Hub {
     state: Arc<Mutex<State>>,
@@ -44,7 +44,7 @@ impl Hub {
         self.state.lock().unwrap()
     }
 
-    /// Binds the address of a node, for as long as the transport lives or another binds it.
+    /// Binds a node's address until the transport is dropped or the address is bound again.
     pub(crate) fn transport(&self, node: NodeId, at: &str) -> Arc<dyn Transport> {
         let (sender, receiver) = mpsc::channel(16);
         self.state().listeners.insert(at.to_owned(), sender);
@@ -55,14 +55,14 @@ impl Hub {
         self.state().listeners.remove(at);
     }
 
-    /// Cuts nodes off from everybody.
+    /// Isolates nodes from all other nodes.
     pub(crate) fn isolate(&self, nodes: impl IntoIterator<Item = NodeId>, cut: Cut) {
         let mut state = self.state();
         state.alone.extend(nodes);
         state.cut = Some(cut);
     }
 
-    /// Leaves no connections but those between these pairs.
+    /// Partitions all nodes from each other, except for the given pairs.
     pub(crate) fn keep_only(&self, pairs: &[(NodeId, NodeId)], nodes: &[NodeId], cut: Cut) {
         let mut state = self.state();
         let is_kept = |one, other| pairs.contains(&(one, other)) || pairs.contains(&(other, one));
@@ -121,7 +121,8 @@ impl Transport for HubTransport {
     }
 }
 
-/// One end of a stream. After a silent cut lost something it breaks when it is used again.
+/// One end of a stream. If a silent partition dropped data, the stream is reset on its next use
+/// after the partition heals.
 struct Wire {
     inner: DuplexStream,
     hub: Hub,

@@ -1,4 +1,4 @@
-//! A machine to replicate: a list of numbers, and a heap of bytes to make snapshots large.
+//! A test state machine: a list of numbers, plus a byte buffer for making large snapshots.
 
 use consensus_raft::{Machine, RestoreError};
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ pub(crate) enum Command {
     Fill(Vec<u8>),
 }
 
-/// How many numbers and bytes there are afterwards.
+/// The count of numbers and bytes after a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Size {
     pub(crate) numbers: u64,
@@ -51,7 +51,7 @@ impl Machine for Ledger {
     }
 }
 
-/// The same before it knew `Fill`.
+/// An earlier version of the ledger that does not support `Fill`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OldLedger(Vec<u64>);
 

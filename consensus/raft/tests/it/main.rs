@@ -1,5 +1,5 @@
-//! Clusters in one process: over a faked network, faked disks and paused time, and over loopback
-//! with real files.
+//! Tests of in-process clusters, both with a fake network, fake disks and paused time, and over
+//! loopback with real files.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
 

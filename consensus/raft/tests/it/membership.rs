@@ -1,7 +1,7 @@
-//! Clusters that grow, shrink and replace their nodes, and ids that must not come back.
+//! Tests of growing and shrinking clusters, replacing nodes and rejecting reused node ids.
 
 use consensus_raft::{IdReused, MembershipError, StartError, StopReason};
-use node_env::fake::FakeDisk;
+use schema_env::fake::FakeDisk;
 use schema_types::cluster::NodeId;
 
 use crate::hub::address;
@@ -36,7 +36,7 @@ async fn a_cluster_grows_from_one_to_three_to_five_and_replaces_a_node() {
     assert_eq!(voters(&world).await, [1, 2, 3, 4, 5]);
     put(world.plane(5), 3).await.unwrap();
 
-    // Node 2 is lost for good; node 6 takes its place.
+    // Node 2 fails permanently and node 6 replaces it.
     world.crash(node(2)).await;
     join(&mut world, 6).await;
     world.plane(1).set_voters([1, 3, 4, 5, 6].map(node)).await.unwrap();
@@ -55,7 +55,7 @@ async fn a_cluster_grows_from_one_to_three_to_five_and_replaces_a_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_may_give_up_its_own_vote() {
+async fn leader_can_remove_itself_from_the_voters() {
     let mut world = World::with_voters(3, 2).await;
     join(&mut world, 4).await;
     let leader = world.leader().await;
@@ -69,7 +69,7 @@ async fn the_leader_may_give_up_its_own_vote() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn senseless_changes_are_refused() {
+async fn invalid_membership_changes_are_rejected() {
     let mut world = World::with_voters(3, 3).await;
     join(&mut world, 4).await;
     let plane = world.plane(1);
@@ -90,7 +90,7 @@ async fn senseless_changes_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_learner_that_cannot_follow_gets_no_vote() {
+async fn lagging_learner_is_not_promoted() {
     let mut world = World::with_voters(1, 4).await;
     for id in [2, 3] {
         join(&mut world, id).await;
@@ -105,7 +105,7 @@ async fn a_learner_that_cannot_follow_gets_no_vote() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_learner_gets_a_large_snapshot_in_pieces() {
+async fn new_learner_receives_a_large_snapshot_in_chunks() {
     let mut world = World::configured(1, 5, |config| config.log_entries_kept = 4).await;
     for _ in 0..40 {
         world.plane(1).propose(&Command::Fill(vec![7; 40_000])).await.unwrap();
@@ -128,7 +128,7 @@ async fn a_new_learner_gets_a_large_snapshot_in_pieces() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_log_that_grows_in_bytes_is_given_up_behind_a_snapshot() {
+async fn log_over_the_byte_limit_is_purged_after_a_snapshot() {
     let world = World::configured(3, 6, |config| config.snapshot_log_bytes = 400_000).await;
     for _ in 0..60 {
         world.plane(1).propose(&Command::Fill(vec![7; 40_000])).await.unwrap();
@@ -160,7 +160,7 @@ async fn a_node_that_moved_is_found_at_its_new_address() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_voter_with_a_fresh_disk_is_refused_and_stops() {
+async fn voter_with_a_fresh_disk_is_rejected_and_stops() {
     let mut world = World::with_voters(3, 8).await;
     put(world.plane(1), 1).await.unwrap();
     world.crash(node(3)).await;
@@ -177,11 +177,11 @@ async fn a_voter_with_a_fresh_disk_is_refused_and_stops() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_id_never_comes_back_with_another_disk_not_even_after_its_removal() {
+async fn node_id_cannot_be_reused_with_another_disk_even_after_removal() {
     let mut world = World::configured(3, 9, |config| config.log_entries_kept = 0).await;
     join(&mut world, 4).await;
     world.plane(1).remove(node(4)).await.unwrap();
-    // The memory of the id survives snapshots and restarts of the leader.
+    // The record of the id survives snapshots and leader restarts.
     for id in 1..=3 {
         world.plane(id).trigger_snapshot().await.unwrap();
     }
@@ -199,7 +199,7 @@ async fn an_id_never_comes_back_with_another_disk_not_even_after_its_removal() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_of_another_cluster_is_not_taken_in() {
+async fn node_of_another_cluster_is_rejected() {
     let mut world = World::with_voters(1, 11).await;
     let mut options = world.options(node(2));
     options.cluster = consensus_raft::ClusterId([6; 16]);

@@ -1,4 +1,4 @@
-//! The same over loopback, real files and threads of their own, as in production.
+//! Cluster tests over loopback with real files and dedicated threads, as in production.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use consensus_raft::{Config, ControlPlane, Environment, Execution, Options, PlainTransport, Role};
-use node_env::real::{RealDisk, RealRng, TcpNetwork, ThreadSpawner};
+use schema_env::real::{RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 use schema_types::cluster::NodeId;
 
 use crate::ledger::Ledger;
@@ -73,7 +73,7 @@ impl Real {
 }
 
 #[tokio::test]
-async fn a_cluster_over_loopback_survives_its_leader_and_a_restart() {
+async fn loopback_cluster_survives_leader_loss_and_a_restart() {
     let mut real = Real::three().await;
     for number in 0..9 {
         put(&real.planes[&node(1 + number % 3)], number).await.unwrap();
@@ -89,7 +89,7 @@ async fn a_cluster_over_loopback_survives_its_leader_and_a_restart() {
 }
 
 #[tokio::test]
-async fn garbage_on_the_port_harms_nobody() {
+async fn garbage_on_the_port_does_not_affect_the_cluster() {
     let real = Real::three().await;
     let mut streams = Vec::new();
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xFF; 64], b"MRFT\x01\0\xff\xff\xff\x7f"] {

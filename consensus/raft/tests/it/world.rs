@@ -1,4 +1,5 @@
-//! Nodes over the faked network and faked disks, on the paused clock of the test.
+//! A test harness that runs nodes on the fake network and fake disks, using the test's paused
+//! clock.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use consensus_raft::{
     ClusterId, Config, ControlPlane, Environment, Execution, Options, ProposeError, Role,
     StartError, Status,
 };
-use node_env::fake::{FakeDisk, SeededRng};
+use schema_env::fake::{FakeDisk, SeededRng};
 use schema_types::cluster::NodeId;
 
 use crate::hub::{Cut, Hub, address};
@@ -17,7 +18,7 @@ use crate::ledger::{Command, Ledger, Size};
 pub(crate) type Plane = ControlPlane<Ledger>;
 pub(crate) const CLUSTER: ClusterId = ClusterId([5; 16]);
 pub(crate) const DIRECTORY: &str = "/raft";
-/// Steps of 10 ms after which what should happen has not.
+/// The number of 10 ms steps after which a wait times out.
 const PATIENCE_STEPS: u32 = 6_000;
 
 pub(crate) struct World {
@@ -32,7 +33,7 @@ pub(crate) fn node(id: u64) -> NodeId {
     NodeId(id)
 }
 
-/// Waits until something holds.
+/// Polls until a condition is true, and panics on timeout.
 pub(crate) async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
     let mut steps = tokio::time::interval(Duration::from_millis(10));
     for _ in 0..PATIENCE_STEPS {
@@ -55,7 +56,7 @@ impl World {
         Self { hub: Hub::default(), config, disks, planes, seed }
     }
 
-    /// A running cluster whose voters are 1 to `voters`.
+    /// Starts a cluster whose voters are the nodes 1 to `voters`.
     pub(crate) async fn with_voters(voters: u64, seed: u64) -> Self {
         Self::configured(voters, seed, |_config| ()).await
     }
@@ -119,7 +120,7 @@ impl World {
         }
     }
 
-    /// Cuts the power of a node; what it did not sync is lost.
+    /// Cuts a node's power, so that its unsynced data is lost.
     pub(crate) async fn crash(&mut self, id: NodeId) {
         let disk = self.disk(id);
         disk.cut_power();
@@ -133,7 +134,7 @@ impl World {
         self.planes[&id].status().await.unwrap()
     }
 
-    /// The leader that most recently heard from a majority.
+    /// Waits for a leader and returns the one with the highest term.
     pub(crate) async fn leader(&self) -> NodeId {
         let found = std::cell::Cell::new(None);
         until("there is one leader", || async {
@@ -151,7 +152,7 @@ impl World {
         found.get().unwrap()
     }
 
-    /// Waits for a leader beside those.
+    /// Waits for a leader that is not one of `others`.
     pub(crate) async fn leader_beside(&self, others: &[NodeId]) -> NodeId {
         let found = std::cell::Cell::new(None);
         until("there is another leader", || async {
@@ -167,7 +168,7 @@ impl World {
         found.get().unwrap()
     }
 
-    /// Waits until all running nodes have the same state, and answers its numbers.
+    /// Waits until all running nodes have the same state, and returns the ledger's numbers.
     pub(crate) async fn converged(&self) -> Vec<u64> {
         let leader = self.leader().await;
         let last = self.status(leader).await.last_log_index;

@@ -1,4 +1,4 @@
-//! Types with their elements, and the invariants of types.
+//! Generates the tables of types, with their elements, and of invariants.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -6,13 +6,13 @@ use std::fmt::Write;
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-use super::{Definitions, in_column, list_at, text_at};
+use super::{Definitions, collapse_whitespace, list_at, text_at};
 
 const STRUCTURE: &str = "http://hl7.org/fhir/StructureDefinition/";
-/// Hold for every element.
+/// The invariants that apply to every element.
 const UNIVERSAL: [&str; 2] = ["ele-1", "ext-1"];
 
-/// The definitions of types: not of profiles, logical models or examples.
+/// Returns the definitions of types, excluding profiles, logical models and examples.
 fn types(definitions: &Definitions) -> impl Iterator<Item = &Value> {
     definitions.all("StructureDefinition").filter(|definition| {
         text_at(definition, "kind") != "logical"
@@ -20,8 +20,8 @@ fn types(definitions: &Definitions) -> impl Iterator<Item = &Value> {
     })
 }
 
-/// One block a type: `name kind base`, then a line an element in the order of the standard, with
-/// columns name, types, cardinality, flags, binding and invariants.
+/// Generates one block per type: a `name kind base` line, then one line per element in the
+/// standard's order, with the columns name, types, cardinality, flags, binding and invariants.
 pub(super) fn structures(definitions: &Definitions) -> Result<String> {
     let mut text = String::new();
     for definition in types(definitions) {
@@ -50,7 +50,9 @@ pub(super) fn structures(definitions: &Definitions) -> Result<String> {
                 let Some((parent, short)) = own.rsplit_once('.') else { continue };
                 let defined_in = element.pointer("/base/path").and_then(Value::as_str);
                 let is_inherited = defined_in.is_some_and(|of| of != own);
-                // The value of a primitive is no element in JSON.
+                // Skip elements of other parents and inherited elements. Also skip the elements of
+                // primitive types, because in JSON the value of a primitive is not a separate
+                // element.
                 if parent != path || is_inherited || kind == "primitive" {
                     continue;
                 }
@@ -69,7 +71,9 @@ fn line(element: &Value, name: &str, is_parent: bool) -> Result<String> {
     let path = text_at(element, "path");
     let types = match text_at(element, "contentReference") {
         "" if is_parent => path.to_owned(),
-        "" => list_at(element, "type").iter().map(one_type).collect::<Vec<_>>().join(","),
+        "" => {
+            list_at(element, "type").iter().map(format_element_type).collect::<Vec<_>>().join(",")
+        }
         reference => reference.rsplit('#').next().unwrap_or_default().to_owned(),
     };
     let low = element.get("min").and_then(Value::as_u64).context("an element has no minimum")?;
@@ -92,9 +96,9 @@ fn line(element: &Value, name: &str, is_parent: bool) -> Result<String> {
     Ok(columns.join("\t").trim_end().to_owned())
 }
 
-fn one_type(stated: &Value) -> String {
+fn format_element_type(stated: &Value) -> String {
     let code = match text_at(stated, "code") {
-        // Only ids of elements and resources, which are texts.
+        // FHIRPath system types are only used for element and resource ids, which are strings.
         system if system.contains("fhirpath") => "string",
         code => code,
     };
@@ -103,7 +107,7 @@ fn one_type(stated: &Value) -> String {
     if targets.is_empty() { code.to_owned() } else { format!("{code}({})", targets.join("|")) }
 }
 
-/// A line an invariant: where it stands, key, severity, expression and words.
+/// Generates one line per invariant: path, key, severity, expression and description.
 pub(super) fn invariants(definitions: &Definitions) -> Result<String> {
     let mut text = String::new();
     let mut seen = BTreeSet::new();
@@ -118,8 +122,8 @@ pub(super) fn invariants(definitions: &Definitions) -> Result<String> {
                 if is_inherited || !seen.insert((path.to_owned(), key.to_owned())) {
                     continue;
                 }
-                let expression = in_column(text_at(one, "expression"));
-                let words = in_column(text_at(one, "human"));
+                let expression = collapse_whitespace(text_at(one, "expression"));
+                let words = collapse_whitespace(text_at(one, "human"));
                 let severity = text_at(one, "severity");
                 writeln!(text, "{path}\t{key}\t{severity}\t{expression}\t{words}")?;
             }

@@ -1,20 +1,21 @@
-//! Splits Rust text into lines with code, comments and string literals apart, and marks test code.
-//! A small lexer, not a parser: it knows comments, strings, characters and braces, nothing else.
+//! Splits Rust source into lines, separating code, comments and string literals, and marks test
+//! code. This is a minimal lexer, not a parser: it recognises only comments, strings, character
+//! literals and braces.
 
 /// One line of a Rust file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Line {
-    /// The code; comments are gone and string literals are empty.
+    /// The code, with comments removed and string literals emptied.
     pub(crate) code: String,
     /// The text of all comments on the line.
     pub(crate) comment: String,
-    /// The string literals, or the parts of them, on the line.
+    /// The string literals on the line, including parts of multi-line literals.
     pub(crate) strings: Vec<String>,
-    /// True in test files and inside items behind `#[cfg(test)]`.
+    /// True in test files and inside `#[cfg(test)]` items.
     pub(crate) is_test: bool,
 }
 
-/// The lines of the file at `path`, which decides whether all of it is test code.
+/// Splits `text` into lines. `path` determines whether the entire file is test code.
 pub(crate) fn rust_lines(path: &str, text: &str) -> Vec<Line> {
     let mut lexer = Lexer { characters: text.chars().collect(), ..Lexer::default() };
     lexer.run();
@@ -135,7 +136,7 @@ impl Lexer {
         }
     }
 
-    /// A character literal, which is dropped, or the quote of a lifetime.
+    /// Consumes a character literal, discarding its content, or the apostrophe of a lifetime.
     fn quote(&mut self) {
         let length = match (self.peek(1), self.peek(2)) {
             (Some('\\'), _) => {
@@ -207,7 +208,8 @@ fn is_word(character: char) -> bool {
     character.is_alphanumeric() || character == '_'
 }
 
-/// Marks each item behind `#[cfg(test)]`, from the attribute to its closing brace or semicolon.
+/// Marks each `#[cfg(test)]` item as test code, from the attribute to its closing brace or
+/// semicolon.
 fn mark_test_items(lines: &mut [Line]) {
     let mut pending = false;
     let (mut depth, mut brackets) = (0_usize, 0_usize);
@@ -232,7 +234,7 @@ fn mark_test_items(lines: &mut [Line]) {
                 _ => {}
             }
         }
-        // A variant, a field or an arm of a match that has no block.
+        // A trailing comma ends a variant, a field or a match arm without a block.
         pending &= brackets > 0 || !is_whole_arm;
     }
 }
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn code_comments_and_strings_are_apart() {
+    fn separates_code_comments_and_strings() {
         let cases = [
             (r#"let a = "x // y"; // z"#, r#"let a = ""; "#, "// z", vec!["x // y"]),
             (r##"f(r#"a "q" b"#, b"c")"##, r#"f("", b"")"#, "", vec![r#"a "q" b"#, "c"]),

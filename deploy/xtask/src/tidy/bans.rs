@@ -1,78 +1,83 @@
-//! Words that must not appear: what hides work undone, what waits by sleeping, what grows without
-//! a limit (LIM-1), what ties the code to one machine. Each ban is a row of a table with its scope
-//! and its named exceptions.
+//! Bans tokens that hide unfinished work, wait by sleeping, allow unbounded growth (LIM-1) or tie
+//! the code to one machine. Each ban is a table entry with a scope and explicit exceptions.
 
 use super::Finding;
 use crate::repository::{Line, Repository};
 
-/// Which part of a line a ban looks at.
+/// The part of a line that a ban applies to.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum LinePart {
     Code,
     Comment,
     Everything,
 }
 
-/// In which code a ban holds.
+/// The code that a ban applies to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Everywhere,
     Tests,
     Sources,
-    /// Sources of the crates under these folders.
+    /// Non-test code of the crates under these directories.
     SourcesIn(&'static [&'static str]),
-    /// Sources of crates without a `main.rs`.
+    /// Non-test code of crates without a `main.rs`.
     Libraries,
 }
 
 struct Ban {
     word: &'static str,
-    look: Look,
+    look: LinePart,
     scope: Scope,
     reason: &'static str,
-    /// Files, or folders that end with `/`, where the word may stand, each with its reason.
+    /// Files, or directories ending in `/`, that are exempt from the ban, each with a reason.
     exceptions: &'static [(&'static str, &'static str)],
 }
 
-const fn ban(word: &'static str, look: Look, scope: Scope, reason: &'static str) -> Ban {
+const fn ban(word: &'static str, look: LinePart, scope: Scope, reason: &'static str) -> Ban {
     Ban { word, look, scope, reason, exceptions: &[] }
 }
 
 const BOUNDED: &str = "every queue has a named limit (LIM-1)";
-const UNDONE: &str = "work undone is an issue, not a mark in the code";
-const SLEEP: &str = "tests wait for what happens, they do not sleep";
-const UNSAFE: &str = "only node/store-fdb and the interposition of sim/runner may";
-const PRINT: &str = "only binaries print";
-const SEAM: &str = "time, randomness and threads come through node/env";
-/// The parts of the code where bounds are checked by word.
+const UNFINISHED: &str = "track unfinished work in an issue, not in the code";
+const SLEEP: &str = "tests must wait for a condition instead of sleeping";
+const UNSAFE: &str =
+    "only node/store-fdb and the libc interposition in sim/runner may use unsafe code";
+const PRINT: &str = "only binaries may print";
+const SEAM: &str = "time, randomness and threads must be obtained from schema/env";
+/// The directories in which the token `unbounded` is banned.
 const BOUNDED_FOLDERS: &[&str] = &["actors/", "consensus/", "node/"];
 
 const BANS: &[Ban] = &[
-    ban("#[ignore", Look::Code, Scope::Everywhere, "a test runs or does not exist"),
-    ban("todo!", Look::Code, Scope::Everywhere, UNDONE),
-    ban("unimplemented!", Look::Code, Scope::Everywhere, UNDONE),
-    ban("TODO", Look::Comment, Scope::Everywhere, UNDONE),
-    ban("FIXME", Look::Comment, Scope::Everywhere, UNDONE),
-    ban("thread::sleep", Look::Code, Scope::Tests, SLEEP),
+    ban(
+        "#[ignore",
+        LinePart::Code,
+        Scope::Everywhere,
+        "fix or remove a test instead of ignoring it",
+    ),
+    ban("todo!", LinePart::Code, Scope::Everywhere, UNFINISHED),
+    ban("unimplemented!", LinePart::Code, Scope::Everywhere, UNFINISHED),
+    ban("TODO", LinePart::Comment, Scope::Everywhere, UNFINISHED),
+    ban("FIXME", LinePart::Comment, Scope::Everywhere, UNFINISHED),
+    ban("thread::sleep", LinePart::Code, Scope::Tests, SLEEP),
     Ban {
         word: "time::sleep",
-        look: Look::Code,
+        look: LinePart::Code,
         scope: Scope::Tests,
         reason: SLEEP,
-        exceptions: &[("sim/world/", "time is simulated there: nobody waits")],
+        exceptions: &[("sim/world/", "time is simulated there, so sleeping takes no real time")],
     },
-    ban("thread::sleep", Look::Code, Scope::SourcesIn(&["actors/", "schema/"]), SEAM),
-    ban("tokio::spawn", Look::Code, Scope::SourcesIn(&["schema/", "consensus/"]), SEAM),
-    ban("unbounded", Look::Code, Scope::SourcesIn(BOUNDED_FOLDERS), BOUNDED),
-    ban("unbounded_channel", Look::Code, Scope::Sources, BOUNDED),
-    ban("println!", Look::Code, Scope::Libraries, PRINT),
-    ban("print!", Look::Code, Scope::Libraries, PRINT),
-    ban("eprintln!", Look::Code, Scope::Libraries, PRINT),
-    ban("eprint!", Look::Code, Scope::Libraries, PRINT),
-    ban("dbg!", Look::Code, Scope::Everywhere, PRINT),
+    ban("thread::sleep", LinePart::Code, Scope::SourcesIn(&["actors/", "schema/"]), SEAM),
+    ban("tokio::spawn", LinePart::Code, Scope::SourcesIn(&["schema/", "consensus/"]), SEAM),
+    ban("unbounded", LinePart::Code, Scope::SourcesIn(BOUNDED_FOLDERS), BOUNDED),
+    ban("unbounded_channel", LinePart::Code, Scope::Sources, BOUNDED),
+    ban("println!", LinePart::Code, Scope::Libraries, PRINT),
+    ban("print!", LinePart::Code, Scope::Libraries, PRINT),
+    ban("eprintln!", LinePart::Code, Scope::Libraries, PRINT),
+    ban("eprint!", LinePart::Code, Scope::Libraries, PRINT),
+    ban("dbg!", LinePart::Code, Scope::Everywhere, PRINT),
     Ban {
         word: "expect(unsafe_code",
-        look: Look::Code,
+        look: LinePart::Code,
         scope: Scope::Everywhere,
         reason: UNSAFE,
         exceptions: &[
@@ -80,31 +85,31 @@ const BANS: &[Ban] = &[
                 "node/store-fdb/src/network.rs",
                 "the binding has no safe way to start the client's network thread",
             ),
-            (
-                "sim/runner/src/interpose.rs",
-                "functions of the C library are defined in place of its own, and fork is called",
-            ),
+            ("sim/runner/src/interpose.rs", "overrides C library functions and calls fork"),
         ],
     },
-    ban("allow(unsafe_code", Look::Code, Scope::Everywhere, UNSAFE),
+    ban("allow(unsafe_code", LinePart::Code, Scope::Everywhere, UNSAFE),
     Ban {
         word: "disallowed_methods",
-        look: Look::Code,
+        look: LinePart::Code,
         scope: Scope::Sources,
         reason: SEAM,
         exceptions: &[
-            ("node/env/", "the seams and the real world behind them"),
-            ("node/medulla/", "the binary that supplies the real world"),
-            ("node/bench/src/bin/", "another one"),
-            ("sim/world/", "the faked world is built from the real one"),
-            ("chaos/runner/", "hurts real processes in real time"),
-            ("deploy/xtask/", "a build tool, no part of a node"),
+            ("schema/env/", "defines the environment traits and their real implementations"),
+            ("node/cli/", "part of the binary that supplies the real environment"),
+            ("node/server/", "part of the binary that supplies the real environment"),
+            ("node/demo/", "part of the binary that supplies the real environment"),
+            ("node/medulla/", "the binary that supplies the real environment"),
+            ("node/bench/src/bin/", "binaries that also supply the real environment"),
+            ("sim/world/", "the simulated environment is built on the real one"),
+            ("chaos/runner/", "injects faults into real processes in real time"),
+            ("deploy/xtask/", "a build tool, not part of a node"),
         ],
     },
-    ban(concat!("/wo", "rk/"), Look::Everything, Scope::Everywhere, "a path of one machine"),
-    ban(concat!("/ro", "ot/"), Look::Everything, Scope::Everywhere, "a path of one machine"),
+    ban(concat!("/wo", "rk/"), LinePart::Everything, Scope::Everywhere, "machine-specific path"),
+    ban(concat!("/ro", "ot/"), LinePart::Everything, Scope::Everywhere, "machine-specific path"),
 ];
-/// Paths of one machine are looked for in these files too.
+/// Other file types that are searched for machine-specific paths.
 const TEXT_ENDINGS: [&str; 8] =
     [".md", ".toml", ".sh", ".py", ".capnp", ".yaml", ".json", ".service"];
 const SCRIPTS: [&str; 1] = [".ci/run"];
@@ -117,7 +122,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
                 continue;
             }
             for (index, line) in lines.iter().enumerate() {
-                if holds(repository, ban.scope, path, line) && has(ban, line) {
+                if is_in_scope(repository, ban.scope, path, line) && contains_banned(ban, line) {
                     let message = format!("`{}` is banned: {}", ban.word, ban.reason);
                     findings.push(Finding::new(path, index + 1, message));
                 }
@@ -127,7 +132,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let readable =
         |path: &str| SCRIPTS.contains(&path) || TEXT_ENDINGS.iter().any(|end| path.ends_with(end));
     for (path, text) in repository.texts().filter(|(path, _)| readable(path)) {
-        for ban in BANS.iter().filter(|ban| ban.look == Look::Everything) {
+        for ban in BANS.iter().filter(|ban| ban.look == LinePart::Everything) {
             for (index, _) in text.lines().enumerate().filter(|(_, line)| line.contains(ban.word)) {
                 let message = format!("`{}` is banned: {}", ban.word, ban.reason);
                 findings.push(Finding::new(path, index + 1, message));
@@ -143,8 +148,8 @@ fn is_excepted(ban: &Ban, path: &str) -> bool {
     })
 }
 
-fn holds(repository: &Repository, scope: Scope, path: &str, line: &Line) -> bool {
-    // An example is a small program beside a library: it measures and prints, no node runs it.
+fn is_in_scope(repository: &Repository, scope: Scope, path: &str, line: &Line) -> bool {
+    // Examples are standalone programs that may measure time and print. They never run in a node.
     if path.contains("/examples/") && matches!(scope, Scope::Sources | Scope::Libraries) {
         return false;
     }
@@ -158,18 +163,19 @@ fn holds(repository: &Repository, scope: Scope, path: &str, line: &Line) -> bool
         Scope::Libraries => {
             let member = path.split_once("/src/").map(|(member, _)| member);
             let is_binary = member.is_some_and(|member| {
-                repository.files.contains_key(&format!("{member}/src/main.rs"))
+                member == "node/cli"
+                    || repository.files.contains_key(&format!("{member}/src/main.rs"))
             });
             !line.is_test && !is_binary && !path.ends_with("/build.rs")
         }
     }
 }
 
-fn has(ban: &Ban, line: &Line) -> bool {
+fn contains_banned(ban: &Ban, line: &Line) -> bool {
     match ban.look {
-        Look::Code => has_word(&line.code, ban.word),
-        Look::Comment => has_word(&line.comment, ban.word),
-        Look::Everything => {
+        LinePart::Code => has_word(&line.code, ban.word),
+        LinePart::Comment => has_word(&line.comment, ban.word),
+        LinePart::Everything => {
             line.code.contains(ban.word)
                 || line.comment.contains(ban.word)
                 || line.strings.iter().any(|literal| literal.contains(ban.word))
@@ -177,7 +183,7 @@ fn has(ban: &Ban, line: &Line) -> bool {
     }
 }
 
-/// True when the word stands in the text and no letter goes before it.
+/// Returns whether `text` contains `word` without an identifier character directly before it.
 fn has_word(text: &str, word: &str) -> bool {
     text.match_indices(word).any(|(at, _)| {
         let before = text[..at].chars().next_back();
@@ -212,7 +218,7 @@ mod tests {
             ("node/store-fdb/src/network.rs", "#[expect(unsafe_code, reason = \"x\")]", 0),
             ("node/a/src/lib.rs", machine.as_str(), 1),
             ("node/app/src/lib.rs", "#[expect(clippy::disallowed_methods, reason = \"x\")]", 1),
-            ("node/env/src/real.rs", "#[expect(clippy::disallowed_methods, reason = \"x\")]", 0),
+            ("schema/env/src/real.rs", "#[expect(clippy::disallowed_methods, reason = \"x\")]", 0),
             ("node/README.md", machine.as_str(), 1),
         ];
         for (path, text, expected) in cases {

@@ -1,13 +1,13 @@
-//! What the first build of `medulla` has to compile stays within bounds: crates from outside, and
-//! lines of generated code. What it costs in time `cargo xtask build-budget` measures. What is not
-//! optimised there is in the packages that hospitals get.
+//! Limits the size of a clean build of `medulla`: the number of third-party crates and of generated
+//! lines. `cargo xtask build-budget` measures the build time. Also checks that crates left
+//! unoptimised in the release profile are optimised in the distributed packages.
 
 use super::Finding;
 use crate::repository::{Repository, is_generated};
 
-/// Crates from outside in `medulla` as it is built by default.
+/// The maximum number of third-party crates in the default build of `medulla`.
 const CRATES_MAX: usize = 400;
-/// Lines below `src/gen/`.
+/// The maximum number of lines under `src/gen/`.
 const GENERATED_LINES_MAX: usize = 112_000;
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
@@ -16,7 +16,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let crates = repository.shipped.len();
     let mut findings = Vec::new();
     if crates > CRATES_MAX {
-        let message = format!("{crates} crates from outside, at most {CRATES_MAX}");
+        let message = format!("{crates} third-party crates, at most {CRATES_MAX}");
         findings.push(Finding::new("node/medulla/Cargo.toml", 0, message));
     }
     if lines > GENERATED_LINES_MAX {
@@ -27,14 +27,14 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let optimised = packages(manifest, "[profile.dist.package]", "3");
     for name in packages(manifest, "[profile.release.package]", "0") {
         if !optimised.contains(&name) {
-            let message = format!("{name} is not optimised in the profile dist either");
+            let message = format!("{name} is not optimised in the dist profile either");
             findings.push(Finding::new("Cargo.toml", 0, message));
         }
     }
     findings
 }
 
-/// The crates that a table of the root manifest compiles with one level of optimisation.
+/// Returns the crates that `table` in the root manifest compiles at optimisation level `level`.
 fn packages<'a>(manifest: &'a str, table: &str, level: &str) -> Vec<&'a str> {
     let lines = manifest.lines().skip_while(|line| *line != table).skip(1);
     let lines = lines.take_while(|line| !line.starts_with('['));

@@ -1,12 +1,13 @@
-//! `deploy/contracts.md` says what we rely on of others: each row links to their own text and names
-//! tests that exist. Whether the text says so is for whoever raises a version.
+//! Checks `deploy/contracts.md`, which lists the third-party behaviour that the product relies on.
+//! Each row must link to the upstream documentation and name existing tests. The developer who
+//! upgrades a dependency must check that its documentation still promises the behaviour.
 
 use super::regulation::tests;
 use super::{Finding, table_cells};
 use crate::repository::Repository;
 
 const TABLE: &str = "deploy/contracts.md";
-/// Fewer rows than this mean that somebody took some out.
+/// The minimum number of rows, which guards against rows being removed.
 const ROWS_MIN: usize = 25;
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
@@ -27,11 +28,11 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
             continue;
         };
         if !source.contains("](https://") {
-            tell(format!("{of}: no link to their own text"));
+            tell(format!("{of}: no link to the upstream documentation"));
         }
         let named: Vec<&str> = noticed_by.split('`').skip(1).step_by(2).collect();
         if named.is_empty() {
-            tell(format!("{of}: no test would notice"));
+            tell(format!("{of}: no test is listed"));
         }
         for test in named.iter().filter(|test| !tests.contains(**test)) {
             tell(format!("{of}: there is no test {test}"));
@@ -61,8 +62,11 @@ mod tests {
     #[test]
     fn canaries_are_caught() {
         assert_eq!(findings(""), Vec::<String>::new());
-        assert_eq!(findings("| a | b | c | `it_holds` |"), ["a: no link to their own text"]);
-        assert_eq!(findings("| a | b | [c](https://c.example) | |"), ["a: no test would notice"]);
+        assert_eq!(
+            findings("| a | b | c | `it_holds` |"),
+            ["a: no link to the upstream documentation"]
+        );
+        assert_eq!(findings("| a | b | [c](https://c.example) | |"), ["a: no test is listed"]);
         let row = "| a | b | [c](https://c.example) | `no_such` |";
         assert_eq!(findings(row), ["a: there is no test no_such"]);
         assert_eq!(findings("| a | b |"), ["a row has four cells"]);

@@ -1,5 +1,5 @@
-//! A crate from outside that a manifest names has a row in the decision about dependencies. The
-//! whole graph, licences and sources are cargo-deny's.
+//! Checks that every direct third-party dependency has a row in the decision record on
+//! dependencies. cargo-deny checks the full dependency graph, licences and sources.
 
 use std::collections::BTreeSet;
 
@@ -42,13 +42,13 @@ mod tests {
     #[test]
     fn canaries_are_caught() {
         let table = "| dependency | what for |\n|---|---|\n| hyper, `bytes` | sockets |\n";
-        for (name, expected) in [("hyper", 0), ("bytes", 0), ("node-env", 0), ("libc", 1)] {
+        for (name, expected) in [("hyper", 0), ("bytes", 0), ("schema-env", 0), ("libc", 1)] {
             let mut repository = Repository::in_memory(&[(DECISION, table)]);
             let dependencies =
                 vec![Dependency { name: name.to_owned(), is_dev: false, features: Vec::new() }];
-            let folder = "node/env".to_owned();
+            let folder = "schema/env".to_owned();
             repository.packages =
-                vec![Package { name: "node-env".to_owned(), folder, dependencies }];
+                vec![Package { name: "schema-env".to_owned(), folder, dependencies }];
             assert_eq!(check(&repository).len(), expected, "{name}");
         }
     }

@@ -1,11 +1,12 @@
-//! An entity crate always has the same parts, so that who knows one knows all three. What is in
-//! the parts is for review.
+//! Checks that all three entity crates have the same file layout, so that they can be navigated in
+//! the same way. The content of the files is left to code review.
 
 use super::Finding;
 use crate::repository::Repository;
 
 const ENTITIES: [&str; 3] = ["actors/patient", "actors/device", "actors/facility"];
-/// Each part with the places where it may be: a file, or a folder when it ends with `/`.
+/// The files that each entity crate must have, each with its accepted paths. A path ending in `/`
+/// is a directory.
 const PARTS: [&[&str]; 7] = [
     &["src/command.rs"],
     &["src/event.rs"],

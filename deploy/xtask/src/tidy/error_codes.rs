@@ -1,5 +1,5 @@
-//! Stable error codes: the registry in `schema-types`, a page for operators for each code, a code
-//! for each page, and a use for each code outside the registry.
+//! Checks the stable error codes registered in `schema-types`: each code has a runbook page and is
+//! used outside the registry, and each page belongs to a code.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ const PAGES: &str = "deploy/runbooks/errors/";
 const SECTIONS: [&str; 3] = ["What happened", "What it means", "What to do"];
 const SECTION_CHARACTERS_MIN: usize = 20;
 
-/// A code with the name of its variant and its line.
+/// The enum variant and line number of a registered error code.
 struct Code {
     variant: String,
     line: usize,
@@ -24,7 +24,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     };
     let codes = registry(lines, &mut findings);
     if codes.is_empty() {
-        findings.push(Finding::new(REGISTRY, 0, "holds no code such as \"MED-HL7-003\""));
+        findings.push(Finding::new(REGISTRY, 0, "contains no code such as \"MED-HL7-003\""));
     }
     for (code, entry) in &codes {
         let page = format!("{PAGES}{code}.md");
@@ -40,7 +40,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     for path in repository.files.keys().filter(|path| path.starts_with(PAGES)) {
         let name = path.strip_prefix(PAGES).and_then(|name| name.strip_suffix(".md"));
         let Some(name) = name else {
-            findings.push(Finding::new(path, 0, "only pages of codes belong here"));
+            findings.push(Finding::new(path, 0, "only error code pages belong in this directory"));
             continue;
         };
         if name != "README" && !codes.contains_key(name) {
@@ -58,7 +58,7 @@ fn registry(lines: &[Line], findings: &mut Vec<Finding>) -> BTreeMap<String, Cod
             let variant = variant_in(&line.code)
                 .or_else(|| before.and_then(|previous| variant_in(&previous.code)));
             let Some(variant) = variant else {
-                let message = format!("{code} stands beside no variant");
+                let message = format!("{code} has no enum variant next to it");
                 findings.push(Finding::new(REGISTRY, index + 1, message));
                 continue;
             };
@@ -72,7 +72,8 @@ fn registry(lines: &[Line], findings: &mut Vec<Finding>) -> BTreeMap<String, Cod
     codes
 }
 
-/// `MED-`, an area in capitals and digits, and three digits.
+/// Returns whether `text` has the form `MED-<area>-<three digits>`, where the area consists of
+/// capital letters and digits.
 fn is_code(text: &str) -> bool {
     let mut parts = text.split('-');
     let is_area = |part: &str| {
@@ -87,7 +88,7 @@ fn is_code(text: &str) -> bool {
         && parts.next().is_none()
 }
 
-/// The last name in camel case before the literal.
+/// Returns the last CamelCase name before the string literal.
 fn variant_in(code: &str) -> Option<String> {
     let before = code.split("\"\"").next().unwrap_or_default();
     before
@@ -175,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn only_whole_codes_are_codes() {
+    fn only_well_formed_codes_are_recognised() {
         for (text, expected) in [
             ("MED-HL7-003", true),
             ("MED-HL7-3", false),

@@ -1,5 +1,5 @@
-//! Files that a person can read: at most 500 lines and 100 columns. Prose and data are excepted,
-//! and so is generated code.
+//! Limits source files to 500 lines and 100 columns, for readability. Prose, data and generated
+//! code are exempt.
 
 use super::Finding;
 use crate::repository::{Repository, is_generated};
@@ -19,7 +19,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
             findings.push(Finding::new(path, 0, "an exception needs a file and a reason"));
         }
     }
-    for (path, text) in repository.texts().filter(|(path, _)| is_ours(path)) {
+    for (path, text) in repository.texts().filter(|(path, _)| is_size_checked(path)) {
         let lines = text.lines().count();
         if lines > LINES_MAX {
             let message = format!("{lines} lines, at most {LINES_MAX}");
@@ -36,7 +36,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     findings
 }
 
-fn is_ours(path: &str) -> bool {
+fn is_size_checked(path: &str) -> bool {
     let written = EXTENSIONS.iter().any(|end| path.ends_with(end)) || SCRIPTS.contains(&path);
     written && !is_generated(path) && !EXCEPTIONS.iter().any(|(excepted, _)| *excepted == path)
 }

@@ -1,5 +1,5 @@
-//! Every codec crate is registered here, has a fuzz target, and runs it for a moment in its tests
-//! (a function with `fuzz_smoke` in its name), so that stable Rust keeps the target alive.
+//! Checks that every codec crate listed here has a fuzz target and runs it briefly in a test with
+//! `fuzz_smoke` in its name, so that the target is also exercised on stable Rust.
 
 use super::Finding;
 use crate::repository::Repository;
@@ -19,7 +19,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
             .iter()
             .filter(|(path, _)| path.starts_with(&inside))
             .flat_map(|(_, lines)| lines)
-            .any(|line| line.is_test && line.code.contains("fn ") && names_smoke(&line.code));
+            .any(|line| line.is_test && line.code.contains("fn ") && is_fuzz_smoke_fn(&line.code));
         if !smoked {
             findings.push(Finding::new(codec, 0, "has no test named fuzz_smoke"));
         }
@@ -27,7 +27,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     findings
 }
 
-fn names_smoke(code: &str) -> bool {
+fn is_fuzz_smoke_fn(code: &str) -> bool {
     code.split_once("fn ").is_some_and(|(_, name)| {
         name.split('(').next().is_some_and(|name| name.contains("fuzz_smoke"))
     })

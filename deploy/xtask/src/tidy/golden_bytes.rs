@@ -1,5 +1,5 @@
-//! Golden encoded bytes only grow: what an earlier commit published stays, byte for byte. A text
-//! file may get more lines; any other file is new or unchanged.
+//! Checks that golden files are append-only: bytes published by an earlier commit must not change.
+//! Text files may gain lines at the end. All other files must be new or unchanged.
 
 use super::Finding;
 use crate::repository::{GOLDEN_FOLDER, Repository};
@@ -9,7 +9,7 @@ const TEXT_ENDINGS: [&str; 5] = [".hex", ".txt", ".tsv", ".md", ".json"];
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
     if !repository.has_folder(GOLDEN_FOLDER) {
-        findings.push(Finding::new(GOLDEN_FOLDER, 0, "holds no golden bytes"));
+        findings.push(Finding::new(GOLDEN_FOLDER, 0, "contains no golden files"));
     }
     for (path, before) in repository.golden_before.iter().flatten() {
         let may_grow = TEXT_ENDINGS.iter().any(|end| path.ends_with(end));
@@ -19,7 +19,11 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
             Some(now) if may_grow && now.starts_with(before) => continue,
             Some(_) => "golden bytes were changed",
         };
-        findings.push(Finding::new(path, 0, format!("{problem}; what is published must decode")));
+        findings.push(Finding::new(
+            path,
+            0,
+            format!("{problem}; published encodings must remain decodable"),
+        ));
     }
     findings
 }

@@ -1,11 +1,11 @@
-//! One module style and one import order: a module is a file beside its folder, and `use` names the
-//! standard library first, then other crates, then the crate itself, then what is exported again,
-//! with an empty line between them. Order within a group is rustfmt's.
+//! Checks module style and import order. A module is a file next to its directory, not a `mod.rs`.
+//! Imports are grouped as standard library, other crates, this crate and re-exports, with an empty
+//! line between groups. rustfmt sorts within a group.
 
 use super::Finding;
 use crate::repository::{Line, Repository};
 
-/// In the order in which they stand.
+/// The import groups, in the required order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Group {
     Standard,
@@ -18,16 +18,20 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, lines) in &repository.rust {
         if path.ends_with("/mod.rs") {
-            findings.push(Finding::new(path, 0, "a module is a file beside its folder"));
+            findings.push(Finding::new(
+                path,
+                0,
+                "use a file next to the module's directory instead of mod.rs",
+            ));
         }
-        let misplaced = misplaced(lines).into_iter();
+        let misplaced = misplaced_imports(lines).into_iter();
         findings.extend(misplaced.map(|(line, message)| Finding::new(path, line, message)));
     }
     findings
 }
 
-/// Lines that break the order, each with what is wrong.
-fn misplaced(lines: &[Line]) -> Vec<(usize, &'static str)> {
+/// Returns the line number and message of each import that violates the order.
+fn misplaced_imports(lines: &[Line]) -> Vec<(usize, &'static str)> {
     let mut found = Vec::new();
     let mut before: Option<Group> = None;
     let (mut is_inside, mut is_apart) = (false, false);
@@ -46,7 +50,9 @@ fn misplaced(lines: &[Line]) -> Vec<(usize, &'static str)> {
             continue;
         };
         match before {
-            Some(last) if group < last => found.push((index + 1, "this import stands too late")),
+            Some(last) if group < last => {
+                found.push((index + 1, "this import belongs in an earlier group"))
+            }
             Some(last) if group != last && !is_apart => {
                 found.push((index + 1, "an empty line is missing before this import"));
             }
@@ -57,7 +63,7 @@ fn misplaced(lines: &[Line]) -> Vec<(usize, &'static str)> {
     found
 }
 
-/// The group of an import at the top level of a file.
+/// Returns the group of a top-level import.
 fn group(code: &str) -> Option<Group> {
     let Some(path) = code.strip_prefix("use ") else {
         let is_exported = code.starts_with("pub") && code.contains(" use ");

@@ -1,16 +1,16 @@
-//! Invariant ids live once: in `deploy/invariants.md`, or an entity's own in its README.
-//! An id that is cited must exist; one that is enforced must be cited where it is enforced and in
-//! a test. Whether the citation is true is for review.
+//! Checks invariant ids. Each id is defined once, in `deploy/docs/reference/invariants.md` or in
+//! the README of its entity. A cited id must exist. An enforced invariant must be cited both in the
+//! code that enforces it and in a test. The accuracy of a citation is left to code review.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Finding, table_cells};
 use crate::repository::{Line, Repository};
 
-const REGISTRY: &str = "deploy/invariants.md";
+const REGISTRY: &str = "deploy/docs/reference/invariants.md";
 const FAMILIES: [&str; 12] =
     ["OWN", "ACK", "ACC", "AUD", "ONCE", "ORD", "DET", "TIME", "PHI", "LIM", "LIVE", "KEY"];
-/// Family of ids and the README that defines them.
+/// Each entity's id prefix and the README that defines its invariants.
 const ENTITIES: [(&str, &str); 3] = [
     ("PAT", "actors/patient/README.md"),
     ("DEV", "actors/device/README.md"),
@@ -25,9 +25,9 @@ struct Definition {
     enforced: bool,
 }
 
-/// Where an id is cited.
+/// The files that cite an id.
 #[derive(Default)]
-struct Cited {
+struct Citations {
     in_source: BTreeSet<String>,
     in_tests: BTreeSet<String>,
 }
@@ -35,7 +35,7 @@ struct Cited {
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
     let defined = definitions(repository, &mut findings);
-    let mut cited: BTreeMap<String, Cited> = BTreeMap::new();
+    let mut cited: BTreeMap<String, Citations> = BTreeMap::new();
     for (path, lines) in &repository.rust {
         if path.starts_with("deploy/xtask/") {
             continue;
@@ -98,8 +98,9 @@ fn definitions(
     defined
 }
 
-/// Ids in comments count as they stand. In a string an entity's id must be followed by a colon,
-/// because test data name patients and devices alike; a test's name may carry `pat_3`.
+/// Returns the invariant ids cited on a line. Any id in a comment is a citation. In a string, the
+/// id of an entity invariant (such as `PAT-3`) must be followed by a colon, because patients and
+/// devices in test data have similar names. A test name may cite an id in the form `pat_3`.
 fn ids_of_line(line: &Line) -> Vec<String> {
     let entities = ENTITIES.map(|(family, _)| family);
     let mut found = ids_in(&line.comment, &FAMILIES);
@@ -124,7 +125,7 @@ fn ids_of_line(line: &Line) -> Vec<String> {
     found
 }
 
-/// Every `FAMILY-digits` that is a word of its own; `MED-PAT-001` and `PAT-1-B` are none.
+/// Returns every standalone `FAMILY-digits` word. `MED-PAT-001` and `PAT-1-B` do not match.
 fn ids_in(text: &str, families: &[&str]) -> Vec<String> {
     let joins = |character: char| character.is_alphanumeric() || matches!(character, '-' | '_');
     text.split(|character: char| !joins(character))

@@ -1,9 +1,10 @@
-//! Every value on `node/LIMITS.md` equals the constant that its row links to (LIM-1).
+//! Checks that every value in `deploy/docs/reference/limits.md` equals the constant that its row
+//! links to (LIM-1).
 
 use super::{Finding, table_cells};
 use crate::repository::Repository;
 
-const PAGE: &str = "node/LIMITS.md";
+const PAGE: &str = "deploy/docs/reference/limits.md";
 const UNITS: [(&str, u64); 3] = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
@@ -30,23 +31,24 @@ fn compare(repository: &Repository, cell: &str) -> Result<(), String> {
         Some((value, target.split_once(" \"")?))
     });
     let (value, (path, name)) = link.ok_or("write the value as [16 MiB](path \"CONSTANT\")")?;
-    let path = path.strip_prefix("../").map_or_else(|| format!("node/{path}"), str::to_owned);
-    let source = repository.text(&path).ok_or_else(|| format!("there is no file {path}"))?;
-    let actual = constant(source, name).ok_or_else(|| format!("{path} has no number {name}"))?;
+    let path = path.trim_start_matches("../");
+    let source = repository.text(path).ok_or_else(|| format!("there is no file {path}"))?;
+    let actual =
+        constant(source, name).ok_or_else(|| format!("{path} has no numeric constant {name}"))?;
     match number(value) == Some(actual) {
         true => Ok(()),
         false => Err(format!("{name} is {actual}, not {value}")),
     }
 }
 
-/// The number in `20,000`, `16 MiB` or `30,000 ms`.
+/// Parses a value such as `20,000`, `16 MiB` or `30,000 ms`.
 fn number(value: &str) -> Option<u64> {
     let (digits, unit) = value.split_once(' ').unwrap_or((value, ""));
     let factor = UNITS.iter().find(|(name, _)| *name == unit).map_or(1, |(_, factor)| *factor);
     digits.replace(',', "").parse::<u64>().ok()?.checked_mul(factor)
 }
 
-/// The value of a constant that is a product of literals, optionally shifted.
+/// Evaluates a constant that is a product of literals, optionally shifted.
 fn constant(source: &str, name: &str) -> Option<u64> {
     let (_, definition) = source.split_once(&format!("const {name}: "))?;
     let (expression, _) = definition.split_once('=')?.1.split_once(';')?;
@@ -73,7 +75,7 @@ mod tests {
         let wrong = [
             r#"[2 KiB](../schema/a.rs "A")"#,
             r#"[2 MiB](../schema/a.rs "C")"#,
-            r#"[2 MiB](schema/a.rs "A")"#,
+            r#"[2 MiB](../node/a.rs "A")"#,
             "2 MiB",
         ];
         for value in wrong {

@@ -1,5 +1,5 @@
-//! Links between pages lead somewhere: the file or folder exists, and so does the heading. Links to
-//! other sites are for their readers.
+//! Checks that links between Markdown pages resolve to an existing file, directory or heading.
+//! External links are not checked.
 
 use std::collections::BTreeSet;
 
@@ -10,15 +10,15 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in repository.texts().filter(|(path, _)| path.ends_with(".md")) {
         for (line, text) in prose(text) {
-            for target in targets(text).filter(|target| !leads(repository, path, target)) {
-                findings.push(Finding::new(path, line, format!("{target} leads nowhere")));
+            for target in targets(text).filter(|target| !link_resolves(repository, path, target)) {
+                findings.push(Finding::new(path, line, format!("broken link to {target}")));
             }
         }
     }
     findings
 }
 
-/// The lines that are no code, each with its number.
+/// Returns the lines outside code blocks, with their line numbers.
 fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut is_code = false;
     text.lines().zip(1..).filter_map(move |(line, number)| {
@@ -28,7 +28,7 @@ fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
     })
 }
 
-/// What the links of a line lead to, other sites left out.
+/// Returns the link targets on a line, excluding external URLs.
 fn targets(line: &str) -> impl Iterator<Item = &str> {
     let ends = line.split("](").skip(1).filter_map(|rest| rest.split_once(')'));
     // A link may have a title after its target.
@@ -36,9 +36,9 @@ fn targets(line: &str) -> impl Iterator<Item = &str> {
     ends.filter(|target| !target.contains("://") && *target != "...")
 }
 
-fn leads(repository: &Repository, from: &str, target: &str) -> bool {
+fn link_resolves(repository: &Repository, from: &str, target: &str) -> bool {
     let (file, heading) = target.split_once('#').unwrap_or((target, ""));
-    let path = if file.is_empty() { from.to_owned() } else { joined(from, file) };
+    let path = if file.is_empty() { from.to_owned() } else { resolve_relative(from, file) };
     if heading.is_empty() {
         return repository.files.contains_key(&path) || repository.has_folder(&path);
     }
@@ -46,8 +46,8 @@ fn leads(repository: &Repository, from: &str, target: &str) -> bool {
     headings(text).contains(heading)
 }
 
-/// A path that is relative to the folder of a file.
-fn joined(from: &str, relative: &str) -> String {
+/// Resolves `relative` against the directory of the file `from`.
+fn resolve_relative(from: &str, relative: &str) -> String {
     let mut parts: Vec<&str> = from.split('/').collect();
     parts.pop();
     for part in relative.trim_end_matches('/').split('/') {
@@ -60,7 +60,7 @@ fn joined(from: &str, relative: &str) -> String {
     parts.join("/")
 }
 
-/// The headings of a page as links name them, and its other marks.
+/// Returns the anchors of a page: its headings and explicit `id` attributes.
 fn headings(text: &str) -> BTreeSet<String> {
     let titles = prose(text).filter(|(_, line)| line.starts_with('#'));
     let titles = titles.map(|(_, line)| line.trim_start_matches('#'));

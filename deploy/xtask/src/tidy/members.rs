@@ -1,5 +1,6 @@
-//! The root manifest is the code map: every member stands there with its reason, lies one level
-//! below a known top folder and is named after its path.
+//! Checks the workspace members. The root manifest serves as the code map, so every member must be
+//! listed with a comment on its purpose, be located directly under a known top-level directory and
+//! be named after its path.
 
 use super::Finding;
 use crate::repository::Repository;
@@ -14,7 +15,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (line, folder, reason) in &listed {
         if reason.chars().count() < REASON_CHARACTERS_MIN {
-            let message = format!("member {folder} has no one-line reason");
+            let message = format!("member {folder} has no comment that states its purpose");
             findings.push(Finding::new(MANIFEST, *line, message));
         }
     }
@@ -25,7 +26,11 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
         }
         let parts: Vec<&str> = folder.split('/').collect();
         if parts.len() != 2 || !TOP_FOLDERS.contains(&parts[0]) {
-            findings.push(Finding::new(folder, 0, "a crate lies one level below a top folder"));
+            findings.push(Finding::new(
+                folder,
+                0,
+                "a crate must be directly under a known top-level directory",
+            ));
         }
         if package.name != folder.replace('/', "-") {
             let message = format!("package {} is not named after its path", package.name);
@@ -35,7 +40,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     findings
 }
 
-/// Line number, folder and reason of each member.
+/// Returns the line number, directory and purpose comment of each member.
 fn members(manifest: &str) -> Vec<(usize, String, String)> {
     let mut found = Vec::new();
     let mut inside = false;
@@ -69,13 +74,13 @@ mod tests {
 
     #[test]
     fn canaries_are_caught() {
-        let good = "members = [\n  \"node/env\", # the seams to the world\n]\n";
-        assert_eq!(findings(good, "node-env", "node/env"), []);
-        let bare = "members = [\n  \"node/env\",\n]\n";
-        assert_eq!(findings(bare, "node-env", "node/env").len(), 1, "no reason");
+        let good = "members = [\n  \"schema/env\", # the seams to the world\n]\n";
+        assert_eq!(findings(good, "schema-env", "schema/env"), []);
+        let bare = "members = [\n  \"schema/env\",\n]\n";
+        assert_eq!(findings(bare, "schema-env", "schema/env").len(), 1, "no reason");
         assert_eq!(findings(good, "node-app", "node/app").len(), 1, "not listed");
-        let deep = good.replace("node/env", "node/a/b");
+        let deep = good.replace("schema/env", "node/a/b");
         assert_eq!(findings(&deep, "node-a-b", "node/a/b").len(), 1, "too deep");
-        assert_eq!(findings(good, "environment", "node/env").len(), 1, "other name");
+        assert_eq!(findings(good, "environment", "schema/env").len(), 1, "other name");
     }
 }

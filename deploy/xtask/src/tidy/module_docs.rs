@@ -1,5 +1,5 @@
-//! Every Rust file starts with `//!` that says what is here. Length and sense are for review;
-//! only the presence, and that it is no placeholder, can be checked.
+//! Checks that every Rust file starts with a `//!` module doc that is not a placeholder. Its length
+//! and quality are left to code review.
 
 use super::Finding;
 use crate::repository::Repository;

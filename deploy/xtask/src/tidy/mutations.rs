@@ -1,6 +1,7 @@
-//! Planted bugs: every patch fits the source, which has none itself. The catalogue and the patches
-//! name the same bugs, each once, in the file that the catalogue says, and what is held out has
-//! files of its own. What a bug is worth is for review.
+//! Checks the planted bugs used for mutation testing. Every patch must apply to the source, and the
+//! source itself must contain no planted bug. The catalogue and the patches must list the same
+//! bugs, each once and in the file that the catalogue specifies. Held-out bugs have separate
+//! catalogue files. The usefulness of a bug is left to code review.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +11,12 @@ use crate::repository::{Line, Repository};
 
 const CATALOGUE: &str = "sim/runner/mutations/";
 const MACRO: &str = "planted!(\"";
-/// Areas whose bugs were held out: nobody who works on the simulator read them before they were
-/// counted.
+/// Areas whose bugs were held out: the simulator's developers did not read them before the
+/// detection rate was measured.
 const HELD_OUT: [&str; 7] = ["unseen", "third", "fourth", "fifth", "sixth", "seventh", "eighth"];
-const WORDS: [&str; 7] = ["id", "area", "invariant", "file", "bug", "reveals", "source"];
+const REQUIRED_KEYS: [&str; 7] = ["id", "area", "invariant", "file", "bug", "reveals", "source"];
 
-/// One entry of the catalogue: where it stands, and its keys with their values as written.
+/// A catalogue entry: its location and its unparsed key-value pairs.
 struct Entry<'a> {
     path: &'a str,
     line: usize,
@@ -23,8 +24,8 @@ struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// The text of a key, without its quotes; empty when it is missing.
-    fn word(&self, key: &str) -> &str {
+    /// Returns the value of `key` without quotes, or an empty string if the key is missing.
+    fn unquoted_value(&self, key: &str) -> &str {
         self.values.get(key).map_or("", |value| value.trim_matches('"'))
     }
 
@@ -35,22 +36,24 @@ impl Entry<'_> {
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let patched = patched(repository, &mut findings);
+    let patched = apply_patches(repository, &mut findings);
     let mut planted = ids(&patched);
-    for (path, places) in source(repository) {
-        findings.extend(places.map(|line| Finding::new(path, line, "a bug in the source itself")));
+    for (path, places) in bugs_in_source(repository) {
+        findings.extend(
+            places.map(|line| Finding::new(path, line, "planted bug in the unpatched source")),
+        );
     }
     let mut ids: BTreeMap<&str, usize> = BTreeMap::new();
     for (path, text) in repository.texts().filter(|(path, _)| is_catalogue(path)) {
         let entries = entries(path, text);
-        findings.extend(entries.iter().flat_map(form_faults));
+        findings.extend(entries.iter().flat_map(format_findings));
         for entry in entries {
             let id = entry.values.get("id").map_or("", |id| id.trim_matches('"'));
             let places = planted.remove(id).unwrap_or_default();
             if places.len() != 1 && !ids.contains_key(id) {
                 findings.push(entry.finding(format!("{id} is planted {} times", places.len())));
             }
-            if places.iter().any(|(file, _)| *file != entry.word("file")) {
+            if places.iter().any(|(file, _)| *file != entry.unquoted_value("file")) {
                 findings.push(entry.finding(format!("{id} is planted in another file")));
             }
             *ids.entry(id).or_default() += 1;
@@ -84,32 +87,36 @@ fn entries<'a>(path: &'a str, text: &'a str) -> Vec<Entry<'a>> {
     entries
 }
 
-fn form_faults(entry: &Entry<'_>) -> Vec<Finding> {
+fn format_findings(entry: &Entry<'_>) -> Vec<Finding> {
     let mut faults = Vec::new();
-    for word in WORDS.iter().filter(|word| entry.word(word).is_empty()) {
+    for word in REQUIRED_KEYS.iter().filter(|word| entry.unquoted_value(word).is_empty()) {
         faults.push(entry.finding(format!("the entry has no `{word}`")));
     }
-    let wanted = if HELD_OUT.contains(&entry.word("area")) { "true" } else { "false" };
-    if entry.word("held_out") != wanted {
-        faults.push(entry.finding(format!("`held_out` is {wanted} in this area")));
+    let wanted = if HELD_OUT.contains(&entry.unquoted_value("area")) { "true" } else { "false" };
+    if entry.unquoted_value("held_out") != wanted {
+        faults.push(entry.finding(format!("`held_out` must be {wanted} in this area")));
     }
     let name = entry.path.trim_start_matches(CATALOGUE).trim_end_matches(".toml");
-    if name.split_once('-').is_none_or(|(_, area)| area != entry.word("area")) {
-        faults.push(entry.finding("`area` is not the name of the file"));
+    if name.split_once('-').is_none_or(|(_, area)| area != entry.unquoted_value("area")) {
+        faults.push(entry.finding("`area` does not match the file name"));
     }
     faults
 }
 
-/// The files that have bugs, as their patches want them.
-fn patched<'a>(repository: &'a Repository, findings: &mut Vec<Finding>) -> Vec<(&'a str, String)> {
+/// Applies each patch and returns the path and patched text of its target file.
+fn apply_patches<'a>(
+    repository: &'a Repository,
+    findings: &mut Vec<Finding>,
+) -> Vec<(&'a str, String)> {
     let mut patched = Vec::new();
     for (name, patch) in repository.texts() {
         let Some(path) = planted::target(name) else { continue };
-        match planted::patched(repository.text(path).unwrap_or_default(), patch) {
+        match planted::apply_patch(repository.text(path).unwrap_or_default(), patch) {
             Ok(text) => patched.push((path, text)),
             Err(error) => {
-                let what =
-                    format!("{error}: `cargo xtask planted edit` merges it, `save` keeps it");
+                let what = format!(
+                    "{error}: merge it with `cargo xtask planted edit`, then store it with `save`"
+                );
                 findings.push(Finding::new(name, 0, what));
             }
         }
@@ -117,7 +124,7 @@ fn patched<'a>(repository: &'a Repository, findings: &mut Vec<Finding>) -> Vec<(
     patched
 }
 
-/// The ids in the patched files, each with the places where it stands.
+/// Returns the locations of each bug id in the patched files.
 fn ids<'a>(patched: &'a [(&'a str, String)]) -> BTreeMap<&'a str, Vec<(&'a str, usize)>> {
     let mut found: BTreeMap<&str, Vec<(&str, usize)>> = BTreeMap::new();
     for (path, text) in patched.iter().filter(|(path, _)| path.ends_with(".rs")) {
@@ -131,8 +138,10 @@ fn ids<'a>(patched: &'a [(&'a str, String)]) -> BTreeMap<&'a str, Vec<(&'a str, 
     found
 }
 
-/// The lines of the source that have bugs.
-fn source(repository: &Repository) -> impl Iterator<Item = (&str, impl Iterator<Item = usize>)> {
+/// Returns the lines of the unpatched source that contain planted bugs.
+fn bugs_in_source(
+    repository: &Repository,
+) -> impl Iterator<Item = (&str, impl Iterator<Item = usize>)> {
     repository.rust.iter().map(|(path, lines)| {
         let has_bug = |line: &&Line| !line.is_test && line.code.contains("planted!(");
         let lines = lines.iter().enumerate().filter(move |(_, line)| has_bug(line));
@@ -154,9 +163,9 @@ mod tests {
         )
     }
 
-    /// A patch that plants the bug `one` so many times.
+    /// Returns a patch that plants the bug `one` the given number of times.
     fn patch(times: usize) -> String {
-        let bugs = format!(" && true{}", " && node_env::planted!(\"one\")".repeat(times));
+        let bugs = format!(" && true{}", " && schema_env::planted!(\"one\")".repeat(times));
         let planted = SOURCE.replace("g(\"x\")", &format!("g(\"x\"){bugs}"));
         diffy::create_patch(SOURCE, &planted).to_string()
     }
@@ -186,11 +195,11 @@ mod tests {
     }
 
     #[test]
-    fn a_patch_that_does_not_fit_and_a_bug_in_the_source_are_caught() {
+    fn stale_patch_and_bug_in_the_source_are_caught() {
         let none = ("sim/runner/mutations/02-log.toml", "");
         let changed = SOURCE.replace("g(", "h(");
         assert_eq!(count_in(&changed, &patch(1), none), 1);
-        let with_bug = format!("{SOURCE}fn h() -> bool {{ node_env::planted!(\"two\") }}\n");
+        let with_bug = format!("{SOURCE}fn h() -> bool {{ schema_env::planted!(\"two\") }}\n");
         assert_eq!(count_in(&with_bug, &patch(0), none), 2, "and no entry for it");
     }
 

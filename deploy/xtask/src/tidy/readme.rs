@@ -1,5 +1,5 @@
-//! The README opens with the two commands that a newcomer runs, alone in their blocks, and every
-//! top folder has its chapter. Whether the commands work is for `.ci/run`, which runs them.
+//! Checks that the README starts with the two quick-start commands, each in its own code block, and
+//! that every top-level directory has a README. `.ci/run` checks that the commands work.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let blocks = fenced_blocks(repository.text(README).unwrap_or_default());
     for (index, command) in COMMANDS.iter().enumerate() {
         if blocks.get(index).is_none_or(|block| block != command) {
-            let message = format!("fenced block {} is not `{command}` alone", index + 1);
+            let message = format!("fenced block {} must contain only `{command}`", index + 1);
             findings.push(Finding::new(README, 0, message));
         }
     }
@@ -26,7 +26,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
         .collect();
     for top in tops {
         if !repository.files.contains_key(&format!("{top}/README.md")) {
-            findings.push(Finding::new(top, 0, "a top folder has a README.md, its chapter"));
+            findings.push(Finding::new(top, 0, "a top-level directory must have a README.md"));
         }
     }
     findings

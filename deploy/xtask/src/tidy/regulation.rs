@@ -1,14 +1,15 @@
-//! `deploy/regulation.md` says of each rule that regulators ask for how it is shown here: what is
-//! not planned names tests, and they exist. Whether a test shows it is for review.
+//! Checks `deploy/docs/reference/regulation.md`, which maps each regulatory requirement to its
+//! evidence. Every row that is not `planned` must name existing tests. Whether a test really
+//! demonstrates the requirement is left to code review.
 
 use std::collections::BTreeSet;
 
 use super::{Finding, table_cells};
 use crate::repository::Repository;
 
-const REGISTER: &str = "deploy/regulation.md";
+const REGISTER: &str = "deploy/docs/reference/regulation.md";
 const STATES: [&str; 3] = ["shown", "partly", "planned"];
-/// Fewer rows than this mean that somebody took some out.
+/// The minimum number of rows, which guards against rows being removed.
 const ROWS_MIN: usize = 30;
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
@@ -26,7 +27,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
         rows += 1;
         let mut tell = |message: String| findings.push(Finding::new(REGISTER, index + 1, message));
         if !STATES.contains(&state) {
-            tell(format!("{rule}: the state is shown, partly or planned"));
+            tell(format!("{rule}: the state must be shown, partly or planned"));
             continue;
         }
         let named: Vec<&str> = shown_by.split('`').skip(1).step_by(2).collect();
@@ -43,7 +44,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     findings
 }
 
-/// The names of all tests, and of what helps them.
+/// Returns the names of all test functions and test helpers.
 pub(super) fn tests(repository: &Repository) -> BTreeSet<&str> {
     let lines = repository.rust.values().flatten().filter(|line| line.is_test);
     let names = lines.filter_map(|line| {

@@ -1,6 +1,6 @@
-//! Whatever the first page and the runbooks tell their readers to type is typed by CI: each page
-//! with commands belongs to a walk, and its marks can be read. Whether the commands work is for
-//! `cargo xtask walk`.
+//! Checks that CI runs every command in the README and the runbooks: each page with commands must
+//! belong to a walkthrough, and its `walk:` directives must parse. `cargo xtask walk` checks that
+//! the commands work.
 
 use super::Finding;
 use crate::repository::Repository;
@@ -8,7 +8,10 @@ use crate::walk::{WALKS, page::Page};
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let is_told = |path: &&str| {
-        *path == "README.md" || (path.starts_with("deploy/runbooks/") && path.ends_with(".md"))
+        // The CI step `packages` checks the installation page.
+        *path != "deploy/docs/operations/install.md"
+            && (["README.md", "deploy/docs/tutorial.md"].contains(path)
+                || (path.starts_with("deploy/docs/operations/") && path.ends_with(".md")))
     };
     let mut findings = Vec::new();
     for path in repository.files.keys().map(String::as_str).filter(is_told) {
@@ -17,7 +20,8 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
             Ok(page) => {
                 let is_walked = WALKS.iter().any(|(_, walked)| *walked == path);
                 if page.blocks_run() > 0 && !is_walked {
-                    let message = "commands that no walk runs: add the page to xtask/src/walk.rs";
+                    let message =
+                        "no walkthrough runs these commands: add the page to xtask/src/walk.rs";
                     findings.push(Finding::new(path, 0, message));
                 }
             }
@@ -34,7 +38,7 @@ mod tests {
     fn canaries_are_caught() {
         let findings =
             |path: &str, text: &str| check(&Repository::in_memory(&[(path, text)])).len();
-        let page = "deploy/runbooks/a.md";
+        let page = "deploy/docs/operations/a.md";
         assert_eq!(findings(page, "```text\n$ medulla\n```\n"), 0);
         assert_eq!(findings(page, "```sh\nmedulla\n```\n"), 1, "no walk has it");
         assert_eq!(findings("README.md", "```sh\nmedulla\n```\n"), 0);

@@ -1,33 +1,33 @@
-//! The blocks of a page that a reader acts on, and the comments that say what no reader has to be
-//! told. They stand in lines of their own before a block:
+//! Parses the code blocks of a documentation page and the `walk:` directives that describe implicit
+//! reader actions. Each directive is an HTML comment on its own line before a block:
 //!
 //! | comment | what it means |
 //! |---|---|
 //! | `<!-- walk: skip, REASON -->` | the block is not run |
-//! | `<!-- walk: file PATH -->` | the block is what the reader puts into this file |
-//! | `<!-- walk: types TEXT -->` | a line that the reader types when asked |
-//! | `<!-- walk: prints TEXT -->` | what the block prints has this text in it |
-//! | `<!-- walk: first COMMAND -->` | what the reader has done before, away from the keyboard |
+//! | `<!-- walk: file PATH -->` | the block is the content of this file |
+//! | `<!-- walk: types TEXT -->` | a line that the reader types at a prompt |
+//! | `<!-- walk: prints TEXT -->` | the block's output must contain this text |
+//! | `<!-- walk: first COMMAND -->` | a setup command that is run before the block |
 //!
-//! Blocks marked `sh` are run; others only when they are a file.
+//! `sh` blocks are run. Other blocks are used only as file content.
 
 use anyhow::{Result, bail};
 
-/// A page that can be walked through.
+/// A documentation page that can be run as a walkthrough.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Page {
     pub(crate) path: String,
     pub(crate) blocks: Vec<Block>,
 }
 
-/// One block, and what stands before it.
+/// A code block and its directives.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Block {
-    /// The line of its first command, counted from 1.
+    /// The 1-based line number of the block's first command.
     pub(crate) at: usize,
     pub(crate) lines: Vec<String>,
     pub(crate) is_skipped: bool,
-    /// The file that it is, instead of commands.
+    /// The path to write the block to, if it is file content instead of commands.
     pub(crate) file: Option<String>,
     pub(crate) typed: Vec<String>,
     pub(crate) printed: Vec<String>,
@@ -47,16 +47,16 @@ impl Block {
         }
     }
 
-    fn is_marked(&self) -> bool {
+    fn has_directives(&self) -> bool {
         let texts = [&self.typed, &self.printed, &self.first];
         self.is_skipped || self.file.is_some() || texts.iter().any(|texts| !texts.is_empty())
     }
 
-    fn mark(&mut self, what: &str) -> Result<(), String> {
+    fn apply_directive(&mut self, what: &str) -> Result<(), String> {
         let (word, rest) = what.split_once([' ', ',']).unwrap_or((what, ""));
         let rest = rest.trim().to_owned();
         if rest.is_empty() {
-            return Err(format!("`walk: {word}` says nothing more"));
+            return Err(format!("`walk: {word}` needs an argument"));
         }
         match word {
             "skip" => self.is_skipped = true,
@@ -64,17 +64,17 @@ impl Block {
             "types" => self.typed.push(rest),
             "prints" => self.printed.push(rest),
             "first" => self.first.push(rest),
-            other => return Err(format!("`walk: {other}` is no mark")),
+            other => return Err(format!("`walk: {other}` is not a known directive")),
         }
         Ok(())
     }
 }
 
 impl Page {
-    /// Reads a page.
+    /// Parses a page.
     ///
     /// # Errors
-    /// A mark that is none, or that no block follows.
+    /// Fails if a directive is invalid or is not followed by a block.
     pub(crate) fn read(path: &str, text: &str) -> Result<Self> {
         let (mut blocks, mut next) = (Vec::new(), Block::new());
         let mut open = None;
@@ -93,24 +93,24 @@ impl Page {
                 }
             } else if let Some(language) = told.strip_prefix("```") {
                 next.at = at + 1;
-                open = Some(language == "sh" || next.is_marked());
+                open = Some(language == "sh" || next.has_directives());
             } else if let Some(mark) = told.strip_prefix("<!-- walk:") {
                 let mark = mark.strip_suffix("-->").map(str::trim);
-                let marked = mark.ok_or("the comment does not end in its line".to_owned());
-                if let Err(problem) = marked.and_then(|mark| next.mark(mark)) {
+                let marked = mark.ok_or("the comment must end on the same line".to_owned());
+                if let Err(problem) = marked.and_then(|mark| next.apply_directive(mark)) {
                     bail!("{path}:{at}: {problem}");
                 }
-            } else if !told.is_empty() && next.is_marked() {
-                bail!("{path}:{at}: a block must follow what is marked");
+            } else if !told.is_empty() && next.has_directives() {
+                bail!("{path}:{at}: a block must follow the directive");
             }
         }
-        if open.is_some() || next.is_marked() {
-            bail!("{path}: a block does not end, or a mark has none");
+        if open.is_some() || next.has_directives() {
+            bail!("{path}: a block does not end, or a directive has no block");
         }
         Ok(Self { path: path.to_owned(), blocks })
     }
 
-    /// How many blocks are run.
+    /// Returns the number of blocks that are not skipped.
     pub(crate) fn blocks_run(&self) -> usize {
         self.blocks.iter().filter(|block| !block.is_skipped).count()
     }
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_gives_its_blocks_with_what_is_marked() {
+    fn parses_blocks_with_their_directives() {
         let text = "# T\n```sh\na\nb\n```\n\n<!-- walk: skip, it takes hours -->\n```sh\nc\n```\n\
             ```text\nno\n```\n<!-- walk: file x.toml -->\n```toml\nk = 1\n```\n\
             <!-- walk: types secret word -->\n<!-- walk: prints ok -->\n```sh\nd\n```\n";
@@ -136,10 +136,13 @@ mod tests {
     }
 
     #[test]
-    fn marks_that_are_none_are_refused() {
+    fn invalid_directives_are_rejected() {
         for (text, wanted) in [
-            ("<!-- walk: jump, x -->\n```sh\n```\n", "p.md:1: `walk: jump` is no mark"),
-            ("<!-- walk: skip -->\n```sh\n```\n", "p.md:1: `walk: skip` says nothing more"),
+            (
+                "<!-- walk: jump, x -->\n```sh\n```\n",
+                "p.md:1: `walk: jump` is not a known directive",
+            ),
+            ("<!-- walk: skip -->\n```sh\n```\n", "p.md:1: `walk: skip` needs an argument"),
             ("<!-- walk: skip, x -->\ntext\n```sh\n```\n", "p.md:2: a block must follow"),
             ("```sh\na\n", "p.md: a block does not end"),
         ] {

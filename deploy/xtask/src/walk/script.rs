@@ -1,16 +1,16 @@
-//! A page as a script for bash. Each line knows where in the page it comes from. Places of a real
-//! machine lie below the walk's folder.
+//! Converts a page to a bash script. Each script line records its source line in the page. System
+//! paths are redirected into the walkthrough's directory.
 
 use std::path::Path;
 
 use super::page::{Block, Page};
 
-/// Folders that the pages have on a real machine.
-const MACHINE: [&str; 6] =
+/// The system directories that the pages refer to.
+const SYSTEM_PATHS: [&str; 6] =
     ["/etc/medulla", "/var/lib/medulla", "/backup", "/mnt/keys", "/run/keys", "/tmp/"];
 
-/// What begins every script. Whatever was started in the background ends with it, and the output of
-/// a block that failed is shown.
+/// The start of every script. On exit it kills background jobs and prints the output of a failed
+/// block.
 const PROLOGUE: &str = r#"set -eE -o pipefail
 exec 3>&1
 # What a reader has set for `medulla` is not the page's.
@@ -44,18 +44,18 @@ CODE
 /// A line of the script.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Line {
-    /// The line of the page.
+    /// The source line number in the page.
     pub(super) at: usize,
     pub(super) text: String,
 }
 
-/// The script of a page in its folder.
+/// Generates the script that runs `page` in `folder`.
 pub(super) fn lines(page: &Page, folder: &Path) -> Vec<Line> {
     let line = |at: usize, text: &str| Line { at, text: text.to_owned() };
     let mut lines: Vec<Line> = PROLOGUE.lines().map(|text| line(0, text)).collect();
     lines.push(line(0, "mkdir -p etc var/lib mnt run tmp"));
     for block in page.blocks.iter().filter(|block| !block.is_skipped) {
-        write(block, (&page.path, folder), &mut |at, text| lines.push(line(at, text)));
+        write(block, &page.path, folder, &mut |at, text| lines.push(line(at, text)));
     }
     lines
 }
@@ -64,15 +64,15 @@ pub(super) fn text(lines: &[Line]) -> String {
     lines.iter().map(|line| format!("{}\n", line.text)).collect()
 }
 
-fn write(block: &Block, (path, folder): (&str, &Path), add: &mut impl FnMut(usize, &str)) {
+fn write(block: &Block, path: &str, folder: &Path, add: &mut impl FnMut(usize, &str)) {
     let at = block.at;
     add(at, &format!("echo; echo '== {path}:{at}'; output=.walk-{at}"));
     for first in &block.first {
-        add(at, &below(first, folder));
+        add(at, &redirect_paths(first, folder));
     }
-    let moved = || block.lines.iter().map(|text| below(text, folder)).zip(at..);
+    let moved = || block.lines.iter().map(|text| redirect_paths(text, folder)).zip(at..);
     if let Some(file) = &block.file {
-        let file = below(file, folder);
+        let file = redirect_paths(file, folder);
         add(at, &format!("mkdir -p \"$(dirname {file})\"; cat > {file} <<'END-OF-BLOCK'"));
         moved().for_each(|(text, at)| add(at, &text));
         add(at, "END-OF-BLOCK");
@@ -84,7 +84,7 @@ fn write(block: &Block, (path, folder): (&str, &Path), add: &mut impl FnMut(usiz
     add(at, "{");
     moved().for_each(|(text, at)| add(at, &text));
     let typed: Vec<String> =
-        block.typed.iter().map(|text| below(&format!("echo {text};"), folder)).collect();
+        block.typed.iter().map(|text| redirect_paths(&format!("echo {text};"), folder)).collect();
     let input = match typed.as_slice() {
         [] => String::new(),
         typed => format!(" < <({})", typed.join(" ")),
@@ -97,8 +97,8 @@ fn write(block: &Block, (path, folder): (&str, &Path), add: &mut impl FnMut(usiz
     }
 }
 
-/// The same with every place of the machine below the folder.
-fn below(text: &str, folder: &Path) -> String {
+/// Returns `text` with every system path prefixed with `folder`.
+fn redirect_paths(text: &str, folder: &Path) -> String {
     let mut moved = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(place) = rest.find('/') {
@@ -106,7 +106,7 @@ fn below(text: &str, folder: &Path) -> String {
         moved.push_str(before);
         let is_begin =
             !moved.ends_with(|letter: char| letter.is_alphanumeric() || "./_-*}".contains(letter));
-        if is_begin && MACHINE.iter().any(|known| from.starts_with(known)) {
+        if is_begin && SYSTEM_PATHS.iter().any(|known| from.starts_with(known)) {
             moved.push_str(&folder.display().to_string());
         }
         moved.push('/');
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_of_the_machine_lie_below_the_folder() {
+    fn system_paths_are_redirected_into_the_folder() {
         let folder = Path::new("/w");
         for (text, wanted) in [
             ("cp /etc/medulla/a ./backup /backup/x", "cp /w/etc/medulla/a ./backup /w/backup/x"),
@@ -128,12 +128,12 @@ mod tests {
             ("restore --data /tmp/then", "restore --data /w/tmp/then"),
             ("curl http://node/backup /etc/hosts", "curl http://node/backup /etc/hosts"),
         ] {
-            assert_eq!(below(text, folder), wanted);
+            assert_eq!(redirect_paths(text, folder), wanted);
         }
     }
 
     #[test]
-    fn lines_know_their_place_in_the_page() {
+    fn script_lines_record_their_page_line() {
         let page = Page::read("p.md", "# T\n<!-- walk: types a b -->\n```sh\nread x\nfalse\n```\n");
         let lines = lines(&page.unwrap(), Path::new("/w"));
         assert_eq!(lines.iter().find(|line| line.text == "false").unwrap().at, 5);

@@ -1,30 +1,30 @@
-//! The images of a backup. The index in the backup's own store says which files it needs, so a
-//! backup or a restore that lacks one cannot report success (LOSS-1).
+//! Backup of image files. The index in the backup's own store lists the required files, so a backup
+//! or restore with a missing file cannot report success (LOSS-1).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use node_bucket::{Bucket, Place};
-use node_env::Offload;
+use node_bucket::{Bucket, S3Uri};
 use node_imaging::backup::{CopiedImages, CopyError, Mirror, copy_images};
-use node_imaging::objects::{Folder, InBucket, Objects};
+use node_imaging::objects::{BucketObjects, Folder, Objects};
+use schema_env::Offload;
 
-use super::wrong;
+use super::backup_error;
 use crate::error::NodeError;
 use crate::imaging::{FOLDER, recorded_location};
 use crate::offline::{OfflineDirectory, OfflineReport};
 
-/// Where the images of a node are.
+/// The location of a node's images.
 #[derive(Debug, Clone, Default)]
 pub enum ImageLocation {
-    /// For a backup, where the node last kept them; for a restore, in the data directory.
+    /// For a backup, the location that the node last used. For a restore, the data directory.
     #[default]
     Default,
     /// A folder.
     Folder(PathBuf),
     /// A bucket.
     Bucket(Bucket),
-    /// They are neither copied nor checked, because they are backed up by other means.
+    /// Images are neither copied nor checked, because they are backed up by other means.
     Excluded,
 }
 
@@ -39,7 +39,7 @@ impl ImageLocation {
             Self::Folder(_) | Self::Bucket(_) | Self::Excluded => None,
         };
         match recorded {
-            Some(bucket) if Place::is_meant(&bucket) => Err(wrong(format!(
+            Some(bucket) if S3Uri::has_s3_scheme(&bucket) => Err(backup_error(format!(
                 "the images are in {bucket}: name the node's configuration with --config, or \
                  exclude them with --without-images"
             ))),
@@ -53,7 +53,7 @@ impl ImageLocation {
         match self {
             Self::Default => Some(within(directory, &directory.data)),
             Self::Folder(path) => Some(folder(directory, path)),
-            Self::Bucket(bucket) => Some(Arc::new(InBucket::new(bucket.clone()))),
+            Self::Bucket(bucket) => Some(Arc::new(BucketObjects::new(bucket.clone()))),
             Self::Excluded => None,
         }
     }
@@ -63,7 +63,7 @@ fn folder(directory: &OfflineDirectory, path: &Path) -> Arc<dyn Objects> {
     Arc::new(Folder::new(Arc::clone(&directory.means.0), path, Offload::Pool))
 }
 
-/// The images within a backup or a data directory.
+/// Returns the image directory inside a backup or a data directory.
 pub(super) fn within(directory: &OfflineDirectory, parent: &Path) -> Arc<dyn Objects> {
     folder(directory, &parent.join(FOLDER))
 }
@@ -93,7 +93,7 @@ pub(super) async fn copy(
     Ok(copied)
 }
 
-/// Copies new images to a followed backup.
+/// Copies new images to a continuous backup.
 pub struct FollowedImages {
     /// Source and destination; `None` if images are excluded.
     locations: Option<(Arc<dyn Objects>, Arc<dyn Objects>)>,
@@ -104,7 +104,7 @@ impl FollowedImages {
     /// Prepares to follow the images of a data directory.
     ///
     /// # Errors
-    /// [`NodeError`] when they are in a bucket that `location` does not name.
+    /// Returns a [`NodeError`] if the images are in a bucket that `location` does not specify.
     pub fn new(
         directory: &OfflineDirectory,
         backup: &Path,
@@ -114,11 +114,12 @@ impl FollowedImages {
         Ok(Self { locations, mirror: Mirror::default() })
     }
 
-    /// Copies the files that the backup lacks. A file is written before its index row, so after
-    /// this the backup has the images of all the log that it had before.
+    /// Copies the files that the backup lacks. An image file is written before its index row. So
+    /// after this call, the backup has every image referenced by the part of the log that was
+    /// copied before the call.
     ///
     /// # Errors
-    /// [`NodeError::Images`]; the next call continues.
+    /// Returns [`NodeError::Images`] if copying fails. The next call resumes the copy.
     pub async fn update(&mut self) -> Result<(), NodeError> {
         if let Some((from, to)) = &self.locations {
             self.mirror.update(&**from, &**to).await?;

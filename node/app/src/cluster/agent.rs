@@ -1,6 +1,6 @@
-//! Carries out the steps of shard hand-offs that are due at this node, and drops shards that it may
-//! no longer hold. Every step can be repeated: it is looked up in the applied state each time, so
-//! that a crash or a lost report between two steps leaves nothing stuck (LIVE-1).
+//! Performs the shard hand-off steps assigned to this node, and closes shards that it may no longer
+//! own. Every step is idempotent and is read from the applied state each time, so a crash or a lost
+//! report between two steps cannot stall a hand-off (LIVE-1).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use actors_runtime::{Runtime, ShardGrant, SubmitError};
-use consensus_control::{Command, DueStep, Holding, Step};
+use consensus_control::{Command, DueStep, ShardEpoch, Step};
 use schema_types::cluster::{Epoch, NodeId};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::ShardId;
@@ -18,15 +18,16 @@ use super::config::{Drill, StepMoment};
 use super::control::Control;
 use super::router::Router;
 
-/// How often the plan is looked at although nothing seems to have changed, milliseconds.
-const LOOK_MS: u64 = 200;
-/// Steps that are done at once (LIM-1).
+/// The interval at which the plan (the shard assignment in the control plane) is polled when no
+/// change is signalled, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 200;
+/// The maximum number of concurrent steps (LIM-1).
 const STEPS_AT_ONCE_MAX: usize = 64;
-/// How long what a shard has begun may take to end when it is handed over, milliseconds. What
-/// lasts longer fails or is left to the store.
+/// The time allowed for a shard's in-flight work to finish during a hand-off, in milliseconds. Work
+/// that takes longer fails, unless its commit is already under way and the store accepts it.
 const DRAIN_GRACE_MS: u64 = 3_000;
-/// Pause after a step that could not be done, milliseconds.
-const PAUSE_MS: u64 = 50;
+/// The delay after a failed step, in milliseconds.
+const RETRY_DELAY_MS: u64 = 50;
 
 /// Counters of hand-offs.
 #[derive(Debug, Default)]
@@ -36,16 +37,16 @@ pub(crate) struct AgentCounters {
     pub(crate) dropped: AtomicU64,
 }
 
-/// What this node holds and what is being done.
+/// The shards that this node owns and those with a step in progress.
 #[derive(Debug, Default)]
 struct ShardWork {
-    /// Shards that it claimed and serves, with the epoch.
+    /// The shards that this node has claimed and serves, with their epochs.
     held: BTreeMap<ShardId, Epoch>,
-    /// Shards that a step is about just now.
+    /// The shards with a step in progress.
     busy: BTreeSet<ShardId>,
 }
 
-/// The agent of this node.
+/// The task that performs this node's hand-off steps.
 pub(crate) struct Agent {
     node: NodeId,
     control: Control,
@@ -53,10 +54,10 @@ pub(crate) struct Agent {
     router: Arc<Router>,
     drill: Option<Arc<dyn Drill>>,
     work: Mutex<ShardWork>,
-    /// A step ended.
+    /// Notified when a step ends.
     ended: Notify,
-    /// The run of this process, once it has its lease and the cluster knows that it started; 0
-    /// before.
+    /// The incarnation of this process. It is 0 until the node has acquired its lease and the
+    /// cluster has recorded its start.
     pub(crate) incarnation: AtomicU64,
     pub(crate) counters: AgentCounters,
 }
@@ -78,18 +79,19 @@ impl Agent {
         self.work.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs until it is stopped.
+    /// Runs until shutdown is signalled.
     pub(crate) async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
         let mut applied = self.control.plane.applied();
         loop {
-            self.look();
-            let look = tokio::time::sleep(Duration::from_millis(LOOK_MS));
+            self.reconcile();
+            let look = tokio::time::sleep(Duration::from_millis(POLL_INTERVAL_MS));
             tokio::select! {
                 biased;
                 _ = stopping.wait_for(|stop| *stop) => return,
                 changed = applied.changed() => {
                     if changed.is_err() {
-                        // The control plane has stopped: the process ends, and no plan comes.
+                        // The control plane has stopped, so the process is exiting and the plan
+                        // will not change.
                         return;
                     }
                 }
@@ -99,42 +101,47 @@ impl Agent {
         }
     }
 
-    /// Takes up what the plan asks for now.
-    fn look(self: &Arc<Self>) {
+    /// Starts the steps that the plan currently requires of this node.
+    fn reconcile(self: &Arc<Self>) {
         self.router.follow(&self.control);
-        let held: Vec<Holding> = {
+        let held: Vec<ShardEpoch> = {
             let work = self.work();
             let holding =
-                |(shard, epoch): (&ShardId, &Epoch)| Holding { shard: *shard, epoch: *epoch };
+                |(shard, epoch): (&ShardId, &Epoch)| ShardEpoch { shard: *shard, epoch: *epoch };
             work.held.iter().map(holding).collect()
         };
         let (due, foreign) = self.control.read(|state| {
-            let is_foreign = |holding: &Holding| !state.may_hold(self.node, *holding);
-            let foreign: Vec<Holding> = held.into_iter().filter(is_foreign).collect();
+            let is_foreign = |holding: &ShardEpoch| !state.may_hold(self.node, *holding);
+            let foreign: Vec<ShardEpoch> = held.into_iter().filter(is_foreign).collect();
             for node in state.nodes().values() {
                 self.runtime.trust_audit_key(node.spec.audit_key.0);
             }
-            // What was due for an earlier run of this node is not for this one: it gets epochs of
-            // its own when the plan knows that it started (OWN-1).
+            // Ignore steps assigned to an earlier incarnation of this node. This incarnation gets
+            // its own epochs once the plan records its start (OWN-1).
             let run = self.incarnation.load(Ordering::Acquire);
             let known = state.nodes().get(&self.node).map(|node| node.incarnation);
             let is_known = run > 0 && known == Some(run);
             (if is_known { state.due_actions(self.node) } else { Vec::new() }, foreign)
         });
         for holding in foreign {
-            self.begin(&[holding.shard], |agent| async move { agent.drop_shard(holding).await });
+            self.spawn_step(
+                &[holding.shard],
+                |agent| async move { agent.drop_shard(holding).await },
+            );
         }
         for action in due {
             let closes = action.closes.iter().map(|holding| holding.shard);
-            // Not before those are left that had these hashes and are no longer ours.
+            // Also require the shards that previously covered this hash range to be idle, so that
+            // the step waits until this node has closed them.
             let former = action.inherits.into_iter().chain(action.retires);
             let shards: Vec<ShardId> = closes.chain([action.shard]).chain(former).collect();
-            self.begin(&shards, |agent| async move { agent.perform(action).await });
+            self.spawn_step(&shards, |agent| async move { agent.perform(action).await });
         }
     }
 
-    /// Runs a step in a task, unless one is about the same shards or there are too many.
-    fn begin<F: Future<Output = ()> + Send + 'static>(
+    /// Runs a step in a new task, unless another step is using the same shards or the concurrency
+    /// limit is reached.
+    fn spawn_step<F: Future<Output = ()> + Send + 'static>(
         self: &Arc<Self>,
         shards: &[ShardId],
         step: impl FnOnce(Arc<Self>) -> F,
@@ -156,11 +163,15 @@ impl Agent {
         });
     }
 
-    /// Lets go of a shard that another node has by the plan; the store refuses its commits from
-    /// the other's claim on, whatever happens here (OWN-1).
-    async fn drop_shard(&self, holding: Holding) {
+    /// Closes a shard that the plan assigns to another node. Once that node claims it, the store
+    /// rejects this node's commits regardless (OWN-1).
+    async fn drop_shard(&self, holding: ShardEpoch) {
         self.counters.dropped.fetch_add(1, Ordering::Relaxed);
-        tracing::info!(shard = holding.shard.0, epoch = holding.epoch.0, "shard is no longer ours");
+        tracing::info!(
+            shard = holding.shard.0,
+            epoch = holding.epoch.0,
+            "shard is no longer assigned to this node"
+        );
         self.close(holding.shard, 0).await;
     }
 
@@ -185,17 +196,19 @@ impl Agent {
                 }
                 self.report(&action, &[step]).await;
             }
-            // Who has claimed and loaded serves at once: routers go by the owner.
+            // Serve the shard as soon as it is claimed and loaded, because routers send requests to
+            // the owner.
             Step::Claim => {
                 if self.claim(&action).await {
                     self.report(&action, &[Step::Claim, Step::Load, Step::Open]).await;
                 }
             }
-            // Claimed by this run, and a report was lost; another run has another epoch.
-            Step::Load if self.holds(&action) => {
+            // This incarnation already claimed the shard, but a report was lost, so only report the
+            // remaining steps. A claim by another incarnation would have a different epoch.
+            Step::Load if self.owns_at_epoch(&action) => {
                 self.report(&action, &[Step::Load, Step::Open]).await;
             }
-            Step::Open if self.holds(&action) => self.report(&action, &[Step::Open]).await,
+            Step::Open if self.owns_at_epoch(&action) => self.report(&action, &[Step::Open]).await,
             Step::Load | Step::Open => self.release(&action).await,
         }
     }
@@ -206,14 +219,14 @@ impl Agent {
         }
     }
 
-    fn holds(&self, action: &DueStep) -> bool {
+    fn owns_at_epoch(&self, action: &DueStep) -> bool {
         self.work().held.get(&action.shard) == Some(&action.epoch)
     }
 
-    /// Claims and opens a shard; `true` when it is served here in the epoch of the action.
+    /// Claims and opens a shard. Returns `true` if this node now serves it in the action's epoch.
     async fn claim(&self, action: &DueStep) -> bool {
         let DueStep { shard, epoch, range, .. } = *action;
-        if self.holds(action) {
+        if self.owns_at_epoch(action) {
             return true;
         }
         if self.work().held.contains_key(&shard) {
@@ -229,11 +242,11 @@ impl Agent {
         match self.runtime.open_shard(&grant).await {
             Ok(()) => {
                 self.work().held.insert(shard, epoch);
-                tracing::info!(shard = shard.0, epoch = epoch.0, "shard is open here");
+                tracing::info!(shard = shard.0, epoch = epoch.0, "shard opened on this node");
                 true
             }
             Err(SubmitError::NotServed { .. }) => {
-                self.ask_for_epoch(action).await;
+                self.request_higher_epoch(action).await;
                 false
             }
             Err(error) => {
@@ -243,33 +256,36 @@ impl Agent {
         }
     }
 
-    /// The store knows a higher epoch than the plan, or another owner of this one.
-    async fn ask_for_epoch(&self, action: &DueStep) {
+    /// Requests a higher epoch, because the store has a higher epoch than the plan or a different
+    /// owner for the same epoch.
+    async fn request_higher_epoch(&self, action: &DueStep) {
         let stored = match self.runtime.stored_epoch(action.shard).await {
             Ok(Some((stored, _))) if stored >= action.epoch => stored,
-            // The row is behind again: another claim is under way.
+            // The stored epoch is now lower than the planned one, so the claim must have failed
+            // because another claim is in progress. Retry later.
             Ok(_) => return self.fail(action, ErrorCode::ShardMoved).await,
             Err(error) => return self.fail(action, error.code()).await,
         };
-        let holding = Holding { shard: action.shard, epoch: action.epoch };
+        let holding = ShardEpoch { shard: action.shard, epoch: action.epoch };
         let raise = Command::RaiseEpoch { node: self.node, holding, stored };
         if let Err(refused) = self.control.propose(raise).await {
-            tracing::debug!(reason = refused.message, "an epoch was not raised");
+            tracing::debug!(reason = refused.message, "failed to raise a shard epoch");
             self.fail(action, refused.code).await;
         }
     }
 
-    /// A later step is due, and this run of the process has not done the ones before: the planner
-    /// has to give the shard out again.
+    /// Releases a shard for the planner to reassign, because a later step is due but this
+    /// incarnation has not performed the earlier ones.
     async fn release(&self, action: &DueStep) {
-        let holding = Holding { shard: action.shard, epoch: action.epoch };
+        let holding = ShardEpoch { shard: action.shard, epoch: action.epoch };
         if let Err(refused) = self.control.propose(Command::ReleaseShard(holding)).await {
-            tracing::debug!(reason = refused.message, "a shard was not given up");
+            tracing::debug!(reason = refused.message, "failed to release a shard");
             self.fail(action, refused.code).await;
         }
     }
 
-    /// Reports steps one after the other. One that is not taken is found due at the next look.
+    /// Reports completed steps in order. A step whose report is not accepted is due again at the
+    /// next poll.
     async fn report(&self, action: &DueStep, steps: &[Step]) {
         for step in steps {
             self.drill(*step, StepMoment::IsDone).await;
@@ -277,7 +293,7 @@ impl Agent {
             match self.control.propose(done).await {
                 Ok(_) => self.counters.steps.fetch_add(1, Ordering::Relaxed),
                 Err(refused) => {
-                    tracing::debug!(reason = refused.message, "a step was reported in vain");
+                    tracing::debug!(reason = refused.message, "failed to report a hand-off step");
                     return self.fail(action, refused.code).await;
                 }
             };
@@ -287,7 +303,7 @@ impl Agent {
     async fn fail(&self, action: &DueStep, code: ErrorCode) {
         self.counters.steps_failed.fetch_add(1, Ordering::Relaxed);
         let (shard, step) = (action.shard.0, action.step.name());
-        tracing::debug!(shard, step, %code, "a step of a hand-off is tried again");
-        tokio::time::sleep(Duration::from_millis(PAUSE_MS)).await;
+        tracing::debug!(shard, step, %code, "hand-off step failed and will be retried");
+        tokio::time::sleep(Duration::from_millis(RETRY_DELAY_MS)).await;
     }
 }

@@ -1,26 +1,26 @@
-//! Audit heads in the Raft state (AUD-2): a majority of nodes remembers the length and content of
-//! each log, so that a truncated or replaced log is detected.
+//! Anchors audit heads in the Raft state (AUD-2). A majority of nodes stores the length and root
+//! hash of each log, so that a truncated or replaced log is detected.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use actors_audit::SignedTreeHead;
 use consensus_control::command::AuditHeadChange;
-use consensus_control::{Blob, Command, Digest32, Holding};
+use consensus_control::{Blob, Command, Digest32, ShardEpoch};
 use futures::future::join_all;
 use schema_types::cluster::NodeId;
 use schema_types::error_code::ErrorCode;
 
 use super::control::Control;
 
-/// Counters of anchors.
+/// The metrics of audit anchoring.
 #[derive(Debug, Default)]
 pub(crate) struct AnchorCounters {
     pub(crate) anchored: AtomicU64,
-    /// Heads that contradict what the cluster remembers.
+    /// The number of heads that contradict a head already anchored in the cluster.
     pub(crate) contradicted: AtomicU64,
 }
 
-/// Anchors the heads that the control plane does not know yet; `node` signed them.
+/// Anchors the heads that the control plane does not have yet. `node` is their signer.
 pub(crate) async fn anchor(
     control: &Control,
     node: NodeId,
@@ -37,7 +37,7 @@ pub(crate) async fn anchor(
             let epoch = state.shards().get(&head.shard)?.epoch;
             Some(AuditHeadChange {
                 node,
-                holding: Holding { shard: head.shard, epoch },
+                holding: ShardEpoch { shard: head.shard, epoch },
                 size: head.size,
                 root: Digest32::new(head.root),
                 signed: Blob(signed.encode().to_vec()),
@@ -58,10 +58,13 @@ async fn propose(control: &Control, change: AuditHeadChange, counters: &AnchorCo
         Err(refused) if is_contradiction(refused.word) => {
             counters.contradicted.fetch_add(1, Ordering::Relaxed);
             let (code, reason) = (ErrorCode::AuditBroken, refused.message);
-            tracing::error!(%code, shard, size, reason, "an audit log is not what it was (AUD-2)");
+            tracing::error!(%code, shard, size, reason, "an audit log contradicts its anchored \
+                head (AUD-2)");
         }
-        // Moved meanwhile, or no majority now: the next turn anchors it.
-        Err(refused) => tracing::debug!(reason = refused.message, "a head is not anchored yet"),
+        // The shard has moved or there is no quorum. The head is anchored in the next round.
+        Err(refused) => {
+            tracing::debug!(reason = refused.message, "an audit head is not anchored yet")
+        }
     }
 }
 
@@ -69,8 +72,8 @@ fn is_contradiction(word: &str) -> bool {
     word == "audit-head-behind" || word == "audit-head-forked"
 }
 
-/// The heads that the cluster remembers.
-pub(crate) fn remembered(control: &Control) -> Vec<SignedTreeHead> {
+/// Returns the heads anchored in the cluster.
+pub(crate) fn anchored_heads(control: &Control) -> Vec<SignedTreeHead> {
     control.read(|state| {
         let heads = state.audit_heads().values();
         heads.filter_map(|head| SignedTreeHead::decode(&head.signed.0).ok()).collect()

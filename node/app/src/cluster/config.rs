@@ -1,4 +1,4 @@
-//! The configuration of a node's part in its cluster.
+//! The cluster configuration of a node.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use consensus_control::{Step, Timeouts};
 use futures::future::BoxFuture;
-use node_ingest::operations::{ClusterOperation, ClusterOperations};
+use node_gateway::cluster_operations::{ClusterOperation, ClusterOperations};
 use node_rpc::peer::PeerSecurity;
 use schema_types::error_code::ErrorCode;
 use serde_json::Value;
 
-/// How a node that belongs to no cluster yet comes into one. A node that does goes on there.
+/// How a new node enters a cluster. Ignored if the node already belongs to one.
 #[derive(Clone)]
 pub enum Membership {
-    /// It makes a new cluster of itself alone.
+    /// Forms a new single-node cluster.
     Form,
-    /// It asks a node that is in one.
+    /// Joins an existing cluster through one of its nodes.
     Join(Arc<dyn Join>),
 }
 
@@ -29,30 +29,31 @@ impl fmt::Debug for Membership {
     }
 }
 
-/// Why asking to join failed.
+/// The error of a failed join request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinError {
-    /// What happened; no patient data.
+    /// A description of the failure. Contains no patient data.
     pub reason: String,
-    /// Whether asking again may help.
+    /// Whether a retry may succeed.
     pub may_repeat: bool,
 }
 
-/// The way to a node of a cluster: `POST /api/v1/nodes` there.
+/// The transport for a join request (`POST /api/v1/nodes`) to a node of the cluster.
 pub trait Join: Send + Sync {
-    /// Sends the request and gives the answer.
+    /// Sends the request and returns the response.
     fn ask(&self, request: Value) -> BoxFuture<'_, Result<Value, JoinError>>;
 }
 
-/// Asks a node of the same process: for tests and measurements with several nodes in one.
-pub struct JoinWithin(pub Arc<dyn ClusterOperations>);
+/// Joins through a node in the same process, for tests and benchmarks that run several nodes in one
+/// process.
+pub struct InProcessJoin(pub Arc<dyn ClusterOperations>);
 
-impl Join for JoinWithin {
+impl Join for InProcessJoin {
     fn ask(&self, request: Value) -> BoxFuture<'_, Result<Value, JoinError>> {
         Box::pin(async move {
             let answer = self.0.operate(ClusterOperation::Join(request)).await;
             answer.map_err(|error| JoinError {
-                // A refusal stands; everything else is a matter of time.
+                // A rejection by the cluster is final. All other errors are transient.
                 may_repeat: error.code != ErrorCode::ClusterRefused,
                 reason: error.message,
             })
@@ -60,45 +61,48 @@ impl Join for JoinWithin {
     }
 }
 
-/// Where a node is in a step of a hand-off.
+/// The phase of a hand-off step on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StepMoment {
-    /// It is its turn, and it has not begun.
+    /// The step is due and has not started.
     Begins,
-    /// It has done the step and has not reported it yet.
+    /// The step is complete but has not been reported yet.
     IsDone,
 }
 
-/// Is told of the steps of hand-offs, and may hold them up: tests and drills stop a node there.
+/// A hook that observes hand-off steps and may delay them. Tests and failure drills use it to stop
+/// a node at a given step.
 pub trait Drill: Send + Sync {
-    /// A node is at a step. The node goes on when the future ends.
+    /// Called when a node reaches a step. The node continues when the future completes.
     fn at(&self, step: Step, moment: StepMoment) -> BoxFuture<'_, ()>;
 }
 
 /// The configuration of a node in its cluster.
 #[derive(Clone)]
 pub struct ClusterConfig {
-    /// How it comes into a cluster.
+    /// Whether the node forms or joins a cluster.
     pub membership: Membership,
-    /// What may fail together with it: a rack, a room, a site. Default `default`.
+    /// The node's failure domain, such as a rack, a room or a site. Default `default`.
     pub zone: String,
-    /// Where other nodes reach its entities.
+    /// The address for entity calls from other nodes.
     pub peer: SocketAddr,
-    /// Where other nodes reach its Raft log.
+    /// The address for Raft traffic from other nodes.
     pub raft: SocketAddr,
-    /// The name or address under which they reach both, where that is not the one listened on.
+    /// The host name or address advertised for both listeners, if it differs from the listen
+    /// address.
     pub host: Option<String>,
     /// How connections between nodes are protected.
     pub security: PeerSecurity,
-    /// Voters of the control plane that the leader strives for: 1, 3 or 5. Default 3.
+    /// The target number of control plane voters: 1, 3 or 5. Default 3.
     pub voters_max: usize,
-    /// How long to wait for whom, when the node forms the cluster.
+    /// The cluster's timeouts. Used only if this node forms the cluster.
     pub timeouts: Timeouts,
-    /// Whether the leader moves, splits and merges shards for balance. Default yes.
+    /// Whether the leader moves, splits and merges shards to balance load. Default `true`.
     pub balances: bool,
-    /// Milliseconds that a node which ends gives others to take its shards. Default 20 000.
+    /// The time that a stopping node waits for other nodes to take over its shards, in
+    /// milliseconds. Default 20 000.
     pub drain_ms: u64,
-    /// Is told of the steps of hand-offs. Default nobody.
+    /// An optional hook that observes hand-off steps. Default `None`.
     pub drill: Option<Arc<dyn Drill>>,
 }
 
@@ -116,7 +120,7 @@ impl fmt::Debug for ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// Defaults with the two addresses.
+    /// Creates a configuration with the given membership and addresses, and defaults otherwise.
     #[must_use]
     pub fn new(membership: Membership, peer: SocketAddr, raft: SocketAddr) -> Self {
         Self {
@@ -134,8 +138,8 @@ impl ClusterConfig {
         }
     }
 
-    /// What other nodes are told of an address that this one listens on.
-    pub(crate) fn told(&self, address: SocketAddr) -> String {
+    /// Returns the address advertised to other nodes for a listen address.
+    pub(crate) fn advertised_address(&self, address: SocketAddr) -> String {
         match &self.host {
             Some(host) if host.contains(':') => format!("[{host}]:{}", address.port()),
             Some(host) => format!("{host}:{}", address.port()),

@@ -1,29 +1,30 @@
-//! The control plane as the other modules use it: its state machine inside Raft, proposals, and
-//! their outcomes.
+//! The interface to the control plane for the other cluster modules: its Raft state machine,
+//! proposals and their outcomes.
 
 use std::sync::Arc;
 
-use consensus_control::{Answer, Command, ControlState, Outcome, Proposal};
+use consensus_control::{Command, CommandReply, ControlState, Outcome, Proposal};
 use consensus_raft::{ControlPlane, Machine, ProposeError, RestoreError};
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::error_code::ErrorCode;
 use schema_types::time::Timestamp;
 use serde::Deserialize;
 
-use super::story::{ClusterHistory, is_news};
+use super::history::{ClusterHistory, is_notable_event};
 
-/// The state machine inside Raft. Commands stay bytes, so that what this software cannot read is
-/// judged by the state, alike on every node.
+/// The Raft state machine. Commands are passed as bytes and decoded by `ControlState` itself, so
+/// that a command that this release cannot decode is handled in the same way on every node.
 #[derive(Debug, Default)]
 pub(crate) struct ControlMachine {
     pub(crate) state: ControlState,
-    /// What happened lately.
+    /// The history of recent cluster events.
     pub(crate) story: ClusterHistory,
-    /// Why this process must stop: the cluster uses what it does not understand.
+    /// The reason this process must stop, set when the cluster uses a feature that this release
+    /// lacks.
     pub(crate) must_stop: Option<String>,
 }
 
-/// What is beside the state in a snapshot. Versions that do not know it pass over it.
+/// Snapshot fields in addition to the state. Releases that do not know them ignore them.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct SnapshotExtras {
@@ -39,7 +40,7 @@ impl Machine for ControlMachine {
         if let Outcome::MustStop { feature } = &outcome {
             self.must_stop = Some(format!("the cluster uses {feature}, which this version lacks"));
         }
-        if outcome.events().iter().any(is_news)
+        if outcome.events().iter().any(is_notable_event)
             && let Ok(proposal) = Proposal::decode(&command)
         {
             self.story.note(proposal.at, outcome.events());
@@ -49,10 +50,10 @@ impl Machine for ControlMachine {
 
     fn snapshot(&self) -> Vec<u8> {
         match self.state.encode() {
-            Ok(bytes) => with_story(bytes, &self.story),
+            Ok(bytes) => append_history(bytes, &self.story),
             Err(error) => {
-                // The error cannot happen to values of that crate; an empty snapshot is refused
-                // by whoever restores it.
+                // Encoding cannot fail for this type. If it does, the empty snapshot is rejected on
+                // restore.
                 tracing::error!(%error, "the control plane's state cannot be encoded");
                 Vec::new()
             }
@@ -67,8 +68,8 @@ impl Machine for ControlMachine {
     }
 }
 
-/// The story as one more member of the object that a state is.
-fn with_story(mut state: Vec<u8>, story: &ClusterHistory) -> Vec<u8> {
+/// Adds the history as an extra field to the JSON object of an encoded state.
+fn append_history(mut state: Vec<u8>, story: &ClusterHistory) -> Vec<u8> {
     if let Ok(story) = serde_json::to_vec(story)
         && state.pop_if(|last| *last == b'}').is_some()
     {
@@ -79,16 +80,16 @@ fn with_story(mut state: Vec<u8>, story: &ClusterHistory) -> Vec<u8> {
     state
 }
 
-/// Why a proposal did not do what was asked.
+/// The error of a proposal that did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ProposalRefused {
     pub(crate) code: ErrorCode,
-    /// The stable word of a refusal; empty for everything else.
+    /// The stable code of a rejection by the state machine. Empty for all other errors.
     pub(crate) word: &'static str,
     pub(crate) message: String,
 }
 
-/// The handle of the control plane with a clock. Cheap to clone.
+/// A handle to the control plane, with a clock. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Control {
     pub(crate) plane: ControlPlane<ControlMachine>,
@@ -108,18 +109,18 @@ impl Control {
         self.clock.monotonic_micros() / 1_000
     }
 
-    /// Looks at the state that this node has applied.
+    /// Calls `look` with the state that this node has applied.
     pub(crate) fn read<T>(&self, look: impl FnOnce(&ControlState) -> T) -> T {
         self.plane.read(|machine| look(&machine.state))
     }
 
-    /// Why this process must stop, when the cluster is newer than its software.
+    /// Returns the reason this process must stop, if the cluster requires a newer release.
     pub(crate) fn must_stop(&self) -> Option<String> {
         self.plane.read(|machine| machine.must_stop.clone())
     }
 
-    /// Proposes a command and gives its answer. A command that was done before is done.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Answer, ProposalRefused> {
+    /// Proposes a command and returns its result. A command that was already applied succeeds.
+    pub(crate) async fn propose(&self, command: Command) -> Result<CommandReply, ProposalRefused> {
         let proposal = Proposal { at: self.now(), command };
         let bytes = proposal.encode().map_err(|error| ProposalRefused {
             code: ErrorCode::BadRequest,
@@ -127,19 +128,19 @@ impl Control {
             message: error.to_string(),
         })?;
         match self.plane.propose(&bytes).await {
-            Ok(outcome) => judged(outcome),
-            Err(error) => Err(not_proposed(&error)),
+            Ok(outcome) => outcome_to_result(outcome),
+            Err(error) => Err(from_propose_error(&error)),
         }
     }
 }
 
-fn judged(outcome: Outcome) -> Result<Answer, ProposalRefused> {
+fn outcome_to_result(outcome: Outcome) -> Result<CommandReply, ProposalRefused> {
     let word = outcome.code();
     let refused =
         |message: String| ProposalRefused { code: ErrorCode::ClusterRefused, word, message };
     match outcome {
         Outcome::Done { answer, .. } => Ok(answer),
-        Outcome::Ignored(consensus_control::Ignored::AlreadyDone) => Ok(Answer::Done),
+        Outcome::Ignored(consensus_control::Ignored::AlreadyDone) => Ok(CommandReply::Done),
         Outcome::Ignored(reason) => Err(refused(reason.to_string())),
         Outcome::Refused(refusal) => Err(refused(refusal.to_string())),
         Outcome::MustStop { feature } => {
@@ -148,7 +149,7 @@ fn judged(outcome: Outcome) -> Result<Answer, ProposalRefused> {
     }
 }
 
-fn not_proposed(error: &ProposeError) -> ProposalRefused {
+fn from_propose_error(error: &ProposeError) -> ProposalRefused {
     let code = match error {
         ProposeError::NotLeader { .. } | ProposeError::NoQuorum => ErrorCode::ClusterNoQuorum,
         ProposeError::OutcomeUnknown { .. } => ErrorCode::ClusterOutcomeUnknown,

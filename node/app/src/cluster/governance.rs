@@ -1,34 +1,38 @@
-//! Policies and organisations that the control plane keeps for all nodes.
+//! Policies and organisations that the control plane stores for all nodes.
 
 use std::collections::BTreeSet;
 
-use consensus_control::registry::TenantStanding;
-use node_ingest::operations::joined;
+use consensus_control::registry::TenantServiceStatus;
+use node_gateway::cluster_operations::concat_policies;
 use schema_types::ids::TenantId;
 
 use super::control::Control;
-use super::operations::kept_policies;
+use super::operations::stored_policies;
 
-/// What a cluster decided for all its nodes.
+/// The cluster-wide policies and organisation status.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Governance {
-    /// Policies in Cedar; `None`: each node's own.
+    /// The Cedar policies. If `None`, each node uses its own.
     pub(crate) policies: Option<String>,
-    /// Organisations that are not served.
+    /// Suspended organisations, whose requests are not served.
     pub(crate) suspended: BTreeSet<TenantId>,
 }
 
 fn governance(control: &Control) -> Governance {
-    let policies = kept_policies(control);
+    let policies = stored_policies(control);
     let suspended = control.read(|state| {
         let all = state.tenants().iter();
-        let left_out = all.filter(|(_, tenant)| tenant.standing != TenantStanding::Active);
+        let left_out = all.filter(|(_, tenant)| tenant.standing != TenantServiceStatus::Active);
         left_out.map(|(name, _)| name.clone()).collect()
     });
-    Governance { policies: joined(policies.iter().map(|one| one.text.as_str())), suspended }
+    Governance {
+        policies: concat_policies(policies.iter().map(|one| one.text.as_str())),
+        suspended,
+    }
 }
 
-/// Tells what was decided; nothing before the node knows its cluster.
+/// Returns a function that reads the current settings. It returns `None` until the node has learned
+/// its cluster id.
 pub(super) fn source(control: Control) -> impl Fn() -> Option<Governance> + Send + Sync {
     move || control.read(|state| state.cluster().is_some()).then(|| governance(&control))
 }

@@ -1,12 +1,12 @@
-//! The identity of a node in its cluster: generated or requested once, kept in a file, and never
-//! reused on another disk. A fresh disk is a new node.
+//! The identity of a node in its cluster. It is generated or requested once, stored in a file and
+//! never reused on another disk: a node with an empty disk is a new node.
 
 use std::path::Path;
 use std::time::Duration;
 
 use consensus_control::{JoinKey, NodeSpec};
 use consensus_raft::ClusterId;
-use node_env::{Disk, Rng, read_file, replace_file};
+use schema_env::{Disk, Rng, read_file, replace_file};
 use schema_types::cluster::NodeId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -15,31 +15,31 @@ use super::config::{ClusterConfig, Join, Membership};
 use crate::error::ClusterError;
 
 const FILE: &str = "cluster.json";
-/// How often a node requests admission before it gives up, and how long it waits in between.
+/// The maximum number of join attempts. `JOIN_PAUSE_MS` is the delay between them.
 const JOIN_TRIES_MAX: u32 = 60;
 const JOIN_PAUSE_MS: u64 = 1_000;
 
-/// Who a node is.
+/// The persistent identity of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
-    /// 16 bytes of the cluster, in hexadecimal.
+    /// The 16-byte cluster id, in hexadecimal.
     pub(crate) cluster: String,
     /// The node's id.
     node: u64,
-    /// Names the request to form or join.
+    /// The idempotency key of the request to form or join the cluster.
     pub(crate) join_key: JoinKey,
     /// Whether this node formed the cluster.
     pub(crate) has_formed: bool,
-    /// Whether it left the cluster for ever, as far as it knows.
+    /// Whether the node has recorded that it left the cluster permanently.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_left: bool,
 }
 
 impl Identity {
-    /// Who a data directory belongs to; nothing when it is in no cluster.
+    /// Reads the identity of a data directory. Returns `None` if it belongs to no cluster.
     ///
     /// # Errors
-    /// [`ClusterError::Identity`] when the file is damaged.
+    /// Returns [`ClusterError::Identity`] if the file is corrupt.
     pub(crate) fn read(disk: &dyn Disk, data: &Path) -> Result<Option<Self>, crate::NodeError> {
         read(disk, data)
     }
@@ -60,19 +60,19 @@ impl Identity {
         })
     }
 
-    /// The name under which the node claims shards and commits: it never comes back with another
-    /// disk, as a name that an operator chose might.
+    /// Returns the name under which the node claims shards and commits. Unlike a name chosen by an
+    /// operator, it is never reused with another disk.
     pub(crate) fn store_name(&self) -> String {
         format!("node-{}", self.node)
     }
 
-    /// The name under which a store that is served knows this node.
+    /// Returns the client name of this node at a remote store.
     pub(crate) fn client_name(&self) -> String {
         format!("{}/{}", self.cluster, self.node)
     }
 }
 
-/// What a new node says about itself, as the body of its request.
+/// The body of a join request, in which a new node describes itself.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct JoinRequest {
@@ -80,22 +80,23 @@ pub(crate) struct JoinRequest {
     pub(crate) spec: NodeSpec,
 }
 
-/// The answer to a request to join.
+/// The response to a join request.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct JoinAnswer {
+pub(crate) struct JoinResponse {
     pub(crate) cluster: String,
     pub(crate) node: u64,
 }
 
-impl JoinAnswer {
+impl JoinResponse {
     pub(crate) fn new(identity: &Identity, node: NodeId) -> Self {
         Self { cluster: identity.cluster.clone(), node: node.0 }
     }
 }
 
-/// The identity of a data directory; forms or joins a cluster when it has none.
-pub(crate) async fn load_or_make(
-    (disk, rng): (&dyn Disk, &dyn Rng),
+/// Loads the identity of a data directory. Forms or joins a cluster if it has none.
+pub(crate) async fn load_or_create(
+    disk: &dyn Disk,
+    rng: &dyn Rng,
     data: &Path,
     config: &ClusterConfig,
     spec: &NodeSpec,
@@ -118,9 +119,11 @@ pub(crate) async fn load_or_make(
             let join_key = known.map_or_else(draw, |identity| identity.join_key);
             let (cluster, has_formed, has_left) = (String::new(), false, false);
             let asking = Identity { cluster, node: 0, join_key, has_formed, has_left };
-            // Kept before it is used, so that a node that crashes now asks again as the same.
+            // Persist the join key before using it, so that a node that crashes now retries with
+            // the same key.
             write(disk, data, &asking)?;
-            let answer = ask(&**join, &JoinRequest { join_key, spec: spec.clone() }).await?;
+            let answer =
+                request_to_join(&**join, &JoinRequest { join_key, spec: spec.clone() }).await?;
             Identity { cluster: answer.cluster, node: answer.node, ..asking }
         }
     };
@@ -129,7 +132,10 @@ pub(crate) async fn load_or_make(
     Ok(identity)
 }
 
-async fn ask(join: &dyn Join, request: &JoinRequest) -> Result<JoinAnswer, ClusterError> {
+async fn request_to_join(
+    join: &dyn Join,
+    request: &JoinRequest,
+) -> Result<JoinResponse, ClusterError> {
     let not_let_in = |reason: String| ClusterError::NotLetIn { reason };
     let body = serde_json::to_value(request).map_err(|error| not_let_in(error.to_string()))?;
     let mut tries = 0;
@@ -138,13 +144,13 @@ async fn ask(join: &dyn Join, request: &JoinRequest) -> Result<JoinAnswer, Clust
         match join.ask(Value::clone(&body)).await {
             Ok(answer) => {
                 let answer = serde_json::from_value(answer);
-                return answer.map_err(|_| not_let_in("the answer is not one".to_owned()));
+                return answer.map_err(|_| not_let_in("the join response is malformed".to_owned()));
             }
             Err(error) if !error.may_repeat || tries >= JOIN_TRIES_MAX => {
                 return Err(not_let_in(error.reason));
             }
             Err(error) => {
-                tracing::info!(reason = %error.reason, "asking again to be let into the cluster");
+                tracing::info!(reason = %error.reason, "retrying the request to join the cluster");
                 tokio::time::sleep(Duration::from_millis(JOIN_PAUSE_MS)).await;
             }
         }

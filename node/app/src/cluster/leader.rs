@@ -1,7 +1,7 @@
-//! The tasks of the control plane's leader: it adds nodes to the Raft log, chooses voters, proposes
-//! that leases have expired, helps stuck hand-offs, and places shards. All of it is derived from
-//! the applied state and from what this node observed itself, so that a new leader continues where
-//! the last one stopped (LIVE-1).
+//! The duties of the control plane leader: adding nodes to the Raft group, choosing voters,
+//! proposing lease expiry, recovering stuck hand-offs and placing shards. All decisions derive from
+//! the applied state and this node's own observations, so a new leader continues where the previous
+//! one stopped (LIVE-1).
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use actors_store::Store;
 use consensus_control::{Command, ControlState, Drain, Feature, Node, NodeLifecycle, Watchdog};
-use consensus_placement::{Observed, Plan, Rules, plan};
+use consensus_placement::{Plan, PlannerInput, Rules, plan};
 use consensus_raft::{Role, Status};
 use schema_types::cluster::NodeId;
 use tokio::sync::watch;
@@ -20,45 +20,46 @@ use super::lease::{LeaseObserver, WatchedLease};
 use super::loads::Loads;
 use super::upgrade;
 
-/// How often the leader looks, milliseconds.
-const LOOK_MS: u64 = 100;
-/// How often shards are placed although nothing waits for an owner, milliseconds.
+/// The interval between iterations of the leader loop, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 100;
+/// The interval between placement runs while every shard has an owner, in milliseconds.
 const PLACE_MS: u64 = 500;
-/// How often the features of the nodes are compared, milliseconds.
+/// The interval between comparisons of the nodes' supported features, in milliseconds.
 const FEATURES_MS: u64 = 500;
-/// Pause after a change of the Raft log's members that failed, milliseconds.
+/// The delay after a failed Raft membership change, in milliseconds.
 const MEMBERS_PAUSE_MS: u64 = 500;
-/// A leader that no majority answered for so long plans nothing, milliseconds.
+/// The time without contact with a quorum after which a leader stops planning, in milliseconds.
 const QUORUM_MS_MAX: u64 = 2_000;
 
-/// A plan that is older than this is none: whoever made it waits for a majority, milliseconds.
+/// The maximum age of a valid placement plan, in milliseconds. An older plan means that the leader
+/// that made it is waiting for a quorum.
 const PLAN_MS_MAX: u64 = 5_000;
 
-/// How much longer than a lease one stands still before its node counts as dead although the plan
-/// does not say so: a leader would have told it by then, milliseconds.
-const UNTOLD_MS: u64 = 3_000;
+/// The time after lease expiry, in milliseconds, after which a node is considered dead even if the
+/// control plane state shows it as alive. A working leader would have reported the expiry by then.
+const UNREPORTED_EXPIRY_MS: u64 = 3_000;
 
-/// What the leader needs beside the control plane.
+/// The dependencies and settings of the leader.
 pub(crate) struct LeaderParts {
     pub(crate) control: Control,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) observer: Arc<LeaseObserver>,
-    /// Renewals of this node's own lease so far.
+    /// The number of times this node has renewed its own lease.
     pub(crate) renewals: Arc<AtomicU64>,
     pub(crate) voters_max: usize,
     pub(crate) balances: bool,
 }
 
-/// The leader's work, on every node; it rests where the node does not lead.
+/// The leader task. It runs on every node and is idle unless the node is the leader.
 pub(crate) struct Leader {
     parts: LeaderParts,
     rules: Rules,
-    /// The last plan, for operators, and when it was made by the monotonic clock.
+    /// The latest plan, for operators, with its creation time on the monotonic clock.
     shown: Mutex<Option<(u64, Plan)>>,
     pub(crate) proposals_refused: AtomicU64,
 }
 
-/// When the leader did what last, by its monotonic clock.
+/// The state of the leader loop, including when each duty last ran on the monotonic clock.
 #[derive(Debug, Default)]
 struct Schedule {
     placed_ms: u64,
@@ -72,7 +73,7 @@ impl Leader {
     pub(crate) fn new(parts: LeaderParts) -> Arc<Self> {
         let mut rules = Rules::default();
         if !parts.balances {
-            // Nothing is ever so much better that a shard moves for it.
+            // Disable balancing by setting thresholds that can never be reached.
             rules.gain_percent_min = u64::from(u32::MAX);
             (rules.hot_load_min, rules.shards_min) = (u64::MAX, Some(usize::MAX));
         }
@@ -80,20 +81,21 @@ impl Leader {
         Arc::new(Self { parts, rules, shown, proposals_refused: AtomicU64::new(0) })
     }
 
-    /// The last plan; nothing where this node does not lead.
+    /// Returns the latest plan, or `None` if this node is not the leader.
     pub(crate) fn plan(&self) -> Option<Plan> {
         let shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let age_ms = |made_ms| self.parts.control.monotonic_ms().saturating_sub(made_ms);
         shown.filter(|(made_ms, _)| age_ms(*made_ms) <= PLAN_MS_MAX).map(|(_, plan)| plan)
     }
 
-    /// Shards that may be on their way at once for the sake of balance.
+    /// Returns the maximum number of concurrent shard moves for load balancing.
     pub(crate) const fn moves_at_once_max(&self) -> usize {
         self.rules.moves_at_once_max
     }
 
-    /// Whether a node lives, by the plan and by its lease as this node sees it: without a leader
-    /// nobody tells the plan who died.
+    /// Returns whether a node is alive according to both the control plane state and its lease as
+    /// observed here. The state alone is not enough, because it is not updated while there is no
+    /// leader.
     pub(crate) fn is_alive(&self, state: &ControlState, node: NodeId) -> bool {
         let Some(known) = state.nodes().get(&node).filter(|known| known.is_alive()) else {
             return false;
@@ -101,49 +103,52 @@ impl Leader {
         let watched = WatchedLease { node, run: known.incarnation };
         let renewals = self.parts.renewals.load(Ordering::Relaxed);
         let seen = self.parts.observer.observation(watched, renewals);
-        let dead_ms = state.timeouts().lease_ms.saturating_add(UNTOLD_MS);
+        let dead_ms = state.timeouts().lease_ms.saturating_add(UNREPORTED_EXPIRY_MS);
         !seen.is_some_and(|seen| seen.is_over(dead_ms))
     }
 
-    fn show(&self, plan: Option<Plan>) {
+    fn publish_plan(&self, plan: Option<Plan>) {
         let plan = plan.map(|plan| (self.parts.control.monotonic_ms(), plan));
         *self.shown.lock().unwrap_or_else(PoisonError::into_inner) = plan;
     }
 
-    /// Runs until it is stopped.
+    /// Runs until shutdown is signalled.
     pub(crate) async fn run(self: Arc<Self>, mut stopping: watch::Receiver<bool>) {
         let mut turns = Schedule::default();
         loop {
-            let look = tokio::time::sleep(Duration::from_millis(LOOK_MS));
+            let look = tokio::time::sleep(Duration::from_millis(POLL_INTERVAL_MS));
             tokio::select! {
                 biased;
                 _ = stopping.wait_for(|stop| *stop) => return,
                 () = look => {}
             }
             match self.parts.control.plane.status().await {
-                Ok(status) if leads(&status) => self.turn(&status, &mut turns).await,
+                Ok(status) if leads_with_quorum(&status) => {
+                    self.run_iteration(&status, &mut turns).await
+                }
                 Ok(_) | Err(_) => {
-                    self.show(None);
+                    self.publish_plan(None);
                     turns = Schedule::default();
                 }
             }
         }
     }
 
-    async fn turn(&self, status: &Status, turns: &mut Schedule) {
+    async fn run_iteration(&self, status: &Status, turns: &mut Schedule) {
         let now_ms = self.parts.control.monotonic_ms();
-        self.end_leases().await;
-        self.help(&mut turns.watchdog, now_ms).await;
+        self.report_lease_changes().await;
+        self.recover_stuck_hand_offs(&mut turns.watchdog, now_ms).await;
         if now_ms.saturating_sub(turns.features_ms) >= FEATURES_MS {
             turns.features_ms = now_ms;
             self.activate_features().await;
         }
-        // At every look: with too few voters, the loss of one node may end all planning.
+        // Check in every iteration: with too few voters, the loss of one node may stop all
+        // planning.
         let has_paused = |failed_ms| now_ms.saturating_sub(failed_ms) >= MEMBERS_PAUSE_MS;
         if turns.members_failed_ms.is_none_or(has_paused) {
-            turns.members_failed_ms = (!self.fit_members(status).await).then_some(now_ms);
+            turns.members_failed_ms = (!self.reconcile_members(status).await).then_some(now_ms);
         }
-        if let Err(error) = turns.loads.look(&self.parts.store, now_ms).await {
+        if let Err(error) = turns.loads.sample_if_due(&self.parts.store, now_ms).await {
             tracing::debug!(code = %error.code(), "loads could not be read");
         }
         let is_waiting = self.parts.control.read(|state| {
@@ -154,11 +159,12 @@ impl Leader {
         });
         if is_waiting || now_ms.saturating_sub(turns.placed_ms) >= PLACE_MS {
             turns.placed_ms = now_ms;
-            self.place(&turns.loads).await;
+            self.place_shards(&turns.loads).await;
         }
     }
 
-    /// Proposes; what is refused is looked at again at the next turn.
+    /// Proposes a command and returns whether it succeeded. A rejected command is reconsidered in
+    /// the next iteration.
     async fn propose(&self, command: Command) -> bool {
         let name = command.name();
         match self.parts.control.propose(command).await {
@@ -166,22 +172,22 @@ impl Leader {
             Err(refused) => {
                 self.proposals_refused.fetch_add(1, Ordering::Relaxed);
                 let (word, reason) = (refused.word, refused.message);
-                tracing::debug!(command = name, word, reason, "the leader proposed in vain");
+                tracing::debug!(command = name, word, reason, "a proposal of the leader failed");
                 false
             }
         }
     }
 
-    /// Tells of nodes whose lease stood still for long enough, and of those that came back. What
-    /// is proposed is judged again when it is applied.
-    async fn end_leases(&self) {
+    /// Reports nodes whose lease has expired and nodes that have recovered. The state machine
+    /// validates each proposal again when applying it.
+    async fn report_lease_changes(&self) {
         let renewals = self.parts.renewals.load(Ordering::Relaxed);
         let news: Vec<(NodeId, Vec<Command>)> = self.parts.control.read(|state| {
             let lease_ms = state.timeouts().lease_ms;
             let observed = state.nodes().iter().filter_map(|(node, known)| {
                 let watched = WatchedLease { node: *node, run: known.incarnation };
                 let observation = self.parts.observer.observation(watched, renewals)?;
-                Some((*node, observation.news(known, lease_ms)))
+                Some((*node, observation.commands_to_propose(known, lease_ms)))
             });
             observed.collect()
         });
@@ -195,17 +201,17 @@ impl Leader {
                 state.nodes().get(&node).is_some_and(|known| known.life != NodeLifecycle::Up)
             };
             if self.parts.control.read(is_over) {
-                tracing::warn!(node = node.0, "a lease is over");
+                tracing::warn!(node = node.0, "a node's lease has expired");
             }
         }
     }
 
-    /// Helps hand-offs on that took longer than the cluster's patience.
-    async fn help(&self, watchdog: &mut Watchdog, now_ms: u64) {
-        for overdue in self.parts.control.read(|state| watchdog.look(state, now_ms)) {
+    /// Proposes remedies for hand-offs that have exceeded the cluster's timeout.
+    async fn recover_stuck_hand_offs(&self, watchdog: &mut Watchdog, now_ms: u64) {
+        for overdue in self.parts.control.read(|state| watchdog.find_overdue(state, now_ms)) {
             let Some(remedy) = overdue.remedy else { continue };
             let (shard, waited_ms) = (overdue.paused.holding.shard.0, overdue.waited_ms);
-            tracing::warn!(shard, waited_ms, remedy = remedy.name(), "a hand-off does not get on");
+            tracing::warn!(shard, waited_ms, remedy = remedy.name(), "a shard hand-off is stuck");
             self.propose(remedy).await;
         }
     }
@@ -219,7 +225,8 @@ impl Leader {
             };
             upgrade::waiting(state).into_iter().filter(has).collect::<Vec<_>>()
         });
-        // A store that does not say whether the way back is to stay open leaves it open.
+        // If the upgrade hold cannot be read from the store, assume that it is set and activate
+        // nothing.
         if missing.is_empty() || upgrade::is_held(&*self.parts.store).await != Ok(false) {
             return;
         }
@@ -228,9 +235,9 @@ impl Leader {
         }
     }
 
-    /// Adds nodes to the Raft log, takes those that left out of it, and chooses voters. `false`
-    /// when something of that failed.
-    async fn fit_members(&self, status: &Status) -> bool {
+    /// Adds nodes to the Raft group, removes nodes that have left, and chooses voters. Returns
+    /// `false` if any change failed.
+    async fn reconcile_members(&self, status: &Status) -> bool {
         let plane = &self.parts.control.plane;
         let (wanted, left, voters) = self.parts.control.read(|state| {
             let wanted = addresses(state, status);
@@ -243,7 +250,7 @@ impl Leader {
         let mut is_done = true;
         for (node, address) in wanted {
             if let Err(error) = plane.add_learner(node, &address).await {
-                tracing::debug!(node = node.0, %error, "a node is not in the Raft log yet");
+                tracing::debug!(node = node.0, %error, "failed to add a node to the Raft group");
                 is_done = false;
             }
         }
@@ -257,33 +264,34 @@ impl Leader {
         }
         for node in left.into_iter().filter(|node| !present.contains(node)) {
             if let Err(error) = plane.remove(node).await {
-                tracing::debug!(node = node.0, %error, "a node is still in the Raft log");
+                tracing::debug!(node = node.0, %error, "failed to remove a node from the Raft \
+                    group");
                 is_done = false;
             }
         }
         is_done
     }
 
-    async fn place(&self, loads: &Loads) {
+    async fn place_shards(&self, loads: &Loads) {
         let planned = self.parts.control.read(|state| {
             let figures = loads.figures(state);
-            plan(Observed { state, figures: &figures, has_quorum: true }, &self.rules)
+            plan(PlannerInput { state, figures: &figures, has_quorum: true }, &self.rules)
         });
         for planned in &planned.commands {
             self.propose(planned.command.clone()).await;
         }
-        self.show(Some(planned));
+        self.publish_plan(Some(planned));
     }
 }
 
-/// Whether a majority follows this node.
-fn leads(status: &Status) -> bool {
+/// Returns whether this node is the leader and is in contact with a quorum.
+fn leads_with_quorum(status: &Status) -> bool {
     let is_followed = status.quorum_heard_ms_ago.is_some_and(|ago| ago <= QUORUM_MS_MAX);
     let is_alone = status.voters().count() == 1;
     status.role == Role::Leader && (is_followed || is_alone)
 }
 
-/// Nodes that the Raft log does not know, or not at their address.
+/// Returns the nodes that are missing from the Raft group or have a different address there.
 fn addresses(state: &ControlState, status: &Status) -> Vec<(NodeId, String)> {
     let staying = state.nodes().iter().filter(|(_, node)| node.life != NodeLifecycle::Left);
     let missing = staying.filter(|(id, node)| {
@@ -293,9 +301,8 @@ fn addresses(state: &ControlState, status: &Status) -> Vec<(NodeId, String)> {
     missing.map(|(id, node)| (*id, node.spec.raft_address.clone())).collect()
 }
 
-/// The voters to strive for: an odd number of living nodes, those that vote already first, so
-/// that nothing changes without a reason. A voter that is down stays until another can take its
-/// place.
+/// Returns the desired voters: an odd number of live nodes, preferring current voters to avoid
+/// needless changes. A voter that is down remains until another node can replace it.
 pub(super) fn voters(state: &ControlState, status: &Status, voters_max: usize) -> BTreeSet<NodeId> {
     let is_member = |node: &NodeId| status.members.contains_key(node);
     let stays = |node: &Node| node.is_alive() && node.drain != Some(Drain::ForGood);
@@ -309,7 +316,8 @@ pub(super) fn voters(state: &ControlState, status: &Status, voters_max: usize) -
         let gone = |node: &NodeId| {
             state.nodes().get(node).is_none_or(|record| record.life == NodeLifecycle::Left)
         };
-        // Fewer than now, for want of living ones: only those that left for ever are given up.
+        // There are too few live nodes for the current number of voters. Shrink only if a voter has
+        // left permanently.
         return if present.iter().any(gone) {
             able.into_iter().take(count).collect()
         } else {

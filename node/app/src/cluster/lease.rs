@@ -1,6 +1,7 @@
-//! Leases: a row of the store that a live node increments by compare-and-set, on the same path as
-//! its work, so that a node that cannot commit does not keep its shards for long. The other nodes
-//! time it by their own monotonic clocks; safety does not depend on it (TIME-1).
+//! Node leases. A lease is a row in the store that a live node increments by compare-and-set. It
+//! uses the same path as the node's other commits, so a node that cannot commit soon loses its
+//! shards. Other nodes time leases with their own monotonic clocks. Safety does not depend on this
+//! timing (TIME-1).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,22 +13,22 @@ use consensus_control::NodeLifecycle;
 use consensus_control::command::LeaseObservation;
 use schema_types::cluster::NodeId;
 
-/// Renewals that met something else before the row is given up for this time.
+/// The maximum number of attempts for one lease update that conflicts or has an unknown result.
 const TRIES_MAX: usize = 8;
 
-/// What a lease row holds.
+/// The content of a lease row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LeaseRow {
     pub(crate) incarnation: u64,
     pub(crate) counter: u64,
 }
 
-/// Why a lease is not renewed.
+/// The error of a failed lease renewal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RenewError {
-    /// A later run of this node has it: this process must end.
+    /// A later incarnation of this node holds the lease, so this process must exit.
     Overtaken,
-    /// The store did not take it now.
+    /// The store did not accept the update this time.
     Store(String),
 }
 
@@ -48,8 +49,8 @@ async fn read(snapshot: &dyn Snapshot, node: NodeId) -> Result<Option<LeaseRow>,
     Ok(row.ok())
 }
 
-/// Raises the row of `node` to what `next` makes of it.
-async fn raise(
+/// Replaces the lease row of `node` with the result of `next`, by compare-and-set.
+async fn update_lease_row(
     store: &Arc<dyn Store>,
     node: NodeId,
     next: impl Fn(Option<LeaseRow>) -> Result<LeaseRow, RenewError>,
@@ -64,7 +65,8 @@ async fn raise(
         transaction.set(key(node), encode(row));
         match store.commit(transaction.into_request()).await {
             Ok(_) => return Ok(row),
-            // A number that was taken without our knowing is no loss.
+            // Retry. If the commit did succeed, the retry increments the lease a second time, which
+            // is harmless.
             Err(
                 CommitError::Conflict | CommitError::TooOld | CommitError::UnknownResult { .. },
             ) => {}
@@ -74,16 +76,16 @@ async fn raise(
     Err(RenewError::Store("too many conflicts".to_owned()))
 }
 
-/// Takes the lease for a new run of this node: every earlier run is overtaken.
+/// Acquires the lease for a new incarnation of this node, superseding all earlier ones.
 pub(crate) async fn take(store: &Arc<dyn Store>, node: NodeId) -> Result<LeaseRow, RenewError> {
     let next = |before: Option<LeaseRow>| {
         let before = before.unwrap_or(LeaseRow { incarnation: 0, counter: 0 });
         Ok(LeaseRow { incarnation: before.incarnation + 1, counter: before.counter + 1 })
     };
-    raise(store, node, next).await
+    update_lease_row(store, node, next).await
 }
 
-/// Renews the lease of this run.
+/// Renews the lease of this incarnation.
 pub(crate) async fn renew(
     store: &Arc<dyn Store>,
     node: NodeId,
@@ -94,15 +96,15 @@ pub(crate) async fn renew(
             Ok(LeaseRow { counter: row.counter + 1, ..row })
         }
         Some(row) if row.incarnation > incarnation => Err(RenewError::Overtaken),
-        Some(_) | None => Err(RenewError::Store("the lease row is gone".to_owned())),
+        Some(_) | None => Err(RenewError::Store("the lease row is missing".to_owned())),
     };
-    raise(store, node, next).await
+    update_lease_row(store, node, next).await
 }
 
-/// The nodes whose leases `own` looks at: all that may be found gone or back. Its own lease counts
-/// only once others have called it over: a node that leads must be able to tell that it came back
-/// itself, since nobody else proposes it (LIVE-1).
-pub(crate) fn watched(
+/// Returns the leases that node `own` monitors: those of the other nodes that are up, and of all
+/// nodes that are down. It monitors its own lease only after it has been declared down, because a
+/// leader must be able to report its own recovery; no other node would propose it (LIVE-1).
+pub(crate) fn leases_to_watch(
     lives: impl Iterator<Item = (NodeId, NodeLifecycle, u64)>,
     own: NodeId,
 ) -> Vec<WatchedLease> {
@@ -114,40 +116,43 @@ pub(crate) fn watched(
     lives.filter(counts).map(|(node, _, run)| WatchedLease { node, run }).collect()
 }
 
-/// A node whose lease is looked at.
+/// A node whose lease is monitored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct WatchedLease {
     pub(crate) node: NodeId,
-    /// The run of it that the cluster knows.
+    /// The node's incarnation as recorded by the cluster.
     pub(crate) run: u64,
 }
 
-/// One node's lease as an observer saw it.
+/// A node's lease as last observed.
 #[derive(Debug, Clone, Copy)]
 struct ObservedLease {
     row: LeaseRow,
-    /// The run that the cluster knew then. Whoever starts takes its lease and renews it only once
-    /// the cluster knows of it, which may take longer than a lease: its time starts again.
+    /// The incarnation that the cluster had recorded at the time. A starting node acquires its
+    /// lease but renews it only after the cluster has recorded its start, which may take longer
+    /// than the lease. The timer therefore restarts when this value changes.
     run: u64,
-    /// First and last successful reading of this very row, by the observer's monotonic clock.
+    /// The times of the first and last successful read of this row value, on the observer's
+    /// monotonic clock.
     first_ms: u64,
     last_ms: u64,
-    /// The observer's own renewals at the first reading.
+    /// The observer's own renewal count at the first read.
     renewals_then: u64,
 }
 
-/// What this node sees of all leases. Every node looks, so that a new leader has not to begin.
+/// This node's observations of all leases. Every node observes, so that a new leader does not start
+/// from scratch.
 #[derive(Debug, Default)]
 pub(crate) struct LeaseObserver {
     seen: Mutex<BTreeMap<NodeId, ObservedLease>>,
-    /// This node's own last renewal.
+    /// The time of this node's own last renewal.
     own: Mutex<Option<(NodeId, u64)>>,
 }
 
 impl LeaseObserver {
-    /// Reads the rows of `nodes` and notes what stands still. `renewals` are this node's own so
-    /// far.
-    pub(crate) async fn look(
+    /// Reads the lease rows of `nodes` and records how long each has been unchanged. `renewals` is
+    /// this node's own renewal count.
+    pub(crate) async fn poll_leases(
         &self,
         store: &Arc<dyn Store>,
         nodes: &[WatchedLease],
@@ -156,18 +161,19 @@ impl LeaseObserver {
         let snapshot = store.begin().await?;
         for node in nodes {
             let Some(row) = read(&*snapshot, node.node).await? else { continue };
-            self.note(*node, row, (now_ms, renewals));
+            self.record_observation(*node, row, now_ms, renewals);
         }
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.retain(|node, _| nodes.iter().any(|watched| watched.node == *node));
         Ok(())
     }
 
-    fn note(
+    fn record_observation(
         &self,
         WatchedLease { node, run }: WatchedLease,
         row: LeaseRow,
-        (now_ms, renewals): (u64, u64),
+        now_ms: u64,
+        renewals: u64,
     ) {
         let fresh =
             ObservedLease { row, run, first_ms: now_ms, last_ms: now_ms, renewals_then: renewals };
@@ -180,12 +186,12 @@ impl LeaseObserver {
         }
     }
 
-    /// This node renewed its own lease.
-    pub(crate) fn note_own(&self, node: NodeId, now_ms: u64) {
+    /// Records that this node renewed its own lease.
+    pub(crate) fn record_own_renewal(&self, node: NodeId, now_ms: u64) {
         *self.own.lock().unwrap_or_else(PoisonError::into_inner) = Some((node, now_ms));
     }
 
-    /// How long ago a node renewed its lease, as far as this one saw.
+    /// Returns the time since this node last observed a renewal by `node`.
     pub(crate) fn renewed_ms_ago(&self, node: NodeId, now_ms: u64) -> Option<u64> {
         let own = *self.own.lock().unwrap_or_else(PoisonError::into_inner);
         let own = own.filter(|(own, _)| *own == node).map(|(_, at_ms)| at_ms);
@@ -194,7 +200,8 @@ impl LeaseObserver {
         Some(now_ms.saturating_sub(at_ms))
     }
 
-    /// What was seen of a node since the cluster knows its run, as it is proposed.
+    /// Returns the observation of a node's lease since the cluster recorded its incarnation, in the
+    /// form used in proposals.
     pub(crate) fn observation(
         &self,
         WatchedLease { node, run }: WatchedLease,
@@ -216,12 +223,12 @@ impl LeaseObserver {
 #[cfg(test)]
 mod tests {
     use actors_store::MemoryStore;
-    use node_env::fake::ManualClock;
+    use schema_env::fake::ManualClock;
 
     use super::*;
 
     #[tokio::test]
-    async fn an_earlier_run_renews_no_longer_and_counters_only_grow() {
+    async fn earlier_incarnation_cannot_renew_and_counters_only_grow() {
         let store: Arc<dyn Store> = Arc::new(MemoryStore::new(Arc::new(ManualClock::new(0))));
         let node = NodeId(3);
         let first = take(&store, node).await.unwrap();
@@ -234,10 +241,11 @@ mod tests {
     }
 
     #[test]
-    fn a_node_looks_at_its_own_lease_only_after_others_called_it_over() {
+    fn node_watches_its_own_lease_only_when_declared_down() {
         let (own, other) = (NodeId(1), NodeId(2));
         let seen = |own_life, other_life| {
-            let watched = watched([(own, own_life, 1), (other, other_life, 1)].into_iter(), own);
+            let watched =
+                leases_to_watch([(own, own_life, 1), (other, other_life, 1)].into_iter(), own);
             watched.into_iter().map(|watched| watched.node).collect::<Vec<_>>()
         };
         assert_eq!(seen(NodeLifecycle::Up, NodeLifecycle::Up), [other]);
@@ -247,25 +255,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_lease_stands_still_only_between_readings_of_the_same_row() {
+    async fn lease_is_unchanged_only_between_reads_of_the_same_row() {
         let store: Arc<dyn Store> = Arc::new(MemoryStore::new(Arc::new(ManualClock::new(0))));
         let node = NodeId(1);
         let run = take(&store, node).await.unwrap().incarnation;
         let (before, watched) = (WatchedLease { node, run: run - 1 }, WatchedLease { node, run });
         let observer = LeaseObserver::default();
-        observer.look(&store, &[before], (200, 1)).await.unwrap();
-        observer.look(&store, &[before], (900, 4)).await.unwrap();
+        observer.poll_leases(&store, &[before], (200, 1)).await.unwrap();
+        observer.poll_leases(&store, &[before], (900, 4)).await.unwrap();
         assert_eq!(observer.observation(before, 4).unwrap().unchanged_ms, 700);
         assert_eq!(observer.observation(watched, 4), None, "the cluster hears of the run only now");
-        observer.look(&store, &[watched], (1_000, 5)).await.unwrap();
-        observer.look(&store, &[watched], (1_700, 8)).await.unwrap();
+        observer.poll_leases(&store, &[watched], (1_000, 5)).await.unwrap();
+        observer.poll_leases(&store, &[watched], (1_700, 8)).await.unwrap();
         let seen = observer.observation(watched, 8).unwrap();
         assert_eq!((seen.unchanged_ms, seen.observer_renewals, seen.counter), (700, 3, 1));
         renew(&store, node, run).await.unwrap();
-        observer.look(&store, &[watched], (2_000, 9)).await.unwrap();
+        observer.poll_leases(&store, &[watched], (2_000, 9)).await.unwrap();
         let seen = observer.observation(watched, 9).unwrap();
         assert_eq!((seen.unchanged_ms, seen.observer_renewals, seen.counter), (0, 0, 2));
-        observer.look(&store, &[], (2_100, 9)).await.unwrap();
+        observer.poll_leases(&store, &[], (2_100, 9)).await.unwrap();
         assert_eq!(observer.observation(watched, 9), None, "a node that left is forgotten");
     }
 }

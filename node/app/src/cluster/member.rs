@@ -1,4 +1,4 @@
-//! Starts and stops a node's part in its cluster.
+//! Starts and stops the cluster components of a node.
 
 mod forming;
 mod leaving;
@@ -15,8 +15,8 @@ use actors_store::Store;
 use consensus_control::command::{Formation, NodeStart};
 use consensus_control::{Command, NodeSpec, Refusal};
 use consensus_raft::{ControlPlane, Options, StopReason};
-use node_ingest::http::NodeStatus;
-use node_ingest::operations::ClusterOperations;
+use node_gateway::cluster_operations::ClusterOperations;
+use node_rest::NodeStatus;
 use node_rpc::peer::{PeerConfig, PeerId, PeerLimits, PeerNetwork, PeerTimes};
 use node_rpc::secured::{RaftTransport, SecuredConfig};
 use schema_types::cluster::NodeId;
@@ -32,24 +32,24 @@ use super::governance::{self, Governance};
 use super::identity::Identity;
 use super::leader::{Leader, LeaderParts};
 use super::lease::{self, LeaseObserver, RenewError};
-use super::neighbours::{LocalNode, PeerReports, PeerRequests};
 use super::operations::Operations;
+use super::peer_status::{LocalNode, PeerReports, PeerRequests};
 use super::router::{EntityCalls, Router};
 use crate::environment::Environment;
 use crate::error::ClusterError;
 
 /// The folder of the Raft log within a data directory.
 pub(crate) const RAFT_FOLDER: &str = "raft";
-/// The name of the network between entities.
+/// The name of the peer network that carries entity calls between nodes.
 const NETWORK: &str = "entities";
-/// A lease is renewed, and looked at, so many times while it lasts.
-const LEASE_PARTS: u64 = 5;
-/// Pause before something that the cluster has to let happen is asked for again, milliseconds.
+/// The number of times that a lease is renewed and polled per lease period.
+const RENEWALS_PER_LEASE: u64 = 5;
+/// The delay between retries while waiting for the cluster, in milliseconds.
 const PAUSE_MS: u64 = 100;
-/// How long peers are given for calls under way when the node ends, milliseconds.
+/// The time allowed for in-flight peer calls at shutdown, in milliseconds.
 const PEER_GRACE_MS: u64 = 1_000;
 
-/// What a member stands on.
+/// The dependencies of a cluster member.
 pub(crate) struct MemberParts {
     pub(crate) environment: Environment,
     pub(crate) data: PathBuf,
@@ -72,7 +72,7 @@ pub(crate) struct Member {
     tasks: Vec<JoinHandle<()>>,
 }
 
-/// What the tasks of a member share.
+/// The state shared by the tasks of a member.
 struct MemberShared {
     node: NodeId,
     control: Control,
@@ -86,24 +86,25 @@ struct MemberShared {
     voters_max: usize,
     status: NodeStatus,
     anchors: AnchorCounters,
-    /// Says in the data directory that the node left, once.
+    /// A one-time callback that records in the data directory that the node has left.
     farewell: Mutex<Option<Box<dyn FnOnce() + Send>>>,
-    /// Why the process must end.
+    /// The reason the process must exit, if any.
     failed: watch::Sender<Option<String>>,
 }
 
 impl Member {
-    /// Starts the control plane, the way to other nodes, and the tasks. The node is a member of
-    /// its cluster some time after this returns; until then it says that it is not ready.
+    /// Starts the control plane, the peer network and the background tasks. The node joins its
+    /// cluster some time after this returns, and reports that it is not ready until then.
     pub(crate) async fn start(parts: MemberParts) -> Result<Self, ClusterError> {
         let MemberParts { environment, data, config, identity, spec, store, runtime, status } =
             parts;
-        status.set_waiting(Some("the node is not in its cluster yet".to_owned()));
+        status.set_not_ready(Some("the node is not in its cluster yet".to_owned()));
         let node = identity.node();
         let plane = control_plane(&environment, &data, &config, &identity).await?;
         let control = Control::new(plane, Arc::clone(&environment.clock));
         let common = control.clone();
-        runtime.hold_form_by(Box::new(move || common.read(super::upgrade::common_form)));
+        runtime
+            .set_common_format_version(Box::new(move || common.read(super::upgrade::common_form)));
         let router = Router::new(node);
         let (observer, renewals) =
             (Arc::new(LeaseObserver::default()), Arc::new(AtomicU64::new(0)));
@@ -121,8 +122,8 @@ impl Member {
             leader: Arc::clone(&leader),
         };
         let door = PeerRequests { own: own.clone(), served: EntityCalls(runtime.clone()) };
-        router.call_over(peers(&environment, &config, node, door).await?);
-        runtime.forward_by(Arc::clone(&router) as Arc<dyn actors_runtime::Forward>);
+        router.set_network(peers(&environment, &config, node, door).await?);
+        runtime.set_forwarder(Arc::clone(&router) as Arc<dyn actors_runtime::Forward>);
         let neighbours = Arc::new(PeerReports::new(node, own, Arc::clone(&router)));
         let way = Arc::clone(&router);
         let drill = config.drill.clone();
@@ -140,23 +141,32 @@ impl Member {
             voters_max: config.voters_max,
             status,
             anchors: AnchorCounters::default(),
-            farewell: Mutex::new(Some(farewell(&environment, data.clone(), identity.clone()))),
+            farewell: Mutex::new(Some(departure_recorder(
+                &environment,
+                data.clone(),
+                identity.clone(),
+            ))),
             failed: watch::Sender::new(None),
         });
         let formation = match identity.has_formed {
-            true => Some(forming::formation(&shared, &config, (&identity, &spec)).await?),
+            true => Some(forming::formation(&shared, &config, &identity, &spec).await?),
             false => None,
         };
         let stopping = watch::Sender::new(false);
         let tasks = vec![
-            tokio::spawn(live(Arc::clone(&shared), spec, formation, stopping.subscribe())),
+            tokio::spawn(run_membership(
+                Arc::clone(&shared),
+                spec,
+                formation,
+                stopping.subscribe(),
+            )),
             tokio::spawn(Arc::clone(&shared.agent).run(stopping.subscribe())),
             tokio::spawn(Arc::clone(&leader).run(stopping.subscribe())),
         ];
         Ok(Self { shared, config, leader, neighbours, identity, stopping, tasks })
     }
 
-    /// What operators see and ask for.
+    /// Returns the interface for operators' status queries and commands.
     pub(crate) fn operations(&self) -> Arc<dyn ClusterOperations> {
         Arc::new(Operations {
             control: self.shared.control.clone(),
@@ -168,19 +178,19 @@ impl Member {
         })
     }
 
-    /// Waits until the process must end; gives the reason.
+    /// Waits until the process must exit, and returns the reason.
     pub(crate) async fn failed(&self) -> String {
         let mut failed = self.shared.failed.subscribe();
         let reason = failed.wait_for(Option::is_some).await;
         reason.ok().and_then(|reason| reason.clone()).unwrap_or_default()
     }
 
-    /// What the cluster says about policies and organisations.
+    /// Returns a function that reads the cluster-wide policies and organisation status.
     pub(crate) fn governance(&self) -> impl Fn() -> Option<Governance> + Send + Sync + use<> {
         governance::source(self.shared.control.clone())
     }
 
-    /// Has the cluster remember audit heads (AUD-2).
+    /// Returns a handle for anchoring audit heads in the cluster (AUD-2).
     pub(crate) fn anchoring(&self) -> Anchoring {
         Anchoring(Arc::clone(&self.shared))
     }
@@ -191,7 +201,7 @@ impl Member {
         move || shared.metrics(&leader)
     }
 
-    /// Says farewell and stops: to be called when nothing is in flight any more.
+    /// Announces the shutdown to the cluster and stops. Call this only when no work is in flight.
     pub(crate) async fn stop(self) {
         let shared = &self.shared;
         shared.announce_stop().await;
@@ -207,7 +217,7 @@ impl Member {
     }
 }
 
-/// Anchors audit heads, also while the member is being taken apart.
+/// A handle for anchoring audit heads that remains usable while the member shuts down.
 pub(crate) struct Anchoring(Arc<MemberShared>);
 
 impl Anchoring {
@@ -218,7 +228,7 @@ impl Anchoring {
 
 impl MemberShared {
     fn fail(&self, reason: String) {
-        tracing::error!(reason, "this node must end");
+        tracing::error!(reason, "this node must shut down");
         self.failed.send_if_modified(|failed| {
             let is_first = failed.is_none();
             failed.get_or_insert(reason);
@@ -258,7 +268,7 @@ impl MemberShared {
     }
 }
 
-fn farewell(
+fn departure_recorder(
     environment: &Environment,
     data: PathBuf,
     identity: Identity,
@@ -266,7 +276,8 @@ fn farewell(
     let disk = Arc::clone(&environment.disk);
     Box::new(move || {
         if let Err(error) = identity.leave(&*disk, &data) {
-            tracing::warn!(%error, "the data directory does not say that this node left");
+            tracing::warn!(%error, "failed to record in the data directory that this node has \
+                left");
         }
     })
 }
@@ -295,7 +306,7 @@ async fn control_plane(
     let options = Options {
         cluster: identity.cluster()?,
         node: identity.node(),
-        address: config.told(config.raft),
+        address: config.advertised_address(config.raft),
         directory: data.join(RAFT_FOLDER),
         config: consensus_raft::Config::default(),
     };
@@ -324,8 +335,8 @@ async fn peers(
     network.map_err(|error| ClusterError::Peers { reason: error.to_string() })
 }
 
-/// Joins the cluster, then renews the own lease and observes the others'.
-async fn live(
+/// Joins the cluster, then renews this node's lease and observes the other nodes' leases.
+async fn run_membership(
     shared: Arc<MemberShared>,
     spec: NodeSpec,
     formation: Option<Formation>,
@@ -338,12 +349,12 @@ async fn live(
             return shared.fail(reason);
         }
         match join_cluster(&shared, spec).await {
-            // The lease waits for nothing else.
+            // Run these concurrently, so that nothing delays lease renewal.
             Ok(incarnation) => {
                 tokio::join!(
                     renew(&shared, incarnation),
                     shared.note_audit_keys(),
-                    readiness::keep(&shared)
+                    readiness::track_readiness(&shared)
                 );
             }
             Err(reason) => shared.fail(reason),
@@ -365,7 +376,7 @@ async fn pause() {
     tokio::time::sleep(Duration::from_millis(PAUSE_MS)).await;
 }
 
-/// Proposes until it is decided.
+/// Retries a proposal until it is accepted or definitively rejected.
 async fn propose_until_decided(shared: &MemberShared, command: Command) -> Result<(), String> {
     loop {
         match shared.control.propose(command.clone()).await {
@@ -374,46 +385,48 @@ async fn propose_until_decided(shared: &MemberShared, command: Command) -> Resul
                 return Err(format!("{word}: {message}"));
             }
             Err(refused) => {
-                tracing::debug!(reason = refused.message, "asking the control plane again");
+                tracing::debug!(reason = refused.message, "retrying a control plane proposal");
                 pause().await;
             }
         }
     }
 }
 
-/// Takes the lease for this run and tells the cluster that the node started. Waits until the
-/// cluster has let the node into the Raft log.
+/// Waits until the node has been added to the Raft group, then acquires the lease for this
+/// incarnation and reports the start to the cluster.
 async fn join_cluster(shared: &MemberShared, spec: NodeSpec) -> Result<u64, String> {
     let is_known = || shared.control.read(|state| state.nodes().contains_key(&shared.node));
     while !is_known() {
         pause().await;
     }
-    // Each start that touched the lease would look like life, however often it ends at once.
-    if let Some(feature) = shared.control.read(|state| state.lacking(&spec)) {
+    // Check before acquiring the lease. Otherwise a node in a restart loop would appear alive.
+    if let Some(feature) = shared.control.read(|state| state.first_missing_feature(&spec)) {
         return Err(Refusal::SoftwareTooOld { feature }.to_string());
     }
     let row = loop {
         match lease::take(&shared.store, shared.node).await {
             Ok(row) => break row,
             Err(error) => {
-                tracing::info!(?error, "the lease cannot be taken yet");
+                tracing::info!(?error, "the lease cannot be acquired yet");
                 pause().await;
             }
         }
     };
     let (incarnation, lease_counter) = (row.incarnation, row.counter);
     let start = NodeStart { node: shared.node, incarnation, lease_counter, spec };
-    // When the answer is lost the plan tells: a lease does not wait for the end of a call.
+    // Also watch the control plane state for the start, because the proposal's response may be lost
+    // and lease renewal must not wait for it.
     tokio::select! {
         decided = propose_until_decided(shared, Command::StartNode(start)) => decided?,
-        () = is_started(shared, incarnation) => {}
+        () = wait_until_started(shared, incarnation) => {}
     }
     shared.agent.incarnation.store(incarnation, Ordering::Release);
     Ok(incarnation)
 }
 
-/// Waits until this node's copy of the plan shows that a run of it has started.
-async fn is_started(shared: &MemberShared, incarnation: u64) {
+/// Waits until this node's copy of the control plane state shows that the given incarnation has
+/// started.
+async fn wait_until_started(shared: &MemberShared, incarnation: u64) {
     let run = |state: &consensus_control::ControlState| {
         state.nodes().get(&shared.node).map(|node| node.incarnation)
     };
@@ -422,25 +435,25 @@ async fn is_started(shared: &MemberShared, incarnation: u64) {
     }
 }
 
-/// Renews and looks, until the process must end.
+/// Renews this node's lease and polls the others until the process must exit.
 async fn renew(shared: &MemberShared, incarnation: u64) {
     loop {
         let lease_ms = shared.control.read(|state| state.timeouts().lease_ms);
-        tokio::time::sleep(Duration::from_millis((lease_ms / LEASE_PARTS).max(1))).await;
+        tokio::time::sleep(Duration::from_millis((lease_ms / RENEWALS_PER_LEASE).max(1))).await;
         match lease::renew(&shared.store, shared.node, incarnation).await {
             Ok(_) => {
                 shared.renewals.fetch_add(1, Ordering::Relaxed);
-                shared.observer.note_own(shared.node, shared.control.monotonic_ms());
+                shared.observer.record_own_renewal(shared.node, shared.control.monotonic_ms());
             }
             Err(RenewError::Overtaken) => {
-                return shared.fail("a later run of this node is about".to_owned());
+                return shared.fail("a later incarnation of this node is running".to_owned());
             }
             Err(RenewError::Store(reason)) => {
                 shared.renewals_failed.fetch_add(1, Ordering::Relaxed);
                 tracing::warn!(reason, "the lease could not be renewed");
             }
         }
-        shared.look().await;
+        shared.poll_membership().await;
         if let Some(reason) = shared.control.must_stop() {
             return shared.fail(reason);
         }
@@ -448,27 +461,28 @@ async fn renew(shared: &MemberShared, incarnation: u64) {
 }
 
 impl MemberShared {
-    /// Notes for checks of the shared store whose signatures are in it.
+    /// Records the nodes' audit keys in the shared store, so that checks of the store can verify
+    /// its signatures.
     async fn note_audit_keys(&self) {
         let of_nodes = |state: &consensus_control::ControlState| {
             state.nodes().values().map(|node| node.spec.audit_key.0).collect::<Vec<_>>()
         };
         self.control.read(of_nodes).into_iter().for_each(|key| self.runtime.trust_audit_key(key));
-        if let Err(error) = self.runtime.note_audit_keys().await {
-            tracing::warn!(code = %error.code(), "audit keys could not be noted in the store");
+        if let Err(error) = self.runtime.register_audit_keys().await {
+            tracing::warn!(code = %error.code(), "audit keys could not be recorded in the store");
         }
     }
 
-    /// Looks at the leases that count, and whether this node has left.
-    async fn look(&self) {
+    /// Polls the monitored leases and checks whether this node has left the cluster.
+    async fn poll_membership(&self) {
         let (watched, own) = self.control.read(|state| {
             let nodes = state.nodes().iter();
             let lives = nodes.map(|(id, node)| (*id, node.life, node.incarnation));
             let own = state.nodes().get(&self.node).map(consensus_control::Node::state);
-            (lease::watched(lives, self.node), own)
+            (lease::leases_to_watch(lives, self.node), own)
         });
         let seen = (self.control.monotonic_ms(), self.renewals.load(Ordering::Relaxed));
-        if let Err(error) = self.observer.look(&self.store, &watched, seen).await {
+        if let Err(error) = self.observer.poll_leases(&self.store, &watched, seen).await {
             tracing::debug!(%error, "leases could not be read");
         }
         use consensus_control::NodeState;

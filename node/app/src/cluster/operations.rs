@@ -1,4 +1,4 @@
-//! What operators can see of the cluster and what they can request.
+//! Cluster status queries and commands for operators.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,37 +7,40 @@ use std::time::Duration;
 use actors_audit::SignedTreeHead;
 use actors_store::Store;
 use consensus_control::command::{PolicyChange, TenantChange};
-use consensus_control::registry::TenantStanding;
-use consensus_control::{Answer, Blob, Command, Digest32, Drain, Feature, Holding, NodeLifecycle};
+use consensus_control::registry::TenantServiceStatus;
+use consensus_control::{
+    Blob, Command, CommandReply, Digest32, Drain, Feature, NodeLifecycle, ShardEpoch,
+};
 use futures::future::BoxFuture;
-use node_ingest::error::ApiError;
-use node_ingest::operations::{ClusterOperation, ClusterOperations, NodeReport, StoredPolicy};
+use node_gateway::cluster_operations::{
+    ClusterOperation, ClusterOperations, NodeReport, StoredPolicy,
+};
+use node_gateway::error::ApiError;
 use schema_types::cluster::NodeId;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{ShardId, TenantId};
 use serde_json::{Value, json};
 
-use super::anchors;
+use super::api_view::{self, ClusterView};
 use super::control::{Control, ControlMachine, ProposalRefused};
-use super::identity::{Identity, JoinAnswer, JoinRequest};
+use super::identity::{Identity, JoinRequest, JoinResponse};
 use super::leader::Leader;
 use super::lease::LeaseObserver;
-use super::neighbours::{PeerReports, SelfReport};
-use super::shown::{self, ClusterView};
-use super::upgrade;
+use super::peer_status::{PeerReports, SelfReport};
+use super::{anchors, upgrade};
 
-/// How long the store may take to say whether an upgrade is held.
-const HELD_LOOK_TIME_MAX: Duration = Duration::from_millis(500);
+/// The timeout for reading the upgrade hold from the store.
+const HOLD_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How operators name what becomes of an organisation.
-const STANDINGS: [(&str, TenantStanding); 3] = [
-    ("active", TenantStanding::Active),
-    ("suspended", TenantStanding::Suspended),
-    ("closed", TenantStanding::Closed),
+/// The API names of the organisation statuses.
+const STANDINGS: [(&str, TenantServiceStatus); 3] = [
+    ("active", TenantServiceStatus::Active),
+    ("suspended", TenantServiceStatus::Suspended),
+    ("closed", TenantServiceStatus::Closed),
 ];
 
-/// The policies that the control plane keeps.
-pub(super) fn kept_policies(control: &Control) -> Vec<StoredPolicy> {
+/// Returns the policies stored in the control plane.
+pub(super) fn stored_policies(control: &Control) -> Vec<StoredPolicy> {
     control.read(|state| {
         let kept = state.policies().iter().map(|(name, policy)| StoredPolicy {
             name: name.clone(),
@@ -48,7 +51,7 @@ pub(super) fn kept_policies(control: &Control) -> Vec<StoredPolicy> {
     })
 }
 
-/// The cluster for operators.
+/// The implementation of the operators' cluster API.
 pub(crate) struct Operations {
     pub(crate) control: Control,
     pub(crate) leader: Arc<Leader>,
@@ -78,31 +81,31 @@ impl Operations {
         found.ok_or_else(|| ApiError::bad_request("there is no such node").with_status(404))
     }
 
-    fn holding(&self, shard: u16) -> Result<Holding, ApiError> {
+    fn holding(&self, shard: u16) -> Result<ShardEpoch, ApiError> {
         let shard = ShardId(shard);
         let found = self.control.read(|state| {
-            state.shards().get(&shard).map(|record| Holding { shard, epoch: record.epoch })
+            state.shards().get(&shard).map(|record| ShardEpoch { shard, epoch: record.epoch })
         });
         found.ok_or_else(|| ApiError::bad_request("there is no such shard").with_status(404))
     }
 
     async fn join(&self, request: Value) -> Result<Value, ApiError> {
         let request: JoinRequest = serde_json::from_value(request)
-            .map_err(|_| ApiError::bad_request("the body is not a node that asks to join"))?;
+            .map_err(|_| ApiError::bad_request("the body is not a valid join request"))?;
         let JoinRequest { join_key, spec } = request;
         if self.control.read(|state| state.cluster().is_none()) {
-            // This node is on its way into the cluster itself: a matter of time.
+            // This node is still joining the cluster itself, so the caller should retry.
             return Err(ApiError::new(ErrorCode::ClusterNoQuorum, "no cluster is formed yet"));
         }
         let answer = self.control.propose(Command::JoinNode { join_key, spec }).await?;
-        let Answer::Node(node) = answer else {
-            return Err(ApiError::new(ErrorCode::ClusterRefused, "no id was given"));
+        let CommandReply::Node(node) = answer else {
+            return Err(ApiError::new(ErrorCode::ClusterRefused, "no node id was assigned"));
         };
-        serde_json::to_value(JoinAnswer::new(&self.identity, node))
-            .map_err(|_| ApiError::new(ErrorCode::ClusterRefused, "no id was given"))
+        serde_json::to_value(JoinResponse::new(&self.identity, node))
+            .map_err(|_| ApiError::new(ErrorCode::ClusterRefused, "no node id was assigned"))
     }
 
-    /// Activates what waits; no node may be of an earlier release any more.
+    /// Activates the pending features. Fails if any node still runs an earlier release.
     async fn finish_upgrade(&self) -> Result<Value, ApiError> {
         let (waiting, lagging) =
             self.control.read(|state| (upgrade::waiting(state), upgrade::lagging(state)));
@@ -114,7 +117,7 @@ impl Operations {
         for feature in waiting {
             self.control.propose(Command::ActivateFeature(feature)).await?;
         }
-        Ok(answered(Answer::Done))
+        Ok(result_to_json(CommandReply::Done))
     }
 
     fn split_point(&self, shard: u16, at: Option<u64>) -> Result<u64, ApiError> {
@@ -127,7 +130,8 @@ impl Operations {
         at.or_else(middle).ok_or_else(|| ApiError::bad_request("the shard cannot be split"))
     }
 
-    /// A concurrent change is detected by the control plane.
+    /// Builds the command that stores the next version of a policy. The control plane detects
+    /// concurrent changes.
     fn policy(&self, name: String, text: String) -> Command {
         let known = self.control.read(|state| state.policies().get(&name).map(|one| one.version));
         let content = Blob(text.into_bytes());
@@ -137,7 +141,7 @@ impl Operations {
 
     fn tenant(&self, name: &str, standing: &str) -> Result<Command, ApiError> {
         let standing = STANDINGS.iter().find(|(word, _)| *word == standing);
-        let reason = "standing is active, suspended or closed";
+        let reason = "standing must be active, suspended or closed";
         let (_, standing) = *standing.ok_or_else(|| ApiError::bad_request(reason))?;
         let tenant = TenantId::new(name);
         let known = self.control.read(|state| state.tenants().get(&tenant).cloned());
@@ -152,7 +156,7 @@ impl Operations {
             ClusterOperation::Join(_)
             | ClusterOperation::HoldUpgrade
             | ClusterOperation::FinishUpgrade => {
-                return Err(ApiError::bad_request("that is no command of the control plane"));
+                return Err(ApiError::bad_request("this operation is not a control plane command"));
             }
             ClusterOperation::Drain { node, is_for_good } => {
                 let drain = if is_for_good { Drain::ForGood } else { Drain::ForRestart };
@@ -178,11 +182,11 @@ impl Operations {
     }
 }
 
-fn answered(answer: Answer) -> Value {
+fn result_to_json(answer: CommandReply) -> Value {
     match answer {
-        Answer::Done => json!({ "done": true }),
-        Answer::Node(node) => json!({ "done": true, "node": node.0 }),
-        Answer::Shard(Holding { shard, epoch }) => {
+        CommandReply::Done => json!({ "done": true }),
+        CommandReply::Node(node) => json!({ "done": true, "node": node.0 }),
+        CommandReply::Shard(ShardEpoch { shard, epoch }) => {
             json!({ "done": true, "shard": shard.0, "epoch": epoch.0 })
         }
     }
@@ -192,11 +196,11 @@ impl ClusterOperations for Operations {
     fn nodes(&self) -> Vec<Value> {
         let now_ms = (self.control.monotonic_ms(), self.control.now().unix_micros() / 1_000);
         let seen = ClusterView { leader: &self.leader, observer: &self.observer, now_ms };
-        self.control.read(|state| shown::nodes(state, &seen))
+        self.control.read(|state| api_view::nodes(state, &seen))
     }
 
     fn shards(&self) -> Vec<Value> {
-        self.control.plane.read(|machine| shown::shards(&machine.state, &machine.story))
+        self.control.plane.read(|machine| api_view::shards(&machine.state, &machine.story))
     }
 
     fn happened(&self) -> u64 {
@@ -205,13 +209,13 @@ impl ClusterOperations for Operations {
 
     fn story_of(&self, shard: u16) -> Vec<Value> {
         let story =
-            |machine: &ControlMachine| shown::story_of(&machine.state, &machine.story, shard);
+            |machine: &ControlMachine| api_view::story_of(&machine.state, &machine.story, shard);
         self.control.plane.read(story)
     }
 
     fn told(&self) -> BoxFuture<'_, BTreeMap<u64, NodeReport>> {
         Box::pin(async move {
-            let reports = self.neighbours.look().await;
+            let reports = self.neighbours.current_reports().await;
             let leader = reports.values().find(|report| !report.matched.is_empty());
             let newest = reports.values().filter_map(|report| report.last_index).max();
             let nodes: Vec<NodeId> =
@@ -229,7 +233,7 @@ impl ClusterOperations for Operations {
     }
 
     fn audit_anchors(&self) -> Vec<SignedTreeHead> {
-        anchors::remembered(&self.control)
+        anchors::anchored_heads(&self.control)
     }
 
     fn handles_alerts(&self) -> bool {
@@ -237,7 +241,7 @@ impl ClusterOperations for Operations {
     }
 
     fn policies(&self) -> Vec<StoredPolicy> {
-        kept_policies(&self.control)
+        stored_policies(&self.control)
     }
 
     fn tenants(&self) -> Vec<Value> {
@@ -256,7 +260,7 @@ impl ClusterOperations for Operations {
 
     fn control(&self) -> BoxFuture<'_, Value> {
         Box::pin(async move {
-            let reports = self.neighbours.look().await;
+            let reports = self.neighbours.current_reports().await;
             let reasons: Vec<&String> = reports
                 .values()
                 .find_map(|report: &SelfReport| report.reasons.as_ref())
@@ -265,12 +269,13 @@ impl ClusterOperations for Operations {
                 .collect();
             let raft = match self.control.plane.status().await {
                 Err(error) => json!({ "error": error.to_string(), "decides": false }),
-                Ok(status) => self
-                    .control
-                    .read(|state| shown::raft(&status, |node| self.leader.is_alive(state, node))),
+                Ok(status) => self.control.read(|state| {
+                    api_view::raft(&status, |node| self.leader.is_alive(state, node))
+                }),
             };
-            // Operators look here when the store is gone, too.
-            let is_held = tokio::time::timeout(HELD_LOOK_TIME_MAX, upgrade::is_held(&*self.store));
+            // Read the hold with a timeout, because operators also need this status while the store
+            // is unavailable.
+            let is_held = tokio::time::timeout(HOLD_READ_TIMEOUT, upgrade::is_held(&*self.store));
             let is_held = is_held.await.ok().and_then(Result::ok);
             self.control.plane.read(|ControlMachine { state, story, .. }| {
                 let waiting: Vec<_> =
@@ -288,7 +293,7 @@ impl ClusterOperations for Operations {
                     "leads_here": self.leader.plan().is_some(),
                     "reasons": reasons,
                     "moves_at_once_max": self.leader.moves_at_once_max(),
-                    "events": shown::events(state, story),
+                    "events": api_view::events(state, story),
                 })
             })
         })
@@ -304,10 +309,10 @@ impl ClusterOperations for Operations {
             }
             if operation == ClusterOperation::HoldUpgrade {
                 upgrade::set_held(&*self.store, true).await?;
-                return Ok(answered(Answer::Done));
+                return Ok(result_to_json(CommandReply::Done));
             }
             let command = self.command(operation).await?;
-            Ok(answered(self.control.propose(command).await?))
+            Ok(result_to_json(self.control.propose(command).await?))
         })
     }
 }

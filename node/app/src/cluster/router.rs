@@ -1,6 +1,6 @@
-//! The shard map of this node, and calls to the owners of shards. The map is the applied plan, so
-//! it needs no separate cache: it is replaced when the plan's revision grows, and a call that
-//! reaches a node which is no longer the owner is sent again with the newer map.
+//! This node's shard map, and forwarding of calls to shard owners. The map is derived from the
+//! applied control plane state and needs no separate cache. It is replaced when the state's map
+//! revision increases. A call that reaches a former owner is sent again using the newer map.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,14 +12,14 @@ use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use consensus_control::{ControlState, NodeLifecycle};
 use futures::future::BoxFuture;
-use node_env::trace::{self, Label, LabelValue, Operation, Outcome, SpanContext};
 use node_rpc::peer::{CallOutcome, HandlerFuture, PeerError, PeerHandler, PeerId, PeerNetwork};
+use schema_env::trace::{self, Label, LabelValue, Operation, Outcome, SpanContext};
 use schema_types::cluster::{NodeId, ShardMap};
 use schema_types::ids::ShardId;
 
 use super::control::Control;
 
-/// Calls to other nodes.
+/// Counters of calls forwarded to other nodes.
 #[derive(Debug, Default)]
 pub(crate) struct RouterCounters {
     pub(crate) calls: AtomicU64,
@@ -27,7 +27,7 @@ pub(crate) struct RouterCounters {
     pub(crate) lost: AtomicU64,
 }
 
-/// The way to other nodes.
+/// Routes calls to other nodes.
 pub(crate) struct Router {
     node: NodeId,
     map: ArcSwapOption<ShardMap>,
@@ -47,9 +47,9 @@ impl Router {
         })
     }
 
-    /// Calls go over this network from now on. Set once.
-    pub(crate) fn call_over(&self, network: PeerNetwork) {
-        // A second network would be a programming error; the first one stays.
+    /// Sets the network used for calls. Must be called only once.
+    pub(crate) fn set_network(&self, network: PeerNetwork) {
+        // A second call is a programming error. The first network is retained.
         drop(self.network.set(network));
     }
 
@@ -57,7 +57,7 @@ impl Router {
         self.network.get()
     }
 
-    /// Takes over what the control plane says now.
+    /// Updates the shard map and the peer addresses from the control plane.
     pub(crate) fn follow(&self, control: &Control) {
         let known = self.map.load().as_ref().map_or(0, |map| map.revision());
         let (map, peers) = control.read(|state| {
@@ -81,7 +81,7 @@ impl Router {
     }
 }
 
-/// Where the nodes that have not left are.
+/// Returns the addresses of all nodes that have not left.
 fn peers_of(state: &ControlState) -> BTreeMap<PeerId, String> {
     let staying = state.nodes().iter().filter(|(_, node)| node.life != NodeLifecycle::Left);
     let peers = staying.map(|(id, node)| (PeerId::new(id.0), node.spec.internal_address.clone()));
@@ -105,13 +105,13 @@ impl Forward for Router {
             let deadline = Duration::from_millis(deadline_ms);
             let Some(mut span) = trace::child(Operation::Forward) else {
                 let answer = network.call(peer, &call, deadline).await;
-                return answer.map_err(|error| self.judge(&error));
+                return answer.map_err(|error| self.classify_error(&error));
             };
             span.label(Label::Peer, LabelValue::Number(peer.number()));
             let traced = [&span.context().header(), &call[..]].concat();
             let answer = network.call(peer, &traced, deadline).await;
-            let answer = answer.map_err(|error| self.judge(&error));
-            span.end(forwarded(&answer));
+            let answer = answer.map_err(|error| self.classify_error(&error));
+            span.end(forward_outcome(&answer));
             answer
         })
     }
@@ -122,7 +122,7 @@ impl Forward for Router {
 }
 
 impl Router {
-    fn judge(&self, error: &PeerError) -> ForwardError {
+    fn classify_error(&self, error: &PeerError) -> ForwardError {
         if let PeerError::Overloaded { retry_after_ms } = error {
             return ForwardError::Overloaded { retry_after_ms: u64::from(*retry_after_ms) };
         }
@@ -142,8 +142,8 @@ impl Router {
     }
 }
 
-/// How a call to another node ended. What the other node did is in its own span.
-fn forwarded(answer: &Result<Vec<u8>, ForwardError>) -> Outcome {
+/// Returns the trace outcome of a forwarded call. The remote node records its work in its own span.
+fn forward_outcome(answer: &Result<Vec<u8>, ForwardError>) -> Outcome {
     match answer {
         Ok(_) => Outcome::Done("answered"),
         Err(ForwardError::Unreached) => Outcome::Failed("unreached"),
@@ -153,8 +153,8 @@ fn forwarded(answer: &Result<Vec<u8>, ForwardError>) -> Outcome {
     }
 }
 
-/// Serves the calls of other nodes. They are proven members of the cluster. A call that belongs to
-/// a trace of its sender is traced here as well.
+/// Serves entity calls from other nodes, which are authenticated cluster members. A call that is
+/// part of the sender's trace is traced here as well.
 pub(crate) struct EntityCalls(pub(crate) Runtime);
 
 impl PeerHandler for EntityCalls {

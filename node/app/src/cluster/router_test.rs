@@ -1,19 +1,19 @@
-//! A trace over two nodes with a real connection between them: one takes a message, the other
-//! owns the patient.
+//! Tests a trace across two nodes with a real connection: one receives a message and the other owns
+//! the patient.
 
 use std::net::SocketAddr;
 
 use actors_audit::HeadSigner;
 use actors_runtime::{RuntimeConfig, RuntimeParts};
 use actors_store::{MemoryStore, Store};
-use node_env::fake::{ManualClock, SeededRng};
-use node_env::real::TcpNetwork;
-use node_env::trace::{FinishedSpan, TraceParts, Tracer};
-use node_env::{Clock, Offload};
-use node_ingest::gateway::Gateway;
-use node_ingest::hl7;
-use node_ingest::limits::IngestLimits;
+use node_gateway::config::IngestLimits;
+use node_gateway::context::Gateway;
+use node_hl7::message as hl7;
 use node_rpc::peer::{PeerConfig, PeerLimits, PeerSecurity, PeerTimes};
+use schema_env::fake::{ManualClock, SeededRng};
+use schema_env::real::TcpNetwork;
+use schema_env::trace::{FinishedSpan, TraceParts, Tracer};
+use schema_env::{Clock, Offload};
 use schema_types::cluster::{Epoch, HashRange, ShardPlace};
 use schema_types::ids::TenantId;
 
@@ -47,7 +47,7 @@ impl World {
             config,
         };
         let runtime = Runtime::start(parts).await.unwrap();
-        runtime.trace_by(tracer.clone());
+        runtime.install_tracer(tracer.clone());
         runtime
     }
 
@@ -72,7 +72,7 @@ impl World {
     }
 }
 
-/// Everything belongs to node 2.
+/// Returns a shard map that assigns everything to node 2.
 fn map() -> Arc<ShardMap> {
     let place = ShardPlace {
         shard: ShardId(0),
@@ -96,7 +96,7 @@ fn parts(spans: &[FinishedSpan], operation: Operation) -> impl Iterator<Item = &
     spans.iter().filter(move |span| span.operation == operation)
 }
 
-/// Sends a message to node 1 within a span, when it is traced.
+/// Sends a message to node 1, inside a span if tracing is enabled.
 async fn send(gateway: &Gateway, traced_by: &Tracer) {
     let message = message();
     let work = Box::pin(hl7::receive_frame(gateway, None, None, message.as_bytes()));
@@ -113,9 +113,9 @@ async fn send(gateway: &Gateway, traced_by: &Tracer) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_is_one_trace_over_the_nodes_that_it_crosses() {
+async fn forwarded_request_is_one_trace_across_nodes() {
     let world = World::new();
-    // What node 2 traces is decided by node 1.
+    // Node 1's sampling decision determines what node 2 traces.
     let (one, two) = (world.tracer(1, 1_000_000), world.tracer(2, 0));
     let owner = world.runtime(2, true, &two).await;
     let taker = world.runtime(1, false, &one).await;
@@ -124,8 +124,8 @@ async fn a_request_is_one_trace_over_the_nodes_that_it_crosses() {
     far.set_peers(&BTreeMap::from([(PeerId::new(1), near.address().to_string())]));
     let router = Router::new(NodeId(1));
     router.map.store(Some(map()));
-    router.call_over(near);
-    taker.forward_by(Arc::clone(&router) as Arc<dyn Forward>);
+    router.set_network(near);
+    taker.set_forwarder(Arc::clone(&router) as Arc<dyn Forward>);
     let gateway = Gateway {
         runtime: taker,
         tenant: TenantId::new("t1"),
@@ -133,7 +133,7 @@ async fn a_request_is_one_trace_over_the_nodes_that_it_crosses() {
         rng: Arc::new(SeededRng::new(3)),
         offload: Offload::Pool,
         security: None,
-        registry: Arc::default(),
+        shared: Arc::default(),
     };
     send(&gateway, &one).await;
     let (here, there) = (one.take(1_000), two.take(1_000));
@@ -155,7 +155,7 @@ async fn a_request_is_one_trace_over_the_nodes_that_it_crosses() {
         assert_eq!(span.context.trace(), root.context.trace());
         assert!(!format!("{span:?}").contains("CANARY"), "PHI-1");
     }
-    // A node that traces nothing passes nothing on, and calls look as before.
+    // A node with tracing off sends no trace context, so its calls are unchanged.
     send(&gateway, &Tracer::off()).await;
     assert!(one.take(1_000).is_empty() && two.take(1_000).is_empty());
     let calls = router.counters.calls.load(Ordering::Relaxed);

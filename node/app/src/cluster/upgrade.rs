@@ -1,10 +1,10 @@
-//! Where a cluster stands in an upgrade: which features wait, which form of records all nodes read
-//! (UPG-1), and whether an operator keeps the way back open.
+//! The state of a rolling upgrade: the pending features, the record format version that all nodes
+//! can read (UPG-1), and whether an operator has put the upgrade on hold to allow a rollback.
 //!
-//! That last is a row of the store and no command of the control plane, which the nodes of the
-//! earlier release could not apply.
+//! The hold is a row in the store, because nodes on the earlier release could not apply a new
+//! control plane command.
 
-use actors_core::RecordForm;
+use actors_core::RecordFormat;
 use actors_runtime::SubmitError;
 use actors_store::{CommitRequest, Mutation, Store, keys};
 use bytes::Bytes;
@@ -14,12 +14,12 @@ fn hold_key() -> Bytes {
     keys::meta("upgrade-held")
 }
 
-/// Features of this release that are not active.
+/// Returns the features of this release that are not active yet.
 pub(super) fn waiting(state: &ControlState) -> Vec<Feature> {
     Feature::supported().into_iter().filter(|feature| !state.is_active(*feature)).collect()
 }
 
-/// The names of the nodes that lack a feature which waits.
+/// Returns the names of the nodes that lack a pending feature.
 pub(super) fn lagging(state: &ControlState) -> Vec<String> {
     let waiting = waiting(state);
     let staying = state.nodes().values().filter(|node| node.life != NodeLifecycle::Left);
@@ -28,8 +28,8 @@ pub(super) fn lagging(state: &ControlState) -> Vec<String> {
     lagging.map(|node| node.spec.name.clone()).collect()
 }
 
-/// The form of records that every node reads.
-pub(super) fn common_form(state: &ControlState) -> RecordForm {
+/// Returns the record format version that every node can read.
+pub(super) fn common_form(state: &ControlState) -> RecordFormat {
     let features = [
         Feature::ALERTS_HANDLED,
         Feature::RECORDS_FOUND,
@@ -37,20 +37,21 @@ pub(super) fn common_form(state: &ControlState) -> RecordForm {
         Feature::DISCLOSURES_LISTED,
     ];
     match features.map(|one| state.is_active(one)) {
-        [true, true, true, true] => RecordForm::Fifth,
-        [true, true, true, false] => RecordForm::Fourth,
-        [true, true, false, _] => RecordForm::Third,
-        [true, false, ..] => RecordForm::Second,
-        [false, ..] => RecordForm::First,
+        [true, true, true, true] => RecordFormat::Fifth,
+        [true, true, true, false] => RecordFormat::Fourth,
+        [true, true, false, _] => RecordFormat::Third,
+        [true, false, ..] => RecordFormat::Second,
+        [false, ..] => RecordFormat::First,
     }
 }
 
-/// Whether features are to wait although all nodes have them.
+/// Returns whether the upgrade is on hold, so that features remain inactive even if all nodes
+/// support them.
 pub(super) async fn is_held(store: &dyn Store) -> Result<bool, SubmitError> {
     Ok(store.begin().await?.get(&hold_key()).await?.is_some())
 }
 
-/// Has them wait, or not.
+/// Sets or clears the upgrade hold.
 pub(super) async fn set_held(store: &dyn Store, is_held: bool) -> Result<(), SubmitError> {
     let row = match is_held {
         true => Mutation::set(hold_key(), Bytes::new()),

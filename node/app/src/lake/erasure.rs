@@ -1,39 +1,39 @@
-//! Erasure in the lakes of a node, and what it reports about them (KEY-1).
+//! Applies erasures to a node's lakes and reports the copies that were not erased (KEY-1).
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use node_ingest::gateway::Gateway;
-use node_ingest::http::DerivedCopy;
+use node_gateway::context::Gateway;
+use node_lake::cdc::LakeRefresher;
 use node_lake::dormant::DormantLake;
 use node_lake::error::LakeError;
 use node_lake::files::Files;
-use node_lake::harvest::Freshener;
 use node_lake::limits::{BATCH_INTERVAL_MS, ERASURE_WAIT_MS, RETRY_INTERVAL_MS};
 use node_lake::position::layout;
 use node_lake::research::copies_of;
+use node_rest::DerivedCopy;
 use schema_api::patient::UnreachedPlace;
 use schema_types::ids::EntityId;
 
-use super::LakeConfig;
 use crate::assemble::Node;
 use crate::config::NodeConfig;
+use crate::config::lake::LakeConfig;
 use crate::environment::Environment;
 
 const BEHIND: &str =
-    "the lake has not removed the patient yet; the node keeps trying, and logs why";
-const BUCKET: &str = "the copy in the object store follows the lake later; it is current unless \
-                      the node logs that the copy of the lake waits";
-const COPIES: &str = "research copies were made of the lake at these times (Unix seconds); delete \
-                      them or make them again";
+    "the lake has not removed the patient yet; the node keeps retrying and logs the reason";
+const BUCKET: &str = "the copy in the object store is updated asynchronously; it is current \
+    unless the node logs a warning about copying the lake";
+const COPIES: &str = "research copies of the lake were made at these times (Unix seconds); delete \
+    or regenerate them";
 const OTHER_NODES: &str = "the other nodes erase their own lakes within seconds, or when they are \
                            started again; delete the lakes of nodes that were removed";
 
-/// What applies erasures to a lake.
+/// The component that applies erasures to a lake.
 enum Writer {
-    Active(Freshener),
+    Active(LakeRefresher),
     Dormant(Arc<DormantLake>),
 }
 
@@ -50,11 +50,11 @@ struct Lakes {
     is_in_cluster: bool,
 }
 
-fn place(place: &str, reason: &str, items: Vec<String>) -> UnreachedPlace {
+fn unreached_place(place: &str, reason: &str, items: Vec<String>) -> UnreachedPlace {
     UnreachedPlace { place: place.to_owned(), reason: reason.to_owned(), items }
 }
 
-/// Whether two paths lead to one folder, which must not get two writers.
+/// Returns whether two paths refer to the same folder. A folder must not have two writers.
 fn is_same(one: &Path, other: &Path) -> bool {
     one == other
         || one.canonicalize().is_ok_and(|one| other.canonicalize().is_ok_and(|two| one == two))
@@ -65,7 +65,8 @@ impl Lakes {
         let applied = async {
             match &lake.writer {
                 Writer::Active(freshener) => freshener.refresh().await.map(drop),
-                // A request that gives up must not interrupt the rewriting of files.
+                // Use a separate task, so that a cancelled request cannot interrupt the rewriting
+                // of files.
                 Writer::Dormant(dormant) => {
                     let dormant = Arc::clone(dormant);
                     let task = tokio::spawn(async move { dormant.catch_up().await });
@@ -78,13 +79,17 @@ impl Lakes {
         let copies = self.gateway.offload.run(move || copies_of(&files)).await;
         let mut unreached = Vec::new();
         if !matches!((&applied, &copies), (Ok(Ok(())), Ok(Ok(_)))) {
-            unreached.push(place("lake", BEHIND, vec![lake.files.path().display().to_string()]));
+            unreached.push(unreached_place(
+                "lake",
+                BEHIND,
+                vec![lake.files.path().display().to_string()],
+            ));
         }
         if lake.has_bucket {
-            unreached.push(place("lake-bucket", BUCKET, Vec::new()));
+            unreached.push(unreached_place("lake-bucket", BUCKET, Vec::new()));
         }
         let copies = copies.ok().and_then(Result::ok).filter(|copies| !copies.is_empty());
-        unreached.extend(copies.map(|copies| place("research-lake", COPIES, copies)));
+        unreached.extend(copies.map(|copies| unreached_place("research-lake", COPIES, copies)));
         unreached
     }
 }
@@ -100,7 +105,7 @@ impl DerivedCopy for Lakes {
                 unreached.extend(self.erase_in(lake).await);
             }
             if self.is_in_cluster {
-                unreached.push(place("lake", OTHER_NODES, Vec::new()));
+                unreached.push(unreached_place("lake", OTHER_NODES, Vec::new()));
             }
             unreached
         })
@@ -108,8 +113,8 @@ impl DerivedCopy for Lakes {
 }
 
 impl Node {
-    /// Applies erasures to the lakes that this node no longer writes, until it stops. Returns what
-    /// reports on all of its lakes.
+    /// Applies erasures to the lakes that this node no longer writes, until it stops. Returns the
+    /// handle that erases and reports on all of its lakes.
     pub(crate) fn erase_in_lakes(
         &mut self,
         environment: &Environment,
@@ -123,13 +128,13 @@ impl Node {
         let mut lakes: Vec<Lake> = active.into_iter().collect();
         for lake in config.dormant_lake.iter().chain([&LakeConfig::default()]) {
             let folder = files(lake);
-            // A folder that cannot be read is kept, so that erasures report it.
+            // Include a folder that cannot be read, so that erasures report it.
             if matches!(layout(&folder), Ok(None))
                 || lakes.iter().any(|known| is_same(known.files.path(), folder.path()))
             {
                 continue;
             }
-            let files = self.copied((folder, lake), environment, config);
+            let files = self.start_bucket_copy(folder, lake, environment, config);
             let dormant = Arc::new(DormantLake::new(self.gateway.clone(), files.clone()));
             self.follow_erasures(Arc::clone(&dormant));
             let has_bucket = lake.bucket.is_some();
@@ -148,7 +153,8 @@ impl Node {
                         Ok(()) => BATCH_INTERVAL_MS,
                         Err(error) => {
                             let code = error.code();
-                            tracing::warn!(%code, %error, "erasures do not reach a former lake");
+                            tracing::warn!(%code, %error, "erasures could not be applied to an \
+                                inactive lake");
                             RETRY_INTERVAL_MS
                         }
                     };

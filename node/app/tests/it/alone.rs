@@ -1,5 +1,5 @@
-//! Nodes that have no thread: everything of them, of their store and of their clients is on the one
-//! thread of a runtime, as in the simulator.
+//! Tests nodes without threads: the nodes, their store and their clients all run on one runtime
+//! thread, as in the simulator.
 
 use std::future::Future;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,14 +7,14 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use actors_store::Store;
-use node_app::cluster::{ClusterConfig, JoinWithin, Membership, Timeouts};
+use node_app::cluster::{ClusterConfig, InProcessJoin, Membership, Timeouts};
 use node_app::{Environment, Node, NodeConfig, ProcessingRegister, StoreConfig, assemble};
 use node_client::{Client, ClientConfig, NewObservation, RetryPolicy};
-use node_env::fake::{FakeDisk, SeededRng};
-use node_env::real::{RealClock, TcpNetwork};
-use node_ingest::hl7::{self, Disposition};
+use node_hl7::message::{self, Disposition};
 use node_store_embedded::{Driver, EmbeddedStore, Execution, Options, Stage, Stages, Wake};
 use node_store_remote::{RemoteServer, ServedStore, ServerConfig};
+use schema_env::fake::{FakeDisk, SeededRng};
+use schema_env::real::{RealClock, TcpNetwork};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -40,7 +40,7 @@ async fn client(node: &Node) -> Client {
     Client::connect(config).await.unwrap()
 }
 
-/// Sends a bundle so large that production parses it on another thread.
+/// Sends a bundle that is large enough to be parsed on another thread in production.
 async fn send_bundle(node: &Node) -> String {
     let filling = "x".repeat(300_000);
     let tag = format!("{{\"tag\":[{{\"display\":\"{filling}\"}}]}}");
@@ -58,9 +58,9 @@ async fn send_bundle(node: &Node) -> String {
     answer
 }
 
-/// The inventory names what can be reached and how it is protected, without anybody keeping it.
+/// The inventory automatically lists the listeners and how they are protected.
 #[test]
-fn an_inventory_names_every_listener_and_how_the_data_lie() {
+fn inventory_lists_every_listener_and_the_storage() {
     alone(async {
         let world = World::new(31);
         let register = ProcessingRegister {
@@ -87,7 +87,7 @@ fn an_inventory_names_every_listener_and_how_the_data_lie() {
     });
 }
 
-/// Runs on one thread, and no other is begun by the runtime.
+/// Runs `work` on one thread and asserts that the runtime starts no other thread.
 fn alone(work: impl Future<Output = ()>) {
     let threads = Arc::new(AtomicUsize::new(0));
     let started = Arc::clone(&threads);
@@ -137,7 +137,7 @@ impl Driver for FromATask {
     }
 }
 
-/// The outside world of a host with a disk of its own.
+/// Returns the environment of a host with its own disk.
 fn host(seed: u64, execution: Execution) -> Environment {
     Environment {
         disk: Arc::new(FakeDisk::new(seed)),
@@ -154,8 +154,7 @@ async fn serve_store() -> RemoteServer {
     let environment = node_store_embedded::Environment { disk, clock, rng, execution };
     let store = EmbeddedStore::open(environment, &Options::new(DATA)).unwrap();
     let served = ServedStore::new(Arc::new(store) as Arc<dyn Store>);
-    let listening = (&*network, "127.0.0.1:0");
-    RemoteServer::listen(served, listening, ServerConfig::default()).await.unwrap()
+    RemoteServer::listen(served, &*network, "127.0.0.1:0", ServerConfig::default()).await.unwrap()
 }
 
 async fn start_member(number: u64, store: &RemoteServer, membership: Membership) -> Node {
@@ -178,7 +177,7 @@ fn is_settled(node: &Node) -> bool {
         && shards.iter().all(|shard| shard["state"] == "open")
 }
 
-/// Waits until every node sees all of them up and with shards.
+/// Waits until every node sees all nodes as up and owning shards.
 async fn settle(nodes: &[Node]) {
     let mut look = tokio::time::interval(Duration::from_millis(20));
     let settled = async {
@@ -195,14 +194,15 @@ fn a_cluster_and_its_store_share_one_thread() {
         let store = serve_store().await;
         let mut nodes = vec![start_member(1, &store, Membership::Form).await];
         for number in [2, 3] {
-            let membership = Membership::Join(Arc::new(JoinWithin(nodes[0].operations().unwrap())));
+            let membership =
+                Membership::Join(Arc::new(InProcessJoin(nodes[0].operations().unwrap())));
             nodes.push(start_member(number, &store, membership).await);
         }
         settle(&nodes).await;
         for (node, minute) in nodes.iter().zip(1..) {
             for patient in ["p1", "p2", "p3", "p4"] {
                 let raw = result(patient, &format!("{patient}-{minute}"), minute);
-                let received = hl7::receive(node.gateway(), &caller(), &raw, "mllp").await;
+                let received = message::receive(node.gateway(), &caller(), &raw, "mllp").await;
                 assert_eq!(received.disposition, Disposition::Accepted, "{patient} at {minute}");
             }
         }

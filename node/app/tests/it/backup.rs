@@ -1,4 +1,4 @@
-//! A backup of a node that runs, and what becomes of it after an erasure (KEY-1).
+//! Tests backups of a running node, and the effect of an erasure on them (KEY-1).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,16 +13,16 @@ use node_app::sealing::{GivenRoot, RENEW_FILE, ROOT_KEY_FILE};
 use node_app::{
     DirectoryKind, GivenStore, Node, NodeConfig, NodeError, StoreConfig, assemble, enrol,
 };
-use node_env::fake::ManualClock;
-use node_env::{Disk, OpenMode};
-use node_ingest::hl7::{self, Disposition};
+use node_hl7::message::{self, Disposition};
+use schema_env::fake::ManualClock;
+use schema_env::{Disk, OpenMode};
 use schema_types::error_code::ErrorCode;
 
 use crate::world::{DATA, World, caller, result};
 
 async fn take(node: &Node, patient: &str, control_id: &str) {
     let raw = result(patient, control_id, 7);
-    let received = hl7::receive(node.gateway(), &caller(), &raw, "mllp").await;
+    let received = message::receive(node.gateway(), &caller(), &raw, "mllp").await;
     assert_eq!(received.disposition, Disposition::Accepted);
 }
 
@@ -40,7 +40,7 @@ fn directory(world: &World, data: &str) -> OfflineDirectory {
     OfflineDirectory { means: world.means(), data: data.into(), root_key, keyring: None }
 }
 
-/// A node on a restored directory.
+/// Starts a node on a restored directory.
 async fn start(world: &World, data: &str) -> Result<Node, NodeError> {
     let config = NodeConfig { root_key: Some(world.root_key()), ..NodeConfig::new(data) };
     assemble(world.environment(), config).await
@@ -71,7 +71,7 @@ async fn a_running_node_is_backed_up_and_restored_with_its_audit_log() {
 }
 
 #[tokio::test]
-async fn a_backup_with_a_missing_root_key_is_refused_and_makes_none() {
+async fn backup_with_a_missing_root_key_fails_and_creates_no_key() {
     let world = World::new(56);
     let node = world.start().await.unwrap();
     take(&node, "1", "A1").await;
@@ -85,7 +85,7 @@ async fn a_backup_with_a_missing_root_key_is_refused_and_makes_none() {
 }
 
 #[tokio::test]
-async fn an_erased_patient_is_in_no_backup_that_still_opens_key_1() {
+async fn erased_patient_is_in_no_decryptable_backup_key_1() {
     let world = World::new(52);
     let node = world.start().await.unwrap();
     take(&node, "1", "A1").await;
@@ -123,9 +123,10 @@ async fn a_changed_backup_is_not_restored() {
     assert!(refused.to_string().contains("elsewhere"), "{refused}");
 }
 
-/// A backup from before a change of all keys is all that is left of its time: nothing may spoil it.
+/// A backup made before a rotation of all keys is the only copy of the data at that time and must
+/// remain usable.
 #[tokio::test(start_paused = true)]
-async fn new_keys_are_not_put_into_a_backup_that_they_do_not_open_key_1() {
+async fn backup_keys_are_not_replaced_by_keys_that_cannot_open_it_key_1() {
     let world = World::new(57);
     let node = world.start().await.unwrap();
     take(&node, "1", "A1").await;
@@ -145,9 +146,10 @@ async fn new_keys_are_not_put_into_a_backup_that_they_do_not_open_key_1() {
     node.stop().await;
 }
 
-/// A node of a cluster has its data elsewhere; what its folder holds is backed up and checked.
+/// A cluster node stores its data elsewhere, but the content of its directory is still backed up
+/// and checked.
 #[tokio::test]
-async fn every_folder_says_what_it_is_and_none_is_called_damaged() {
+async fn every_directory_kind_is_identified_and_not_reported_corrupt() {
     let world = World::new(58);
     let fresh = directory(&world, "/fresh");
     for folder in ["/fresh", DATA] {

@@ -1,5 +1,5 @@
-//! The census of a simulated hospital's ADT stream, every hour and ward, through the real gateway
-//! and a real node (MEDULLA_CORPUS).
+//! Checks the census for every hour and ward against a simulated hospital's ADT stream
+//! (MEDULLA_CORPUS), using the real gateway and a real node.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -9,7 +9,7 @@ use actors_facility::Facility;
 use actors_facility::command::{Command, Read, Reply};
 use flate2::read::GzDecoder;
 use node_app::Node;
-use node_ingest::hl7::{self, Disposition};
+use node_hl7::message::{self, Disposition};
 use schema_types::time::{MICROS_PER_HOUR, Timestamp};
 
 use crate::world::{World, caller, corpus};
@@ -21,7 +21,7 @@ fn unpack(path: &Path) -> String {
     text
 }
 
-/// Occupied beds by hour (since the first) and ward.
+/// Returns the expected number of occupied beds by hour (relative to the first) and ward.
 fn truth(text: &str) -> BTreeMap<(usize, String), u32> {
     let mut hours = BTreeMap::new();
     let mut rows = BTreeMap::new();
@@ -67,7 +67,7 @@ async fn the_census_is_exact_for_every_hour_and_ward() {
     let hours = expected.keys().map(|(hour, _)| hour + 1).max().unwrap();
     let world = World::new(1);
     let node = world.start().await.unwrap();
-    let received = hl7::receive_file(node.gateway(), &caller(), stream.as_bytes()).await;
+    let received = message::receive_file(node.gateway(), &caller(), stream.as_bytes()).await;
     let count = |wanted: fn(&Disposition) -> bool| {
         received.iter().filter(|message| wanted(&message.disposition)).count()
     };

@@ -1,4 +1,4 @@
-//! Nodes as a cluster: any node takes any message, nodes come and go, and operators are answered.
+//! Cluster tests: any node accepts any message, nodes join and leave, and operator commands work.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,8 +8,8 @@ use futures::future::BoxFuture;
 use node_app::cluster::{ClusterConfig, Join, JoinError, Membership};
 use node_app::sealing::GivenRoot;
 use node_app::{NodeConfig, NodeError, assemble};
-use node_ingest::hl7::Disposition;
-use node_ingest::operations::ClusterOperation;
+use node_gateway::cluster_operations::ClusterOperation;
+use node_hl7::message::Disposition;
 use schema_types::error_code::ErrorCode;
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ use crate::world::{DATA, World};
 
 const fn plain(_: &mut Setting) {}
 
-/// Shards are where operators put them.
+/// Disables balancing, so that shards move only on operator commands.
 pub(crate) const fn still(setting: &mut Setting) {
     setting.balances = false;
 }
@@ -55,7 +55,7 @@ pub(crate) fn audit_verifies(cluster: &Cluster) {
 }
 
 #[test]
-fn any_node_takes_any_message_while_nodes_come_and_go_ack_1_own_1() {
+fn any_node_accepts_messages_while_nodes_join_and_leave_ack_1_own_1() {
     const PATIENTS: u32 = 24;
     let mut cluster = Cluster::start(3, plain);
     until("every node owns shards", || (0..3).all(|at| !cluster.shards_of(0, at).is_empty()));
@@ -115,7 +115,7 @@ fn shards_split_merge_and_move_for_an_operator() {
 }
 
 #[test]
-fn three_nodes_that_are_ready_outlive_the_one_that_formed_them_live_1() {
+fn three_ready_nodes_survive_the_loss_of_the_founder_live_1() {
     let mut cluster = Cluster::begin(3, plain);
     until("every node is ready", || (0..3).all(|at| cluster.node(at).is_ready()));
     cluster.kill(0);
@@ -125,20 +125,20 @@ fn three_nodes_that_are_ready_outlive_the_one_that_formed_them_live_1() {
 }
 
 #[test]
-fn who_formed_a_cluster_comes_back_without_knowing_how_much_of_its_log_counts() {
+fn founding_node_restarts_without_its_commit_index() {
     let mut cluster = Cluster::start(3, still);
     let shard = cluster.shards_of(0, 0)[0];
     cluster.operate(0, ClusterOperation::Split { shard, at: None }).unwrap();
     cluster.settle();
     (0..3).for_each(|at| cluster.kill(at));
-    // It is written without a sync, so a power cut may take it.
+    // Delete the Raft progress note. It is written without a sync, so a power failure may lose it.
     std::fs::remove_file(cluster.settings[0].data.join("raft/note")).unwrap();
     (0..3).for_each(|at| cluster.run(at).unwrap());
     cluster.settle();
 }
 
 #[test]
-fn a_fresh_disk_is_a_new_node_and_a_taken_name_is_refused() {
+fn empty_disk_is_a_new_node_and_a_duplicate_name_is_rejected() {
     let mut cluster = Cluster::start(2, plain);
     let namesake = cluster.add(|setting| setting.name = "n2".to_owned());
     let refused = cluster.run(namesake).err();
@@ -163,7 +163,7 @@ fn a_fresh_disk_is_a_new_node_and_a_taken_name_is_refused() {
 }
 
 #[tokio::test]
-async fn a_node_that_its_store_refuses_has_taken_no_name() {
+async fn node_rejected_by_its_store_registers_no_name() {
     struct Asked(AtomicBool);
     impl Join for Asked {
         fn ask(&self, _request: Value) -> BoxFuture<'_, Result<Value, JoinError>> {

@@ -1,5 +1,5 @@
-//! Several nodes over one served store, each on a runtime of its own, so that one can be killed:
-//! its runtime is dropped, and with it every task and socket.
+//! A test cluster of several nodes that share one remote store. Each node has its own runtime, so
+//! it can be killed by dropping the runtime with all its tasks and sockets.
 
 use std::io::{Read as _, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -11,17 +11,17 @@ use std::time::{Duration, Instant};
 use actors_patient::command::{Command, Read, Reply};
 use actors_store::Store;
 use node_app::cluster::{
-    ClusterConfig, ClusterError, Drill, JoinWithin, Membership, PeerSecurity, Timeouts,
+    ClusterConfig, ClusterError, Drill, InProcessJoin, Membership, PeerSecurity, Timeouts,
 };
 use node_app::{
     Environment, Node, NodeConfig, NodeError, Receiver, SecurityConfig, StoreConfig, assemble,
 };
-use node_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::hl7::{self, Disposition};
-use node_ingest::operations::{ClusterOperation, ClusterOperations};
+use node_gateway::cluster_operations::{ClusterOperation, ClusterOperations};
+use node_gateway::context::{Caller, Gateway};
+use node_hl7::message::{self, Disposition};
 use node_store_embedded::{EmbeddedStore, Execution, Options};
 use node_store_remote::{RemoteServer, ServedStore, ServerConfig};
+use schema_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
@@ -37,8 +37,8 @@ fn runtime() -> Runtime {
     tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
 }
 
-/// A port below those that the system gives to connections: one of these could be gone when a
-/// node wants it.
+/// Returns a free port below the ephemeral range. An ephemeral port could be reused by a connection
+/// before the node binds it.
 pub(crate) fn free_address() -> SocketAddr {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % 5_000).unwrap();
@@ -52,7 +52,7 @@ fn now() -> Instant {
     Instant::now()
 }
 
-/// Waits until something is so.
+/// Waits until a condition is true.
 pub(crate) fn until(what: &str, is_so: impl Fn() -> bool) {
     let begin = now();
     while !is_so() {
@@ -61,7 +61,7 @@ pub(crate) fn until(what: &str, is_so: impl Fn() -> bool) {
     }
 }
 
-/// What one node is started with, again and again.
+/// The settings of one node, reused across restarts.
 #[derive(Clone)]
 pub(crate) struct Setting {
     pub(crate) name: String,
@@ -75,7 +75,7 @@ pub(crate) struct Setting {
     pub(crate) receivers: Arc<[Receiver]>,
 }
 
-/// A node that runs.
+/// A running node.
 pub(crate) struct Running {
     node: Option<Node>,
     runtime: Option<Runtime>,
@@ -92,14 +92,14 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a served store and `count` nodes named `n1`, `n2` and so on.
+    /// Starts a store server and `count` nodes named `n1`, `n2` and so on.
     pub(crate) fn start(count: usize, setting: impl Fn(&mut Setting)) -> Self {
         let cluster = Self::begin(count, setting);
         cluster.settle();
         cluster
     }
 
-    /// The same, without waiting for the nodes to find each other.
+    /// Like `start`, but does not wait for the nodes to find each other.
     pub(crate) fn begin(count: usize, setting: impl Fn(&mut Setting)) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let environment = node_store_embedded::Environment {
@@ -113,7 +113,7 @@ impl Cluster {
         let served = ServedStore::new(store as Arc<dyn Store>);
         let serving = runtime();
         let listening =
-            RemoteServer::listen(served, (&TcpNetwork, "127.0.0.1:0"), ServerConfig::default());
+            RemoteServer::listen(served, &TcpNetwork, "127.0.0.1:0", ServerConfig::default());
         let server = serving.block_on(listening).unwrap();
         let store = server.local_address().unwrap();
         let _server = (server, serving);
@@ -126,12 +126,12 @@ impl Cluster {
         cluster
     }
 
-    /// The data directory of the served store.
+    /// Returns the data directory of the store server.
     pub(crate) fn store_folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// A further node that does not run yet.
+    /// Adds a node without starting it.
     pub(crate) fn add(&mut self, setting: impl Fn(&mut Setting)) -> usize {
         let at = self.settings.len();
         let name = format!("n{}", at + 1);
@@ -148,7 +148,7 @@ impl Cluster {
         at
     }
 
-    /// Starts a node, for the first time or again.
+    /// Starts or restarts a node.
     pub(crate) fn run(&mut self, at: usize) -> Result<(), NodeError> {
         let setting = self.settings[at].clone();
         let Setting { name, data, peer, raft, security, drill, balances, identities, receivers } =
@@ -157,7 +157,7 @@ impl Cluster {
         let other = self.nodes.iter().flatten().next();
         let membership = match other {
             None => Membership::Form,
-            Some(other) => Membership::Join(Arc::new(JoinWithin(Arc::clone(&other.operations)))),
+            Some(other) => Membership::Join(Arc::new(InProcessJoin(Arc::clone(&other.operations)))),
         };
         let mut cluster = ClusterConfig::new(membership, peer, raft);
         cluster.timeouts = Timeouts { lease_ms: LEASE_MS, step_patience_ms: PATIENCE_MS };
@@ -177,7 +177,8 @@ impl Cluster {
             clock: Arc::new(RealClock::new()),
             rng: Arc::new(RealRng),
             network: Arc::new(TcpNetwork),
-            // On the node's own runtime, so that all of it ends with that.
+            // Run the store on the node's own runtime, so that dropping the runtime stops
+            // everything.
             execution: Execution::Inline,
         };
         let node = runtime.block_on(async {
@@ -185,7 +186,7 @@ impl Cluster {
             loop {
                 again.tick().await;
                 match assemble(environment.clone(), config.clone()).await {
-                    // What was killed a moment ago still goes down.
+                    // Retry, because a node that was just killed may still be shutting down.
                     Err(
                         NodeError::Disk(_)
                         | NodeError::Cluster(
@@ -206,12 +207,12 @@ impl Cluster {
         self.nodes[at].as_ref().unwrap()
     }
 
-    /// Ends a node as kill -9 would.
+    /// Stops a node as `kill -9` would.
     pub(crate) fn kill(&mut self, at: usize) {
         drop(self.nodes[at].take());
     }
 
-    /// Ends a node as SIGTERM would; gives whether all in flight was finished.
+    /// Stops a node as SIGTERM would. Returns whether all in-flight work finished.
     pub(crate) fn terminate(&mut self, at: usize) -> bool {
         let mut running = self.nodes[at].take().unwrap();
         let (node, runtime) = (running.node.take().unwrap(), running.runtime.take().unwrap());
@@ -220,7 +221,8 @@ impl Cluster {
         is_drained
     }
 
-    /// Waits until every node that runs is up, every shard is open, and one of three can be lost.
+    /// Waits until every running node is up, every shard is open, and a cluster of three can
+    /// survive the loss of a node.
     pub(crate) fn settle(&self) {
         let running = self.nodes.iter().flatten().count();
         until("every node up and every shard open", || {
@@ -235,14 +237,14 @@ impl Cluster {
         });
     }
 
-    /// Has a node do what an operator asks for; gives the answer or the code of the refusal.
+    /// Runs an operator command on a node. Returns the response, or the error code and message.
     pub(crate) fn operate(&self, at: usize, operation: ClusterOperation) -> Result<Value, String> {
         let node = self.node(at);
         let answer = node.runtime().block_on(node.operations.operate(operation));
         answer.map_err(|error| format!("{} {}", error.code, error.message))
     }
 
-    /// The shards whose owner is this node.
+    /// Returns the shards owned by node `at`.
     pub(crate) fn shards_of(&self, observer: usize, at: usize) -> Vec<u16> {
         let owner = &self.settings[at].name;
         let shards = self.node(observer).operations.shards();
@@ -250,7 +252,7 @@ impl Cluster {
         of.map(|shard| u16::try_from(shard["shard"].as_u64().unwrap()).unwrap()).collect()
     }
 
-    /// A patient whose shard this is.
+    /// Returns a patient that belongs to `shard`.
     pub(crate) fn patient_in(&self, observer: usize, shard: u16) -> String {
         let runtime = &self.node(observer).gateway.runtime;
         let is_there = |name: &String| {
@@ -266,13 +268,13 @@ impl Running {
         self.runtime.as_ref().unwrap()
     }
 
-    /// How many vote, as far as this node knows; nothing while that changes.
+    /// Returns the number of voters as seen by this node, or `None` during a voter change.
     pub(crate) fn voters(&self) -> Option<usize> {
         let raft = &self.runtime().block_on(self.operations.control())["raft"];
         raft["voters"].as_array().filter(|_| raft["voters_change"] == false).map(Vec::len)
     }
 
-    /// What `GET /ready` says.
+    /// Returns whether `GET /ready` succeeds.
     pub(crate) fn is_ready(&self) -> bool {
         let address = self.node.as_ref().unwrap().http_address().unwrap();
         let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
@@ -288,7 +290,7 @@ impl Running {
         self.send_as(&caller(), patient, control_id, minute)
     }
 
-    /// The same, as somebody.
+    /// Like `send`, but as the given caller.
     pub(crate) fn send_as(
         &self,
         sender: &Caller,
@@ -297,11 +299,11 @@ impl Running {
         minute: u32,
     ) -> Disposition {
         let raw = result(patient, control_id, minute);
-        let receiving = hl7::receive(&self.gateway, sender, &raw, "mllp");
+        let receiving = message::receive(&self.gateway, sender, &raw, "mllp");
         self.runtime().block_on(receiving).disposition
     }
 
-    /// How many observations of a patient there are.
+    /// Returns the number of observations of a patient.
     pub(crate) fn observations(&self, patient: &str) -> u64 {
         let entity = self.gateway.patient(&format!("H.{patient}"));
         let question = Command::Read(Read::State);

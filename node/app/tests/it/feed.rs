@@ -1,5 +1,5 @@
-//! The feed to an audit repository: every record arrives in the order of its log, also when the
-//! repository was away (IHE ATNA, ITI-20).
+//! Tests the feed to an audit repository (IHE ATNA, ITI-20): every record arrives in log order,
+//! even after a repository outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,18 +7,18 @@ use std::time::Duration;
 
 use node_app::audit_feed::AuditFeedConfig;
 use node_app::{Environment, NodeConfig, assemble};
-use node_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
-use node_ingest::hl7::{self, Disposition};
+use node_hl7::message::{self, Disposition};
 use node_store_embedded::Execution;
+use schema_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
 use crate::world::{caller, result};
 
-/// Indexes by shard, in the order in which they came.
+/// The record indexes of each shard, in order of arrival.
 type Arrived = BTreeMap<u16, Vec<u64>>;
 
-/// Takes messages until `count` different ones are there, then hangs up.
+/// Receives messages until `count` distinct records have arrived, then closes the connection.
 async fn take(listener: &TcpListener, arrived: &mut Arrived, count: usize) {
     let (mut stream, _) = listener.accept().await.unwrap();
     let mut buffer: Vec<u8> = Vec::new();
@@ -53,7 +53,7 @@ fn different(arrived: &Arrived) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_record_reaches_the_repository_in_order_whoever_was_away() {
+async fn every_record_reaches_the_repository_in_order_despite_outages() {
     let folder = std::env::temp_dir().join(format!("medulla-feed-{}", std::process::id()));
     drop(std::fs::remove_dir_all(&folder));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -72,11 +72,12 @@ async fn every_record_reaches_the_repository_in_order_whoever_was_away() {
     for round in 0..3_u32 {
         for number in 0..20_u32 {
             let raw = result(&format!("{number}"), &format!("R{round}-{number}"), round);
-            let received = hl7::receive(node.gateway(), &caller(), &raw, "mllp").await;
+            let received = message::receive(node.gateway(), &caller(), &raw, "mllp").await;
             assert_eq!(received.disposition, Disposition::Accepted);
         }
         let wanted = 20 * (round as usize + 1);
-        // Hangs up after each round: the next records meet a dead connection.
+        // The connection is closed after each round, so the next records are sent to a dead
+        // connection.
         let taking = take(&listener, &mut arrived, wanted);
         tokio::time::timeout(Duration::from_secs(60), taking).await.unwrap();
     }

@@ -1,4 +1,4 @@
-//! What a cluster decides holds on all its nodes: policies, and organisations that are not served.
+//! Tests that cluster-wide policies and organisation suspensions apply on all nodes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -10,9 +10,9 @@ use node_auth::{
     Authority, CertificateUse, DEFAULT_POLICIES, Directory, Identity, Refusal, ServerFiles,
     ValidDays,
 };
-use node_ingest::gateway::Caller;
-use node_ingest::hl7::Disposition;
-use node_ingest::operations::ClusterOperation;
+use node_gateway::cluster_operations::ClusterOperation;
+use node_gateway::context::Caller;
+use node_hl7::message::Disposition;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::TenantId;
 
@@ -20,7 +20,7 @@ use crate::cluster_world::{Cluster, Running, until};
 
 const LAB: &str = "lab.test";
 const PARTNER: &str = "lab.partner.test";
-/// Administrators go on governing, and nobody reports any longer.
+/// A policy that permits administration but does not permit sending results.
 const NOBODY_REPORTS: &str = r#"
 permit (principal in Role::"administrator", action, resource in Group::"governing-desks");
 "#;
@@ -59,17 +59,17 @@ fn identities() -> SecurityConfig {
 
 impl Running {
     fn identity(&self, name: &str) -> Result<Identity, Refusal> {
-        self.gateway.security.as_ref().unwrap().of_certificate(name)
+        self.gateway.security.as_ref().unwrap().authenticate_certificate(name)
     }
 
-    /// Whether the laboratory may report something new.
+    /// Returns whether the laboratory is allowed to send a new result.
     fn takes_results(&self) -> bool {
         static REPORTS: AtomicU32 = AtomicU32::new(0);
         let control_id = format!("G{}", REPORTS.fetch_add(1, Ordering::Relaxed));
-        let sender = Caller::known(&self.identity(LAB).unwrap(), "TREAT");
+        let sender = Caller::authenticated(&self.identity(LAB).unwrap(), "TREAT");
         match self.send_as(&sender, "g1", &control_id, 1) {
             Disposition::Accepted => true,
-            // What is not allowed is kept for a person to look at.
+            // A denied message is quarantined for review.
             Disposition::Refused { code } | Disposition::Quarantined { code, .. } => {
                 assert_eq!(code, ErrorCode::AccessDenied, "{control_id}");
                 false
@@ -79,13 +79,13 @@ impl Running {
     }
 }
 
-/// Whether both nodes say so.
+/// Returns whether the condition is true on both nodes.
 fn everywhere(cluster: &Cluster, is_so: impl Fn(&Running) -> bool) -> bool {
     (0..2).all(|at| is_so(cluster.node(at)))
 }
 
 #[test]
-fn policies_and_organisations_of_a_cluster_hold_on_every_node() {
+fn cluster_policies_and_suspensions_apply_on_every_node() {
     let identities = identities();
     let mut cluster = Cluster::start(2, |setting| setting.identities = Some(identities.clone()));
     until("the policies of the files are in force", || {
@@ -117,17 +117,17 @@ fn policies_and_organisations_of_a_cluster_hold_on_every_node() {
     until("the files' policies hold again", || everywhere(&cluster, |node| node.takes_results()));
 }
 
-/// Within two looks at what others ended, which `security` holds to be less than 5 s.
+/// A revocation spreads within two poll intervals, which `security` asserts to be less than 5 s.
 #[test]
-fn who_is_out_at_one_node_is_out_at_all() {
+fn revocation_on_one_node_applies_on_all_nodes() {
     let identities = identities();
     let cluster = Cluster::start(2, |setting| setting.identities = Some(identities.clone()));
     let security = |at: usize| cluster.node(at).gateway.security.clone().unwrap();
-    // What an open stream at the other node goes on by.
+    // The identity that an open stream on the other node keeps using.
     let open = cluster.node(1).identity(LAB).unwrap();
-    assert_eq!(security(1).check_living(&open), Ok(()));
+    assert_eq!(security(1).check_still_valid(&open), Ok(()));
     assert!(security(0).revoke(LAB));
-    until("the other node has heard", || security(1).check_living(&open).is_err());
+    until("the other node has heard", || security(1).check_still_valid(&open).is_err());
     assert!(everywhere(&cluster, |node| node.identity(LAB).err() == Some(Refusal::Revoked)));
     assert!(everywhere(&cluster, |node| node.identity(PARTNER).is_ok()), "others stay");
 }

@@ -1,5 +1,5 @@
-//! A node is killed at each step of a hand-off, on either side: the shard opens again, no message
-//! is lost and none counts twice (LIVE-1, ACK-1, ONCE-1, OWN-1).
+//! Kills the source or the target node at each step of a hand-off. The shard must reopen, and no
+//! message may be lost or applied twice (LIVE-1, ACK-1, ONCE-1, OWN-1).
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use node_app::cluster::{Drill, Step, StepMoment};
-use node_ingest::hl7::Disposition;
-use node_ingest::operations::ClusterOperation;
+use node_gateway::cluster_operations::ClusterOperation;
+use node_hl7::message::Disposition;
 
 use crate::cluster_world::{Cluster, Setting, until};
 
-/// Holds a node up for ever at one step, and tells.
+/// Blocks a node indefinitely at one step, and notifies the test.
 struct HoldAt {
     wanted: Mutex<Option<(Step, StepMoment, mpsc::Sender<()>)>>,
 }
@@ -40,7 +40,7 @@ impl Drill for HoldAt {
     }
 }
 
-/// The node that watches and takes messages; the others hand shards to each other.
+/// The node that observes and receives messages. The other two hand shards to each other.
 const OBSERVER: usize = 0;
 const SIDES: [usize; 2] = [1, 2];
 
@@ -52,7 +52,7 @@ struct Client {
 }
 
 impl Client {
-    /// Sends results of one patient until told to stop, or until one is not accepted.
+    /// Sends results for one patient until it is stopped or a result is not accepted.
     fn send(&self, cluster: &Cluster, patient: &str, tag: &str) -> Result<(), String> {
         while !self.is_over.load(Ordering::Acquire) {
             let number = self.accepted.load(Ordering::Acquire);
@@ -67,7 +67,7 @@ impl Client {
     }
 }
 
-/// A shard that this node owns; one is moved there if need be.
+/// Returns a shard owned by node `at`, moving one there if necessary.
 fn given_to(cluster: &Cluster, at: usize) -> u16 {
     if let Some(shard) = cluster.shards_of(OBSERVER, at).first() {
         return *shard;
@@ -81,11 +81,12 @@ fn given_to(cluster: &Cluster, at: usize) -> u16 {
     shard
 }
 
-/// Kills a node when a hand-off from `from` to `to` is at a step.
+/// Kills the source or the target of a hand-off when it reaches the given step.
 fn kill_at(
     cluster: &mut Cluster,
     drills: &[Arc<HoldAt>],
-    (step, moment): (Step, StepMoment),
+    step: Step,
+    moment: StepMoment,
     kills_source: bool,
 ) {
     let tag = format!("{step:?}-{moment:?}-{kills_source}");
@@ -119,7 +120,7 @@ fn kill_at(
     let after = cluster.node(OBSERVER).observations(&patient);
     assert_eq!(after - before, accepted, "{tag}: each message counts once");
 
-    // The one that was held up starts again, like the one that was killed.
+    // Restart the blocked node as well as the killed one.
     cluster.kill(turn);
     for side in SIDES {
         if cluster.nodes[side].is_none() {
@@ -139,12 +140,13 @@ fn kill_at_every_step_of(steps: &[Step]) {
     };
     let mut cluster = Cluster::start(3, setting);
     for step in steps {
-        // What is done before a step begins is done when the one before it is.
+        // Kill before a step only for these three steps. For the others, that is the same as
+        // killing after the previous step.
         let begins = matches!(step, Step::Fence | Step::Drain | Step::Claim);
         let moments = [(begins, StepMoment::Begins), (true, StepMoment::IsDone)];
         for moment in moments.into_iter().filter(|(is_one, _)| *is_one).map(|(_, moment)| moment) {
             for kills_source in [true, false] {
-                kill_at(&mut cluster, &drills, (*step, moment), kills_source);
+                kill_at(&mut cluster, &drills, *step, moment, kills_source);
             }
         }
     }

@@ -1,5 +1,5 @@
-//! The lake of a whole node: as much as the record has, nothing twice after a crash, and nothing of
-//! whoever was erased (KEY-1).
+//! Tests the lake of a complete node: it matches the patient records, has no duplicates after a
+//! crash, and contains nothing about erased patients (KEY-1).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use actors_patient::command::{Command, Reply};
 use node_app::Node;
-use node_env::{Disk, OpenMode};
-use node_ingest::hl7::{self, Disposition};
+use node_hl7::message::{self, Disposition};
 use node_lake::delta::{TableState, read_state};
 use node_lake::files::Files;
+use schema_env::{Disk, OpenMode};
 
 use crate::sealed::{SECRETS, ask, fill};
 use crate::world::{DATA, World, caller, result};
@@ -25,11 +25,11 @@ fn rows(world: &World, table: &str) -> u64 {
 }
 
 async fn take(node: &Node, raw: &[u8]) {
-    let taken = hl7::receive(node.gateway(), &caller(), raw, "mllp").await.disposition;
+    let taken = message::receive(node.gateway(), &caller(), raw, "mllp").await.disposition;
     assert_eq!(taken, Disposition::Accepted);
 }
 
-/// Every file of the lake with what it holds.
+/// Returns the path and content of every file in the lake.
 fn contents(world: &World) -> Vec<(PathBuf, Vec<u8>)> {
     let tables = [
         "people/patient",
@@ -54,7 +54,7 @@ fn contents(world: &World) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 #[tokio::test]
-async fn the_lake_has_what_the_record_has_and_nothing_twice_after_a_crash() {
+async fn lake_matches_the_records_without_duplicates_after_a_crash() {
     let world = World::new(51);
     let node = world.start_with_lake().await.unwrap();
     for number in 0..40_u32 {
@@ -66,7 +66,7 @@ async fn the_lake_has_what_the_record_has_and_nothing_twice_after_a_crash() {
     assert_eq!(rows(&world, "people/patient"), 5);
     assert_eq!(rows(&world, "raw/raw_message"), 40);
     take(&node, &result("1", "B1", 50)).await;
-    // Without a word: what was on the disk at some moment.
+    // Simulate a crash by copying the disk while the node is running.
     let crashed = world.fork(3);
     node.stop().await;
     let node = crashed.start_with_lake().await.unwrap();

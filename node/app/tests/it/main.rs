@@ -1,10 +1,11 @@
-//! A whole node over a faked disk or a real one: what an operator meets.
+//! Integration tests of a complete node on a fake or real disk, from an operator's point of view.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod alone;
 mod backup;
 mod census;
 mod cluster;
+mod cluster_status;
 mod cluster_world;
 mod feed;
 mod governance;
@@ -15,6 +16,5 @@ mod outbound;
 mod recovery;
 mod sealed;
 mod sealed_fdb;
-mod told;
 mod trouble;
 mod world;

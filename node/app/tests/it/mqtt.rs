@@ -1,14 +1,14 @@
-//! The MQTT feed against a scripted broker: no message is lost or stops the feed (LOSS-1), and none
-//! reaches the wrong patient (ID-1).
+//! Tests the MQTT feed against a scripted broker: no message is lost or stops the feed (LOSS-1),
+//! and none reaches the wrong patient (ID-1).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use node_app::{Environment, Node, NodeConfig, assemble};
-use node_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 use node_mqtt::BrokerConfig;
 use node_store_embedded::Execution;
+use schema_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -16,11 +16,11 @@ use tokio::net::{TcpListener, TcpStream};
 const RETAIN: u8 = 1;
 const REFUSED: u8 = 0x80;
 
-/// One connection of the node.
+/// The broker's side of one connection from the node.
 struct Session(TcpStream);
 
 impl Session {
-    /// Accepts the connection and answers its subscription with `code`.
+    /// Accepts the connection and responds to its subscription with `code`.
     async fn accept(broker: &TcpListener, is_resumed: bool, code: u8) -> Self {
         let mut session = Self(broker.accept().await.unwrap().0);
         session.expect(1).await;
@@ -75,7 +75,7 @@ async fn start(folder: &tempfile::TempDir, broker: &TcpListener) -> Node {
     Box::pin(assemble(environment, config)).await.unwrap()
 }
 
-/// The whole response to a request.
+/// Sends an HTTP request and returns the complete response.
 async fn request(node: SocketAddr, line: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(node).await.unwrap();
     let request = format!(
@@ -132,7 +132,8 @@ async fn every_message_is_stored_for_its_patient_or_quarantined() {
     associate(http, "p2", None).await;
     drop(session);
     let mut session = Session::accept(&broker, true, 1).await;
-    // Queued without a time; retained and stored before; retained and new; a backlog.
+    // In order: a queued message without a time, a retained message that is already stored, a new
+    // retained message, and a backlog message.
     session.publish(0, &json!({ "spo2": 78 })).await;
     session.publish(RETAIN, &json!({ "spo2": 79 })).await;
     session.publish(RETAIN, &json!({ "spo2": 77 })).await;

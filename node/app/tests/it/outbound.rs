@@ -1,18 +1,18 @@
-//! HL7 v2 that a cluster sends while the node that sends it dies: nothing is missing, the messages
-//! of each patient are in order, and what comes twice is the same.
+//! Tests outbound HL7 v2 when the sending node of a cluster dies: no message is lost, each
+//! patient's messages arrive in order, and duplicates are identical.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-use node_app::{Receiver, Wanted};
-use node_ingest::gateway::Caller;
-use node_ingest::hl7::{self, Disposition};
+use node_app::{Receiver, ReceiverFilter};
+use node_gateway::context::Caller;
+use node_hl7::message::{self, Disposition};
 
 use crate::cluster_world::{Cluster, until};
 
-/// Messages that a receiver got, as text.
+/// The messages that a receiver has received, as text.
 type Came = Arc<Mutex<Vec<String>>>;
 
 fn field<'m>(message: &'m str, segment: &str, number: usize) -> &'m str {
@@ -20,7 +20,7 @@ fn field<'m>(message: &'m str, segment: &str, number: usize) -> &'m str {
     line.split('|').nth(number).unwrap_or_default()
 }
 
-/// A receiver that acknowledges everything, on a socket of its own.
+/// Starts a receiver on its own socket that acknowledges every message.
 #[expect(clippy::disallowed_methods, reason = "it must outlive the nodes and their runtimes")]
 fn receiver() -> (Receiver, Came) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -33,7 +33,7 @@ fn receiver() -> (Receiver, Came) {
             std::thread::spawn(move || acknowledge(stream, &noted));
         }
     });
-    let wanted = Wanted::read(&["adt".to_owned()]).unwrap();
+    let wanted = ReceiverFilter::read(&["adt".to_owned()]).unwrap();
     (Receiver::new("lab", address, wanted), came)
 }
 
@@ -54,17 +54,17 @@ fn acknowledge(mut stream: TcpStream, noted: &Came) {
     }
 }
 
-/// Sends news of a patient through a node; its place in the order stands in PV1-3.
-fn send(cluster: &Cluster, at: usize, (patient, number): (u32, u32)) {
+/// Sends a patient update through a node, with its sequence number in PV1-3.
+fn send(cluster: &Cluster, at: usize, patient: u32, number: u32) {
     let node = cluster.node(at);
     let message = format!(
         "MSH|^~\\&|KIS|NORTH|MED|NORTH|20261122090000||ADT^A08|{patient}-{number}|P|2.5.1\r\
          EVN|A08|20261122083000\rPID|1||{patient}^^^NORTH^MR||Canary^Ada\rPV1|1|I|W{number}\r"
     );
     let caller = Caller::unproven("mllp:KIS|NORTH", "TREAT");
-    // A shard that is on its way to another node takes nothing for a moment.
+    // A shard briefly rejects messages while it moves to another node.
     until("the message is taken", || {
-        let taken = hl7::receive(&node.gateway, &caller, message.as_bytes(), "mllp");
+        let taken = message::receive(&node.gateway, &caller, message.as_bytes(), "mllp");
         let taken = node.runtime().block_on(taken);
         matches!(taken.disposition, Disposition::Accepted | Disposition::Duplicate)
     });
@@ -80,15 +80,16 @@ fn sender(cluster: &Cluster) -> Option<usize> {
 }
 
 #[test]
-fn another_node_goes_on_sending_where_one_died() {
+fn another_node_resumes_sending_after_the_sender_dies() {
     const PATIENTS: u32 = 6;
     const ROUNDS: u32 = 8;
     let (lab, came) = receiver();
     let mut cluster = Cluster::start(3, |setting| setting.receivers = Arc::new([lab.clone()]));
-    // The receiver hears of what comes after it was enrolled.
+    // A receiver gets only the messages that arrive after it was enrolled, so send probes until the
+    // first one reaches it.
     let mut probes = 0;
     while came.lock().unwrap().is_empty() {
-        send(&cluster, 0, (99, probes));
+        send(&cluster, 0, 99, probes);
         probes += 1;
         std::thread::park_timeout(std::time::Duration::from_millis(200));
         assert!(probes < 200, "nothing was sent");
@@ -101,7 +102,7 @@ fn another_node_goes_on_sending_where_one_died() {
         let living: Vec<usize> = (0..3).filter(|at| cluster.nodes[*at].is_some()).collect();
         for patient in 0..PATIENTS {
             let at = living[usize::try_from(patient + round).unwrap() % living.len()];
-            send(&cluster, at, (patient, round));
+            send(&cluster, at, patient, round);
         }
     }
     let distinct = || {

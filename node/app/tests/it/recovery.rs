@@ -1,5 +1,6 @@
-//! The control plane is lost for ever, after shards were split and merged: the cluster is formed
-//! again over the same store, as `deploy/runbooks/lose-the-quorum.md` says, and nothing is missing.
+//! Tests recovery from permanent loss of the control plane after shards were split and merged. The
+//! cluster is formed again on the same store, following
+//! `deploy/docs/operations/lose-the-quorum.md`, and no data is lost.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,8 +8,8 @@ use std::sync::Arc;
 use node_app::backup::back_up;
 use node_app::offline::OfflineDirectory;
 use node_app::sealing::{DiskAndRng, GivenRoot};
-use node_env::real::{RealDisk, RealRng};
-use node_ingest::operations::ClusterOperation;
+use node_gateway::cluster_operations::ClusterOperation;
+use schema_env::real::{RealDisk, RealRng};
 use serde_json::Value;
 
 use crate::cluster::{audit_verifies, check_all, send_all, still};
@@ -16,7 +17,7 @@ use crate::cluster_world::Cluster;
 
 const PATIENTS: u32 = 24;
 
-/// Every shard with the hashes in it.
+/// Returns every shard with its hash range.
 fn ranges(cluster: &Cluster) -> Vec<(Value, Value, Value)> {
     let shown = cluster.node(0).operations.shards();
     shown
@@ -30,7 +31,7 @@ fn operate(cluster: &Cluster, operation: ClusterOperation) {
     cluster.settle();
 }
 
-/// Brings shards to the first node, if they are elsewhere.
+/// Moves the given shards to the first node, if they are elsewhere.
 fn gather(cluster: &Cluster, shards: &[u16]) {
     for shard in shards.iter().copied() {
         if !cluster.shards_of(0, 0).contains(&shard) {
@@ -42,7 +43,7 @@ fn gather(cluster: &Cluster, shards: &[u16]) {
     }
 }
 
-/// What the runbook has an operator keep of a node.
+/// Copies the files of a node that the runbook tells the operator to preserve.
 fn keep_keys(old: &Path, new: &Path) {
     std::fs::create_dir(new).unwrap();
     for name in ["audit-signing.key", "audit-signing.pub", "audit-anchors.log"] {
@@ -51,7 +52,7 @@ fn keep_keys(old: &Path, new: &Path) {
 }
 
 #[test]
-fn a_cluster_that_lost_its_plan_is_formed_anew_over_split_and_merged_shards_own_1_aud_1() {
+fn cluster_is_formed_again_over_split_and_merged_shards_own_1_aud_1() {
     let mut cluster = Cluster::start(3, still);
     send_all(&cluster, PATIENTS, 1);
     gather(&cluster, &[2, 3]);
@@ -78,7 +79,7 @@ fn a_cluster_that_lost_its_plan_is_formed_anew_over_split_and_merged_shards_own_
         send_all(&cluster, PATIENTS, 3 + u32::try_from(round).unwrap());
         audit_verifies(&cluster);
     }
-    // Its shards are split and merged as any others, and no id returns.
+    // The recovered shards can be split and merged as usual, and no shard id is reused.
     gather(&cluster, &[0, 6]);
     operate(&cluster, ClusterOperation::Merge { lower: 0, upper: 6 });
     operate(&cluster, ClusterOperation::Split { shard: 0, at: None });
@@ -88,7 +89,8 @@ fn a_cluster_that_lost_its_plan_is_formed_anew_over_split_and_merged_shards_own_
     backup_verifies(&cluster);
 }
 
-/// Whoever serves the store has no key under the audit heads, and still checks what was copied.
+/// Checks that the store server can verify its backup, although it holds none of the keys that
+/// signed the audit heads.
 fn backup_verifies(cluster: &Cluster) {
     let means: DiskAndRng = (Arc::new(RealDisk), Arc::new(RealRng));
     let data = cluster.store_folder().to_path_buf();

@@ -1,4 +1,5 @@
-//! KEY-1 on a whole node: what it writes says nothing of anybody, and an erased patient is nowhere.
+//! Tests KEY-1 on a complete node: its files contain no plaintext patient data, and an erased
+//! patient cannot be recovered.
 
 use std::path::{Path, PathBuf};
 
@@ -6,13 +7,13 @@ use actors_patient::Patient;
 use actors_patient::command::{Command, Read, Reply};
 use actors_runtime::SubmitError;
 use node_app::Node;
-use node_env::Disk;
-use node_ingest::hl7::{self, Disposition};
+use node_hl7::message::{self, Disposition};
+use schema_env::Disk;
 use schema_types::error_code::ErrorCode;
 
 use crate::world::{DATA, World, caller, result};
 
-/// Record number, name, street and a free text: none of them may lie anywhere.
+/// A record number, name, street and free text that must not appear in any file.
 pub(crate) const SECRETS: [&str; 5] =
     ["CANARY4711", "Kanarienvogel", "Singstrasse", "twittering", "MSGCANARY"];
 
@@ -33,7 +34,7 @@ fn report(control_id: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-/// Files of the data directory with a secret in them.
+/// Returns the files in the data directory that contain a secret.
 fn leaks(world: &World) -> Vec<PathBuf> {
     let mut folders = vec![PathBuf::from(DATA)];
     let (mut found, mut files) = (Vec::new(), 0);
@@ -58,7 +59,7 @@ fn leaks(world: &World) -> Vec<PathBuf> {
 }
 
 async fn take(node: &Node, raw: &[u8]) -> Disposition {
-    hl7::receive(node.gateway(), &caller(), raw, "mllp").await.disposition
+    message::receive(node.gateway(), &caller(), raw, "mllp").await.disposition
 }
 
 pub(crate) async fn ask(node: &Node, command: Command) -> Result<Reply, SubmitError> {
@@ -73,7 +74,7 @@ pub(crate) async fn observations(node: &Node) -> Option<u64> {
     }
 }
 
-/// Writes about the canary and so much about others that the store makes runs of it.
+/// Writes data about the canary patient, and enough other data for the store to create run files.
 pub(crate) async fn fill(node: &Node) {
     assert_eq!(take(node, &admission()).await, Disposition::Accepted);
     assert_eq!(take(node, &report("MSGCANARY2")).await, Disposition::Accepted);
@@ -81,7 +82,7 @@ pub(crate) async fn fill(node: &Node) {
         let raw = result(&format!("{}", number % 7), &format!("A{number}"), number % 60);
         assert_eq!(take(node, &raw).await, Disposition::Accepted);
     }
-    // No message at all: it goes into quarantine with its text.
+    // An invalid message, which is quarantined with its text.
     let broken = b"MSH|^~\\&|ADT|H|MEDULLA|H|20260601||ADT^A01^ADT_A01|MSGCANARY9|P|2.5.1\r\
         NK1|1|Kanarienvogel^Bert\r";
     let kept = take(node, broken).await;
@@ -89,7 +90,7 @@ pub(crate) async fn fill(node: &Node) {
 }
 
 #[tokio::test]
-async fn no_file_tells_of_a_patient_phi_1() {
+async fn no_file_contains_plaintext_patient_data_phi_1() {
     let world = World::new(41);
     let node = world.start().await.unwrap();
     fill(&node).await;
@@ -105,7 +106,7 @@ async fn no_file_tells_of_a_patient_phi_1() {
 }
 
 #[tokio::test]
-async fn an_erased_patient_is_nowhere_and_the_audit_log_verifies_key_1() {
+async fn erased_patient_is_gone_and_the_audit_log_verifies_key_1() {
     let world = World::new(42);
     let node = world.start().await.unwrap();
     fill(&node).await;
@@ -117,7 +118,7 @@ async fn an_erased_patient_is_nowhere_and_the_audit_log_verifies_key_1() {
     let again = ask(&node, Command::Erase).await.unwrap_err();
     assert_eq!(again.code(), ErrorCode::PatientUnknown);
     assert_eq!(observations(&node).await, None);
-    // The same messages again have no effect; a new one begins a new record.
+    // Resending the same messages has no effect. A new message creates a new record.
     assert_eq!(take(&node, &report("MSGCANARY2")).await, Disposition::Duplicate);
     assert_eq!(observations(&node).await, None);
     assert_eq!(take(&node, &report("MSGCANARY3")).await, Disposition::Accepted);
@@ -126,11 +127,11 @@ async fn an_erased_patient_is_nowhere_and_the_audit_log_verifies_key_1() {
     let report = world.check().await.unwrap();
     assert!(report.is_ok() && report.records() > 200, "{report:?}");
 
-    // A copy of the data from before, with the keys of now.
+    // Combine a copy of the data from before the erasure with the current keys.
     for name in ["keyring", "root.key"] {
         let path = Path::new(DATA).join(name);
         let now = world.disk.contents(&path).unwrap();
-        let file = before.disk.open(&path, node_env::OpenMode::ReadWrite).unwrap();
+        let file = before.disk.open(&path, schema_env::OpenMode::ReadWrite).unwrap();
         file.truncate(0).unwrap();
         file.write_at(0, &now).unwrap();
         file.sync_data().unwrap();
@@ -142,7 +143,7 @@ async fn an_erased_patient_is_nowhere_and_the_audit_log_verifies_key_1() {
 }
 
 #[tokio::test]
-async fn a_power_cut_while_erasing_leaves_the_patient_whole_or_gone_key_1() {
+async fn power_cut_during_erasure_leaves_the_patient_intact_or_gone_key_1() {
     let mut gone = 0;
     for after in 1..40 {
         let world = World::new(after);

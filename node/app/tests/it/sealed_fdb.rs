@@ -1,5 +1,5 @@
-//! PHI-1 and KEY-1 on nodes whose data are in FoundationDB, the keyring too; and what its
-//! runbook says of backups and of a lost region.
+//! Tests PHI-1 and KEY-1 on nodes that store their data and keyring in FoundationDB, and the
+//! runbook's procedures for backups and the loss of a region.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,16 +9,16 @@ use actors_runtime::trail;
 use actors_store::Store;
 use node_app::sealing::{DiskAndRng, GivenRoot, OpenedStore, open_shared};
 use node_app::{GivenStore, Node, NodeConfig, NodeError, StoreConfig, assemble};
-use node_env::fake::{FakeDisk, ManualClock, SeededRng};
-use node_ingest::hl7::{self, Disposition};
-use node_store_fdb::model::{Cluster, Mishap};
+use node_hl7::message::{self, Disposition};
+use node_store_fdb::model::{Cluster, ScriptedOutcome};
 use node_store_fdb::{Code, Environment, FdbConfig, FdbStore};
+use schema_env::fake::{FakeDisk, ManualClock, SeededRng};
 use schema_types::error_code::ErrorCode;
 
 use crate::sealed::{SECRETS, ask, fill, observations};
 use crate::world::{START, World, caller, result};
 
-/// A cluster with what its nodes have in common.
+/// A FoundationDB cluster and the resources that its nodes share.
 struct Common {
     cluster: Cluster,
     clock: Arc<ManualClock>,
@@ -37,7 +37,7 @@ impl Common {
         GivenRoot::file(&means, Path::new(name))
     }
 
-    /// What a node opens of the cluster.
+    /// Opens the store in the cluster as a node does.
     async fn open(&self, seed: u64, root: Option<GivenRoot>) -> Result<OpenedStore, NodeError> {
         let rng = Arc::new(SeededRng::new(seed));
         let outside = Environment { clock: self.clock.clone(), rng: rng.clone() };
@@ -66,7 +66,7 @@ async fn start(world: &World, port: &Arc<dyn Store>) -> Node {
 }
 
 #[tokio::test]
-async fn an_erased_patient_is_nowhere_in_foundationdb_key_1() {
+async fn erased_patient_is_gone_from_foundationdb_key_1() {
     let (common, world) = (Common::new(61), World::new(61));
     let root = || Some(common.root("/root.key"));
     let here = common.open(1, root()).await.unwrap();
@@ -83,9 +83,9 @@ async fn an_erased_patient_is_nowhere_in_foundationdb_key_1() {
     node.stop().await;
 }
 
-/// What the keys of the keyring begin with, as the runbook has it.
+/// Returns the key prefix of the keyring, as given in the runbook.
 fn keyring_prefix() -> Vec<u8> {
-    let page = include_str!("../../../../deploy/runbooks/foundationdb.md");
+    let page = include_str!("../../../../deploy/docs/operations/foundationdb.md");
     let written = page.lines().find_map(|line| line.strip_prefix("KEYRING='")).unwrap();
     let mut parts = written.trim_end_matches('\'').split("\\x");
     let mut prefix = parts.next().unwrap().as_bytes().to_vec();
@@ -98,7 +98,7 @@ fn keyring_prefix() -> Vec<u8> {
 
 async fn take(node: &Node, control_id: &str, minute: u32) -> Disposition {
     let raw = result("kept", control_id, minute);
-    hl7::receive(node.gateway(), &caller(), &raw, "mllp").await.disposition
+    message::receive(node.gateway(), &caller(), &raw, "mllp").await.disposition
 }
 
 async fn audit_verifies(node: &Node) -> bool {
@@ -112,7 +112,7 @@ async fn audit_verifies(node: &Node) -> bool {
 }
 
 #[tokio::test]
-async fn a_backup_is_restored_into_another_cluster_and_the_newest_keyring_keeps_an_erasure_key_1() {
+async fn restore_into_another_cluster_with_latest_keyring_keeps_erasure_key_1() {
     let (common, world) = (Common::new(66), World::new(66));
     let node =
         start(&world, &common.open(1, Some(common.root("/root.key"))).await.unwrap().port).await;
@@ -125,7 +125,7 @@ async fn a_backup_is_restored_into_another_cluster_and_the_newest_keyring_keeps_
 
     let prefix = keyring_prefix();
     for (keyring_of, erased) in [(backup.clone(), Some(1)), (common.cluster.dump(), None)] {
-        // Its versions are lower than those that the rows were written at.
+        // The new cluster's versions are lower than those at which the rows were written.
         let other = Common::new(67);
         other.cluster.load(backup.iter().filter(|(key, _)| !key.starts_with(&prefix)).cloned());
         other.cluster.load(keyring_of.into_iter().filter(|(key, _)| key.starts_with(&prefix)));
@@ -140,21 +140,26 @@ async fn a_backup_is_restored_into_another_cluster_and_the_newest_keyring_keeps_
     }
 }
 
-/// To a client, a change of regions is a silence, commits of unknown outcome, and a recovery.
+/// A client experiences a region failover as a pause, commits with an unknown outcome, and a
+/// recovery.
 #[tokio::test]
-async fn a_node_goes_on_when_another_region_takes_over_ack_1_once_1() {
+async fn node_continues_after_a_region_failover_ack_1_once_1() {
     let unknown = Code::COMMIT_UNKNOWN_RESULT;
-    for mishap in [Mishap::Landed(unknown), Mishap::Lost(unknown), Mishap::Late(unknown)] {
+    for mishap in [
+        ScriptedOutcome::Landed(unknown),
+        ScriptedOutcome::Lost(unknown),
+        ScriptedOutcome::Late(unknown),
+    ] {
         let (common, world) = (Common::new(68), World::new(68));
         let opened = common.open(1, Some(common.root("/root.key"))).await.unwrap();
         let node = start(&world, &opened.port).await;
         assert_eq!(take(&node, "K1", 1).await, Disposition::Accepted);
-        common.cluster.set_out(true);
+        common.cluster.set_outage(true);
         let taking_over = async {
             tokio::task::yield_now().await;
             common.cluster.recover();
-            (0..3).for_each(|_| common.cluster.mishap(mishap));
-            common.cluster.set_out(false);
+            (0..3).for_each(|_| common.cluster.script_outcome(mishap));
+            common.cluster.set_outage(false);
         };
         let (mut answer, ()) = tokio::join!(take(&node, "K2", 2), taking_over);
         common.cluster.deliver_late();
@@ -172,7 +177,7 @@ async fn a_node_goes_on_when_another_region_takes_over_ack_1_once_1() {
 }
 
 #[tokio::test]
-async fn a_node_without_the_cluster_s_root_key_is_refused() {
+async fn node_without_the_cluster_root_key_is_rejected() {
     let common = Common::new(63);
     common.open(1, Some(common.root("/root.key"))).await.unwrap();
     common.open(2, Some(common.root("/root.key"))).await.unwrap();
@@ -185,7 +190,7 @@ async fn a_node_without_the_cluster_s_root_key_is_refused() {
 }
 
 #[tokio::test]
-async fn a_cluster_made_in_plain_text_stays_so() {
+async fn plaintext_cluster_remains_plaintext() {
     let common = Common::new(65);
     common.open(1, None).await.unwrap();
     for root in [None, Some(common.root("/root.key"))] {
@@ -193,9 +198,10 @@ async fn a_cluster_made_in_plain_text_stays_so() {
     }
 }
 
-/// Of two first nodes, one with a root key and one without, the slower one gives way.
+/// If two nodes race to initialise the store, one with a root key and one without, the first one
+/// determines the mode.
 #[tokio::test]
-async fn a_new_cluster_is_sealed_or_plain_and_never_both() {
+async fn new_cluster_is_encrypted_or_plaintext_but_never_both() {
     for seed in 0..20 {
         let common = Common::new(seed);
         let root = Some(common.root("/root.key"));

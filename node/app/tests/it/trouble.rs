@@ -1,19 +1,19 @@
-//! Trouble that an operator meets: each has its code, and nothing acknowledged is lost.
+//! Tests operational failures: each has its own error code, and no acknowledged data is lost.
 
 use std::path::Path;
 
 use actors_patient::command::{Command, Read, Reply};
 use node_app::{Node, layout};
-use node_env::DiskOperation;
-use node_env::fake::Fault;
-use node_ingest::hl7::{self, Disposition};
+use node_hl7::message::{self, Disposition};
+use schema_env::DiskOperation;
+use schema_env::fake::Fault;
 use schema_types::error_code::ErrorCode;
 
 use crate::world::{DATA, World, caller, result, start_real};
 
 async fn send(node: &Node, patient: &str, control_id: &str, minute: u32) -> Disposition {
     let raw = result(patient, control_id, minute);
-    hl7::receive(node.gateway(), &caller(), &raw, "mllp").await.disposition
+    message::receive(node.gateway(), &caller(), &raw, "mllp").await.disposition
 }
 
 async fn observations(node: &Node, patient: &str) -> u64 {
@@ -42,7 +42,7 @@ async fn a_second_process_on_the_same_data_is_refused() {
 }
 
 #[tokio::test]
-async fn a_taken_port_is_named() {
+async fn port_in_use_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
@@ -57,11 +57,11 @@ async fn a_read_only_directory_is_refused() {
 }
 
 #[tokio::test]
-async fn a_full_disk_refuses_and_recovers_ack_1() {
+async fn full_disk_rejects_writes_and_recovers_ack_1() {
     let world = World::new(2);
     let node = world.start().await.unwrap();
     assert_eq!(send(&node, "1", "A0", 0).await, Disposition::Accepted);
-    // The open log segment has room; the next one will not.
+    // The open log segment has space, but there is none for the next one.
     world.disk.set_capacity_bytes(Some(world.disk.used_bytes() + 50_000));
     let mut accepted = 1_u64;
     let mut refused = 0_u64;
@@ -87,9 +87,9 @@ async fn a_full_disk_refuses_and_recovers_ack_1() {
     assert_eq!(observations(&node, "2").await, 1);
 }
 
-/// Each access is written down before it is answered, also when nothing else can be.
+/// Each access is audited before the response is sent, even when nothing else can be written.
 #[tokio::test(start_paused = true)]
-async fn reading_goes_on_while_the_disk_is_full_and_taking_when_it_is_not_aud_1_live_1() {
+async fn reads_work_on_a_full_disk_and_ingestion_resumes_after_aud_1_live_1() {
     let world = World::new(9);
     let node = world.start().await.unwrap();
     world.disk.set_capacity_bytes(Some(world.disk.used_bytes() + 50_000));
@@ -106,7 +106,7 @@ async fn reading_goes_on_while_the_disk_is_full_and_taking_when_it_is_not_aud_1_
         assert_eq!(refused, Disposition::Refused { code: ErrorCode::DiskFull });
     }
     world.disk.set_capacity_bytes(None);
-    // Nobody writes, and the node finds out.
+    // The node detects the free space without any write.
     let mut looks = tokio::time::interval(std::time::Duration::from_secs(1));
     while is_full() {
         looks.tick().await;
@@ -179,7 +179,7 @@ async fn a_flipped_bit_is_found_and_never_served_aud_2() {
     assert!(sound.is_ok());
     assert!(sound.records() >= 200);
     let store = Path::new(DATA).join(layout::STORE_FOLDER);
-    let names = node_env::Disk::list(&world.disk, &store).unwrap();
+    let names = schema_env::Disk::list(&world.disk, &store).unwrap();
     let mut found = 0;
     for name in names.iter().filter(|name| !name.contains("LOCK") && !name.contains("lock")) {
         let length = world.disk.contents(&store.join(name)).map_or(0, |bytes| bytes.len());
@@ -197,7 +197,7 @@ async fn a_flipped_bit_is_found_and_never_served_aud_2() {
 }
 
 #[tokio::test]
-async fn nobody_but_the_owner_reads_the_data_phi_1() {
+async fn only_the_file_owner_can_read_the_data_phi_1() {
     use std::os::unix::fs::PermissionsExt as _;
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");

@@ -1,22 +1,22 @@
-//! A node for tests: in memory on a faked disk, or on a real folder.
+//! Test fixtures for a node on an in-memory disk or in a real directory.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use node_app::lake::LakeConfig;
+use node_app::config::lake::LakeConfig;
 use node_app::offline::{self, OfflineDirectory, OfflineReport};
 use node_app::sealing::{DiskAndRng, GivenRoot, ROOT_KEY_FILE};
 use node_app::{Environment, Node, NodeConfig, NodeError, assemble};
-use node_env::fake::{FakeDisk, ManualClock, SeededRng};
-use node_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
 use node_store_embedded::Execution;
+use schema_env::fake::{FakeDisk, ManualClock, SeededRng};
+use schema_env::real::{RealClock, RealDisk, RealRng, TcpNetwork, ThreadSpawner};
 
 /// Noon on 2026-06-01, UTC.
 pub(crate) const START: i64 = 1_780_315_200_000_000;
 pub(crate) const DATA: &str = "/data";
 
-/// A node's outside world, in memory.
+/// An in-memory environment for a node.
 pub(crate) struct World {
     pub(crate) disk: FakeDisk,
     pub(crate) clock: Arc<ManualClock>,
@@ -27,11 +27,11 @@ impl World {
         Self { disk: FakeDisk::new(seed), clock: Arc::new(ManualClock::new(START)) }
     }
 
-    /// Everything happens on the caller's runtime.
+    /// Returns an environment in which everything runs on the caller's runtime.
     pub(crate) fn environment(&self) -> Environment {
         Environment {
             disk: Arc::new(self.disk.clone()),
-            clock: Arc::clone(&self.clock) as Arc<dyn node_env::Clock>,
+            clock: Arc::clone(&self.clock) as Arc<dyn schema_env::Clock>,
             rng: Arc::new(SeededRng::new(7)),
             network: Arc::new(TcpNetwork),
             execution: Execution::Inline,
@@ -53,27 +53,27 @@ impl World {
         assemble(self.environment(), config).await
     }
 
-    /// A node that writes its lake.
+    /// Starts a node with the lake enabled.
     pub(crate) async fn start_with_lake(&self) -> Result<Node, NodeError> {
         let lake = Some(LakeConfig { has_omop: true, ..LakeConfig::default() });
         let root_key = Some(self.root_key());
         assemble(self.environment(), NodeConfig { root_key, lake, ..NodeConfig::new(DATA) }).await
     }
 
-    /// What an offline check says of the disk.
+    /// Runs an offline check of the disk.
     pub(crate) async fn check(&self) -> Result<OfflineReport, NodeError> {
         let (means, root_key) = (self.means(), self.root_key());
         offline::check(&OfflineDirectory { means, data: DATA.into(), root_key, keyring: None })
             .await
     }
 
-    /// Another world with a copy of the disk.
+    /// Returns another environment with a copy of the disk.
     pub(crate) fn fork(&self, seed: u64) -> Self {
         Self { disk: self.disk.fork(seed), clock: Arc::clone(&self.clock) }
     }
 }
 
-/// A node on a real folder with real threads.
+/// Starts a node in a real directory with real threads.
 pub(crate) async fn start_real(folder: &Path, http: Option<&str>) -> Result<Node, NodeError> {
     let environment = Environment {
         disk: Arc::new(RealDisk),
@@ -90,14 +90,14 @@ pub(crate) fn caller() -> Caller {
     Caller::unproven("tester", "TREAT")
 }
 
-/// The corpus, if the environment names it.
+/// Returns the path of the corpus, if `MEDULLA_CORPUS` is set.
 pub(crate) fn corpus() -> Option<std::path::PathBuf> {
     #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
     let path = std::env::var("MEDULLA_CORPUS").ok();
     path.map(Into::into)
 }
 
-/// One result of one patient, as an HL7 message.
+/// Returns an HL7 message with one result for one patient.
 pub(crate) fn result(patient: &str, control_id: &str, minute: u32) -> Vec<u8> {
     format!(
         "MSH|^~\\&|LIS|H|MEDULLA|H|20260601||ORU^R01^ORU_R01|{control_id}|P|2.5.1\r\

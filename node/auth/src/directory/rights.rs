@@ -1,4 +1,4 @@
-//! The table `rights` of an account, a client or a certificate in the directory file.
+//! The `rights` table of an account, a client or a certificate in the directory file.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,12 @@ use schema_types::ids::TenantId;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::{Directory, PATIENT_ROLE, tenant_or};
+use super::{Directory, PATIENT_ROLE};
+use crate::defaults::tenant_or;
 use crate::scope::{self, Context, Scope};
 
-/// Unknown keys that are meant to restrict, and the key that does.
+/// Misspelt keys of the `rights` table that are probably meant as restrictions, each with the
+/// correct key.
 const MISTAKEN_KEYS: [(&str, &str); 6] = [
     ("scope", "scopes"),
     ("facility", "facilities"),
@@ -22,25 +24,26 @@ const MISTAKEN_KEYS: [(&str, &str); 6] = [
 /// The scope of a system that has a `record`, but neither scopes nor the role `patient`.
 const WHOLE_RECORD: &str = "patient/*.cruds";
 
-/// The rights of a principal, as the file states them.
+/// The rights of a principal, as specified in the file.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Rights {
-    /// Roles that policies know.
+    /// The roles, as used in policies.
     #[serde(default)]
     pub roles: Vec<String>,
-    /// Facilities where they work; empty: not bound to one.
+    /// The facilities at which the principal works. If empty, the principal is not bound to a
+    /// facility.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub facilities: Vec<String>,
-    /// The organisation whose data they may touch; empty: that of the site itself.
+    /// The organisation whose data the principal may access. If empty, the site's own organisation.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tenant: String,
     /// The SMART scopes that limit every request and token, separated by spaces or in a list.
     #[serde(default, deserialize_with = "words", skip_serializing_if = "Option::is_none")]
     pub scopes: Option<String>,
-    /// The key of the record that the role `patient` and `patient/` scopes reach.
+    /// The record key of the patient that the role `patient` and `patient/` scopes apply to.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub record: String,
-    /// Keys without a meaning. Earlier releases ignored them, so they are not errors.
+    /// Unrecognised keys. Earlier releases ignored them, so they are not errors.
     #[serde(flatten, skip_serializing)]
     pub unknown: BTreeMap<String, Value>,
 }
@@ -58,8 +61,8 @@ fn words<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D
     }))
 }
 
-/// The key of a record that is named by its key or as `Patient/KEY`. A URL names none, because it
-/// may be that of another server.
+/// Returns the record key from `KEY` or `Patient/KEY`. A URL yields an empty key, because it may
+/// refer to another server.
 pub(crate) fn record_key(name: &str) -> &str {
     if name.contains("://") { "" } else { name.strip_prefix("Patient/").unwrap_or(name) }
 }
@@ -69,7 +72,7 @@ impl Rights {
         self.roles.iter().any(|role| role == PATIENT_ROLE)
     }
 
-    /// The roles, facilities and scopes; `home` is the tenant of the site itself.
+    /// Returns the granted roles, facilities and scopes. `home` is the site's own tenant.
     pub(crate) fn grant(&self, home: &TenantId) -> Grant {
         Grant {
             tenant: tenant_or(&self.tenant, home),
@@ -81,7 +84,8 @@ impl Rights {
         }
     }
 
-    /// The same for a client or a certificate, which `record` confines to that record.
+    /// Returns the grant of a client or a certificate. If `record` is set, it restricts the grant
+    /// to that record.
     pub(crate) fn system_grant(&self, home: &TenantId) -> Grant {
         let mut grant = self.grant(home);
         if !self.record.is_empty() && !self.is_patient() {
@@ -94,7 +98,7 @@ impl Rights {
         self.scopes.as_deref().unwrap_or_default().split_whitespace()
     }
 
-    /// Whether `record` has no effect because all scopes reach beyond it.
+    /// Returns whether `record` has no effect because none of the scopes is a `patient/` scope.
     fn ignores_record(&self) -> bool {
         let scopes = scope::clinical(self.scopes.as_deref().unwrap_or_default());
         let is_wider = |word: &String| {
@@ -113,7 +117,7 @@ impl Directory {
         clients.chain(self.certificate.iter().map(|one| (&one.name, &one.rights)))
     }
 
-    /// The accounts, clients and certificates by name.
+    /// Returns the name and rights of every account, client and certificate.
     pub(crate) fn all_rights(&self) -> impl Iterator<Item = (&String, &Rights)> {
         self.account.iter().map(|one| (&one.name, &one.rights)).chain(self.systems())
     }
@@ -135,7 +139,7 @@ impl Directory {
         }
     }
 
-    /// Describes the keys and scopes in the file that have no effect.
+    /// Returns warnings about the `rights` entries and scopes in the file that have no effect.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();

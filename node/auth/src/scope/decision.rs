@@ -1,25 +1,26 @@
-//! The part that scopes take in every access decision.
+//! Applies SMART scopes to access decisions.
 //!
-//! An entity knows the operation, not the content of a resource. By default a scope therefore
-//! counts only if it needs no such knowledge: it has no filter, and a `patient/` scope names this
-//! very record. The FHIR interface checks each resource itself, and says so in
-//! `Grant::fhir_records`; for its requests the decision here is a second, coarser check.
+//! When an entity authorises an access, it knows the operation but not the content of the resource.
+//! By default a scope therefore applies only if it can be checked without the content: it must have
+//! no filter, and a `patient/` scope must refer to the record being accessed. The FHIR interface
+//! checks the scopes against each resource itself, and sets `Grant::fhir_records` to show that it
+//! does. For its requests, this module is a second, coarser check.
 
-use actors_core::access::Ask;
+use actors_core::access::AuthorizationRequest;
 use actors_core::entity::resource_type;
 use schema_types::audit::AuditAction;
 use schema_types::ids::EntityKind;
 
 use super::{Context, Scope};
 
-/// Desks that hold no health data, so that no scope is about them.
+/// Administrative resources without health data, which no scope covers.
 const ADMINISTRATION: [&str; 5] = ["accounts", "cluster", "policies", "sessions", "tenants"];
-/// The operation that asks whether a label is withheld. It discloses nothing by itself.
+/// The operation that checks whether a security label is withheld. It discloses nothing by itself.
 const LABELLED: &str = "labelled";
 const WRITES: &str = "cud";
 
-/// Whether the scopes of a grant allow an access; without scopes nothing is restricted.
-pub(crate) fn reaches(ask: &Ask<'_>) -> bool {
+/// Returns whether the scopes of a grant allow an access. A grant without scopes is not restricted.
+pub(crate) fn scopes_allow(ask: &AuthorizationRequest<'_>) -> bool {
     if ask.grant.scopes.is_none() || ask.operation == LABELLED {
         return true;
     }
@@ -30,12 +31,13 @@ pub(crate) fn reaches(ask: &Ask<'_>) -> bool {
     }
     match &ask.grant.fhir_records {
         Some(records) if !is_desk => through_fhir(ask, records),
-        Some(_) | None => without_content(ask, ask.grant.names_record(ask.entity, ask.facts)),
+        Some(_) | None => without_content(ask, ask.grant.is_for_record(ask.entity, ask.facts)),
     }
 }
 
-/// An operation that is about no single type needs a scope for all types.
-fn without_content(ask: &Ask<'_>, is_patients: bool) -> bool {
+/// Checks an access without knowing the resource's content. An operation that is not specific to
+/// one type needs a scope for all types.
+fn without_content(ask: &AuthorizationRequest<'_>, is_patients: bool) -> bool {
     let letter = match ask.action {
         AuditAction::Create => "c",
         AuditAction::Read if ask.operation.starts_with("fhir-search") => "s",
@@ -44,7 +46,8 @@ fn without_content(ask: &Ask<'_>, is_patients: bool) -> bool {
         AuditAction::Delete => "d",
     };
     let named = resource_type(ask.operation).unwrap_or("*");
-    // A command such as a merge reaches beyond the record that it is sent to.
+    // A `patient/` scope applies only to reads here, because a command such as a merge affects more
+    // than the record that it is sent to.
     let stays_in_record = is_patients && ask.action == AuditAction::Read;
     Scope::all(ask.grant).any(|scope| {
         scope.filter.is_empty()
@@ -54,12 +57,12 @@ fn without_content(ask: &Ask<'_>, is_patients: bool) -> bool {
     })
 }
 
-fn through_fhir(ask: &Ask<'_>, records: &[String]) -> bool {
+fn through_fhir(ask: &AuthorizationRequest<'_>, records: &[String]) -> bool {
     let is_patients = match ask.entity.kind() {
         EntityKind::Patient => records.iter().any(|key| key == ask.entity.key()),
         EntityKind::Device | EntityKind::Facility => !records.is_empty(),
     };
-    // `Bundle` also stands for several types.
+    // Treat `Bundle` as no specific type, because a bundle may contain several types.
     let named = resource_type(ask.operation).filter(|name| *name != "Bundle");
     let has = |is_patients: bool, named: Option<&str>, letters: &str| {
         Scope::all(ask.grant).any(|scope| {
@@ -74,19 +77,20 @@ fn through_fhir(ask: &Ask<'_>, records: &[String]) -> bool {
         "search" | "fhir-read" | "fhir-search" | "fhir-history" | "fhir-export" | "fhir-match" => {
             has(is_patients, named, "rs")
         }
-        // A patch reads the version that it changes.
+        // Update permission also suffices, because a patch reads the version that it changes.
         "fhir-vread" => has(is_patients, named, "rus"),
-        // A patient who has no Patient resource is rendered from the record.
+        // A patient without a stored Patient resource is rendered from the record with `show`, so
+        // this counts as reading a Patient.
         "show" if ask.entity.kind() == EntityKind::Patient => {
             has(is_patients, Some("Patient"), "rs")
         }
-        // A batch may consist of reads.
+        // Any permission suffices, because a batch may consist of reads only.
         "fhir-post" if named.is_none() => has(is_patients, None, "cruds"),
         "fhir-validate" => has(is_patients, named, "cruds"),
         "fhir-post" | "fhir-put" | "fhir-create" | "fhir-update" | "fhir-patch" | "fhir-delete"
         | "fhir-batch" | "fhir-transaction" | "fhir-record" => has(is_patients, named, WRITES),
         "fhir-import" => has(false, None, WRITES),
-        // What follows from a stored resource: an association, or values of the device.
+        // A device write derived from a stored resource: an association or device values.
         _ if is_device_write => {
             ["Device", "Observation"].into_iter().any(|name| has(false, Some(name), WRITES))
         }

@@ -2,14 +2,15 @@
 
 use std::borrow::Cow;
 
-use schema_r4::definitions::resource_types;
+use schema_fhir_r4::definitions::resource_types;
 
-/// The prefix of the URI form (SMART App Launch 2.2, section 2.3); version 1 wrote `FHIR`.
+/// The prefix of the URI form (SMART App Launch 2.2, section 2.3). Version 1 spelt it with `FHIR`
+/// in capitals.
 const URI_PREFIX: &str = "http://smarthealthit.org/fhir/scopes/";
 const CONTEXTS: [&str; 3] = ["patient", "user", "system"];
 
-/// A word in the standard notation. Microsoft Entra ID allows neither `/` nor `*` in a scope, and
-/// writes `patient.all.read` for `patient/*.read`.
+/// Converts a scope to the standard notation. Microsoft Entra ID allows neither `/` nor `*` in a
+/// scope, and uses `patient.all.read` for `patient/*.read`.
 pub(crate) fn standard(word: &str) -> Cow<'_, str> {
     let word = match word.split_at_checked(URI_PREFIX.len()) {
         Some((prefix, rest)) if prefix.eq_ignore_ascii_case(URI_PREFIX) => rest,
@@ -26,7 +27,8 @@ pub(crate) fn standard(word: &str) -> Cow<'_, str> {
     }
 }
 
-/// Whether a word is meant as a SMART scope, even if it is misspelt or in an unknown notation.
+/// Returns whether a word is intended as a SMART scope, even if it is misspelt or in an unknown
+/// notation.
 pub(super) fn is_smart(word: &str) -> bool {
     let head = standard(word).split('?').next().unwrap_or_default().to_ascii_lowercase();
     let head = head.replace("%2f", "/");
@@ -34,14 +36,14 @@ pub(super) fn is_smart(word: &str) -> bool {
         Some((first, _)) => first == "launch" || CONTEXTS.contains(&first),
         None => head == "launch" || head == "fhiruser",
     };
-    // Providers put the name of the API in front, and some separate scopes with commas.
+    // Providers prefix scopes with the name of the API, and some separate scopes with commas.
     let starts = head.match_indices(['/', ',']).map(|(at, _)| at + 1);
     is_plain
         || word.contains("smarthealthit.org/")
         || starts.chain([0]).any(|start| names_type(&head[start..]))
 }
 
-/// Whether a text in lower case begins with a context and a resource type.
+/// Returns whether lower-case text starts with a context and a resource type.
 fn names_type(text: &str) -> bool {
     let mut parts = text.split(['/', '.', '-', '_', ':']);
     let is_type = |name: &str| {

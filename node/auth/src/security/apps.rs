@@ -7,47 +7,28 @@ use actors_core::Grant;
 use schema_types::ids::TenantId;
 use serde::{Deserialize, Serialize};
 
-use super::people::LEFT;
-use super::{
-    ENDED_BYTES_MAX, ENDED_ENTRY_BYTES, IDLE_SECONDS_MAX, Identity, IssuedToken,
-    SESSION_SECONDS_MAX, Security,
-};
+use super::accounts::LOGOUT_PREFIX;
+use super::{Identity, IssuedToken, REVOKED_BYTES_MAX, REVOKED_ENTRY_BYTES, Security};
 use crate::apps::RegisteredApp;
 use crate::directory::{PATIENT_ROLE, Provider};
+use crate::lifetimes::{ASSERTION_SECONDS_MAX, IDLE_SECONDS_MAX, SESSION_SECONDS_MAX};
 use crate::openid::ProviderClient;
 use crate::refusal::Refusal;
-use crate::token::{self, APP_AUDIENCE, ASSERTION_SECONDS_MAX, SessionClaims};
+use crate::token::{self, APP_AUDIENCE, AppContext, SessionClaims};
 
 /// The purpose of use of patients who access their own record.
 pub const PATIENT_PURPOSE: &str = "PATRQT";
 
-/// What the access token of an app contains in addition to its user's grant.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AppContext {
-    /// The app.
-    pub client_id: String,
-    /// The purpose of use of all its requests.
-    pub purpose: String,
-    /// The granted scopes that give no access to data; the others are in the grant.
-    pub scopes: Vec<String>,
-    /// Whether the app was given the patient of the grant as launch context.
-    pub has_patient: bool,
-    /// The issuer of its ID tokens.
-    pub issuer: String,
-    /// The user's session, with which the access ends. `None` for `offline_access`.
-    pub user_session: Option<String>,
-}
-
 /// The contents of an access token for an app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delegation {
-    /// Identifies the authorization; the same in all of its tokens.
+    /// The id of the authorization, which is the same in all of its tokens.
     pub id: String,
     /// The user.
     pub principal: String,
-    /// When the user logged in, seconds since 1970.
+    /// The time at which the user logged in, in seconds since the Unix epoch.
     pub logged_in_at: u64,
-    /// When the authorization ends, seconds since 1970.
+    /// The time at which the authorization ends, in seconds since the Unix epoch.
     pub ends_at: u64,
     /// The user's rights, with the app's scopes and patient.
     pub grant: Grant,
@@ -58,7 +39,7 @@ pub struct Delegation {
 }
 
 impl Identity {
-    /// The purpose of use of a FHIR or DICOMweb request that specifies none.
+    /// Returns the purpose of use for a FHIR or DICOMweb request that specifies none.
     #[must_use]
     pub fn default_purpose(&self) -> Option<&'static str> {
         (self.grant.roles == [PATIENT_ROLE]).then_some(PATIENT_PURPOSE)
@@ -66,31 +47,31 @@ impl Identity {
 }
 
 impl Security {
-    /// The organisation of the site itself.
+    /// Returns the site's own organisation.
     #[must_use]
     pub const fn home_tenant(&self) -> &TenantId {
         &self.site.tenant
     }
 
-    /// All registered apps.
+    /// Returns all registered apps.
     #[must_use]
     pub fn apps(&self) -> Vec<RegisteredApp> {
         self.directory().app.clone()
     }
 
-    /// The app with this `client_id`.
+    /// Returns the app with this `client_id`.
     #[must_use]
     pub fn app(&self, id: &str) -> Option<RegisteredApp> {
         self.directory().app.iter().find(|app| app.id == id).cloned()
     }
 
-    /// Whether a registered app has pages at this web origin.
+    /// Returns whether a registered app has pages at this web origin.
     #[must_use]
     pub fn is_app_origin(&self, origin: &str) -> bool {
         self.directory().app.iter().any(|app| app.has_origin(origin))
     }
 
-    /// All identity providers.
+    /// Returns all identity providers.
     #[must_use]
     pub fn providers(&self) -> Vec<Provider> {
         self.directory().provider.clone()
@@ -101,16 +82,17 @@ impl Security {
         self.provider_client.get_or_init(|| client);
     }
 
-    /// The client for requests to identity providers.
+    /// Returns the client for requests to identity providers.
     #[must_use]
     pub fn provider_client(&self) -> Option<Arc<dyn ProviderClient>> {
         self.provider_client.get().cloned()
     }
 
-    /// The app that signed an assertion (RFC 7523). `url` is as in [`Security::of_assertion_to`].
+    /// Verifies a client assertion (RFC 7523) and returns the app that signed it. `url` is as in
+    /// [`Security::exchange_assertion_at`].
     ///
     /// # Errors
-    /// [`Refusal`]; an assertion is accepted once.
+    /// Returns a [`Refusal`] if the assertion is invalid or was already used.
     pub fn app_of_assertion(
         &self,
         assertion: &str,
@@ -119,23 +101,30 @@ impl Security {
         let now = self.now();
         let app = self.app(&token::claimed_client(assertion)?).ok_or(Refusal::Token)?;
         let audiences: Vec<&str> = url.into_iter().chain([&*self.site.token_address]).collect();
-        let signer = (app.id.as_str(), &app.keys, app.keys_url.as_str());
-        let read = token::read_assertion(assertion, signer, &audiences, now)?;
+        let read = token::read_assertion(
+            assertion,
+            app.id.as_str(),
+            &app.keys,
+            app.keys_url.as_str(),
+            &audiences,
+            now,
+        )?;
         let token_id = read.token_id.ok_or(Refusal::Token)?;
         self.use_once((format!("app:{}", app.id), token_id), now + 2 * ASSERTION_SECONDS_MAX)?;
         Ok(app)
     }
 
-    /// An access token for an app. Only [`Security::of_any_token`] accepts it, so it can be neither
-    /// renewed nor exchanged for emergency access.
+    /// Issues an access token for an app. Only [`Security::authenticate_any_token`] accepts it, so
+    /// it can be neither renewed nor exchanged for break-glass access.
     ///
     /// # Errors
-    /// [`Refusal`] when the authorization has ended or the user's sessions were revoked.
+    /// Returns a [`Refusal`] if the authorization has ended or the user's sessions were revoked.
     pub fn issue_to_app(&self, delegation: Delegation) -> Result<IssuedToken, Refusal> {
         let Delegation { id, principal, logged_in_at, ends_at, grant, fhir_user, app } = delegation;
         let now = self.now();
         let expires_at = ends_at.min(now + IDLE_SECONDS_MAX);
-        // Without a list of scopes, a grant would not be restricted at all.
+        // Always set a list of scopes, even an empty one, because a grant without a list is not
+        // restricted at all.
         let grant = Grant { scopes: Some(grant.scopes.clone().unwrap_or_default()), ..grant };
         let claims =
             SessionClaims::new(principal, id, grant, [logged_in_at, expires_at, expires_at]);
@@ -143,23 +132,25 @@ impl Security {
         self.sign(SessionClaims { aud, fhir_user, app, ..claims }, now)
     }
 
-    /// Revokes the access tokens of an authorization. Returns `false` if there is no capacity: apps
-    /// may use half of the revocation list, so that they cannot keep administrators from using it.
+    /// Revokes the access tokens of an authorization. Returns `false` if the revocation list is
+    /// already half full. The other half is reserved, so that apps cannot fill the list and block
+    /// revocations by administrators.
     #[must_use]
     pub fn revoke_app_tokens(&self, id: &str) -> bool {
         let used: usize = {
             let mut memory = self.memory();
-            memory.forget_left(self.now());
-            memory.revoked.keys().map(|name| name.len() + ENDED_ENTRY_BYTES).sum()
+            memory.prune_logouts(self.now());
+            memory.revoked.keys().map(|name| name.len() + REVOKED_ENTRY_BYTES).sum()
         };
-        used < ENDED_BYTES_MAX / 2 && self.revoke(&format!("{LEFT}{id}"))
+        used < REVOKED_BYTES_MAX / 2 && self.revoke(&format!("{LOGOUT_PREFIX}{id}"))
     }
 
-    /// A session for a user who logged in at a provider, from the provider's token response. Rights
-    /// come from the ID token or, if that has no roles, from the access token.
+    /// Starts a session for a user who logged in at a provider, using the provider's token
+    /// response. Rights come from the ID token or, if that has no roles, from the access token.
     ///
     /// # Errors
-    /// [`Refusal`] unless the ID token is valid, addressed to this site, and has this nonce.
+    /// Returns a [`Refusal`] unless the ID token is valid, addressed to this site and has this
+    /// nonce.
     pub fn log_in_at_provider(
         &self,
         provider: &Provider,
@@ -169,7 +160,7 @@ impl Security {
         let now = self.now();
         let client_id = provider.login.as_ref().ok_or(Refusal::Token)?.client_id.as_str();
         let read =
-            token::read_signed(id_token, &provider.keys, (&provider.issuer, &[client_id]), now)?;
+            token::read_signed(id_token, &provider.keys, &provider.issuer, &[client_id], now)?;
         let text = |name: &str| read.claims.get(name).and_then(|value| value.as_str());
         if text("nonce") != Some(nonce) || text("azp").is_some_and(|party| party != client_id) {
             return Err(Refusal::Token);
@@ -181,7 +172,7 @@ impl Security {
         {
             grant = provider.grant(&access.claims, &self.site.tenant);
         }
-        if grant.roles.is_empty() || self.known.is_strange(&grant.roles) {
+        if grant.roles.is_empty() || self.known.has_only_unknown_roles(&grant.roles) {
             return Err(Refusal::Roles);
         }
         let name = format!("{}#{}", provider.issuer, read.subject);

@@ -1,5 +1,5 @@
-//! A connection that does its handshake on the first read or write. Until then it can move to
-//! another executor.
+//! A TLS stream that performs its handshake on the first read or write. Until then it can be moved
+//! to another executor.
 
 use std::future::Future;
 use std::io;
@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use node_env::net::{BoxedReader, BoxedStream, BoxedWriter, Detached, ProvenName, Stream};
+use schema_env::net::{BoxedReader, BoxedStream, BoxedWriter, Detached, ProvenName, Stream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream as Open;
@@ -19,7 +19,7 @@ use super::name_of;
 type Handshake = Pin<Box<dyn Future<Output = io::Result<Open<BoxedStream>>> + Send>>;
 
 enum HandshakeState {
-    /// Nobody read or wrote yet.
+    /// No read or write has happened yet.
     Waiting(Option<(BoxedStream, TlsAcceptor)>),
     Shaking(Handshake),
     Open(Box<Open<BoxedStream>>),
@@ -39,7 +39,7 @@ impl TlsStream {
         Self { state, peer, proven: Arc::new(OnceLock::new()), patience }
     }
 
-    /// The protected stream, once hands were shaken.
+    /// Completes the handshake if necessary and returns the TLS stream.
     fn poll_open(
         &mut self,
         context: &mut Context<'_>,
@@ -136,7 +136,7 @@ impl Stream for TlsStream {
     }
 }
 
-/// A connection that has not shaken hands, between two executors.
+/// A connection that is being moved between executors before its handshake.
 struct DetachedTls {
     stream: Box<dyn Detached>,
     acceptor: TlsAcceptor,

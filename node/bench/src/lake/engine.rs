@@ -1,5 +1,5 @@
-//! Engines that answer SQL over the files of a lake, each a process of its own for one question:
-//! what it told, and what that took.
+//! SQL engines for the files of a lake. Each query runs in its own process, and yields a result and
+//! its resource use.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -12,25 +12,26 @@ use crate::error::BenchError;
 use crate::process::{Process, State};
 use crate::report::{as_float, rounded};
 
-/// What to do when there is no DuckDB.
+/// The advice shown if DuckDB is missing.
 pub(super) const INSTALL_DUCKDB: &str =
-    "DuckDB was not found: `python3 -m pip install duckdb` lets it answer the same";
-/// What to do when there is no warehouse.
-pub(super) const INSTALL_WAREHOUSE: &str = "medulla-warehouse is not beside medulla-bench: build \
-                                            node-warehouse with the same profile";
-/// Threads of each engine.
+    "DuckDB was not found: run `python3 -m pip install duckdb` to include it in the comparison";
+/// The advice shown if the warehouse program is missing.
+pub(super) const INSTALL_WAREHOUSE: &str = "medulla-warehouse was not found next to \
+    medulla-bench: build node-warehouse with the same profile";
+/// The number of threads for each engine.
 const THREADS: &str = "2";
-/// Memory for the question, megabytes.
+/// The memory limit of a query, in megabytes.
 const MEMORY_MB: &str = "1024";
-/// Milliseconds between two looks at a process.
-const LOOK_MS: u64 = 5;
-/// Looks until a question counts as lost: half an hour.
-const LOOKS_MAX: u32 = 360_000;
-/// Two sums of many numbers in another order differ by less than this share.
-const SAME_SHARE: f64 = 1e-9;
+/// The interval between polls of the process, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 5;
+/// The maximum number of polls for one query (half an hour).
+const POLLS_MAX: u32 = 360_000;
+/// The relative tolerance for sums, which may differ with the order of addition.
+const RELATIVE_TOLERANCE: f64 = 1e-9;
 
-/// Asks DuckDB; its arguments are the files as SQL, and the question. After two seconds it would
-/// draw its progress into the answer.
+/// A script that runs a query in DuckDB. Its arguments are the thread count, the files as an SQL
+/// list, and the query. It disables the progress bar, which would appear in the output after two
+/// seconds.
 const PYTHON: &str = "
 import sys
 import duckdb
@@ -42,42 +43,43 @@ duckdb.execute(f\"CREATE VIEW observation AS SELECT * FROM read_parquet({sys.arg
 print(','.join(str(value) for value in duckdb.execute(sys.argv[3]).fetchone()))
 ";
 
-/// An engine.
+/// A query engine.
 pub(super) struct Engine {
     program: PathBuf,
-    /// Those before the question.
+    /// The arguments that precede the query.
     arguments: Vec<String>,
 }
 
-/// The numbers of the one row that was asked for.
+/// The numbers in the single result row of a query.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Told(Vec<f64>);
+pub(super) struct ResultRow(Vec<f64>);
 
-impl Told {
-    /// The numbers of the last line.
+impl ResultRow {
+    /// Parses the numbers on the last line.
     fn read(text: &str) -> Option<Self> {
         let numbers = text.trim().lines().last()?.split(',');
         numbers.map(|number| number.trim().parse().ok()).collect::<Option<Vec<f64>>>().map(Self)
     }
 
-    /// Whether both counted the same.
+    /// Returns whether both results are equal within the tolerance.
     pub(super) fn is_like(&self, other: &Self) -> bool {
-        let is_near = |(a, b): (&f64, &f64)| (a - b).abs() <= SAME_SHARE * a.abs().max(b.abs());
+        let is_near =
+            |(a, b): (&f64, &f64)| (a - b).abs() <= RELATIVE_TOLERANCE * a.abs().max(b.abs());
         self.0.len() == other.0.len() && self.0.iter().zip(&other.0).all(is_near)
     }
 }
 
-/// What a question took.
+/// The resources that a query used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Used {
-    /// Processor time, microseconds.
+pub(super) struct ResourceUse {
+    /// The CPU time, in microseconds.
     pub(super) cpu_micros: u64,
-    /// The most memory that it held, bytes.
+    /// The peak memory, in bytes.
     memory_bytes: u64,
 }
 
-impl Used {
-    /// That of the run in the middle, by processor time.
+impl ResourceUse {
+    /// Returns the run with the median CPU time.
     pub(super) fn median(mut all: Vec<Self>) -> Option<Self> {
         all.sort();
         all.get(all.len() / 2).copied()
@@ -90,7 +92,7 @@ impl Used {
 }
 
 impl Engine {
-    /// The program beside this one; `None`: it is not there.
+    /// Returns the warehouse program next to `bench`, or `None` if it is missing.
     pub(super) fn warehouse(bench: &Path, lake: &Path) -> Option<Self> {
         let program = Some(bench.with_file_name("medulla-warehouse")).filter(|at| at.exists())?;
         let lake = lake.display().to_string();
@@ -99,7 +101,8 @@ impl Engine {
         Some(Self { program, arguments: arguments.map(str::to_owned).to_vec() })
     }
 
-    /// DuckDB as Python has it, over these files; `None`: Python does not have it.
+    /// Returns DuckDB over these files, run through Python, or `None` if the Python package is
+    /// missing.
     pub(super) fn duckdb(files: &[PathBuf]) -> Option<Self> {
         let found = Command::new("python3").args(["-c", "import duckdb"]).output();
         found.ok().filter(|found| found.status.success())?;
@@ -109,15 +112,16 @@ impl Engine {
         Some(Self { program: PathBuf::from("python3"), arguments })
     }
 
-    /// Asks in a process of its own.
+    /// Runs a query in a new process.
     ///
     /// # Errors
-    /// [`BenchError::Outside`] when it cannot be started, fails, or tells no numbers.
-    pub(super) async fn ask(
+    /// Returns [`BenchError::Outside`] if the process cannot be started, fails or prints no
+    /// numbers.
+    pub(super) async fn run_query(
         &self,
         question: &str,
         folder: &Path,
-    ) -> Result<(Told, Used), BenchError> {
+    ) -> Result<(ResultRow, ResourceUse), BenchError> {
         let failed = |error: std::io::Error| BenchError::outside("engine", error);
         let answer = folder.join("answer.csv");
         let mut child = Command::new(&self.program)
@@ -130,17 +134,17 @@ impl Engine {
             .map_err(failed)?;
         let process = Process::Other(child.id());
         let mut memory_bytes = 0;
-        for _ in 0..LOOKS_MAX {
-            // One that ended keeps its figures until somebody waits for it.
+        for _ in 0..POLLS_MAX {
+            // The statistics of an exited process remain readable until it is reaped.
             if process.state() != State::Running {
                 break;
             }
             memory_bytes = process.memory_bytes_max().max(memory_bytes);
-            tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
+            tokio::time::sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
-        let used = Used { cpu_micros: process.cpu_micros(), memory_bytes };
+        let used = ResourceUse { cpu_micros: process.cpu_micros(), memory_bytes };
         let status = child.wait().map_err(failed)?;
-        let told = Told::read(&fs::read_to_string(&answer).map_err(failed)?);
+        let told = ResultRow::read(&fs::read_to_string(&answer).map_err(failed)?);
         let told = told.filter(|_| status.success());
         let reason = || format!("{}: {status}", self.program.display());
         told.map(|told| (told, used)).ok_or_else(|| BenchError::outside("engine", reason()))
@@ -152,19 +156,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_alike_when_only_the_last_digits_differ() {
-        let own = Told::read("groups,measured\n720,1000.5\n").unwrap();
-        assert_eq!(own, Told(vec![720.0, 1000.5]));
-        assert!(own.is_like(&Told::read("720, 1000.5000000001").unwrap()));
-        assert!(!own.is_like(&Told::read("720,1001.5").unwrap()));
-        assert!(!own.is_like(&Told::read("720").unwrap()));
-        assert_eq!(Told::read("groups\nnone\n"), None);
+    fn results_match_when_only_the_last_digits_differ() {
+        let own = ResultRow::read("groups,measured\n720,1000.5\n").unwrap();
+        assert_eq!(own, ResultRow(vec![720.0, 1000.5]));
+        assert!(own.is_like(&ResultRow::read("720, 1000.5000000001").unwrap()));
+        assert!(!own.is_like(&ResultRow::read("720,1001.5").unwrap()));
+        assert!(!own.is_like(&ResultRow::read("720").unwrap()));
+        assert_eq!(ResultRow::read("groups\nnone\n"), None);
     }
 
     #[test]
-    fn the_run_in_the_middle_counts() {
-        let used = |cpu_micros| Used { cpu_micros, memory_bytes: 1 };
-        assert_eq!(Used::median([9, 1, 5].map(used).to_vec()), Some(used(5)));
-        assert_eq!(Used::median(Vec::new()), None);
+    fn median_run_is_reported() {
+        let used = |cpu_micros| ResourceUse { cpu_micros, memory_bytes: 1 };
+        assert_eq!(ResourceUse::median([9, 1, 5].map(used).to_vec()), Some(used(5)));
+        assert_eq!(ResourceUse::median(Vec::new()), None);
     }
 }

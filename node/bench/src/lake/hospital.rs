@@ -1,29 +1,32 @@
-//! A month of vital signs of one hospital, written as a node writes its lake.
+//! Generates a month of vital signs for one hospital, in the format in which a node writes its
+//! lake.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use node_lake::date::Day;
 use node_lake::files::Files;
-use node_lake::lake::{Lake, Plan};
+use node_lake::lake::Lake;
 use node_lake::limits::FILE_ROWS_MAX;
-use node_lake::rows::{Cell, Day, Row};
+use node_lake::position::Plan;
+use node_lake::rows::{Cell, Row};
 use node_lake::table::TableChange;
 use node_lake::tables;
 use schema_types::time::{MICROS_PER_DAY, Timestamp};
 
+use crate::comparison::fhir::population::Draws;
 use crate::error::BenchError;
-use crate::fhir::population::Draws;
 use crate::plan::World;
 
 const DAYS: u64 = 30;
 const WARDS: u64 = 24;
-/// Patients in the hospital at a time.
+/// The number of patients in the hospital at any time.
 const PATIENTS: u64 = 600;
 /// 2026-09-01.
 const FIRST_DAY: i32 = 20_697;
 const HISTORY_HOURS: u64 = 24;
-/// Codes with what is usual, and how far around it values are.
+/// The vital signs, as (code, name, unit, typical value, range of variation).
 const SIGNS: [(&str, &str, &str, f64, f64); 8] = [
     ("8867-4", "Heart rate", "/min", 82.0, 30.0),
     ("9279-1", "Respiratory rate", "/min", 17.0, 8.0),
@@ -35,25 +38,26 @@ const SIGNS: [(&str, &str, &str, f64, f64); 8] = [
     ("9269-2", "Glasgow coma score", "{score}", 14.0, 1.0),
 ];
 
-/// What was written.
-pub(super) struct Written {
+/// A summary of the generated table.
+pub(super) struct GeneratedTable {
     /// The files of the table.
     pub(super) paths: Vec<PathBuf>,
-    /// Their bytes.
+    /// The total size of the files, in bytes.
     pub(super) bytes: u64,
-    /// How long it took.
+    /// The time taken to write them, in microseconds.
     pub(super) micros: u64,
 }
 
-/// Writes so many observations, made from a seed, into a new lake.
+/// Generates `count` observations from a seed and writes them to a new lake.
 ///
 /// # Errors
-/// [`BenchError::Outside`] when the lake cannot be written.
+/// Returns [`BenchError::Outside`] if the lake cannot be written.
 pub(super) async fn write(
     world: &World,
-    (count, seed): (u64, u64),
+    count: u64,
+    seed: u64,
     files: Files,
-) -> Result<Written, BenchError> {
+) -> Result<GeneratedTable, BenchError> {
     let environment = world.environment.clone();
     let began = environment.clock.monotonic_micros();
     let folder = files.path().join(tables::observation().folder());
@@ -69,7 +73,7 @@ pub(super) async fn write(
             let change = TableChange { rows, ..TableChange::default() };
             lake.write(BTreeMap::from([("observation".to_owned(), change)]), end)?;
         }
-        while lake.tidy(end)? {}
+        while lake.compact_and_vacuum(end)? {}
         Ok::<_, node_lake::error::LakeError>(lake)
     });
     let failed = |error: &dyn std::fmt::Display| BenchError::outside("lake", error);
@@ -79,10 +83,10 @@ pub(super) async fn write(
     let files = table.state().files.values();
     let bytes = files.clone().map(|add| u64::try_from(add.size).unwrap_or(0)).sum();
     let paths = files.map(|add| folder.join(&add.path)).collect();
-    Ok(Written { paths, bytes, micros })
+    Ok(GeneratedTable { paths, bytes, micros })
 }
 
-/// Observations day by day, in the order in which a node learns of them.
+/// Generates observations day by day, in the order in which a node would receive them.
 struct Month {
     draws: Draws,
     count: u64,
@@ -90,7 +94,7 @@ struct Month {
 }
 
 impl Month {
-    /// Those of the next file; `None` behind the last.
+    /// Returns the rows of the next file, or `None` after the last file.
     fn next_rows(&mut self) -> Option<Vec<Row>> {
         let a_day = self.count.div_ceil(DAYS);
         let of_day = a_day - self.made % a_day;
@@ -109,7 +113,7 @@ impl Month {
         let into_day = MICROS_PER_DAY / whole(a_day) * whole(of_day);
         let at = Timestamp::from_unix_micros(i64::from(day.0) * MICROS_PER_DAY + into_day);
         let patient = self.draws.below(PATIENTS);
-        // Somebody else lies in the bed every week.
+        // Each bed gets a new patient every week.
         let person = patient + PATIENTS * (number / a_day / 7);
         let sign = usize::try_from(self.draws.below(8)).unwrap_or(0) % SIGNS.len();
         let (code, display, unit, usual, around) = SIGNS[sign];
@@ -147,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_month_has_as_many_observations_as_asked_for_and_each_in_its_day() {
+    fn month_has_the_requested_observations_each_in_its_day() {
         for count in [1, 29, 30, 31, 1_000] {
             let mut month = Month { draws: Draws::new(1, 0), count, made: 0 };
             let mut seen = 0;

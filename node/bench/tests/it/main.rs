@@ -1,5 +1,5 @@
-//! The bench measures something: not how fast, which no test can say, but that figures are there
-//! and mean what they say.
+//! Tests that the benchmarks produce complete and consistent results. They do not check speed,
+//! which a test cannot do reliably.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail like tests")]
 

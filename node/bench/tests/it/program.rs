@@ -1,5 +1,5 @@
-//! `medulla-bench` as `medulla bench` starts it: its exit codes, and one JSON object as the last
-//! line.
+//! Tests `medulla-bench` as `medulla bench` starts it: its exit codes, and the JSON object on the
+//! last line.
 
 use std::process::{Command, Output, Stdio};
 
@@ -11,8 +11,8 @@ fn bench(arguments: &[&str]) -> Output {
 }
 
 #[test]
-fn programs_read_what_was_measured() {
-    // Options of every command of `medulla` may stand before and after.
+fn json_output_contains_the_results() {
+    // Global options of `medulla` may appear before or after the workload.
     let asked = ["--medulla", "/nowhere", "--utc", "--json", "observe", "--in-process"];
     let sizes = ["--patients", "20", "--seconds", "1", "--durability", "none", "--color", "never"];
     let output = bench(&[&asked[..], &sizes].concat());
@@ -25,7 +25,7 @@ fn programs_read_what_was_measured() {
 }
 
 #[test]
-fn wrong_usage_ends_with_two_and_a_node_that_is_away_with_one() {
+fn bad_usage_exits_with_2_and_an_unreachable_node_with_1() {
     let cases: [(&[&str], i32); 8] = [
         (&[], 2),
         (&["heal"], 2),

@@ -1,10 +1,11 @@
-//! Short runs against a real node on a real folder.
+//! Short benchmark runs against a real node in a real folder.
 
 use std::path::PathBuf;
 
+use node_bench::comparison::fhir;
+use node_bench::comparison::steady::{self, Steady};
 use node_bench::load::Pace;
-use node_bench::steady::{self, Steady};
-use node_bench::{Durability, Plan, Report, World, fhir, lake, security};
+use node_bench::{Durability, Plan, Report, World, lake, security};
 
 fn world() -> World {
     World::real(PathBuf::new(), PathBuf::new())
@@ -40,17 +41,18 @@ async fn observations_are_durable_and_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_open_loop_offers_what_it_was_told() {
+async fn open_loop_does_not_exceed_the_requested_rate() {
     let plan = Plan { pace: Pace::Open { rate: 50 }, durability: Durability::None, ..plan() };
     let report = Box::pin(steady::run(&world(), &plan, Steady::Read)).await.unwrap();
     check_counts(&report, 0.0);
     assert_eq!(report.get("durable"), false);
-    // Two seconds of fifty requests, however fast the machine is; a slow one does fewer.
+    // The upper bound is two seconds at fifty requests per second, however fast the machine is.
+    // There is no lower bound, because a slow machine completes fewer.
     assert!(report.number("operations").unwrap() <= 110.0, "{report:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_guarded_node_does_the_same_work_as_an_open_one() {
+async fn secured_node_does_the_same_work_as_an_unsecured_one() {
     let plan = Plan { in_process: false, measure_ms: 1_000, ..plan() };
     let report = Box::pin(security::run(&world(), &plan)).await.unwrap();
     let number = |name: &str| report.number(name).unwrap_or_else(|| panic!("{name}: {report:?}"));
@@ -77,7 +79,8 @@ async fn a_fhir_server_is_searched_changed_and_exported() {
     let plan = Plan { in_process: false, resources, durability: Durability::None, ..plan() };
     let report = Box::pin(fhir::run(&world(), &plan, &|_| {})).await.unwrap();
     check_counts(&report, 0.0);
-    // A search that finds nothing or is refused has no latency.
+    // A search that finds nothing or is rejected records no latency, so a value here shows that
+    // every kind of search succeeded.
     assert!(report.number("search_p99_us_max").unwrap() > 0.0, "{report:?}");
     assert!(report.number("search_growth_max").unwrap() > 0.0, "{report:?}");
     let searches = report.get("search").as_object().unwrap();
@@ -88,7 +91,7 @@ async fn a_fhir_server_is_searched_changed_and_exported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lake_is_written_and_a_node_that_writes_one_takes_messages_in() {
+async fn lake_is_written_and_a_node_with_a_lake_ingests_messages() {
     let plan = Plan { rows: 1_000, durability: Durability::None, ..plan() };
     let report = Box::pin(lake::run(&world(), &plan, &|_| {})).await.unwrap();
     let number = |name: &str| report.number(name).unwrap_or_else(|| panic!("{name}: {report:?}"));

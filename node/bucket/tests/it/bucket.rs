@@ -1,11 +1,11 @@
-//! What buckets do, and what becomes of it when the store does not.
+//! Tests of bucket operations, including their behaviour when the object store fails.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use node_bucket::{Bucket, BucketError, Patience, Place, Secret, StoreConfig};
-use node_env::real::TcpNetwork;
+use node_bucket::{Bucket, BucketError, S3Uri, Secret, StoreConfig, StoreTimeouts};
+use schema_env::real::TcpNetwork;
 
 use super::stand_in::{Fault, StandIn};
 
@@ -16,16 +16,16 @@ fn config(store: &StandIn) -> StoreConfig {
         access_key: "ward".to_owned(),
         secret_key: Secret::new("canary"),
         tls: None,
-        patience: Patience { repeats_max: 2, ..Patience::default() },
+        patience: StoreTimeouts { repeats_max: 2, ..StoreTimeouts::default() },
     }
 }
 
 fn open(place: &str, config: &StoreConfig) -> Result<Bucket, BucketError> {
-    Bucket::open(&place.parse::<Place>().unwrap(), config, Arc::new(TcpNetwork))
+    Bucket::open(&place.parse::<S3Uri>().unwrap(), config, Arc::new(TcpNetwork))
 }
 
 #[tokio::test]
-async fn objects_are_kept_found_and_removed() {
+async fn objects_are_stored_listed_and_deleted() {
     let store = StandIn::start().await;
     let bucket = open("s3://drop/lab", &config(&store)).unwrap();
     for name in ["a.hl7", "b ü+&.csv", "c.hl7", "d.hl7", "sent/a.hl7"] {
@@ -44,12 +44,12 @@ async fn objects_are_kept_found_and_removed() {
     assert_eq!(names(bucket.list().await.unwrap()), above);
     assert_eq!(names(bucket.list_all().await.unwrap()).len(), 5, "over several pages");
     assert_eq!(bucket.listing().await.unwrap().folders, ["sent"]);
-    bucket.rename(&bucket.look("a.hl7").await.unwrap(), "sent/b.hl7").await.unwrap();
+    bucket.rename(&bucket.head_object("a.hl7").await.unwrap(), "sent/b.hl7").await.unwrap();
     assert!(!bucket.has("a.hl7").await.unwrap() && bucket.has("sent/b.hl7").await.unwrap());
     bucket.delete("c.hl7").await.unwrap();
     bucket.delete("c.hl7").await.unwrap();
     assert_eq!(names(bucket.list().await.unwrap()), ["b ü+&.csv", "d.hl7"]);
-    let look = bucket.look("d.hl7").await.unwrap();
+    let look = bucket.head_object("d.hl7").await.unwrap();
     assert_eq!((look.bytes, look.written_at_ms), (5, 1_795_392_000_000));
     for name in ["", "/a", "a/../../b"] {
         assert_eq!(bucket.get(name).await, Err(BucketError::Name), "{name:?}");
@@ -57,7 +57,7 @@ async fn objects_are_kept_found_and_removed() {
 }
 
 #[tokio::test]
-async fn the_first_of_two_writers_has_the_name() {
+async fn the_first_of_two_conditional_writes_wins() {
     let store = StandIn::start().await;
     let bucket = open("s3://drop", &config(&store)).unwrap();
     store.kept().keeps_former = true;
@@ -68,13 +68,14 @@ async fn the_first_of_two_writers_has_the_name() {
 }
 
 #[tokio::test]
-async fn a_large_object_goes_in_parts_and_is_there_whole_or_not_at_all() {
+async fn a_multipart_upload_is_atomic() {
     let store = StandIn::start().await;
     let bucket = open("s3://drop", &config(&store)).unwrap();
     let bytes = Bytes::from(b"seven77".repeat(node_bucket::limits::PART_BYTES / 7 + 1));
     bucket.put("large", bytes.clone()).await.unwrap();
     assert!(store.kept().objects["/drop/large"] == bytes);
-    // The answer to the end of an upload is lost, after its beginning and two parts.
+    // Drop the response to the request that completes the upload, which follows the initiating
+    // request and two parts.
     let fine = [Fault::None; 3];
     store.fail(&[&fine[..], &[Fault::Broken]].concat());
     bucket.put("again", bytes.clone()).await.unwrap();
@@ -87,7 +88,7 @@ async fn a_large_object_goes_in_parts_and_is_there_whole_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn what_a_store_cannot_do_now_is_repeated_within_bounds() {
+async fn transient_failures_are_retried_a_limited_number_of_times() {
     let store = StandIn::start().await;
     let bucket = open("s3://drop", &config(&store)).unwrap();
     for fault in [Fault::Status(503), Fault::Status(500), Fault::Broken] {
@@ -109,9 +110,9 @@ async fn what_a_store_cannot_do_now_is_repeated_within_bounds() {
 }
 
 #[tokio::test]
-async fn what_is_done_too_late_is_done_once() {
+async fn a_request_that_times_out_takes_effect_once() {
     let store = StandIn::start().await;
-    let patience = Patience { answer: Duration::from_millis(300), ..Patience::default() };
+    let patience = StoreTimeouts { answer: Duration::from_millis(300), ..StoreTimeouts::default() };
     let bucket = open("s3://drop", &StoreConfig { patience, ..config(&store) }).unwrap();
     store.fail(&[Fault::Late]);
     bucket.put("a", Bytes::from("1")).await.unwrap();
@@ -121,7 +122,7 @@ async fn what_is_done_too_late_is_done_once() {
 }
 
 #[tokio::test]
-async fn what_is_refused_is_said_without_secrets() {
+async fn errors_do_not_contain_secrets() {
     let store = StandIn::start().await;
     let known = config(&store);
     let stranger = StoreConfig { access_key: "nobody".to_owned(), ..known.clone() };
@@ -138,10 +139,11 @@ async fn what_is_refused_is_said_without_secrets() {
 }
 
 #[tokio::test]
-async fn nobody_but_the_configured_store_is_asked() {
+async fn only_the_configured_endpoint_is_contacted() {
     let store = StandIn::start().await;
     let known = config(&store);
-    // Without keys, others would ask the machine's cloud for some.
+    // Without keys, other S3 clients would request credentials from the cloud provider's metadata
+    // service.
     for (access_key, secret) in [("", "canary"), ("ward", ""), ("", "")] {
         let (access_key, secret_key) = (access_key.to_owned(), Secret::new(secret));
         let config = StoreConfig { access_key, secret_key, ..known.clone() };
@@ -179,13 +181,13 @@ async fn loss_1_a_rename_never_deletes_a_replacement() {
     for (request, is_copied) in [(0, false), (1, false), (2, true), (3, true)] {
         store.kept().objects.clear();
         bucket.put("a", Bytes::from("first")).await.unwrap();
-        let entry = bucket.look("a").await.unwrap();
+        let entry = bucket.head_object("a").await.unwrap();
         store.fail(&[vec![Fault::None; request], vec![Fault::Replaced("/drop/a")]].concat());
         assert_eq!(bucket.rename(&entry, "b").await.is_ok(), is_copied, "{request}");
         assert_eq!(bucket.get("a").await.unwrap(), "replaced", "{request}");
         assert_eq!(bucket.get("b").await.ok(), is_copied.then(|| Bytes::from("first")));
     }
-    let entry = bucket.look("a").await.unwrap();
+    let entry = bucket.head_object("a").await.unwrap();
     store.fail(&[Fault::None, Fault::None, Fault::None, Fault::Status(501)]);
     bucket.rename(&entry, "b").await.unwrap();
     assert!(!bucket.has("a").await.unwrap(), "a store without conditional deletes");

@@ -1,4 +1,4 @@
-//! Buckets over HTTP, against a small store of the requests that are needed.
+//! Integration tests of buckets over HTTP, against a minimal mock S3 server.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail like tests")]
 

@@ -1,5 +1,5 @@
-//! A store that speaks as much of S3 as buckets need, on a port of this machine, and fails on
-//! demand.
+//! A mock S3 server on a local port. It implements only the requests that buckets use, and supports
+//! fault injection.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -16,19 +16,19 @@ use percent_encoding::percent_decode_str;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-/// Names in one page of a list.
+/// The number of keys in one page of a listing.
 const PAGE: usize = 2;
 
-/// What goes wrong with one request.
+/// A fault to inject into one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// Nothing.
+    /// The request is handled normally.
     None,
-    /// An answer of this status, and nothing is done.
+    /// The server responds with this status without executing the request.
     Status(u16),
-    /// It is done, and never answered.
+    /// The server executes the request but never responds.
     Late,
-    /// It is done, and the connection breaks.
+    /// The server executes the request, then drops the connection.
     Broken,
     /// Another client replaces the object with this path first.
     Replaced(&'static str),
@@ -36,18 +36,18 @@ pub(crate) enum Fault {
 
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
-    /// Contents by bucket and name.
+    /// Object contents, by bucket and key.
     pub(crate) objects: BTreeMap<String, Bytes>,
-    /// Parts of objects that are not complete, by upload.
+    /// The parts of incomplete multipart uploads, by upload ID.
     pub(crate) uploads: BTreeMap<String, BTreeMap<u32, Bytes>>,
     pub(crate) faults: VecDeque<Fault>,
-    /// Method and path of each request.
+    /// The method and path of each request received.
     pub(crate) asked: Vec<String>,
-    /// Whether former versions are kept.
+    /// Whether versioning is enabled.
     pub(crate) keeps_former: bool,
 }
 
-/// The store; it ends when it is dropped.
+/// The mock server. It stops when dropped.
 pub(crate) struct StandIn {
     pub(crate) address: SocketAddr,
     kept: Arc<Mutex<Kept>>,
@@ -57,7 +57,7 @@ pub(crate) struct StandIn {
 type Answer = Response<Full<Bytes>>;
 
 impl StandIn {
-    /// A store with one bucket.
+    /// Starts a server with one bucket.
     pub(crate) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -83,7 +83,7 @@ impl StandIn {
         self.kept.lock().unwrap()
     }
 
-    /// The next requests fail like this.
+    /// Queues faults for the next requests, one per request.
     pub(crate) fn fail(&self, faults: &[Fault]) {
         self.kept().faults.extend(faults);
     }
@@ -125,10 +125,10 @@ fn error(status: u16, code: &str) -> Answer {
     told(status, format!("<Error><Code>{code}</Code></Error>"))
 }
 
-/// A request that was read whole.
+/// A request whose body has been read completely.
 struct Asked<'a> {
     request: &'a Request<Bytes>,
-    /// The path: bucket and name.
+    /// The request path: the bucket and the key.
     name: String,
     query: BTreeMap<String, String>,
 }
@@ -179,7 +179,7 @@ fn do_it(kept: &mut Kept, request: &Request<Bytes>) -> Answer {
     }
 }
 
-/// What a content is named by: here its length and its first byte.
+/// Returns the ETag of an object, built from its length and first byte.
 fn tag(bytes: &Bytes) -> String {
     format!("\"{}-{}\"", bytes.len(), bytes.first().copied().unwrap_or_default())
 }

@@ -1,5 +1,5 @@
-//! The rows of an answer in SQL as a file for a spreadsheet, read at the version that was shown. A
-//! file that was cut short says so in its name and on its last line.
+//! CSV export of SQL results, read at the version that was displayed. A truncated export is marked
+//! in its file name and on its last line.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ pub(crate) async fn rows(State(shell): State<Arc<Shell>>, request: Request) -> R
                 (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
                 (header::CONTENT_DISPOSITION, name),
             ];
-            (headers, written(&answer)).into_response()
+            (headers, to_csv(&answer)).into_response()
         }
         Err(trouble) => {
             let status = StatusCode::from_u16(trouble.status).unwrap_or(StatusCode::BAD_GATEWAY);
@@ -43,7 +43,7 @@ pub(crate) async fn rows(State(shell): State<Arc<Shell>>, request: Request) -> R
     }
 }
 
-fn written(answer: &SqlAnswer) -> String {
+fn to_csv(answer: &SqlAnswer) -> String {
     let mut text = String::from("\u{feff}");
     let mut line = |cells: Vec<String>| {
         text.push_str(&cells.join(","));
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_says_when_it_was_cut_short() {
+    fn a_truncated_export_is_marked() {
         let mut answer: SqlAnswer = serde_json::from_value(json!({
             "columns": [{ "name": "unit", "holds": "text" }, { "name": "n", "holds": "whole" }],
             "rows": [["=1+1", -3], [null, 2.5]], "version": 7, "truncated": false,
@@ -93,9 +93,9 @@ mod tests {
         }))
         .unwrap();
         let whole = "\u{feff}\"unit\",\"n\"\r\n\"'=1+1\",-3\r\n,2.5\r\n";
-        assert_eq!(written(&answer), whole);
+        assert_eq!(to_csv(&answer), whole);
         answer.truncated = true;
         let cut = "\"Cut short: only the first 2 rows, there are more\"\r\n";
-        assert_eq!(written(&answer), format!("{whole}{cut}"));
+        assert_eq!(to_csv(&answer), format!("{whole}{cut}"));
     }
 }

@@ -1,43 +1,45 @@
-//! Whether wards have more alerts than they can answer, and whom they want called.
+//! The alert burden of each ward, and the wards' escalation policies.
 
 use maud::{Markup, html};
 use schema_api::calling::{AlertLoad, CallList, CallLists, WardLoad};
 
 use super::ward;
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
-use crate::parts::{failed, scroll};
+use crate::parts::{error_state, scroll};
 use crate::visit::Visit;
 use crate::words;
 
-/// Alerts for each bed and day that a ward can answer.
-const AIM: f64 = 5.0;
-/// The most that the bar shows.
-const SHOWN_MAX: f64 = 10.0;
-/// Below this share of answers in time a ward has too many.
-const ANSWERED_PERCENT_MIN: u64 = 80;
-/// Rows of a call list's form.
+/// The target alert rate: the number of alerts per bed-day that a ward can handle.
+const TARGET_PER_BED_DAY: f64 = 5.0;
+/// The alert rate, in alerts per bed-day, at which a ward's bar is drawn at full width.
+const BAR_SCALE_MAX: f64 = 10.0;
+/// A ward is flagged if it acknowledges less than this percentage of alerts in time.
+const ACKNOWLEDGED_PERCENT_MIN: u64 = 80;
+/// The minimum number of rows in the escalation policy form.
 const STEPS: usize = 5;
 
 pub(super) async fn panel(visit: &Visit) -> Markup {
     let load: Result<AlertLoad, ApiFailure> = visit.api.get("/api/v1/alerts/load").await;
-    let title = "Are there too many alerts?";
+    let title = "Alert burden";
     let load = match load {
         Ok(load) => load,
-        Err(trouble) => return crate::parts::panel(title, html! {}, failed("The load", &trouble)),
+        Err(trouble) => {
+            return crate::parts::panel(title, html! {}, error_state("Alert burden", &trouble));
+        }
     };
     let more = html! { span.dim { "last 7 days" } };
     if load.wards.is_empty() {
-        let none = html! { div."pad dim" { "No ward had one." } };
+        let none = html! { div."pad dim" { "No alerts in any ward." } };
         return crate::parts::panel(title, more, none);
     }
     let table = html! {
         table {
             thead { tr {
                 th scope="col" { "Ward" }
-                th scope="col" { "A bed a day, aim below 5" }
+                th scope="col" { "Alerts per bed-day (target below 5)" }
                 th.num scope="col" { span.vh { "Number" } }
-                th.num scope="col" { "Answered in 5 min" }
+                th.num scope="col" { "Acknowledged within 5 min" }
             } }
             tbody { @for ward in &load.wards { (row(ward)) } }
         }
@@ -47,20 +49,20 @@ pub(super) async fn panel(visit: &Visit) -> Markup {
 
 fn row(ward: &WardLoad) -> Markup {
     let rate = ward.per_bed_day.as_ref().and_then(serde_json::Number::as_f64);
-    let percent = |rate: f64| format!("{:.0}%", rate.min(SHOWN_MAX) * 100.0 / SHOWN_MAX);
+    let percent = |rate: f64| format!("{:.0}%", rate.min(BAR_SCALE_MAX) * 100.0 / BAR_SCALE_MAX);
     let number = words::count(usize::try_from(ward.alerts).unwrap_or(0), "alert", "alerts");
     html! {
         tr {
             th scope="row" { (ward.ward) }
             td {
                 @if let Some(rate) = rate {
-                    svg.bar role="img" aria-label={ (format!("{rate:.1}")) " alerts a bed a day" } {
+                    svg.bar role="img" aria-label={ (format!("{rate:.1}")) " alerts per bed-day" } {
                         rect width=(percent(rate)) height="8"
-                            class=(if rate < AIM { "fa" } else { "fw" }) {}
-                        rect x=(percent(AIM)) width="2" height="8" class="fk" {}
+                            class=(if rate < TARGET_PER_BED_DAY { "fa" } else { "fw" }) {}
+                        rect x=(percent(TARGET_PER_BED_DAY)) width="2" height="8" class="fk" {}
                     }
                 } @else {
-                    span.dim { "Nobody in a bed" }
+                    span.dim { "No occupied beds" }
                 }
             }
             td.num title=(number) {
@@ -71,46 +73,51 @@ fn row(ward: &WardLoad) -> Markup {
             }
             td."num nowrap" {
                 @match ward.answered_percent {
-                    Some(part) if part < ANSWERED_PERCENT_MIN => b.warn { (part) "\u{a0}%" },
+                    Some(part) if part < ACKNOWLEDGED_PERCENT_MIN => b.warn { (part) "\u{a0}%" },
                     Some(part) => { (part) "\u{a0}%" },
-                    None => span.dim { "No alert" },
+                    None => span.dim { "No alerts" },
                 }
             }
         }
     }
 }
 
-/// Whom the wards of a hospital want called, with a form for each list.
+/// Renders the escalation policies of a facility's wards, with a form to edit each.
 pub(super) async fn call_lists(visit: &Visit) -> Markup {
-    let title = "Who is called";
-    let Ok(facilities) = ward::facility(&visit.api, visit.parameter("facility")).await else {
+    let title = "Escalation policy";
+    let Ok(facilities) = ward::list_facilities(&visit.api, visit.parameter("facility")).await
+    else {
         return html! {};
     };
     let Some(facility) = facilities.first() else { return html! {} };
-    let path = format!("/api/v1/facilities/{}/call-lists", encoded(facility));
+    let path = format!("/api/v1/facilities/{}/call-lists", url_encode(facility));
     let known: Result<CallLists, ApiFailure> = visit.api.get(&path).await;
     let known = match known {
         Ok(known) => known,
         Err(trouble) if trouble.is_denied() => return html! {},
         Err(trouble) => {
-            return crate::parts::panel(title, html! {}, failed("The call lists", &trouble));
+            return crate::parts::panel(
+                title,
+                html! {},
+                error_state("Escalation policies", &trouble),
+            );
         }
     };
     let form = CallListForm { visit, facility, has_pager: known.has_pager };
     let body = html! {
         @if known.lists.is_empty() {
-            div."pad dim" { "No ward has a call list: alerts are on screens only." }
+            div."pad dim" { "No escalation policy is configured. Alerts appear on screen only." }
         }
         ul.seen {
             @for list in &known.lists {
                 li {
                     details.grow {
-                        summary { b { (name(list)) } " " span.dim { (whom(list)) } }
+                        summary { b { (name(list)) } " " span.dim { (describe_steps(list)) } }
                         (form.of(Some(list)))
                     }
                 }
             }
-            li { details.grow { summary { "Add a list" } (form.of(None)) } }
+            li { details.grow { summary { "Add a policy" } (form.of(None)) } }
         }
     };
     crate::parts::panel(title, html! { span.dim { (facility) } }, body)
@@ -120,7 +127,7 @@ fn name(list: &CallList) -> &str {
     list.ward.as_deref().unwrap_or("All other wards")
 }
 
-fn whom(list: &CallList) -> String {
+fn describe_steps(list: &CallList) -> String {
     let steps = list.steps.iter();
     let steps: Vec<String> =
         steps.map(|step| format!("{} after {} min", step.whom, step.after_minutes)).collect();
@@ -139,7 +146,7 @@ impl CallListForm<'_> {
         let rows = steps.len().max(STEPS);
         html! {
             form."stack calls" method="post" action="/console/do/set-call-list" {
-                (self.visit.proof())
+                (self.visit.csrf_field())
                 input type="hidden" name="to" value=(self.visit.address());
                 input type="hidden" name="facility" value=(self.facility);
                 @match list {
@@ -147,12 +154,13 @@ impl CallListForm<'_> {
                         input type="hidden" name="ward"
                             value=(list.ward.as_deref().unwrap_or_default());
                     },
-                    None => label { "Ward, or nothing for all others" input name="ward"; },
+                    None => label { "Ward (leave empty for all other wards)" input name="ward"; },
                 }
                 @for place in 0..rows { (self.step(place, steps.get(place))) }
                 small.dim {
-                    "Minutes without an answer, for critical alerts; warnings wait six times as "
-                    "long. Without any name the list is withdrawn."
+                    "Minutes until an unacknowledged critical alert escalates. Warnings wait six \
+                     times as "
+                    "long. Clear all names to remove the policy."
                 }
                 button."btn" { "Save" }
             }
@@ -167,11 +175,11 @@ impl CallListForm<'_> {
         html! {
             div."line tight" {
                 input type="number" name="minutes" min="0" max="1440" value=(minutes)
-                    aria-label={ "Minutes of step " (number) };
+                    aria-label={ "Minutes for step " (number) };
                 input name="whom" maxlength="80" value=[step.map(|step| &step.whom)]
-                    placeholder="Name or role" aria-label={ "Who is called at step " (number) };
-                select name="way" aria-label={ "How, at step " (number) } {
-                    option value="screen" selected[way == "screen"] { "On screens" }
+                    placeholder="Name or role" aria-label={ "Contact for step " (number) };
+                select name="way" aria-label={ "Notification method for step " (number) } {
+                    option value="screen" selected[way == "screen"] { "On screen" }
                     @if self.has_pager || way == "pager" {
                         option value="pager" selected[way == "pager"] { "Paging system" }
                     }

@@ -1,4 +1,4 @@
-//! Alerts: what nobody has answered, what somebody looks after, and what is muted for a while.
+//! The alerts page: unacknowledged, acknowledged and snoozed alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,22 +6,25 @@ use maud::{Markup, html};
 use schema_api::alert::{Alert, AlertList, Call};
 use serde_json::{Map, Value};
 
-use super::alert_answers::{call, mute, take, take_by_key, unmute};
+use super::alert_actions::{
+    acknowledge_button, acknowledge_with_shortcut, cancel_snooze_button, escalate_button,
+    snooze_form,
+};
 use super::people::People;
 use super::ward::{self, bed_name};
-use super::{alert_load, alert_story};
-use crate::address::encoded;
+use super::{alert_detail, alert_load};
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{Urgency, blank, outcome, part, sign};
+use crate::parts::{Urgency, empty_state, outcome, part, sign};
 use crate::visit::Visit;
 use crate::words;
 
-/// Pages of alerts that are read for one list.
+/// The maximum number of API pages fetched for one alert list.
 const PAGES_MAX: usize = 10;
 
-/// Every open alert, as far as one list can show them; whether there are more.
-pub(crate) async fn open(visit: &Visit) -> Result<(Vec<Alert>, bool), ApiFailure> {
+/// Loads the open alerts, up to the limit. Also returns whether there are more.
+pub(crate) async fn load_open_alerts(visit: &Visit) -> Result<(Vec<Alert>, bool), ApiFailure> {
     let mut alerts = Vec::new();
     let mut after = String::new();
     for _ in 0..PAGES_MAX {
@@ -29,15 +32,15 @@ pub(crate) async fn open(visit: &Visit) -> Result<(Vec<Alert>, bool), ApiFailure
         let page: AlertList = visit.api.get(&path).await?;
         alerts.extend(page.alerts);
         match page.next {
-            Some(next) => after = format!("&after={}", encoded(&next)),
+            Some(next) => after = format!("&after={}", url_encode(&next)),
             None => return Ok((alerts, false)),
         }
     }
     Ok((alerts, true))
 }
 
-/// Whether somebody looks after it, or wants nobody called for a while.
-pub(crate) fn is_taken(alert: &Alert) -> bool {
+/// Whether the alert is acknowledged or snoozed.
+pub(crate) fn is_handled(alert: &Alert) -> bool {
     matches!(alert.status.as_str(), "acknowledged" | "muted")
 }
 
@@ -45,8 +48,8 @@ pub(crate) fn urgency(alert: &Alert) -> Urgency {
     if alert.severity == "critical" { Urgency::Urgent } else { Urgency::Soon }
 }
 
-/// What an alert is about, with the value that raised it.
-pub(crate) fn about(alert: &Alert) -> String {
+/// Returns the title of an alert, including the value that triggered it.
+pub(crate) fn alert_title(alert: &Alert) -> String {
     let subject = &alert.about;
     match subject.kind.as_str() {
         "score" => {
@@ -60,14 +63,14 @@ pub(crate) fn about(alert: &Alert) -> String {
         "overdue-result" => {
             let what = subject.measure.as_deref().map(words::measure);
             let code = subject.code.clone().unwrap_or_default();
-            format!("{} is missing at home", what.unwrap_or(code))
+            format!("Home reading overdue: {}", what.unwrap_or(code))
         }
         "personal-limit" => {
             let measure = subject.measure.as_deref().unwrap_or_default();
-            format!("{} {}, own limit", words::measure(measure), alert.trigger)
+            format!("{} {}, outside patient-specific limit", words::measure(measure), alert.trigger)
         }
         "device-silent" => {
-            format!("Device {} is silent", subject.device.as_deref().unwrap_or_default())
+            format!("No data from device {}", subject.device.as_deref().unwrap_or_default())
         }
         _ => match subject.code.as_deref().unwrap_or_default() {
             "44260-8" => "Thoughts of self-harm (PHQ-9)".to_owned(),
@@ -76,19 +79,20 @@ pub(crate) fn about(alert: &Alert) -> String {
     }
 }
 
-/// The address at which an alert is the selected one.
+/// Returns the URL of the alerts page with this alert selected.
 pub(crate) fn address(alert: &Alert) -> String {
-    format!("/console/alerts?alert={}&of={}", encoded(&alert.id), encoded(&alert.patient))
+    format!("/console/alerts?alert={}&of={}", url_encode(&alert.id), url_encode(&alert.patient))
 }
 
-/// Where patients with alerts are, by their keys: ward and bed.
+/// The ward and bed of each patient with an open alert, by patient key.
 pub(super) struct PatientLocations(BTreeMap<String, (String, String)>);
 
 impl PatientLocations {
-    /// Asks for all at once. Who may not ask sees where they were when the alert was raised.
+    /// Loads all locations with one query. A user who may not run queries instead sees the location
+    /// that the patient had when the alert was raised.
     async fn of(visit: &Visit) -> Self {
         let question = "select key, unit, room, bed from patients where open_alerts > 0 limit 1000";
-        let answer = ward::ask(&visit.api, question).await;
+        let answer = ward::run_live_query(&visit.api, question).await;
         let rows = answer.map(|answer| answer.rows).unwrap_or_default();
         let place = |row: &Map<String, Value>| {
             let bed = bed_name(&ward::text(row, "room"), &ward::text(row, "bed"));
@@ -98,18 +102,18 @@ impl PatientLocations {
     }
 
     fn ward(&self, alert: &Alert) -> String {
-        self.place(alert).map_or_else(String::new, |(ward, _)| ward)
+        self.ward_and_bed(alert).map_or_else(String::new, |(ward, _)| ward)
     }
 
-    fn place(&self, alert: &Alert) -> Option<(String, String)> {
+    fn ward_and_bed(&self, alert: &Alert) -> Option<(String, String)> {
         let then = alert.raised_in.as_ref();
         let then = then.map(|place| (place.ward.clone(), bed_name(&place.room, &place.bed)));
         self.0.get(&alert.patient).cloned().or(then)
     }
 
-    /// `MED1 bed 14`.
-    pub(super) fn shown(&self, alert: &Alert) -> Markup {
-        let place = self.place(alert).filter(|(ward, _)| !ward.is_empty());
+    /// Renders the location, for example `MED1, bed 14`.
+    pub(super) fn render_location(&self, alert: &Alert) -> Markup {
+        let place = self.ward_and_bed(alert).filter(|(ward, _)| !ward.is_empty());
         html! {
             @if let Some((ward, bed)) = place {
                 " " small."dim nowrap" { (ward) @if !bed.is_empty() { ", bed " (bed) } }
@@ -119,7 +123,7 @@ impl PatientLocations {
 }
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
-    let (mut alerts, is_cut) = open(visit).await?;
+    let (mut alerts, is_cut) = load_open_alerts(visit).await?;
     if let Some(patient) = visit.parameter("patient") {
         alerts.retain(|alert| alert.patient == patient);
     }
@@ -135,23 +139,24 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         let patient = visit.parameter("of")?;
         alerts.iter().find(|alert| alert.id == id && alert.patient == patient)
     });
-    // The one that waits longest: what comes later does not take its place.
-    let chosen = chosen.or_else(|| alerts.iter().find(|alert| !is_taken(alert)));
+    // Default to the longest-waiting alert, so that later alerts do not change the selection.
+    let chosen = chosen.or_else(|| alerts.iter().find(|alert| !is_handled(alert)));
     let story = match chosen {
-        Some(alert) => alert_story::panel(visit, alert, (&people, &places)).await,
+        Some(alert) => alert_detail::panel(visit, alert, &people, &places).await,
         None => html! {},
     };
     let (muted, rest): (Vec<&Alert>, Vec<&Alert>) =
         alerts.iter().partition(|alert| alert.status == "muted");
-    let (taken, waiting): (Vec<&Alert>, Vec<&Alert>) = rest.into_iter().partition(|a| is_taken(a));
+    let (taken, waiting): (Vec<&Alert>, Vec<&Alert>) =
+        rest.into_iter().partition(|a| is_handled(a));
     let list = AlertView { visit, people: &people, places: &places, chosen };
     let main = html! {
         (outcome(visit))
         div."cols half" {
             div.stack {
-                (part("waiting", list.waiting(&waiting, (is_cut, &wards))))
-                (part("taken", list.others("Somebody has it", &taken)))
-                (part("muted", list.others("Muted", &muted)))
+                (part("waiting", list.unacknowledged_panel(&waiting, is_cut, &wards)))
+                (part("taken", list.handled_panel("Acknowledged", &taken)))
+                (part("muted", list.handled_panel("Snoozed", &muted)))
             }
             div.stack {
                 (part("story", story))
@@ -172,24 +177,30 @@ struct AlertView<'a> {
 }
 
 impl AlertView<'_> {
-    fn waiting(&self, alerts: &[&Alert], (is_cut, wards): (bool, &BTreeSet<String>)) -> Markup {
+    fn unacknowledged_panel(
+        &self,
+        alerts: &[&Alert],
+        is_cut: bool,
+        wards: &BTreeSet<String>,
+    ) -> Markup {
         html! {
             section."panel alarms" {
                 header {
-                    h2 { "No answer yet" }
+                    h2 { "Unacknowledged" }
                     span.dim { (alerts.len()) @if is_cut { " and more" } }
-                    (self.wards(wards))
+                    (self.ward_filter(wards))
                 }
                 @if alerts.is_empty() {
-                    (blank("ok", "Every alert has somebody", "New ones appear here by themselves."))
+                    (empty_state("ok", "All alerts \
+                        acknowledged", "New alerts appear here automatically."))
                 }
                 ul data-rows="top" { @for alert in alerts { (self.row(alert)) } }
             }
         }
     }
 
-    /// Where alerts are, to see those of one ward alone.
-    fn wards(&self, wards: &BTreeSet<String>) -> Markup {
+    /// Renders a ward filter that lists the wards with alerts.
+    fn ward_filter(&self, wards: &BTreeSet<String>) -> Markup {
         let chosen = self.visit.parameter("ward");
         let names = wards.iter().map(String::as_str).filter(|name| !name.is_empty());
         let names: BTreeSet<&str> = names.chain(chosen).collect();
@@ -208,14 +219,15 @@ impl AlertView<'_> {
         }
     }
 
-    fn others(&self, title: &str, alerts: &[&Alert]) -> Markup {
-        let is_muted = title == "Muted";
+    fn handled_panel(&self, title: &str, alerts: &[&Alert]) -> Markup {
+        let is_muted = title == "Snoozed";
         html! {
             section."panel alarms" {
                 header {
                     h2 { (title) }
                     span.dim {
-                        (alerts.len()) @if is_muted && !alerts.is_empty() { ", always with an end" }
+                        (alerts.len()) @if is_muted && !alerts.is_empty() { ", each for a limited \
+                            time" }
                     }
                 }
                 @if alerts.is_empty() { div."pad dim" { "None" } }
@@ -232,39 +244,40 @@ impl AlertView<'_> {
             li.on[is_chosen] data-row={ (alert.patient) " " (alert.id) } {
                 (urgency(alert).sign())
                 a.row href={ (address(alert)) "#story" } {
-                    b { (about(alert)) } " "
+                    b { (alert_title(alert)) } " "
                     span."dim nowrap" {
                         @match &alert.muted {
-                            Some(muted) => { "muted until " (now.time(&muted.until)) },
-                            None if is_taken(alert) => { "since " (now.time(&alert.raised_at)) },
+                            Some(muted) => { "snoozed until " (now.time(&muted.until)) },
+                            None if is_handled(alert) => { "since " (now.time(&alert.raised_at)) },
                             None => (now.age(&alert.raised_at)),
                         }
                     }
                     br;
                     (self.people.name(&alert.patient))
-                    (self.places.shown(alert))
+                    (self.places.render_location(alert))
                 }
                 @match alert.status.as_str() {
-                    "muted" => (unmute(visit, alert)),
+                    "muted" => (cancel_snooze_button(visit, alert)),
                     "acknowledged" => span {},
-                    _ => (take(visit, alert, if is_chosen { "btn main" } else { "btn" })),
+                    _ => (acknowledge_button(visit, alert, if is_chosen { "btn main" }
+                        else { "btn" })),
                 }
-                small.dim { (self.told(alert)) }
+                small.dim { (self.status_line(alert)) }
             }
         }
     }
 
-    /// Whose it is, or who was told and who comes next.
-    fn told(&self, alert: &Alert) -> Markup {
+    /// Renders who acknowledged or snoozed the alert, or else who was notified and who is next.
+    fn status_line(&self, alert: &Alert) -> Markup {
         let now = &self.visit.now;
         html! {
             @if let Some(muted) = &alert.muted {
                 bdi { (muted.by) } ": " (muted.reason) ". "
-                "Comes back at " (now.time(&muted.until)) " or when worse."
+                "Snoozed until " (now.time(&muted.until)) ", or until the patient deteriorates."
             } @else if let Some(by) = &alert.acknowledged_by {
                 bdi { (by) } ", "
                 (now.time(alert.acknowledged_at.as_ref().unwrap_or(&alert.changed_at))) ". "
-                @if alert.suppressed > 0 { (further(alert.suppressed)) " counted in." }
+                @if alert.suppressed > 0 { (further_results(alert.suppressed)) " added." }
             } @else {
                 (calls(&alert.calls))
                 @if let Some(next) = &alert.next {
@@ -280,7 +293,7 @@ impl AlertView<'_> {
     }
 }
 
-/// `Sister told twice, doctor on call once.`
+/// Summarises notifications, for example `Sister notified twice, Doctor on call notified.`
 fn calls(calls: &[Call]) -> String {
     let mut told: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for (place, call) in calls.iter().enumerate() {
@@ -289,7 +302,8 @@ fn calls(calls: &[Call]) -> String {
     let mut told: Vec<(&str, (usize, usize))> = told.into_iter().collect();
     told.sort_by_key(|(_, (place, _))| *place);
     let words = told.into_iter().map(|(whom, (_, times))| {
-        let told = if whom.is_empty() { "Shown again".to_owned() } else { format!("{whom} told") };
+        let told =
+            if whom.is_empty() { "Shown again".to_owned() } else { format!("{whom} notified") };
         match times {
             1 => told,
             2 => format!("{told} twice"),
@@ -304,22 +318,25 @@ pub(super) fn times(number: u32) -> String {
     words::count(usize::try_from(number).unwrap_or(usize::MAX), "time", "times")
 }
 
-fn further(number: u32) -> String {
+fn further_results(number: u32) -> String {
     words::count(usize::try_from(number).unwrap_or(usize::MAX), "further result", "further results")
 }
 
-/// What can be done with an alert, for where one is shown whole.
-pub(crate) fn answers(visit: &Visit, alert: &Alert) -> Markup {
+/// Renders the action buttons for the alert's detail view.
+pub(crate) fn action_buttons(visit: &Visit, alert: &Alert) -> Markup {
     html! {
         div."line no-print" {
-            @if !is_taken(alert) { (take_by_key(visit, alert)) }
-            (call(visit, alert))
-            @if alert.status == "muted" { (unmute(visit, alert)) } @else { (mute(visit, alert)) }
+            @if !is_handled(alert) { (acknowledge_with_shortcut(visit, alert)) }
+            (escalate_button(visit, alert))
+            @if alert.status == "muted" { (cancel_snooze_button(visit, alert)) } @else {
+                (snooze_form(visit, alert))
+            }
         }
         @if !alert.has_call_list && alert.status != "acknowledged" {
             p."dim small" {
                 (sign("info"))
-                " Its ward has no call list: only screens that follow alerts show it."
+                " This ward has no escalation policy, so the alert appears only on screens that \
+                 show alerts."
             }
         }
     }
@@ -332,7 +349,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_was_told_is_one_sentence() {
+    fn notifications_are_summarised_in_one_sentence() {
         let call = |whom: Option<&str>| Call {
             at: Time("2026-12-22T14:32:08Z".to_owned()),
             whom: whom.map(str::to_owned),
@@ -341,7 +358,7 @@ mod tests {
             outcome: "delivered".to_owned(),
         };
         let some = [Some("Sister"), Some("Sister"), Some("Doctor on call")].map(call);
-        assert_eq!(calls(&some), "Sister told twice, Doctor on call told. ");
+        assert_eq!(calls(&some), "Sister notified twice, Doctor on call notified. ");
         assert_eq!(calls(&[call(None)]), "Shown again. ");
         assert_eq!(calls(&[]), "");
     }

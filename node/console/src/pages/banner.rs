@@ -1,5 +1,5 @@
-//! Who a patient is, beyond doubt, and what must not be given: it stays in sight on the screen and
-//! comes again on each printed sheet.
+//! The patient banner: identification and allergies. It stays visible on screen and is repeated on
+//! every printed page.
 
 use maud::{Markup, html};
 use schema_api::view::Identifier;
@@ -7,12 +7,12 @@ use serde_json::Value;
 
 use super::patient::PatientPage;
 use super::record::search_all;
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::parts::{sign, tag};
 use crate::visit::Visit;
 use crate::words;
 
-/// What a patient does not bear: known, none known, not recorded, or unavailable.
+/// A patient's allergy status: known allergies, no known allergies, not recorded, or unavailable.
 pub(super) enum Allergies {
     Known(Vec<String>),
     NoneKnown,
@@ -21,7 +21,7 @@ pub(super) enum Allergies {
 }
 
 pub(super) async fn allergies(visit: &Visit, patient: &str) -> Allergies {
-    let path = format!("/fhir/AllergyIntolerance?patient={}", encoded(patient));
+    let path = format!("/fhir/AllergyIntolerance?patient={}", url_encode(patient));
     let Ok(resources) = search_all(&visit.api, &path).await else { return Allergies::Unavailable };
     let text = |resource: &Value, place: &str| {
         resource.pointer(place).and_then(Value::as_str).map(str::to_owned)
@@ -38,9 +38,9 @@ pub(super) async fn allergies(visit: &Visit, patient: &str) -> Allergies {
         }
         let name =
             text(resource, "/code/text").or_else(|| text(resource, "/code/coding/0/display"));
-        let name = name.unwrap_or_else(|| "not named".to_owned());
+        let name = name.unwrap_or_else(|| "unspecified".to_owned());
         let code = text(resource, "/code/coding/0/code").unwrap_or_default();
-        // SNOMED CT: no known allergy, and its children for drugs, food and environment.
+        // SNOMED CT "No known allergy" and its subtypes for drug, food and environmental allergies.
         if matches!(code.as_str(), "716186003" | "409137002" | "429625007" | "428607008") {
             says_none = true;
             continue;
@@ -59,7 +59,7 @@ pub(super) async fn allergies(visit: &Visit, patient: &str) -> Allergies {
     }
 }
 
-pub(super) fn allergy_words(allergies: &Allergies) -> Markup {
+pub(super) fn render_allergies(allergies: &Allergies) -> Markup {
     match allergies {
         Allergies::Known(known) => html! {
             span.allergy { (sign("crit")) "Known allergies: " bdi { (known.join("; ")) } }
@@ -70,18 +70,18 @@ pub(super) fn allergy_words(allergies: &Allergies) -> Markup {
     }
 }
 
-/// Flags that stand in the banner.
+/// The maximum number of flags shown in the banner.
 const FLAGS_MAX: usize = 4;
 
 impl PatientPage<'_> {
-    /// What staff has to know at once, such as a risk of falls.
+    /// Returns the active patient flags, such as a risk of falls.
     fn flags(&self) -> impl Iterator<Item = &str> {
         let flags = self.view.records.get("Flag").into_iter().flat_map(|records| &records.items);
         let active = flags.filter(|flag| flag.status == "active");
         active.filter_map(|flag| flag.display.as_deref())
     }
 
-    /// The flags, and the parts of the chart that are missing.
+    /// Renders the flags, and lists the sections of the chart that are unavailable.
     fn notices(&self) -> Markup {
         html! {
             @for flag in self.flags().take(FLAGS_MAX) { span.tag { bdi { (flag) } } }
@@ -93,7 +93,7 @@ impl PatientPage<'_> {
             }
             @if !self.beside.unavailable.is_empty() {
                 span."tag warn" {
-                    (sign("warn")) "Not shown: " (self.beside.unavailable.join(", "))
+                    (sign("warn")) "Unavailable: " (self.beside.unavailable.join(", "))
                 }
             }
         }
@@ -116,26 +116,26 @@ impl PatientPage<'_> {
                                     (words::date(born))
                                     @if let Some(years) = &years { " (" (years) ")" }
                                 },
-                                None => "Not known",
+                                None => "Unknown",
                             }
                         } }
                         div { dt { "Sex" } dd { (words::sex(person.sex.as_deref())) } }
                         @for number in self.view.identifiers.iter().take(3) {
                             div {
-                                dt { (number_name(number)) }
-                                dd { bdi { (number_shown(number)) } }
+                                dt { (identifier_label(number)) }
+                                dd { bdi { (format_identifier(number)) } }
                             }
                         }
                     }
                 }
                 div.line {
-                    (allergy_words(allergies))
+                    (render_allergies(allergies))
                     dl {
                         @match place {
                             Some(place) => div { dt { "Bed" } dd {
                                 bdi { (place.ward) " " (place.room) " " (place.bed) }
                             } },
-                            None => div { dt { "Bed" } dd { "Not in hospital" } },
+                            None => div { dt { "Bed" } dd { "Not assigned" } },
                         }
                         @if let Some(name) = &self.beside.consultant {
                             div { dt { "Consultant" } dd { bdi { (name) } } }
@@ -154,8 +154,8 @@ impl PatientPage<'_> {
                         }
                     }
                     @if let Some(into) = &self.view.merged_into {
-                        a."tag warn" href=(super::people::chart(&into.patient)) {
-                            (sign("warn")) "Joined into " (into.patient)
+                        a."tag warn" href=(super::people::chart_url(&into.patient)) {
+                            (sign("warn")) "Merged into " (into.patient)
                         }
                     }
                 }
@@ -164,14 +164,14 @@ impl PatientPage<'_> {
     }
 }
 
-/// Whether a number is one of the National Health Service in England.
+/// Whether an identifier is an NHS number (England).
 fn is_nhs(number: &Identifier) -> bool {
     let system = number.system.to_ascii_lowercase();
     system == "nhs" || system.contains("nhs-number") || number.type_code == "NHS"
 }
 
-/// An NHS number as people read it aloud: 999 266 4738.
-fn number_shown(number: &Identifier) -> String {
+/// Formats an identifier for display. NHS numbers are grouped 3-3-4: 999 266 4738.
+fn format_identifier(number: &Identifier) -> String {
     let digits: String = number.value.chars().filter(char::is_ascii_digit).collect();
     match (digits.get(..3), digits.get(3..6), digits.get(6..10)) {
         (Some(one), Some(two), Some(three)) if is_nhs(number) && digits.len() == 10 => {
@@ -181,12 +181,12 @@ fn number_shown(number: &Identifier) -> String {
     }
 }
 
-/// What a number is called (HL7 table 0203).
-fn number_name(number: &Identifier) -> &str {
+/// Returns the label for an identifier's type (HL7 table 0203).
+fn identifier_label(number: &Identifier) -> &str {
     match number.type_code.as_str() {
         _ if is_nhs(number) => "NHS No.",
         "MR" | "" => "Hospital No.",
-        "NH" => "Health No.",
+        "NH" => "National health No.",
         "SS" => "Social security No.",
         other => other,
     }
@@ -197,16 +197,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_nhs_number_is_read_in_three_parts() {
+    fn an_nhs_number_is_formatted_in_three_groups() {
         let of = |system: &str, value: &str| Identifier {
             system: system.to_owned(),
             value: value.to_owned(),
             type_code: String::new(),
         };
         let nhs = of("https://fhir.nhs.uk/Id/nhs-number", "9992664738");
-        assert_eq!(number_shown(&nhs), "999\u{a0}266\u{a0}4738");
-        assert_eq!(number_name(&nhs), "NHS No.");
-        assert_eq!(number_shown(&of("NORTH", "9992664738")), "9992664738");
-        assert_eq!(number_shown(&of("NHS", "99926")), "99926");
+        assert_eq!(format_identifier(&nhs), "999\u{a0}266\u{a0}4738");
+        assert_eq!(identifier_label(&nhs), "NHS No.");
+        assert_eq!(format_identifier(&of("NORTH", "9992664738")), "9992664738");
+        assert_eq!(format_identifier(&of("NHS", "99926")), "99926");
     }
 }

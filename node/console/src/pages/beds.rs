@@ -1,24 +1,24 @@
-//! The bed board of a ward, what an empty bed can be set to, and how many beds will be taken.
+//! A ward's bed board, the form for setting the status of an empty bed, and the occupancy forecast.
 
 use maud::{Markup, html};
 use schema_api::facility::{Bed, BedBoard, Forecast};
 use schema_api::ward::Ward;
 
-use super::people::{People, chart};
+use super::people::{People, chart_url};
 use super::ward::{self, bed_name, occupants};
 use crate::api::ApiFailure;
-use crate::parts::{blank, failed, panel};
+use crate::parts::{empty_state, error_state, panel};
 use crate::visit::Visit;
 use crate::words::{self, instant};
 
-/// Height of the chart, and of its curves, pixels.
+/// The height of the chart and of its plot area, in pixels.
 const HEIGHT: (u32, f64) = (130, 110.0);
-/// Beds of a board; no ward for people to look after has more.
+/// The maximum number of beds on a board. No real ward has more.
 const BEDS_MAX: usize = 120;
-/// Beds with more than one patient that are named below the board.
-const CLASHES_MAX: usize = 4;
+/// The maximum number of bed conflicts listed below the board.
+const CONFLICTS_MAX: usize = 4;
 
-/// The beds of a ward and who is in them.
+/// The beds of a ward and their occupants.
 pub(super) struct BedBoardView<'a> {
     pub(super) visit: &'a Visit,
     pub(super) facility: &'a str,
@@ -28,7 +28,7 @@ pub(super) struct BedBoardView<'a> {
 }
 
 impl BedBoardView<'_> {
-    pub(super) fn shown(&self) -> Markup {
+    pub(super) fn render_board(&self) -> Markup {
         let beds = self.board.beds.iter().filter(|bed| bed.ward == self.ward.ward);
         let beds: Vec<&Bed> = beds.collect();
         let ready = beds.iter().filter(|bed| bed.state == "ready").count();
@@ -41,13 +41,14 @@ impl BedBoardView<'_> {
             more,
             html! {
                 @if beds.is_empty() {
-                    (blank("wards", "No beds yet", "They appear when they are named."))
+                    (empty_state("wards", "No beds \
+                        yet", "Beds appear here when they are first referenced."))
                 }
                 div.pad { ol.beds { @for bed in beds.iter().take(BEDS_MAX) { (self.bed(bed)) } } }
                 @if beds.len() > BEDS_MAX {
-                    footer { "The first " (BEDS_MAX) " of " (beds.len()) " beds." }
+                    footer { "Showing the first " (BEDS_MAX) " of " (beds.len()) " beds." }
                 }
-                @if let Some(bed) = chosen { (self.chosen(bed)) }
+                @if let Some(bed) = chosen { (self.selected_bed(bed)) }
                 (self.footer(&beds))
             },
         )
@@ -59,10 +60,10 @@ impl BedBoardView<'_> {
         html! {
             @if !clashes.is_empty() || without > 0 {
                 footer {
-                    @for bed in clashes.iter().take(CLASHES_MAX) {
+                    @for bed in clashes.iter().take(CONFLICTS_MAX) {
                         @let name = bed_name(&bed.room, &bed.bed);
-                        "In " (name) " more than one patient is recorded: "
-                        a href=(self.visit.with("bed", &name)) { "who" } ". "
+                        "Bed " (name) " has more than one patient recorded: "
+                        a href=(self.visit.with("bed", &name)) { "view patients" } ". "
                     }
                     @if without > 0 {
                         (words::count(without, "patient", "patients")) " without a bed."
@@ -77,20 +78,20 @@ impl BedBoardView<'_> {
         let somebody =
             self.ward.patients.iter().find(|one| Some(&one.patient) == bed.patient.as_ref());
         let (class, words, is_score) = match (bed.state.as_str(), somebody) {
-            ("conflict", _) => ("clash", "Two".to_owned(), false),
+            ("conflict", _) => ("clash", "Conflict".to_owned(), false),
             ("occupied", Some(one)) => match ward::points(one) {
                 Some(points) => (crate::parts::band(ward::band(one)).0, points, true),
                 None if one.child => ("", "Child".to_owned(), false),
                 None => ("", "New".to_owned(), false),
             },
-            ("occupied", None) => ("", "Taken".to_owned(), false),
+            ("occupied", None) => ("", "Occupied".to_owned(), false),
             ("ready", _) => ("free", "Ready".to_owned(), false),
             ("blocked" | "closed", _) => ("shut", words::capitalised(&bed.state), false),
-            ("reserved", _) => ("wait", "Kept".to_owned(), false),
+            ("reserved", _) => ("wait", "Reserved".to_owned(), false),
             (state, _) => ("wait", words::capitalised(state), false),
         };
         let address = match &bed.patient {
-            Some(patient) if bed.state == "occupied" => chart(patient),
+            Some(patient) if bed.state == "occupied" => chart_url(patient),
             Some(_) | None => self.visit.with("bed", &name),
         };
         let is_long = name.chars().count() > 4;
@@ -104,34 +105,35 @@ impl BedBoardView<'_> {
         }
     }
 
-    /// Who is in a bed with more than one, or what an empty one is to be.
-    fn chosen(&self, bed: &Bed) -> Markup {
+    /// Renders the selected bed: its occupants if it has a conflict, otherwise the status form.
+    fn selected_bed(&self, bed: &Bed) -> Markup {
         if bed.state != "conflict" {
-            return self.change(bed);
+            return self.status_form(bed);
         }
         html! {
             div."pad stack" {
-                b { "In " (bed_name(&bed.room, &bed.bed)) " are recorded" }
+                b { "Bed " (bed_name(&bed.room, &bed.bed)) " has these patients recorded:" }
                 ul {
                     @for patient in occupants(self.board, bed) {
-                        li { (self.people.shown(&self.visit.now, patient)) }
+                        li { (self.people.chart_link(&self.visit.now, patient)) }
                     }
                 }
                 p.soft {
-                    "The hospital's own system says where each of them is: "
-                    "correct it there, and it is right here."
+                    "Patient locations come from the hospital's source system. "
+                    "Correct them there and this board will update."
                 }
                 div { a."btn bare" href=(self.visit.with("bed", "")) { "Close" } }
             }
         }
     }
 
-    /// An empty bed can be made ready, kept, cleaned, blocked or closed.
-    fn change(&self, bed: &Bed) -> Markup {
+    /// Renders the form that sets an empty bed to ready, reserved, dirty, cleaning, blocked or
+    /// closed.
+    fn status_form(&self, bed: &Bed) -> Markup {
         let states = ["ready", "reserved", "dirty", "cleaning", "blocked", "closed"];
         html! {
             form."pad line" method="post" action="/console/do/set-bed" {
-                (self.visit.proof())
+                (self.visit.csrf_field())
                 input type="hidden" name="to" value=(self.visit.with("bed", ""));
                 input type="hidden" name="facility" value=(self.facility);
                 input type="hidden" name="ward" value=(bed.ward);
@@ -147,23 +149,24 @@ impl BedBoardView<'_> {
                         }
                     }
                 }
-                button."btn main" { "Change" }
-                a."btn bare" href=(self.visit.with("bed", "")) { "Leave it" }
+                button."btn main" { "Save" }
+                a."btn bare" href=(self.visit.with("bed", "")) { "Cancel" }
             }
         }
     }
 }
 
-/// Beds taken in the last day, and expected.
+/// Renders the occupancy of the last 24 hours and the forecast.
 pub(super) fn forecast(visit: &Visit, forecast: &Result<Forecast, ApiFailure>) -> Markup {
-    let title = "Beds taken, and expected";
+    let title = "Occupancy and forecast";
     match forecast {
-        Ok(forecast) => panel(title, html! {}, chart_of(visit, forecast)),
-        Err(trouble) => panel(title, html! {}, failed("The census", trouble)),
+        Ok(forecast) => panel(title, html! {}, forecast_chart(visit, forecast)),
+        Err(trouble) => panel(title, html! {}, error_state("Occupancy", trouble)),
     }
 }
 
-/// Places in a chart that stretches: 0 to 1000 from a day ago to the last hour expected.
+/// The axes of a stretchable chart. The x axis runs from 0 (24 hours ago) to 1000 (the last
+/// forecast hour).
 struct ForecastAxis {
     past: usize,
     hours: usize,
@@ -181,7 +184,7 @@ impl ForecastAxis {
         let beds = u32::try_from(forecast.beds).map_or(0.0, f64::from);
         let top = most.max(beds);
         let hours = past + forecast.expected.len();
-        // At least six beds from top to bottom: one more patient is no mountain.
+        // Span at least six beds, so that one more patient does not look like a large change.
         Self { past, hours: hours.max(1), top, bottom: least.min(top - 6.0).max(0.0) }
     }
 
@@ -190,7 +193,7 @@ impl ForecastAxis {
         place(hour) * 1_000.0 / place(self.hours)
     }
 
-    /// Room for a line of text above the highest.
+    /// Returns the y coordinate, leaving space for a line of text above the highest value.
     fn y(&self, patients: f64) -> f64 {
         let part = (patients - self.bottom) / (self.top - self.bottom).max(1.0);
         HEIGHT.1 - 6.0 - part * (HEIGHT.1 - 24.0)
@@ -204,7 +207,7 @@ impl ForecastAxis {
     }
 }
 
-fn chart_of(visit: &Visit, forecast: &Forecast) -> Markup {
+fn forecast_chart(visit: &Visit, forecast: &Forecast) -> Markup {
     let plan = ForecastAxis::of(forecast);
     let now = forecast.taken.last().map_or(0, |one| one.patients);
     let begin = (plan.past, now);
@@ -246,10 +249,10 @@ fn chart_of(visit: &Visit, forecast: &Forecast) -> Markup {
         }
         footer {
             @if last.is_some() {
-                "Expected by what came and went in the same hours of the last "
+                "Forecast based on arrivals and departures in the same hours of the last "
                 (forecast.weeks) " weeks."
             } @else {
-                "Not enough history yet to expect anything: " (forecast.weeks) " of "
+                "Not enough history for a forecast: " (forecast.weeks) " of "
                 (forecast.weeks_needed) " weeks."
             }
         }
@@ -262,7 +265,7 @@ fn label(forecast: &Forecast, until: Option<&str>) -> String {
     let expected = forecast.expected.last().zip(until).map_or_else(String::new, |(last, until)| {
         format!(", between {} and {} expected at {until}", last.least, last.most)
     });
-    format!("Beds taken: {first} a day ago, {now} now{expected}")
+    format!("Occupied beds: {first} a day ago, {now} now{expected}")
 }
 
 #[cfg(test)]
@@ -289,14 +292,14 @@ mod tests {
     }
 
     #[test]
-    fn now_stands_between_what_was_and_what_is_expected() {
+    fn the_present_lies_between_history_and_forecast() {
         let forecast = forecast_of(&[38, 40, 40], &[(38, 40, 42), (36, 41, 44)]);
         let plan = ForecastAxis::of(&forecast);
         assert_eq!((plan.x(plan.past), plan.x(plan.hours)), (500.0, 1_000.0));
         assert!(plan.y(44.0) < plan.y(40.0) && plan.y(36.0) <= HEIGHT.1, "more is higher");
         assert_eq!(
             label(&forecast, Some("20:00")),
-            "Beds taken: 38 a day ago, 40 now, between 36 and 44 expected at 20:00"
+            "Occupied beds: 38 a day ago, 40 now, between 36 and 44 expected at 20:00"
         );
         assert_eq!(ForecastAxis::of(&forecast_of(&[], &[])).hours, 1, "nothing is known");
     }

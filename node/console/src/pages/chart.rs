@@ -1,5 +1,5 @@
-//! NEWS2 and what it is made of: a lane for each vital sign, on the fields in which values give
-//! points (Royal College of Physicians, NEWS2, chart 1), with the points, the value and its age.
+//! The NEWS2 and vital signs chart. Each vital sign has a lane with its scoring bands (Royal
+//! College of Physicians, NEWS2, chart 1), points, latest value and the age of that value.
 
 use chrono::{DateTime, Utc};
 use maud::{Markup, html};
@@ -7,19 +7,20 @@ use schema_api::explanation::{Explanation, Part};
 use schema_api::timeline::TimelineItem;
 use schema_api::view::Measured;
 
-use crate::plot::{CurveLane, Point, ValueBand};
+use crate::plot::{Point, TrendLane, ValueBand};
 use crate::visit::Visit;
 use crate::words::{self, instant, span};
 
 /// How a vital sign is drawn.
 struct SignLane {
-    /// The part of the score.
+    /// The NEWS2 parameter.
     parameter: &'static str,
     /// The measure whose values are drawn.
     measure: &'static str,
     /// The lowest and highest value of the lane.
     range: (f64, f64),
-    /// Points up to and with a value; above the last row those of `above`.
+    /// The scoring bands, as pairs of inclusive upper bound and points. Values above the last band
+    /// score `above`.
     rows: &'static [(f64, u8)],
     above: u8,
 }
@@ -76,13 +77,13 @@ const SIGNS: [SignLane; 7] = [
     },
 ];
 
-/// The second scale for oxygen saturation, for those with hypercapnic failure: on oxygen too much
-/// of it counts as well; on air the first three rows alone do.
+/// SpO2 scale 2, for patients with hypercapnic respiratory failure. On oxygen, high saturations
+/// also score. On air, only the first three bands apply.
 const SCALE_2: &[(f64, u8)] = &[(83.0, 3), (85.0, 2), (87.0, 1), (92.0, 0), (94.0, 1), (96.0, 2)];
 const SCALE_2_ON_AIR: &[(f64, u8)] = &[(83.0, 3), (85.0, 2), (87.0, 1)];
-/// Height of a lane, pixels.
+/// The height of a lane, in pixels.
 const HEIGHT: u32 = 50;
-/// Silence that breaks a curve, minutes.
+/// A gap between values longer than this breaks the line, in minutes.
 const GAP_MINUTES: f64 = 180.0;
 
 /// The window of time that the lanes show.
@@ -117,7 +118,8 @@ impl ChartWindow {
         (GAP_MINUTES * 60.0 / seconds(self.to - self.from)).max(0.02)
     }
 
-    /// A time that lies within the window, as parts of its width.
+    /// Returns the part of an interval that falls within the window, as fractions of the window's
+    /// width.
     pub(super) fn part(&self, from: DateTime<Utc>, to: DateTime<Utc>) -> Option<(f64, f64)> {
         let edge = |at: DateTime<Utc>| {
             if at <= self.from { 0.0 } else { self.x(at).clamp(0.0, 1.0) }
@@ -127,7 +129,7 @@ impl ChartWindow {
 }
 
 fn seconds(length: chrono::TimeDelta) -> f64 {
-    // Days of seconds: far below what a number of this kind holds exactly.
+    // Windows span days, so an `f64` represents their length in seconds without loss.
     length.to_std().map_or(1.0, |length| length.as_secs_f64()).max(1.0)
 }
 
@@ -135,22 +137,22 @@ fn number(value: Option<&serde_json::Number>) -> Option<f64> {
     value.and_then(serde_json::Number::as_f64)
 }
 
-/// What is drawn.
+/// The data to plot.
 pub(super) struct ChartData<'a> {
-    /// What was known at the moment of the page.
+    /// The items that had been received by the as-of time, or all items in the current view.
     pub(super) items: &'a [TimelineItem],
-    /// What came later of the same time.
+    /// The items for the same period that were received later.
     pub(super) later: &'a [TimelineItem],
     pub(super) window: &'a ChartWindow,
-    /// When devices were silent, as parts of the width.
+    /// The intervals without device data, as fractions of the width.
     pub(super) silent: &'a [(f64, f64)],
-    /// The moment of the page, when it is of the past.
+    /// The as-of time, in a historical view.
     pub(super) moment: Option<DateTime<Utc>>,
-    /// What comes after it.
+    /// The interval after the as-of time, as fractions of the width.
     pub(super) unknown: Option<(f64, f64)>,
 }
 
-/// The whole table.
+/// Renders the total score and the lanes of all vital signs.
 pub(super) fn lanes(visit: &Visit, score: &Explanation, drawn: &ChartData<'_>) -> Markup {
     let whole = drawn.window.points(drawn.items, |item| {
         let is_score = item.kind == "score" && item.code.as_deref() == Some("news2");
@@ -161,7 +163,7 @@ pub(super) fn lanes(visit: &Visit, score: &Explanation, drawn: &ChartData<'_>) -
         ul.parts {
             li {
                 span {}
-                span { b { "All together" } }
+                span { b { "Total score" } }
                 span.v {
                     (crate::parts::range(&score.minimum.to_string(), &score.maximum.to_string()))
                     " " small { "points" }
@@ -172,7 +174,7 @@ pub(super) fn lanes(visit: &Visit, score: &Explanation, drawn: &ChartData<'_>) -
             @for sign in &SIGNS {
                 @if let Some(part) =
                     score.parts.iter().find(|part| part.parameter == sign.parameter) {
-                    (lane(visit, sign, part, (drawn, saturation)))
+                    (lane(visit, sign, part, drawn, saturation))
                 }
             }
             (axis(visit, drawn.window))
@@ -180,8 +182,8 @@ pub(super) fn lanes(visit: &Visit, score: &Explanation, drawn: &ChartData<'_>) -
     }
 }
 
-/// Vital signs of those whom no score judges: without fields and points.
-pub(super) fn plain_lanes(visit: &Visit, latest: &[Measured], drawn: &ChartData<'_>) -> Markup {
+/// Renders vital signs without scoring bands or points, for patients to whom no score applies.
+pub(super) fn unscored_lanes(visit: &Visit, latest: &[Measured], drawn: &ChartData<'_>) -> Markup {
     html! {
         ul.parts {
             @for sign in &SIGNS {
@@ -192,7 +194,8 @@ pub(super) fn plain_lanes(visit: &Visit, latest: &[Measured], drawn: &ChartData<
                     li {
                         span {}
                         span { b { (words::measure(sign.parameter)) } }
-                        span.v { (shown(sign.measure, &newest.value.to_string(), &newest.unit)) }
+                        span.v { (render_value(sign.measure, &newest.value.to_string(),
+                            &newest.unit)) }
                         small { span.dim { (visit.now.age_at(drawn.moment, &newest.observed_at)) } }
                         div.plot { (plot(sign, &newest.value.to_string(), &[], drawn)) }
                     }
@@ -207,10 +210,11 @@ fn axis(visit: &Visit, window: &ChartWindow) -> Markup {
     html! { li { span {} span {} span {} span {} div.plot { (hours(visit, window)) } } }
 }
 
-/// Points up to and with each value, and those above the last one.
+/// The scoring bands (inclusive upper bound and points), and the points for values above the last
+/// band.
 type PointBands = (&'static [(f64, u8)], u8);
 
-/// How saturation is judged where the second scale holds; `None`: by the first.
+/// Returns the saturation bands if SpO2 scale 2 applies, or `None` for scale 1.
 fn saturation(score: &Explanation) -> Option<PointBands> {
     let mut inputs = score.parts.iter().flat_map(|part| &part.inputs);
     let is_scale_2 =
@@ -229,8 +233,8 @@ fn total(points: &[Point], drawn: &ChartData<'_>) -> Markup {
         points.last().map_or("NEWS2".to_owned(), |last| format!("NEWS2, now {}", last.value));
     let (low, high, height, gap) = (0.0, 14.0, 44, drawn.window.gap());
     let (silent, later, unknown) = (&[], &[], drawn.unknown);
-    CurveLane { low, high, height, fields: &fields, points, label, gap, silent, later, unknown }
-        .shown()
+    TrendLane { low, high, height, fields: &fields, points, label, gap, silent, later, unknown }
+        .render_lane()
 }
 
 fn plot(sign: &SignLane, newest: &str, fields: &[ValueBand], drawn: &ChartData<'_>) -> Markup {
@@ -242,9 +246,9 @@ fn plot(sign: &SignLane, newest: &str, fields: &[ValueBand], drawn: &ChartData<'
     let later = drawn.window.points(drawn.later, wanted);
     let label = format!("{}, {newest}", words::measure(sign.parameter));
     let gap = drawn.window.gap();
-    // The range of a lane is that of adults; where no field needs it the values make their own.
-    let (low, high) = if fields.is_empty() { spread(&points) } else { sign.range };
-    CurveLane {
+    // A lane's fixed range is for adults. Without scoring bands, derive the range from the values.
+    let (low, high) = if fields.is_empty() { padded_range(&points) } else { sign.range };
+    TrendLane {
         low,
         high,
         height: HEIGHT,
@@ -256,19 +260,19 @@ fn plot(sign: &SignLane, newest: &str, fields: &[ValueBand], drawn: &ChartData<'
         later: &later,
         unknown: drawn.unknown,
     }
-    .shown()
+    .render_lane()
 }
 
-/// A range with room above and below the values.
-fn spread(points: &[Point]) -> (f64, f64) {
+/// Returns the range of the values, with a margin above and below.
+fn padded_range(points: &[Point]) -> (f64, f64) {
     let low = points.iter().map(|point| point.value).reduce(f64::min).unwrap_or(0.0);
     let high = points.iter().map(|point| point.value).reduce(f64::max).unwrap_or(1.0);
     let room = ((high - low) * 0.25).max(1.0);
     (low - room, high + room)
 }
 
-/// A value with its unit, large and small.
-fn shown(measure: &str, value: &str, unit: &str) -> Markup {
+/// Renders a value followed by its unit in smaller type.
+fn render_value(measure: &str, value: &str, unit: &str) -> Markup {
     html! {
         @match measure {
             "oxygen-flow" if value == "0" => "Air",
@@ -282,7 +286,8 @@ fn lane(
     visit: &Visit,
     sign: &SignLane,
     part: &Part,
-    (drawn, saturation): (&ChartData<'_>, Option<PointBands>),
+    drawn: &ChartData<'_>,
+    saturation: Option<PointBands>,
 ) -> Markup {
     let name = words::measure(sign.parameter);
     let newest = part.inputs.iter().find(|input| input.measure == sign.measure);
@@ -291,20 +296,20 @@ fn lane(
     let own = (sign.rows, sign.above);
     let is_saturation = sign.parameter == "oxygen-saturation";
     let (rows, above) = saturation.filter(|_| is_saturation).unwrap_or(own);
-    let fields = fields(sign, rows, above);
-    let said = value.as_ref().map_or("not known", |(_, value)| value);
+    let fields = shaded_bands(sign, rows, above);
+    let said = value.as_ref().map_or("unknown", |(_, value)| value);
     html! {
         li {
-            (points_sign(part))
+            (points_badge(part))
             span { b { (name) } }
             span.v.words[sign.parameter == "consciousness"] {
                 @match &value {
-                    // Too old to be true still.
+                    // The last level of consciousness is too old to be valid, so it is not shown.
                     Some(_) if part.missing.is_some() && sign.parameter == "consciousness" => {
-                        "Not known"
+                        "Unknown"
                     },
-                    Some((input, value)) => (shown(&input.measure, value, &input.unit)),
-                    None => "Not known",
+                    Some((input, value)) => (render_value(&input.measure, value, &input.unit)),
+                    None => "Unknown",
                 }
             }
             small {
@@ -321,17 +326,17 @@ fn lane(
     }
 }
 
-fn points_sign(part: &Part) -> Markup {
+fn points_badge(part: &Part) -> Markup {
     match part.points {
         Some(points) => html! {
             span class={ "pt a" (points.clamp(0, 3)) } { (points) span.vh { " points" } }
         },
-        None => html! { span."pt a9" { "?" span.vh { " points not known" } } },
+        None => html! { span."pt a9" { "?" span.vh { " points unknown" } } },
     }
 }
 
-/// The fields of a lane: those without points stay plain.
-fn fields(sign: &SignLane, rows: &[(f64, u8)], above: u8) -> Vec<ValueBand> {
+/// Returns the shaded bands of a lane. Ranges that score no points are not shaded.
+fn shaded_bands(sign: &SignLane, rows: &[(f64, u8)], above: u8) -> Vec<ValueBand> {
     let (low, high) = sign.range;
     let mut from = low;
     let mut fields = Vec::new();
@@ -368,7 +373,7 @@ fn hours(visit: &Visit, window: &ChartWindow) -> Markup {
     }
 }
 
-/// The time of day; the day where more than two are shown.
+/// Formats an axis label as the time of day, or as the date if the window is longer than two days.
 fn hour(visit: &Visit, at: DateTime<Utc>, length: chrono::TimeDelta) -> String {
     let form = if length.num_hours() > 48 { "%d-%b" } else { "%H:%M" };
     at.with_timezone(&visit.now.zone).format(form).to_string()

@@ -1,4 +1,4 @@
-//! The fields of the lanes are those of the model, value by value.
+//! Checks that the chart's scoring bands match the NEWS2 model for every value.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -28,7 +28,7 @@ fn measured(value: Decimal) -> VecDeque<MeasuredValue> {
     [value].into()
 }
 
-/// The points that the model gives to a value, beside settings.
+/// Returns the points that the model gives a value, given the other measures in `beside`.
 fn model(parameter: &str, value: (Measure, Decimal), beside: &[(Measure, i64)]) -> i32 {
     let beside = beside.iter().map(|(measure, level)| (*measure, measured((*level).into())));
     let all: BTreeMap<_, _> = beside.chain([(value.0, measured(value.1))]).collect();
@@ -42,7 +42,7 @@ fn drawn(rows: &[(f64, u8)], above: u8, value: f64) -> i32 {
 }
 
 #[test]
-fn every_value_has_the_points_that_the_model_gives() {
+fn chart_bands_give_the_same_points_as_the_model() {
     for sign in &SIGNS {
         let measure = Measure::ALL.iter().find(|one| one.label() == sign.measure).unwrap();
         let (low, high) = measure.plausible();
@@ -72,9 +72,9 @@ fn every_value_has_the_points_that_the_model_gives() {
 }
 
 #[test]
-fn fields_are_those_of_the_chart() {
+fn shaded_bands_match_the_news2_chart() {
     let pulse = SIGNS.iter().find(|sign| sign.parameter == "heart-rate").unwrap();
-    let shown: Vec<(f64, f64, &str)> = fields(pulse, pulse.rows, pulse.above)
+    let shown: Vec<(f64, f64, &str)> = shaded_bands(pulse, pulse.rows, pulse.above)
         .iter()
         .map(|field| (field.low, field.high, field.class))
         .collect();
@@ -89,7 +89,7 @@ fn fields_are_those_of_the_chart() {
 }
 
 #[test]
-fn much_saturation_is_too_much_only_on_oxygen() {
+fn high_saturation_scores_only_on_oxygen() {
     let part = |parameter: &str, points: i32, measure: &str, value: u8| {
         let input = json!({
             "measure": measure, "value": value, "unit": "", "observation": "o",

@@ -1,5 +1,5 @@
-//! Corrections: the list with a revert for each, records that may contain more than one person,
-//! and, for one patient, the items that can be moved or retracted.
+//! The corrections page. It lists corrections with a revert action for each, records that may
+//! contain more than one person, and the items of one patient that can be moved or retracted.
 
 pub(crate) mod confirm;
 mod items;
@@ -9,24 +9,25 @@ use schema_api::correction::{
     Correction, CorrectionList, Overlay, OverlayList, OverlayPerson, PersonSummary,
 };
 
-use super::people::chart;
-use crate::address::encoded;
+use super::people::chart_url;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::RICH_ROWS_MAX;
-use crate::parts::{blank, failed, outcome, panel, scroll};
+use crate::parts::{empty_state, error_state, outcome, panel, scroll};
 use crate::visit::Visit;
 use crate::words;
 
-/// Records that one page of the overlay search examines.
+/// The number of records examined per page of the search for overlays (records that may contain
+/// more than one person).
 const EXAMINED_MAX: usize = 500;
 
-/// The address of the page for one patient.
+/// Returns the URL of this page for one patient.
 fn address(patient: &str) -> String {
-    format!("/console/corrections?patient={}", encoded(patient))
+    format!("/console/corrections?patient={}", url_encode(patient))
 }
 
-/// The link from a patient's chart to this page.
+/// Renders the link from a patient's chart to this page.
 pub(super) fn link(patient: &str) -> Markup {
     html! { p."no-print" { a href=(address(patient)) { "Correct misfiled data" } } }
 }
@@ -45,20 +46,21 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         (overlays(visit).await)
         (corrections(visit, &list))
     };
-    Ok(framed(main))
+    Ok(corrections_page(main))
 }
 
-fn framed(main: Markup) -> Page {
+fn corrections_page(main: Markup) -> Page {
     let (title, follows) = ("Corrections".to_owned(), UpdateTrigger::Nothing);
     Page { title, above: None, at: "history", main, follows }
 }
 
-/// The query of a listing; `token` names the page's parameter with its page token.
+/// Builds the query string for a list request. `token` is the name of the URL parameter that
+/// contains the page token.
 fn query(visit: &Visit, limit: usize, token: &str) -> String {
     let parameters = [("patient", visit.parameter("patient")), ("after", visit.parameter(token))];
     let given = parameters.into_iter().filter_map(|(name, value)| Some((name, value?)));
     given.fold(format!("limit={limit}"), |all, (name, value)| {
-        format!("{all}&{name}={}", encoded(value))
+        format!("{all}&{name}={}", url_encode(value))
     })
 }
 
@@ -72,10 +74,10 @@ fn search() -> Markup {
     panel("Move or retract misfiled data", html! {}, form)
 }
 
-/// The start of a form that leads to the confirmation page.
+/// Renders the hidden fields of a form that leads to the confirmation page.
 fn hidden(visit: &Visit, name: &str, value: &str) -> Markup {
     html! {
-        (visit.proof())
+        (visit.csrf_field())
         input type="hidden" name="to" value=(visit.address());
         input type="hidden" name=(name) value=(value);
     }
@@ -106,7 +108,7 @@ async fn overlays(visit: &Visit) -> Markup {
     let path = format!("/api/v1/overlays?{}", query(visit, EXAMINED_MAX, "examined"));
     let found: OverlayList = match visit.api.get(&path).await {
         Ok(found) => found,
-        Err(failure) => return panel(TITLE, html! {}, failed("The search", &failure)),
+        Err(failure) => return panel(TITLE, html! {}, error_state("The search", &failure)),
     };
     if is_one && found.overlays.is_empty() {
         return html! {};
@@ -119,7 +121,7 @@ async fn overlays(visit: &Visit) -> Markup {
     if found.overlays.is_empty() {
         let scope =
             if found.next.is_some() { "More records remain." } else { "No records remain." };
-        return panel(TITLE, more, blank("ok", "None among the examined records", scope));
+        return panel(TITLE, more, empty_state("ok", "None among the examined records", scope));
     }
     let table = html! {
         table { tbody {
@@ -134,7 +136,7 @@ async fn overlays(visit: &Visit) -> Markup {
 fn overlay_row(visit: &Visit, overlay: &Overlay, one: &OverlayPerson) -> Markup {
     html! {
         tr {
-            th scope="row" { a href=(chart(&overlay.patient)) { (overlay.patient) } }
+            th scope="row" { a href=(chart_url(&overlay.patient)) { (overlay.patient) } }
             td { (person(&one.person)) }
             td.soft { (words::capitalised(one.reason.as_deref().unwrap_or("first person"))) }
             td.num { "Messages: " (one.messages_total) }
@@ -157,7 +159,11 @@ fn corrections(visit: &Visit, list: &CorrectionList) -> Markup {
         @if let Some(next) = &list.next { a.btn href=(visit.with("after", next)) { "Older" } }
     };
     if list.corrections.is_empty() {
-        return panel(TITLE, more, blank("history", "No corrections", "None has been made."));
+        return panel(
+            TITLE,
+            more,
+            empty_state("history", "No corrections", "No corrections have been made."),
+        );
     }
     let table = html! {
         table {
@@ -181,8 +187,8 @@ fn correction_row(visit: &Visit, one: &Correction) -> Markup {
                 (words::count(one.items.len(), "item", "items"))
                 br; small.dim { (one.id) }
             }
-            td { a href=(chart(&one.patient)) { (one.patient) } }
-            td { @if let Some(target) = &one.target { a href=(chart(target)) { (target) } } }
+            td { a href=(chart_url(&one.patient)) { (one.patient) } }
+            td { @if let Some(target) = &one.target { a href=(chart_url(target)) { (target) } } }
             td { bdi { (one.made.reason.as_deref().unwrap_or_default()) } }
             td {
                 @if let Some(revert) = &one.reverted {

@@ -1,5 +1,6 @@
-//! The hospital's day: how full it was and will be, who came and went, which illnesses rise, and
-//! what alerts asked of each ward. Counts alone, from the history of the node.
+//! The patient flow page: occupancy and its forecast, arrivals and departures, syndromic
+//! surveillance and the alert burden of each ward. It shows only aggregate counts from the node's
+//! historical data.
 
 mod curve;
 
@@ -8,78 +9,84 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 use schema_api::day::{DayCurve, HospitalDay, RisingIllness, WardDay};
 
-use self::curve::{DayPlot, Moment};
-use crate::address::encoded;
+use self::curve::{DayPlot, Granularity};
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::RICH_ROWS_MAX;
-use crate::parts::{Urgency, bar, blank, panel, scroll, tabs};
+use crate::parts::{Urgency, bar, empty_state, panel, scroll, tabs};
 use crate::visit::Visit;
 use crate::words::{self, count, grouped};
 
-/// A ward with fewer free beds than one in twenty is full.
+/// The occupancy, in percent, at which a ward is considered full.
 const FULL_PERCENT: u64 = 95;
-/// Minutes after which it is slow that half of the alerts have an answer.
+/// A median time to acknowledge above this many minutes is flagged as slow.
 const SLOW_MINUTES: u64 = 30;
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let day: HospitalDay = visit.api.get("/api/v1/day").await?;
     let main = match &day.as_of {
         Some(as_of) => html! {
-            (lead(visit, &day, as_of))
+            (headline(visit, &day, as_of))
             div."cols even" {
-                (shown(visit, "Patients in beds", &day.beds, Moment::Hour))
-                (shown(visit, "Arrivals by day", &day.arrivals, Moment::Day))
+                (trend_panel(visit, "Inpatients", &day.beds, Granularity::Hour))
+                (trend_panel(visit, "Arrivals by day", &day.arrivals, Granularity::Day))
             }
             div.cols {
                 (wards(visit, &day.wards))
-                div.stack { (illnesses(&day)) }
+                div.stack { (surveillance_panel(&day)) }
             }
         },
-        None => panel("The day", html! {}, blank("history", "Nothing is counted yet", SOON)),
+        None => {
+            panel("Patient flow", html! {}, empty_state("history", "No data yet", NO_DATA_HINT))
+        }
     };
-    let (title, follows) = ("Today".to_owned(), UpdateTrigger::Nothing);
+    let (title, follows) = ("Patient flow".to_owned(), UpdateTrigger::Nothing);
     Ok(Page { title, above: None, at: "day", main, follows })
 }
 
-const SOON: &str = "The history is being written. The first full hour appears here.";
+const NO_DATA_HINT: &str =
+    "Historical data is being collected. It appears here after the first full hour.";
 
-fn lead(visit: &Visit, day: &HospitalDay, as_of: &schema_api::Time) -> Markup {
+fn headline(visit: &Visit, day: &HospitalDay, as_of: &schema_api::Time) -> Markup {
     let sum = |of: fn(&WardDay) -> u64| day.wards.iter().map(of).sum::<u64>();
     let (came, left) = (sum(|ward| ward.came), sum(|ward| ward.left));
     html! {
         div.line {
-            p.lead.grow { (grouped(day.patients)) " patients in beds" }
+            p.lead.grow { (grouped(day.patients)) " inpatients" }
             p.soft {
-                "Counted to " (visit.now.time(as_of)) ". In 24 hours " (grouped(came)) " came and "
-                (grouped(left)) " left the wards."
+                "As of " (visit.now.time(as_of)) ". Last 24 \
+                    hours: " (grouped(came)) " ward arrivals and "
+                (grouped(left)) " departures."
             }
         }
     }
 }
 
-fn shown(visit: &Visit, title: &str, curve: &DayCurve, moment: Moment) -> Markup {
+fn trend_panel(visit: &Visit, title: &str, curve: &DayCurve, moment: Granularity) -> Markup {
     let plot = DayPlot::of(visit, curve, moment);
     let body = html! {
-        @if plot.is_curve() { div.pad { (plot.picture(title)) } (plot.numbers()) }
-        @else { (blank("clock", "Too little to draw", "A curve needs two values.")) }
-        footer { (trust(curve)) }
+        @if plot.is_curve() { div.pad { (plot.render_chart(title)) } (plot.forecast_table()) }
+        @else { (empty_state("clock", "Not enough data", "A chart needs at least two values.")) }
+        footer { (forecast_note(curve)) }
     };
     panel(title, html! {}, body)
 }
 
-/// How a forecast was made, and how far it can be trusted.
-fn trust(curve: &DayCurve) -> String {
+/// Describes the forecast method and its accuracy.
+fn forecast_note(curve: &DayCurve) -> String {
     if curve.ahead.is_empty() {
-        return "There is too little of a past for a forecast.".to_owned();
+        return "Not enough history for a forecast.".to_owned();
     }
-    let shade = "Dashed: expected. Shaded: where four of five values should lie.";
+    let shade = "Dashed: forecast. Shaded: 80% prediction interval.";
     match curve.better_percent {
         Some(percent) => {
-            let than = "less than “as a season ago” would have";
-            format!("{shade} On this past it erred {percent:.0}\u{a0}% {than}.")
+            let than = "lower error than the seasonal baseline";
+            format!("{shade} On past data it had {percent:.0}\u{a0}% {than}.")
         }
-        None => format!("{shade} It says “as a season ago”, which nothing beat on this past."),
+        None => format!(
+            "{shade} This is the seasonal baseline, as no model performed better on past data."
+        ),
     }
 }
 
@@ -97,19 +104,23 @@ fn wards(visit: &Visit, wards: &[WardDay]) -> Markup {
         } @else { span.dim { "last 24 hours" } }
     };
     if listed.is_empty() {
-        return panel("Wards", choices, blank("wards", "Nobody was in a ward", "In 24 hours."));
+        return panel(
+            "Wards",
+            choices,
+            empty_state("wards", "No patients on any ward", "In the last 24 hours."),
+        );
     }
     let table = html! {
         table {
             thead { tr {
                 th scope="col" { "Ward" }
-                th scope="col" { "Beds taken" }
+                th scope="col" { "Occupancy" }
                 th.num scope="col" { span.vh { "Patients" } }
-                th.num scope="col" { "Came" }
-                th.num scope="col" { "Left" }
+                th.num scope="col" { "Arrivals" }
+                th.num scope="col" { "Departures" }
                 th.num scope="col" { "Alerts" }
-                th.num scope="col" { "Half answered in" }
-                th.num scope="col" { "Unanswered" }
+                th.num scope="col" { "Median time to acknowledge" }
+                th.num scope="col" { "Unacknowledged" }
             } }
             tbody { @for one in listed.iter().take(RICH_ROWS_MAX) { (ward(one, chosen)) } }
         }
@@ -121,7 +132,8 @@ fn wards(visit: &Visit, wards: &[WardDay]) -> Markup {
             (scroll("Wards in the last 24 hours", table))
             @if listed.len() > RICH_ROWS_MAX {
                 footer {
-                    "The first " (RICH_ROWS_MAX) " of " (count(listed.len(), "ward", "wards")) "."
+                    "Showing the \
+                     first " (RICH_ROWS_MAX) " of " (count(listed.len(), "ward", "wards")) "."
                 }
             }
         },
@@ -130,7 +142,8 @@ fn wards(visit: &Visit, wards: &[WardDay]) -> Markup {
 
 fn ward(ward: &WardDay, chosen: Option<&str>) -> Markup {
     let WardDay { facility, ward: name, patients, .. } = ward;
-    let address = format!("/console/wards?facility={}&ward={}", encoded(facility), encoded(name));
+    let address =
+        format!("/console/wards?facility={}&ward={}", url_encode(facility), url_encode(name));
     let beds = ward.beds.filter(|beds| *beds > 0);
     let is_full = beds.is_some_and(|beds| patients * 100 >= beds * FULL_PERCENT);
     html! {
@@ -141,8 +154,8 @@ fn ward(ward: &WardDay, chosen: Option<&str>) -> Markup {
             }
             td {
                 @if let Some(beds) = beds {
-                    (bar(*patients, beds, &format!("{patients} of {beds} beds taken")))
-                } @else { span.dim { "Beds not known" } }
+                    (bar(*patients, beds, &format!("{patients} of {beds} beds occupied")))
+                } @else { span.dim { "Bed count unknown" } }
             }
             td."num nowrap" {
                 @if is_full { (Urgency::Soon.sign()) " " }
@@ -155,8 +168,8 @@ fn ward(ward: &WardDay, chosen: Option<&str>) -> Markup {
                 @match ward.answer_minutes {
                     Some(minutes) if minutes > SLOW_MINUTES => b.warn { (minutes) "\u{a0}min" },
                     Some(minutes) => { (minutes) "\u{a0}min" },
-                    None if ward.alerts == 0 => span.dim { "No alert" },
-                    None => span.dim { "No answer" },
+                    None if ward.alerts == 0 => span.dim { "No alerts" },
+                    None => span.dim { "None acknowledged" },
                 }
             }
             td.num {
@@ -167,22 +180,23 @@ fn ward(ward: &WardDay, chosen: Option<&str>) -> Markup {
     }
 }
 
-fn illnesses(day: &HospitalDay) -> Markup {
+fn surveillance_panel(day: &HospitalDay) -> Markup {
     let body = html! {
         @if day.rising.is_empty() {
-            (blank("ok", "None", "No day of the last week had more than expected."))
+            (empty_state("ok", "No signals", "No daily count in the last week was higher than \
+                expected."))
         } @else {
-            ul.seen { @for one in &day.rising { (rising(one)) } }
+            ul.seen { @for one in &day.rising { (signal_item(one)) } }
         }
         footer {
-            "Of " (grouped(day.diagnoses)) " diagnoses that are watched, by the weeks before "
+            "Monitoring " (grouped(day.diagnoses)) " diagnoses against the preceding weeks "
             "(EARS C2)."
         }
     };
-    panel("Illnesses on the rise", html! {}, body)
+    panel("Syndromic surveillance", html! {}, body)
 }
 
-fn rising(one: &RisingIllness) -> Markup {
+fn signal_item(one: &RisingIllness) -> Markup {
     let day = one.day.as_str().get(..10).unwrap_or_default();
     html! {
         li."wraps" {
@@ -204,7 +218,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_ward_and_a_name_that_is_text() {
+    fn a_full_ward_is_flagged_and_its_name_is_escaped() {
         let of = |ward: &str, patients: u64| -> WardDay {
             serde_json::from_value(json!({
                 "facility": "NORTH", "ward": ward, "patients": patients, "beds": 20, "came": 1,

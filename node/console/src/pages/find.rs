@@ -1,4 +1,4 @@
-//! Search by name or number: what a person types leads to a patient.
+//! Patient search by name or number.
 
 use std::collections::BTreeSet;
 
@@ -6,34 +6,38 @@ use maud::html;
 use schema_api::view::PatientView;
 use serde_json::Value;
 
-use super::people::{People, chart};
-use crate::address::encoded;
+use super::people::{People, chart_url};
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{blank, panel};
+use crate::parts::{empty_state, panel};
 use crate::visit::Visit;
 use crate::words::{self, count};
 
-/// Letters of a name without which too many would be found.
-const LETTERS_MIN: usize = 3;
-pub(crate) const FOUND_MAX: usize = 20;
+/// The minimum length of a name search, in characters. Shorter searches would match too many
+/// patients.
+const NAME_CHARS_MIN: usize = 3;
+pub(crate) const MATCHES_MAX: usize = 20;
 
-/// The keys of the patients with this number, or else with this name.
-pub(crate) async fn matching(visit: &Visit, wanted: &str) -> Result<BTreeSet<String>, ApiFailure> {
+/// Returns the keys of the patients with this identifier or, failing that, with this name.
+pub(crate) async fn search_patients(
+    visit: &Visit,
+    wanted: &str,
+) -> Result<BTreeSet<String>, ApiFailure> {
     let mut keys: BTreeSet<String> = BTreeSet::new();
     if wanted.chars().any(|letter| letter.is_ascii_digit()) {
-        // A number leads to whoever carries it.
-        let path = format!("/api/v1/patients/{}", encoded(wanted));
+        // Try the text as a patient identifier first.
+        let path = format!("/api/v1/patients/{}", url_encode(wanted));
         match visit.api.get::<PatientView>(&path).await {
             Ok(view) => {
                 keys.insert(view.patient);
             }
-            Err(trouble) if trouble.is_stranger() => return Err(trouble),
+            Err(trouble) if trouble.is_unauthenticated() => return Err(trouble),
             Err(_) => {}
         }
     }
-    if keys.is_empty() && wanted.chars().count() >= LETTERS_MIN {
-        let path = format!("/fhir/Patient?_count={FOUND_MAX}&name={}", encoded(wanted));
+    if keys.is_empty() && wanted.chars().count() >= NAME_CHARS_MIN {
+        let path = format!("/fhir/Patient?_count={MATCHES_MAX}&name={}", url_encode(wanted));
         let found: Value = visit.api.get(&path).await?;
         let entries = found.get("entry").and_then(Value::as_array).into_iter().flatten();
         let ids = entries.filter_map(|entry| entry.pointer("/resource/id")?.as_str());
@@ -44,19 +48,21 @@ pub(crate) async fn matching(visit: &Visit, wanted: &str) -> Result<BTreeSet<Str
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let wanted = visit.parameter("q").unwrap_or_default().trim();
-    let keys = matching(visit, wanted).await?;
-    let is_long = wanted.chars().count() >= LETTERS_MIN;
+    let keys = search_patients(visit, wanted).await?;
+    let is_long = wanted.chars().count() >= NAME_CHARS_MIN;
     let people = People::of(&visit.api, keys.iter().map(String::as_str)).await?;
-    let title = if wanted.is_empty() { "Find".to_owned() } else { format!("“{wanted}”") };
+    let title =
+        if wanted.is_empty() { "Patient search".to_owned() } else { format!("“{wanted}”") };
     let more =
-        if is_long { "Try fewer letters, or a number." } else { "Type three letters or more." };
+        if is_long { "Try a shorter name, or a number." } else { "Enter at least three letters." };
     let main = panel(
         &count(keys.len(), "patient", "patients"),
         html! {},
         html! {
-            @if keys.is_empty() { (blank("search", "Nobody found", more)) }
+            @if keys.is_empty() { (empty_state("search", "No matching patients", more)) }
             ul.seen data-rows { @for key in &keys {
-                li { span { (people.shown(&visit.now, key)) } a.btn href=(chart(key)) { "Open" } }
+                li { span { (people.chart_link(&visit.now, key)) } a.btn href=(chart_url(key))
+                    { "Open" } }
             } }
         },
     );

@@ -1,5 +1,5 @@
-//! Monitoring at home: who owes a result that a plan expects or is beyond a limit of their own, and
-//! on the chart what each plan expects when.
+//! Remote patient monitoring. The page lists overdue readings and values outside patient-specific
+//! limits. The chart panel shows the schedule of each plan.
 
 use std::collections::BTreeSet;
 
@@ -8,27 +8,27 @@ use schema_api::alert::Alert;
 use schema_api::home::{HomeLimit, HomeMonitoring, HomeResult};
 use schema_api::view::PatientView;
 
-use super::alert_answers::take;
-use super::alerts::{about, address, is_taken, open};
+use super::alert_actions::acknowledge_button;
+use super::alerts::{address, alert_title, is_handled, load_open_alerts};
 use super::people::People;
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::RICH_ROWS_MAX;
-use crate::parts::{blank, failed, outcome, panel, part, scroll, tag};
+use crate::parts::{empty_state, error_state, outcome, panel, part, scroll, tag};
 use crate::visit::Visit;
 use crate::words::{self, count, instant};
 
-/// Alerts of each of the two lists that are shown.
+/// The maximum number of alerts shown in each of the two lists.
 const SHOWN_MAX: usize = RICH_ROWS_MAX / 2;
-/// Records that can have a plan for monitoring at home.
+/// The resource types that can define a remote monitoring plan.
 const PLANS: [&str; 3] = ["CarePlan", "ServiceRequest", "Goal"];
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
-    let (alerts, is_cut) = open(visit).await?;
+    let (alerts, is_cut) = load_open_alerts(visit).await?;
     let of = |kind: &str| {
         let mut found: Vec<&Alert> = alerts.iter().filter(|one| one.about.kind == kind).collect();
-        found.sort_by_key(|one| (is_taken(one), &one.raised_at));
+        found.sort_by_key(|one| (is_handled(one), &one.raised_at));
         found
     };
     let (overdue, beyond) = (of("overdue-result"), of("personal-limit"));
@@ -36,14 +36,15 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let people = People::of(&visit.api, shown.map(|one| one.patient.as_str())).await?;
     let list = |title: &str, alerts: &[&Alert], nobody: &str| {
         let list = AlertTable { visit, people: &people, is_cut };
-        list.shown(title, alerts, nobody)
+        list.render_list(title, alerts, nobody)
     };
     let main = html! {
         (outcome(visit))
-        (part("overdue", list("Results that are missing", &overdue, "Nobody owes a result")))
-        (part("beyond", list("Beyond a limit of their own", &beyond, "Nobody is beyond a limit")))
+        (part("overdue", list("Overdue readings", &overdue, "No overdue readings")))
+        (part("beyond", list("Outside patient-specific \
+            limits", &beyond, "No readings outside limits")))
     };
-    let (title, follows) = ("At home".to_owned(), UpdateTrigger::Everybody);
+    let (title, follows) = ("Remote monitoring".to_owned(), UpdateTrigger::Everybody);
     Ok(Page { title, above: None, at: "home", main, follows })
 }
 
@@ -54,10 +55,11 @@ struct AlertTable<'a> {
 }
 
 impl AlertTable<'_> {
-    fn shown(&self, title: &str, alerts: &[&Alert], nobody: &str) -> Markup {
+    fn render_list(&self, title: &str, alerts: &[&Alert], nobody: &str) -> Markup {
         if alerts.is_empty() {
-            let more = "Plans for monitoring at home come as CarePlan, ServiceRequest or Goal.";
-            return panel(title, html! {}, blank("ok", nobody, more));
+            let more = "Remote monitoring plans are received as CarePlan, ServiceRequest or Goal \
+                resources.";
+            return panel(title, html! {}, empty_state("ok", nobody, more));
         }
         let number = html! {
             span.dim { (count(alerts.len(), "alert", "alerts")) @if self.is_cut { " and more" } }
@@ -66,9 +68,9 @@ impl AlertTable<'_> {
             table {
                 thead { tr {
                     th scope="col" { "Patient" }
-                    th scope="col" { "What" }
+                    th scope="col" { "Alert" }
                     th.num scope="col" { "Since" }
-                    th scope="col" { "Who has it" }
+                    th scope="col" { "Acknowledged by" }
                 } }
                 tbody data-rows { @for one in alerts.iter().take(SHOWN_MAX) { (self.row(one)) } }
             }
@@ -87,14 +89,14 @@ impl AlertTable<'_> {
         let now = &self.visit.now;
         html! {
             tr data-row={ (alert.patient) "/" (alert.id) } {
-                td.person { (self.people.shown(now, &alert.patient)) }
-                td { a href=(address(alert)) { (about(alert)) } }
+                td.person { (self.people.chart_link(now, &alert.patient)) }
+                td { a href=(address(alert)) { (alert_title(alert)) } }
                 td."num nowrap" { (now.age(&alert.raised_at)) }
                 td {
-                    @match (&alert.acknowledged_by, is_taken(alert)) {
+                    @match (&alert.acknowledged_by, is_handled(alert)) {
                         (Some(by), true) => bdi { (by) },
-                        (None, true) => span.dim { "Muted" },
-                        (_, false) => (take(self.visit, alert, "btn")),
+                        (None, true) => span.dim { "Snoozed" },
+                        (_, false) => (acknowledge_button(self.visit, alert, "btn")),
                     }
                 }
             }
@@ -102,36 +104,36 @@ impl AlertTable<'_> {
     }
 }
 
-/// What plans expect of a patient at home; nothing where there is none.
-pub(super) async fn of_patient(visit: &Visit, view: &PatientView) -> Markup {
+/// Renders a patient's remote monitoring schedule and limits. It is empty if there is no plan.
+pub(super) async fn monitoring_panel(visit: &Visit, view: &PatientView) -> Markup {
     if !PLANS.iter().any(|kind| view.records.contains_key(*kind)) {
         return html! {};
     }
-    let path = format!("/api/v1/patients/{}/home", encoded(&view.patient));
-    let title = "At home";
+    let path = format!("/api/v1/patients/{}/home", url_encode(&view.patient));
+    let title = "Remote monitoring";
     match visit.api.get::<HomeMonitoring>(&path).await {
         Ok(home) if home.expected.is_empty() && home.limits.is_empty() => html! {},
         Ok(home) => {
             let state = html! {
                 @if home.paused { (tag("", "flat", "Paused")) }
             };
-            panel(title, state, shown(visit, &home))
+            panel(title, state, render_plans(visit, &home))
         }
-        Err(trouble) => panel(title, html! {}, failed("Monitoring at home", &trouble)),
+        Err(trouble) => panel(title, html! {}, error_state("Remote monitoring", &trouble)),
     }
 }
 
-fn shown(visit: &Visit, home: &HomeMonitoring) -> Markup {
+fn render_plans(visit: &Visit, home: &HomeMonitoring) -> Markup {
     html! {
         ul.seen {
-            @for one in &home.expected { (expected(visit, one, home.paused)) }
+            @for one in &home.expected { (expected_reading(visit, one, home.paused)) }
             @for one in &home.limits { (limit(one)) }
         }
-        footer { "As " (plans(home).join(" and ")) " in the record state it." }
+        footer { "Source: " (plans(home).join(" and ")) " in the patient record." }
     }
 }
 
-fn expected(visit: &Visit, one: &HomeResult, is_paused: bool) -> Markup {
+fn expected_reading(visit: &Visit, one: &HomeResult, is_paused: bool) -> Markup {
     let now = &visit.now;
     let has_begun = one.from.as_ref().and_then(instant).is_some_and(|from| from <= now.at);
     html! {
@@ -142,25 +144,25 @@ fn expected(visit: &Visit, one: &HomeResult, is_paused: bool) -> Markup {
                 small.soft {
                     @match &one.last_at {
                         Some(at) => { "Last " (now.age(at)) },
-                        None => "None yet",
+                        None => "No readings yet",
                     }
                     @if let Some(until) = one.until.as_ref().filter(|_| !is_paused) {
                         @if has_begun && one.count > 1 {
                             "; " (one.came) " of " (one.count) " until "
                         } @else if has_begun && one.came >= one.count {
-                            "; here for the time until "
-                        } @else { "; expected until " }
+                            "; received for the period ending "
+                        } @else { "; due by " }
                         (now.time(until))
                     }
                 }
             }
             @match &one.missing_since {
                 Some(since) => span."tag crit" {
-                    (crate::parts::sign("warn")) "Missing " (now.age(since))
+                    (crate::parts::sign("warn")) "Overdue " (now.age(since))
                 },
                 None if is_paused => {},
                 None if one.until.is_none() => (tag("", "flat", "Ended")),
-                None => (tag("calm", "ok", "In time")),
+                None => (tag("calm", "ok", "On schedule")),
             }
         }
     }
@@ -184,13 +186,13 @@ fn limit(one: &HomeLimit) -> Markup {
                     @if one.times > 1 { ", " (one.times) " times in a row" }
                 }
             }
-            @if one.crossed { (tag("crit", "warn", "Beyond")) }
-            @else { (tag("calm", "ok", "Within")) }
+            @if one.crossed { (tag("crit", "warn", "Out of range")) }
+            @else { (tag("calm", "ok", "In range")) }
         }
     }
 }
 
-/// The kinds of resources that ask for all this.
+/// Returns the distinct resource types of the plans.
 fn plans(home: &HomeMonitoring) -> Vec<&str> {
     let expected = home.expected.iter().map(|one| one.plan.as_str());
     let all = expected.chain(home.limits.iter().map(|one| one.plan.as_str()));
@@ -205,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_is_told_with_its_unit_and_each_plan_once() {
+    fn limits_show_their_unit_and_plans_are_listed_once() {
         let home: HomeMonitoring = serde_json::from_value(json!({
             "patient": "p1", "paused": false, "expected": [],
             "limits": [

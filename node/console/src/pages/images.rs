@@ -1,5 +1,5 @@
-//! Images of a patient in the chart: each study with one picture of it. The pictures come through
-//! the node's own DICOMweb, with the rights of the visitor.
+//! The imaging studies on a patient's chart, each with a thumbnail. Thumbnails are fetched from the
+//! node's DICOMweb API with the user's permissions.
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use maud::{Markup, html};
 use serde_json::Value;
 
 use super::patient::PatientPage;
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::parts::panel;
 use crate::shell::Shell;
 use crate::visit::Visit;
 use crate::words;
 
-/// Studies with their pictures; of further ones only the number is shown.
+/// The maximum number of studies listed. Any others are only counted.
 const SHOWN_MAX: usize = 6;
 
-/// A study as its ImagingStudy has it.
+/// The fields of an ImagingStudy that the chart shows.
 pub(super) struct ImageStudy {
     uid: String,
     day: String,
@@ -67,7 +67,7 @@ impl PatientPage<'_> {
                     @for study in studies.iter().take(SHOWN_MAX) {
                         tr {
                             td {
-                                img src=(format!("/console/image?study={}", encoded(&study.uid)))
+                                img src=(format!("/console/image?study={}", url_encode(&study.uid)))
                                     alt="" width="72" loading="lazy";
                             }
                             td {
@@ -91,16 +91,16 @@ fn count(images: u64) -> usize {
     usize::try_from(images).unwrap_or(usize::MAX)
 }
 
-/// `GET /console/image?study=UID`: one picture of a study.
-pub(crate) async fn picture(State(shell): State<Arc<Shell>>, request: Request) -> Response {
+/// Handles `GET /console/image?study=UID`: returns the thumbnail of a study.
+pub(crate) async fn serve_thumbnail(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let address = request.uri().path_and_query().map_or("/console/", |whole| whole.as_str());
     let who = (request.headers(), crate::shell::origin(request.extensions()));
     let Some(visit) = Visit::of(&shell, who, address).await else {
         return Redirect::to("/console/sign-in").into_response();
     };
-    let study = encoded(visit.parameter("study").unwrap_or_default());
+    let study = url_encode(visit.parameter("study").unwrap_or_default());
     let path = format!("/dicom-web/studies/{study}/thumbnail");
-    match visit.api.ask(Method::GET, &path, Body::empty()).await {
+    match visit.api.send_request(Method::GET, &path, Body::empty()).await {
         Ok(answer) => ([(header::CONTENT_TYPE, "image/jpeg")], answer.into_body()).into_response(),
         Err(trouble) => {
             let status = StatusCode::from_u16(trouble.status).unwrap_or(StatusCode::BAD_GATEWAY);
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_study_is_known_by_its_uid() {
+    fn a_study_is_identified_by_its_uid() {
         let study = json!({
             "identifier": [{ "system": "urn:dicom:uid", "value": "urn:oid:1.2.3" }],
             "started": "2026-11-20T08:15:00Z",

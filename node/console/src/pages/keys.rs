@@ -1,4 +1,4 @@
-//! The keys of the console, to be read with or without the script.
+//! The list of keyboard shortcuts. The page does not need JavaScript.
 
 use maud::{Markup, html};
 
@@ -8,16 +8,16 @@ use crate::parts::panel;
 const EVERYWHERE: [(&[&str], &str); 6] = [
     (&["/"], "Search; Esc leaves the field"),
     (&["J", "↓"], "Next row"),
-    (&["K", "↑"], "Row before"),
-    (&["Enter"], "Opens the row"),
-    (&["A"], "To the button that takes an alert"),
-    (&["?"], "This list"),
+    (&["K", "↑"], "Previous row"),
+    (&["Enter"], "Open the selected row"),
+    (&["A"], "Go to the Acknowledge button"),
+    (&["?"], "Show this list"),
 ];
 const AFTER_G: [(&str, &str, &str); 11] = [
     ("O", "Overview", ""),
     ("W", "Wards", "wards"),
     ("A", "Alerts", "alerts"),
-    ("D", "Today", "day"),
+    ("D", "Patient flow", "day"),
     ("P", "Population", "population"),
     ("Q", "Query", "query"),
     ("L", "SQL", "sql"),
@@ -46,12 +46,12 @@ pub(crate) fn page() -> Page {
             })))
         }
         p."small soft" {
-            "Letters do nothing while a field has the focus. They can be switched off in "
+            "Letter shortcuts are inactive while a field has focus. You can turn them off in "
             a href="/console/settings#page" { "Settings" }
-            ". Nothing that cannot be taken back has a key of its own."
+            ". Irreversible actions have no shortcut."
         }
     };
-    let (title, follows) = ("Keys".to_owned(), UpdateTrigger::Nothing);
+    let (title, follows) = ("Keyboard shortcuts".to_owned(), UpdateTrigger::Nothing);
     Page { title, above: None, at: "", main, follows }
 }
 

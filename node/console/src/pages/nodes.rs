@@ -1,7 +1,7 @@
-//! The nodes of the cluster: how each is, what it has to do, and the steps with it. The group that
-//! decides, the store and what waits are in `nodes/more`.
+//! The nodes page: the state and load of each node, and the actions available for it. The panels
+//! for the control group, the store and queued work are in a submodule.
 
-mod more;
+mod panels;
 
 use std::collections::BTreeSet;
 
@@ -9,19 +9,19 @@ use maud::{Markup, html};
 use schema_api::cluster::{Control, Node, NodeList, NodeLoad};
 
 use super::owners::{Owners, float, load, state, unknown};
-use super::{runbook, steps};
+use super::{cluster_actions, runbook};
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::parts::{outcome, panel, part, scroll, sign};
 use crate::visit::Visit;
 use crate::words::{count, grouped, span};
 
-/// A node is marked as slow from this time for a commit on, milliseconds, if another is twice as
-/// fast and there were enough commits to say so.
+/// A node is flagged as slow if its p99 commit latency is at least this many milliseconds, another
+/// node is at least twice as fast, and the node had at least `SLOW_COMMITS_MIN` commits.
 const SLOW_MS_MIN: f64 = 5.0;
 const SLOW_COMMITS_MIN: u64 = 100;
 
-/// A curve of fewer minutes says nothing.
+/// The minimum number of per-minute values needed for a meaningful sparkline.
 const MINUTES_DRAWN_MIN: usize = 4;
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
@@ -33,19 +33,19 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let owners = Owners::of(&nodes);
     let main = html! {
         (outcome(visit))
-        (steps::asked(visit, &owners, control.as_ref()))
+        (cluster_actions::confirmation_form(visit, &owners, control.as_ref()))
         (part("trouble", html! {
             @for node in owners.nodes.iter().filter(|node| is_lost(node)) {
-                (trouble(visit, node, control.as_ref()))
+                (lost_node_notice(visit, node, control.as_ref()))
             }
         }))
         (part("nodes", table(visit, &owners)))
         div."cols three" {
-            (part("control", more::group(&owners, control.as_ref())))
-            (part("store", more::store(&owners)))
-            (part("waiting", more::waiting(&owners)))
+            (part("control", panels::group(&owners, control.as_ref())))
+            (part("store", panels::store(&owners)))
+            (part("waiting", panels::queued_work_panel(&owners)))
         }
-        (part("commits", more::commits(visit, &owners)))
+        (part("commits", panels::commits(visit, &owners)))
     };
     let (title, follows) = ("Nodes".to_owned(), UpdateTrigger::Platform);
     Ok(Page { title, above: None, at: "nodes", main, follows })
@@ -55,7 +55,7 @@ pub(super) fn is_lost(node: &Node) -> bool {
     node.state.as_deref() == Some("down") || (node.state.is_none() && node.ready == Some(false))
 }
 
-fn trouble(visit: &Visit, node: &Node, control: Option<&Control>) -> Markup {
+fn lost_node_notice(visit: &Visit, node: &Node, control: Option<&Control>) -> Markup {
     let lost = node.lease_renewed_ms_ago.flatten().and_then(|ms| i64::try_from(ms).ok());
     let lost = lost.map(|ms| visit.now.at - chrono::TimeDelta::milliseconds(ms));
     let shards = node.shards.unwrap_or(0);
@@ -67,19 +67,20 @@ fn trouble(visit: &Visit, node: &Node, control: Option<&Control>) -> Markup {
                     bdi { (node.node) }
                     @match lost {
                         Some(at) => {
-                            " stopped renewing its lease at " (visit.now.second(at)) "."
+                            " stopped renewing its lease at " (visit.now.clock_with_seconds(at)) "."
                         },
-                        None => " takes no work.",
+                        None => " is not accepting requests.",
                     }
                 }
                 @if node.id.is_some() {
-                    @if shards == 0 { " Its shards are served elsewhere." } @else {
-                        " " (count(shards, "shard waits", "shards wait")) " for another owner."
+                    @if shards == 0 { " Its shards are served by other nodes." } @else {
+                        " " (count(shards, "shard is \
+                            waiting", "shards are waiting")) " for a new owner."
                     }
                 }
-                @if let Some(control) = control { " " (more::may_lose(control)) }
+                @if let Some(control) = control { " " (panels::quorum_summary(control)) }
             }
-            a.btn href=(runbook::address("lose-a-node")) { "What to do" }
+            a.btn href=(runbook::address("lose-a-node")) { "Open runbook" }
         }
     }
 }
@@ -91,9 +92,9 @@ fn table(visit: &Visit, owners: &Owners<'_>) -> Markup {
             thead { tr {
                 th scope="col" { "Node" } th.wide scope="col" { "Zone" } th scope="col" { "State" }
                 th.num scope="col" { "Lease renewed" } th.num scope="col" { "Shards" }
-                th scope="col" { "Load" } th.wide scope="col" { "Processor, 1 h" }
-                th."num wide" scope="col" { "Memory" } th.num scope="col" { "Commit" }
-                th.wide scope="col" { "Control group" } th."num wide" scope="col" { "Behind" }
+                th scope="col" { "Load" } th.wide scope="col" { "CPU, 1 h" }
+                th."num wide" scope="col" { "Memory" } th.num scope="col" { "Commit latency" }
+                th.wide scope="col" { "Control group" } th."num wide" scope="col" { "Lag" }
                 th scope="col" { span.vh { "Actions" } }
             } }
             tbody { @for node in &owners.nodes { (row(visit, owners, node)) } }
@@ -119,8 +120,8 @@ fn table(visit: &Visit, owners: &Owners<'_>) -> Markup {
         html! {
             (scroll("Nodes", body))
             footer {
-                "Load is the part of all commits, commit the time within which 99 of 100 were \
-                 durable, both in the last minute. 100 % is one processor."
+                "Load is the node's share of all commits and commit latency is the 99th \
+                 percentile, both over the last minute. 100 % CPU is one core."
             }
         },
     )
@@ -138,7 +139,7 @@ fn row(visit: &Visit, owners: &Owners<'_>, node: &Node) -> Markup {
             td { (state(node)) }
             td."num nowrap" {
                 @match (lease, node.id) {
-                    (Some(ms), _) => (short(ms)),
+                    (Some(ms), _) => (format_millis(ms)),
                     (None, None) => span.dim { "No cluster" },
                     (None, Some(_)) => (unknown()),
                 }
@@ -146,40 +147,40 @@ fn row(visit: &Visit, owners: &Owners<'_>, node: &Node) -> Markup {
             td.num { @match node.shards { Some(shards) => (shards), None => "All" } }
             td.nowrap { (owners.share(node)) }
             td."nowrap wide" {
-                @match load { Some(load) => (processor(&node.node, load)), None => (unknown()) }
+                @match load { Some(load) => (cpu_sparkline(&node.node, load)), None => (unknown()) }
             }
             td."num nowrap wide" {
                 @match load.and_then(|load| load.memory_bytes) {
-                    Some(bytes) => (memory(bytes)),
+                    Some(bytes) => (format_bytes(bytes)),
                     None => (unknown()),
                 }
             }
-            td."num nowrap" { (commit(owners, load)) }
+            td."num nowrap" { (commit_latency(owners, load)) }
             td.wide {
                 @match (&node.role, node.id) {
                     (Some(Some(role)), _) => (crate::words::capitalised(role)),
-                    (_, Some(_)) => span.dim { "Not heard" },
+                    (_, Some(_)) => span.dim { "Unreachable" },
                     (_, None) => "–",
                 }
             }
             td."num wide" {
                 @match node.behind.flatten() { Some(behind) => (grouped(behind)), None => "–" }
             }
-            td.num { (steps::buttons(visit, node)) }
+            td.num { (cluster_actions::buttons(visit, node)) }
         }
     }
 }
 
-/// `0.4 s` when it is short, else as other lengths.
-pub(super) fn short(ms: u64) -> String {
+/// Formats a duration, with tenths of a second (`0.4 s`) below ten seconds.
+pub(super) fn format_millis(ms: u64) -> String {
     match ms {
         0..10_000 => format!("{}.{}\u{a0}s", ms / 1_000, ms % 1_000 / 100),
         _ => span(i64::try_from(ms / 1_000).unwrap_or(i64::MAX)),
     }
 }
 
-/// Bytes as people read them.
-fn memory(bytes: u64) -> String {
+/// Formats a size in MiB or GiB.
+fn format_bytes(bytes: u64) -> String {
     const GIB: u64 = 1 << 30;
     let tenths = (bytes / 1_024 * 10 + GIB / 2_048) / (GIB / 1_024);
     match bytes {
@@ -188,8 +189,8 @@ fn memory(bytes: u64) -> String {
     }
 }
 
-/// The 99th of 100 commits, marked on a node that is slower than the others.
-fn commit(owners: &Owners<'_>, load: Option<&NodeLoad>) -> Markup {
+/// Renders the p99 commit latency, highlighted if the node is slower than the others.
+fn commit_latency(owners: &Owners<'_>, load: Option<&NodeLoad>) -> Markup {
     let Some(load) = load else { return unknown() };
     let Some(time) = &load.commit else { return html! { span.dim { "None" } } };
     let own = float(&time.p99_ms);
@@ -203,8 +204,8 @@ fn commit(owners: &Owners<'_>, load: Option<&NodeLoad>) -> Markup {
     words
 }
 
-/// The last hour as a curve with the last minute as a number.
-fn processor(name: &str, load: &NodeLoad) -> Markup {
+/// Renders CPU usage as a sparkline of the last hour and a number for the last minute.
+fn cpu_sparkline(name: &str, load: &NodeLoad) -> Markup {
     const WIDTH: f64 = 84.0;
     const HEIGHT: f64 = 20.0;
     let Some(now) = load.processor_percent.as_ref().map(float) else { return unknown() };
@@ -224,7 +225,7 @@ fn processor(name: &str, load: &NodeLoad) -> Markup {
         span."line tight" {
             @if points.len() >= MINUTES_DRAWN_MIN {
                 svg.spark viewBox="0 0 84 22" role="img"
-                    aria-label={ "Processor of " (name) " in the last hour" } {
+                    aria-label={ "CPU usage of " (name) " in the last hour" } {
                     polyline.ln points=(points.join(" ")) {}
                 }
             }
@@ -238,10 +239,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_and_sizes_have_units() {
-        let shown = [400, 9_999, 327_000].map(|ms| short(ms).replace('\u{a0}', " "));
+    fn durations_and_sizes_have_units() {
+        let shown = [400, 9_999, 327_000].map(|ms| format_millis(ms).replace('\u{a0}', " "));
         assert_eq!(shown, ["0.4 s", "9.9 s", "5 min"]);
-        let shown = [300 << 20, 3_328_599_654].map(|bytes| memory(bytes).replace('\u{a0}', " "));
+        let shown =
+            [300 << 20, 3_328_599_654].map(|bytes| format_bytes(bytes).replace('\u{a0}', " "));
         assert_eq!(shown, ["300 MiB", "3.1 GiB"]);
     }
 }

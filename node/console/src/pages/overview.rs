@@ -1,5 +1,6 @@
-//! Is all well? In a sentence, then what needs somebody: danger to a patient first, then missing
-//! data, the cluster, deadlines. Each line leads to the page where it is dealt with.
+//! The overview page: a one-sentence status, then the items that need action. Patient risk comes
+//! first, followed by missing data, cluster problems and deadlines. Each item links to the page
+//! where it is handled.
 
 use std::collections::BTreeMap;
 
@@ -10,23 +11,24 @@ use schema_api::quarantine::QuarantineList;
 use schema_api::review::Review;
 use schema_api::source::SourceList;
 
-use super::alerts::{about, is_taken, open, urgency};
-use super::people::{People, chart};
+use super::alerts::{alert_title, is_handled, load_open_alerts, urgency};
+use super::people::{People, chart_url};
 use super::traffic;
 use super::ward::{self, WardSummary};
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{Urgency, bar, blank, failed, panel, part, sign};
+use crate::parts::{Urgency, bar, empty_state, error_state, panel, part, sign};
 use crate::visit::Visit;
 use crate::words::{self, count};
 
-/// Lines of what is to be done; the rest is a number.
+/// The maximum number of action items listed. The rest are only counted.
 const LINES_MAX: usize = 7;
-/// Patients with a line of their own; the others have one together, so that there is room for what
-/// else needs somebody.
+/// The maximum number of patients listed individually. The rest share one line, which leaves space
+/// for other action items.
 const PATIENTS_MAX: usize = 4;
 
-/// Something that somebody has to do.
+/// An item that needs action.
 pub(super) struct Todo {
     pub(super) urgency: Urgency,
     pub(super) title: String,
@@ -47,7 +49,7 @@ struct OverviewData {
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let api = &visit.api;
     let (alerts, quarantine, sources, nodes, shards, review, wards) = tokio::join!(
-        open(visit),
+        load_open_alerts(visit),
         api.get("/api/v1/quarantine?limit=100"),
         api.get("/api/v1/sources"),
         api.get("/api/v1/nodes"),
@@ -56,24 +58,26 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         all_wards(visit),
     );
     let found = OverviewData { alerts, quarantine, sources, nodes, shards, review };
-    // Who may not see the nodes is not told of them, and not refused once more.
+    // Skip cluster events if the user may not view nodes, which also avoids a second denial.
     let changed = match &found.nodes {
-        Ok(_) => super::changed::changed(visit).await,
+        Ok(_) => super::cluster_events::recent_events_panel(visit).await,
         Err(_) => html! {},
     };
     let follows = UpdateTrigger::Everybody;
-    // Whoever may see nothing at all has to sign in again.
+    // An unauthenticated user must sign in again.
     if let Err(trouble) = &found.alerts
-        && trouble.is_stranger()
+        && trouble.is_unauthenticated()
     {
         return Err(trouble.clone());
     }
     let todo = found.todo(visit).await;
     let urgent = todo.iter().filter(|one| one.urgency == Urgency::Urgent).count();
     let sentence = match (urgent, todo.len()) {
-        (0, 0) => "Nothing needs you now".to_owned(),
-        (0, more) => format!("{} today, nothing now", count(more, "thing waits", "things wait")),
-        (urgent, _) => format!("{} somebody now", count(urgent, "thing needs", "things need")),
+        (0, 0) => "No action required".to_owned(),
+        (0, more) => {
+            format!("{} attention today, none urgent", count(more, "item needs", "items need"))
+        }
+        (urgent, _) => format!("{} urgent attention", count(urgent, "item needs", "items need")),
     };
     let main = html! {
         (part("sentence", html! { div.line { p."lead grow" { (sentence) } } }))
@@ -95,7 +99,7 @@ type Wards = Result<Vec<(String, BTreeMap<String, WardSummary>)>, ApiFailure>;
 
 async fn all_wards(visit: &Visit) -> Wards {
     let mut all = Vec::new();
-    for facility in ward::facility(&visit.api, None).await? {
+    for facility in ward::list_facilities(&visit.api, None).await? {
         let (wards, _) = ward::wards(&visit.api, &facility).await?;
         all.push((facility, wards));
     }
@@ -106,13 +110,13 @@ impl OverviewData {
     async fn todo(&self, visit: &Visit) -> Vec<Todo> {
         let mut todo = Vec::new();
         if let Ok((alerts, _)) = &self.alerts {
-            todo.extend(unanswered(visit, alerts).await);
+            todo.extend(unacknowledged_items(visit, alerts).await);
         }
         if let Ok(list) = &self.quarantine {
-            todo.extend(refused(visit, list, self.sources.as_ref().ok()));
+            todo.extend(quarantine_items(visit, list, self.sources.as_ref().ok()));
         }
         if let Ok(sources) = &self.sources {
-            todo.extend(traffic::silent(visit, sources));
+            todo.extend(traffic::inactive_source_items(visit, sources));
         }
         if let Ok(shards) = &self.shards {
             let idle: Vec<String> = shards
@@ -125,9 +129,9 @@ impl OverviewData {
                 todo.push(Todo {
                     urgency: Urgency::Urgent,
                     title: format!("{} not served", count(idle.len(), "shard is", "shards are")),
-                    more: html! { "Changes wait at the door; nothing is lost: " (idle.join(", ")) },
+                    more: html! { "Writes are queued; no data is lost: " (idle.join(", ")) },
                     since: html! {},
-                    button: ("Look at them", "/console/shards".to_owned()),
+                    button: ("View shards", "/console/shards".to_owned()),
                 });
             }
         }
@@ -141,9 +145,9 @@ impl OverviewData {
                         node.node,
                         node.state.as_deref().unwrap_or("not ready")
                     ),
-                    more: html! { "Its shards are served elsewhere as far as there is room" },
+                    more: html! { "Its shards are served by other nodes, as capacity allows" },
                     since: node.since.as_ref().map_or(html! {}, |since| visit.now.age(since)),
-                    button: ("Open node", "/console/nodes".to_owned()),
+                    button: ("View node", "/console/nodes".to_owned()),
                 });
             }
         }
@@ -153,10 +157,10 @@ impl OverviewData {
                 todo.push(Todo {
                     urgency: Urgency::Soon,
                     title: format!(
-                        "{} for a second look",
-                        count(waiting, "emergency access waits", "emergency accesses wait")
+                        "{} awaiting review",
+                        count(waiting, "emergency access", "emergency accesses")
                     ),
-                    more: html! { "Somebody else judges each" },
+                    more: html! { "Each must be reviewed by another user" },
                     since: html! {},
                     button: ("Review", "/console/audit".to_owned()),
                 });
@@ -170,20 +174,21 @@ impl OverviewData {
         let shards = self.shards.as_ref().map_or(0, |list| list.shards.len());
         html! {
             section."panel health" aria-label="Health" {
-                (tile("/console/alerts", "Patients", self.alerts.as_ref().map(answered)))
+                (tile("/console/alerts", "Patients", self.alerts.as_ref().map(alerts_summary)))
                 (tile("/console/sources", "Messages", self.messages()))
-                (tile("/console/nodes", "Cluster", self.nodes.as_ref().map(|l| running(l, shards))))
-                (tile("/console/audit", "Oversight", self.review.as_ref().map(judged)))
+                (tile("/console/nodes", "Cluster",
+                    self.nodes.as_ref().map(|l| cluster_summary(l, shards))))
+                (tile("/console/audit", "Audit", self.review.as_ref().map(review_summary)))
             }
         }
     }
 }
 
 impl OverviewData {
-    /// What does not come, else what came and was refused.
-    fn messages(&self) -> Result<Summarised, &ApiFailure> {
-        let heard = self.sources.as_ref().map(traffic::said)?;
-        match self.quarantine.as_ref().map(taken) {
+    /// Summarises inbound messages. Problems with sources take priority over rejected messages.
+    fn messages(&self) -> Result<StatusSummary, &ApiFailure> {
+        let heard = self.sources.as_ref().map(traffic::traffic_summary)?;
+        match self.quarantine.as_ref().map(quarantine_summary) {
             Ok((Some(urgency), words, _)) if heard.0.is_none() => {
                 Ok((Some(urgency), words, heard.2))
             }
@@ -192,28 +197,29 @@ impl OverviewData {
     }
 }
 
-/// How something is: how soon a person should act, in two words, and more of it.
-type Summarised = (Option<Urgency>, String, String);
+/// A status summary: urgency, short label and detail text.
+type StatusSummary = (Option<Urgency>, String, String);
 
-fn answered((alerts, _): &(Vec<Alert>, bool)) -> Summarised {
-    let open = alerts.iter().filter(|alert| !is_taken(alert)).count();
-    let words = if open == 0 { "All answered".to_owned() } else { format!("{open} unanswered") };
+fn alerts_summary((alerts, _): &(Vec<Alert>, bool)) -> StatusSummary {
+    let open = alerts.iter().filter(|alert| !is_handled(alert)).count();
+    let words =
+        if open == 0 { "All acknowledged".to_owned() } else { format!("{open} unacknowledged") };
     let looked_after = count(alerts.len() - open, "alert", "alerts");
-    (worst(alerts), words, format!("{looked_after} somebody looks after"))
+    (highest_urgency(alerts), words, format!("{looked_after} acknowledged or snoozed"))
 }
 
-fn taken(list: &QuarantineList) -> Summarised {
+fn quarantine_summary(list: &QuarantineList) -> StatusSummary {
     let more = if list.next.is_some() { " and more" } else { "" };
     match list.items.len() {
-        0 => (None, "All taken".to_owned(), "Quarantine is empty".to_owned()),
+        0 => (None, "All processed".to_owned(), "Error queue is empty".to_owned()),
         some => {
-            let words = format!("{some}{more} refused");
-            (Some(Urgency::Soon), words, "They wait in quarantine".to_owned())
+            let words = format!("{some}{more} rejected");
+            (Some(Urgency::Soon), words, "Held in the error queue".to_owned())
         }
     }
 }
 
-fn running(list: &NodeList, shards: usize) -> Summarised {
+fn cluster_summary(list: &NodeList, shards: usize) -> StatusSummary {
     let nodes = list.nodes.iter();
     let up = nodes.filter(|node| is_up(node.state.as_deref(), node.ready)).count();
     let all = list.nodes.len();
@@ -223,27 +229,30 @@ fn running(list: &NodeList, shards: usize) -> Summarised {
     (state, words.to_owned(), format!("{up} of {all}, {shards}"))
 }
 
-fn judged(review: &Review) -> Summarised {
+fn review_summary(review: &Review) -> StatusSummary {
     let waiting = review.findings.iter().filter(|finding| finding.id.is_some()).count();
-    let words =
-        if waiting == 0 { "Nothing to judge".to_owned() } else { format!("{waiting} to judge") };
+    let words = if waiting == 0 {
+        "No reviews pending".to_owned()
+    } else {
+        format!("{waiting} awaiting review")
+    };
     let state = (waiting > 0).then_some(Urgency::Soon);
-    (state, words, format!("{} in a day", count(review.records, "access", "accesses")))
+    (state, words, format!("{} in 24 hours", count(review.records, "access", "accesses")))
 }
 
-fn worst(alerts: &[Alert]) -> Option<Urgency> {
-    alerts.iter().filter(|alert| !is_taken(alert)).map(urgency).min()
+fn highest_urgency(alerts: &[Alert]) -> Option<Urgency> {
+    alerts.iter().filter(|alert| !is_handled(alert)).map(urgency).min()
 }
 
 pub(crate) fn is_up(state: Option<&str>, ready: Option<bool>) -> bool {
     match state {
-        // One that left for ever is nobody's trouble.
+        // A node that was removed permanently is not a problem.
         Some(state) => matches!(state, "left" | "up" | "active" | "draining" | "alive" | "ready"),
         None => ready.unwrap_or(true),
     }
 }
 
-fn tile(address: &str, what: &str, said: Result<Summarised, &ApiFailure>) -> Markup {
+fn tile(address: &str, what: &str, said: Result<StatusSummary, &ApiFailure>) -> Markup {
     html! {
         a href=(address) {
             span.dim { (what) }
@@ -258,19 +267,20 @@ fn tile(address: &str, what: &str, said: Result<Summarised, &ApiFailure>) -> Mar
                     }
                     span.soft { (more) }
                 },
-                Err(trouble) if trouble.is_denied() => { b { "Not for you" }
-                    span.soft { "Your role does not cover it" } },
-                Err(trouble) => { b { (Urgency::Soon.sign()) "Not known" }
+                Err(trouble) if trouble.is_denied() => { b { "Access restricted" }
+                    span.soft { "Not available to your role" } },
+                Err(trouble) => { b { (Urgency::Soon.sign()) "Unknown" }
                     span.soft { (trouble.message) } },
             }
         }
     }
 }
 
-/// Patients with an alert that nobody has answered, the sickest by name.
-async fn unanswered(visit: &Visit, alerts: &[Alert]) -> Vec<Todo> {
+/// Returns action items for patients with unacknowledged alerts. The most urgent patients are
+/// listed by name.
+async fn unacknowledged_items(visit: &Visit, alerts: &[Alert]) -> Vec<Todo> {
     let mut by_patient: BTreeMap<&str, Vec<&Alert>> = BTreeMap::new();
-    for alert in alerts.iter().filter(|alert| !is_taken(alert)) {
+    for alert in alerts.iter().filter(|alert| !is_handled(alert)) {
         by_patient.entry(&alert.patient).or_default().push(alert);
     }
     let mut waiting: Vec<(Urgency, &Alert, usize)> = by_patient
@@ -289,39 +299,39 @@ async fn unanswered(visit: &Visit, alerts: &[Alert]) -> Vec<Todo> {
     let warnings = calm.first().map(|(_, oldest, _)| Todo {
         urgency: Urgency::Soon,
         title: format!(
-            "{} without an answer",
+            "{} awaiting acknowledgement",
             count(calm.len(), "patient has a warning", "patients have warnings")
         ),
-        more: html! { "None of them critical" },
+        more: html! { "None is critical" },
         since: visit.now.age(&oldest.raised_at),
-        button: ("Open alerts", "/console/alerts".to_owned()),
+        button: ("View alerts", "/console/alerts".to_owned()),
     });
     let others = others.first().map(|(_, oldest, _)| Todo {
         urgency: Urgency::Urgent,
         title: format!(
-            "{} without an answer",
-            count(others.len(), "further patient is", "further patients are")
+            "{} awaiting acknowledgement",
+            count(others.len(), "more patient has an alert", "more patients have alerts")
         ),
         more: html! { "Each has an urgent alert" },
         since: visit.now.age(&oldest.raised_at),
-        button: ("Open alerts", "/console/alerts".to_owned()),
+        button: ("View alerts", "/console/alerts".to_owned()),
     });
     let urgent = waiting.into_iter().map(|(urgency, alert, number)| Todo {
         urgency,
-        title: format!("{} has no answer", about(alert)),
+        title: format!("{} is unacknowledged", alert_title(alert)),
         more: html! {
             (people.name(&alert.patient))
-            @if number > 1 { ", " (count(number - 1, "further alert", "further alerts")) }
+            @if number > 1 { ", " (count(number - 1, "more alert", "more alerts")) }
         },
         since: visit.now.age(&alert.raised_at),
-        button: ("Open the chart", chart(&alert.patient)),
+        button: ("Open chart", chart_url(&alert.patient)),
     });
     urgent.chain(others).chain(warnings).collect()
 }
 
-/// Messages that wait, by what is wrong with them.
-fn refused(visit: &Visit, list: &QuarantineList, known: Option<&SourceList>) -> Vec<Todo> {
-    super::sources::reasons(&list.items)
+/// Returns action items for quarantined messages, grouped by error.
+fn quarantine_items(visit: &Visit, list: &QuarantineList, known: Option<&SourceList>) -> Vec<Todo> {
+    super::sources::group_by_reason(&list.items)
         .into_iter()
         .map(|reason| Todo {
             urgency: match traffic::is_refused(known, &reason.last.source) {
@@ -329,13 +339,13 @@ fn refused(visit: &Visit, list: &QuarantineList, known: Option<&SourceList>) -> 
                 false => Urgency::Soon,
             },
             title: format!(
-                "{} from {} not taken",
+                "{} from {} failed processing",
                 count(reason.number, "message", "messages"),
                 reason.source
             ),
             more: html! { (words::capitalised(&reason.words)) },
             since: visit.now.age(&reason.last.received_at),
-            button: ("See the fault", format!("/console/sources/{}", reason.last.id)),
+            button: ("View error", format!("/console/sources/{}", reason.last.id)),
         })
         .collect()
 }
@@ -345,7 +355,7 @@ fn list(todo: &[Todo]) -> Markup {
         return panel(
             "Now",
             html! {},
-            blank("ok", "Nothing needs you now", "This page looks again by itself."),
+            empty_state("ok", "No action required", "This page refreshes automatically."),
         );
     }
     let line = |one: &Todo| {
@@ -380,7 +390,7 @@ fn list(todo: &[Todo]) -> Markup {
 fn beds(wards: &Wards) -> Markup {
     let wards = match wards {
         Ok(wards) => wards,
-        Err(trouble) => return panel("Beds and risk", html! {}, failed("Wards", trouble)),
+        Err(trouble) => return panel("Beds and risk", html! {}, error_state("Wards", trouble)),
     };
     panel(
         "Beds and risk",
@@ -388,18 +398,18 @@ fn beds(wards: &Wards) -> Markup {
         html! {
             table {
                 thead { tr {
-                    th scope="col" { "Ward" } th scope="col" { "Taken" }
+                    th scope="col" { "Ward" } th scope="col" { "Occupancy" }
                     th.num scope="col" { "Beds" } th.num scope="col" { "High risk" }
                 } }
                 tbody {
                     @for (facility, wards) in wards {
                         @for (name, ward) in wards {
                             @let address = format!("/console/wards?facility={}&ward={}",
-                                crate::address::encoded(facility), crate::address::encoded(name));
+                                url_encode(facility), url_encode(name));
                             tr {
                                 th scope="row" { a href=(address) { (name) } }
                                 td { (bar(ward.taken, ward.beds,
-                                    &format!("{} of {} beds taken", ward.taken, ward.beds))) }
+                                    &format!("{} of {} beds occupied", ward.taken, ward.beds))) }
                                 td."num nowrap" { (ward.taken) " / " (ward.beds) }
                                 td.num {
                                     @if ward.high > 0 { b.crit { (ward.high) } } @else {
@@ -411,7 +421,7 @@ fn beds(wards: &Wards) -> Markup {
                     }
                 }
             }
-            @if wards.is_empty() { div."pad dim" { "No hospital yet" } }
+            @if wards.is_empty() { div."pad dim" { "No facilities yet" } }
         },
     )
 }

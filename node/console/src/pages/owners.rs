@@ -1,5 +1,5 @@
-//! The nodes as owners of shards: a letter and a colour for each, the same on all pages, and the
-//! load of each.
+//! Nodes as shard owners. Each has a letter and a colour that are the same on all pages, and a load
+//! indicator.
 
 use std::collections::BTreeSet;
 
@@ -10,30 +10,30 @@ use schema_api::cluster::{Node, NodeLoad};
 use crate::parts::{panel, tag};
 use crate::words::count;
 
-/// Tints of owners; more nodes share them, and have their letters.
+/// The number of owner colours. With more nodes, colours repeat and the letters distinguish them.
 const TINTS: usize = 5;
-/// A node with so much more than its even part, in percent of it, is marked.
+/// A node is flagged if its load exceeds this percentage of an even share.
 const UNEVEN_PERCENT: f64 = 150.0;
-/// Nobody has to look where less than this is done, accesses a second.
+/// Uneven load is not flagged below this many accesses per second.
 const BUSY_MIN: f64 = 50.0;
 
-/// The nodes that have not left, with their letters.
+/// The nodes that have not left the cluster, with their letters.
 pub(crate) struct Owners<'a> {
     pub(crate) nodes: Vec<&'a Node>,
     letters: Vec<char>,
 }
 
-/// What a node says of its work, if it answers.
+/// Returns the load that a node reports, if it is reachable.
 pub(crate) fn load(node: &Node) -> Option<&NodeLoad> {
     node.load.as_ref().and_then(Option::as_ref)
 }
 
-/// A number of the interface.
+/// Converts a JSON number from the API to `f64`.
 pub(crate) fn float(number: &Number) -> f64 {
     number.as_f64().unwrap_or(0.0)
 }
 
-/// Letters that tell names apart: the first one that differs, else any that is free.
+/// Assigns each name a unique letter: its first distinguishing character, or else any unused one.
 fn letters(names: &[&str]) -> Vec<char> {
     let first = names.first().copied().unwrap_or_default();
     let is_shared = |length: &usize| {
@@ -68,23 +68,23 @@ impl<'a> Owners<'a> {
         self.nodes.iter().position(|node| node.node == name)
     }
 
-    /// The letter of an owner; a dash when nobody knows it.
+    /// Returns an owner's letter, or a dash if the owner is unknown.
     pub(crate) fn letter(&self, name: &str) -> char {
         self.place(name).and_then(|place| self.letters.get(place)).copied().unwrap_or('–')
     }
 
-    /// The tint of an owner.
+    /// Returns the CSS class for an owner's colour.
     pub(crate) fn class(&self, name: &str) -> String {
         self.place(name).map_or_else(|| "o0".to_owned(), |place| format!("o{}", place % TINTS + 1))
     }
 
-    /// The letter on its tint.
+    /// Renders an owner's letter on its colour.
     pub(crate) fn sign(&self, name: &str) -> Markup {
         let class = format!("own {}", self.class(name));
         html! { span class=(class) aria-hidden="true" { (self.letter(name)) } }
     }
 
-    /// Every owner with its shards and its part of the work.
+    /// Renders a table of the owners with their shard counts and shares of the load.
     pub(crate) fn table(&self) -> Markup {
         let body = html! {
             table {
@@ -105,12 +105,12 @@ impl<'a> Owners<'a> {
                     }
                 }
             }
-            footer { "Load is the part of all commits of the last minute." }
+            footer { "Load is the node's share of all commits in the last minute." }
         };
         panel("Owners", html! { span.dim { (count(self.nodes.len(), "node", "nodes")) } }, body)
     }
 
-    /// A node's part of the work as a bar: full at twice an even part.
+    /// Renders a node's share of the load as a bar, which is full at twice an even share.
     pub(crate) fn share(&self, node: &Node) -> Markup {
         let Some(load) = load(node) else { return unknown() };
         let Some(share) = load.share_percent.as_ref().map(float) else {
@@ -134,18 +134,18 @@ impl<'a> Owners<'a> {
     }
 }
 
-/// What a node does not tell.
+/// Renders the placeholder for a value that a node does not report.
 pub(crate) fn unknown() -> Markup {
-    html! { span.dim { "Not known" } }
+    html! { span.dim { "Unknown" } }
 }
 
-/// The state of a node in a word with a shape.
+/// Renders a node's state as a label with an icon.
 pub(crate) fn state(node: &Node) -> Markup {
     let is_draining = node.drain.as_ref().is_some_and(Option::is_some);
     match (node.state.as_deref(), node.ready) {
         (Some("down"), _) => tag("full", "off", "Down"),
         (Some("joining"), _) => tag("", "clock", "Joining"),
-        (_, _) if is_draining => tag("warn", "clock", "Being emptied"),
+        (_, _) if is_draining => tag("warn", "clock", "Draining"),
         (None, Some(false)) => tag("full", "off", "Not ready"),
         (_, _) => tag("calm", "ok", "Up"),
     }
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_owner_has_a_letter_of_its_own() {
+    fn every_owner_has_a_unique_letter() {
         assert_eq!(letters(&["alder", "birch", "cedar"]), ['A', 'B', 'C']);
         assert_eq!(letters(&["n1", "n2", "n3"]), ['1', '2', '3']);
         assert_eq!(letters(&["node-a", "node-b"]), ['A', 'B']);

@@ -1,6 +1,6 @@
-//! One patient: who it is beyond doubt, NEWS2 with its lanes, laboratory, what happened, alerts,
-//! devices, the record, and who looked. With a moment in the address everything is as it was known
-//! then.
+//! The patient chart: banner, NEWS2 and vital signs, results, timeline, alerts, devices, record
+//! summary and access log. With an as-of time in the URL, the chart shows the data that had been
+//! received by that time.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use maud::{Markup, html};
@@ -10,23 +10,25 @@ use schema_api::quarantine::QuarantineList;
 use schema_api::timeline::{Timeline, TimelineItem};
 use schema_api::view::PatientView;
 
-use super::alert_answers::{call, mute, take, unmute};
-use super::alerts::{about, is_taken, urgency};
+use super::alert_actions::{
+    acknowledge_button, cancel_snooze_button, escalate_button, snooze_form,
+};
+use super::alerts::{alert_title, is_handled, urgency};
 use super::chart::ChartWindow;
 use super::record::RecordExtras;
 use super::{home, strip};
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::HISTORY_ITEMS_MAX;
-use crate::parts::{blank, failed, outcome, panel, part, sign};
+use crate::parts::{empty_state, error_state, outcome, panel, part, sign};
 use crate::visit::Visit;
 use crate::words::{self, instant};
 
-/// Hours of a stay that are drawn at most: four weeks.
+/// The maximum length of the chart window, in hours (four weeks).
 const HOURS_MAX: i64 = 24 * 28;
-/// Measures that are vital signs, and so stand in the lanes.
-pub(super) const VITAL: [&str; 13] = [
+/// The measures that are vital signs. They appear in the NEWS2 lanes and not under results.
+pub(super) const VITAL_SIGNS: [&str; 13] = [
     "respiratory-rate",
     "oxygen-saturation",
     "oxygen-flow",
@@ -42,13 +44,13 @@ pub(super) const VITAL: [&str; 13] = [
     "urine-output-hourly",
 ];
 
-/// The history that the chart shows, with what happened in its last second.
+/// Returns the API path of the timeline for the chart window, including its last second.
 fn history_path(base: &str, from: DateTime<Utc>, to: DateTime<Utc>) -> String {
     let (from, to) = (stamp(from), stamp(to + TimeDelta::seconds(1)));
     format!("{base}/timeline?of=chart&from={from}&to={to}&limit={HISTORY_ITEMS_MAX}")
 }
 
-/// The names of the lists that could not be read to their end.
+/// Returns the names of the lists that could not be loaded completely.
 fn incomplete(
     waiting: &Result<QuarantineList, ApiFailure>,
     history: &Result<Timeline, ApiFailure>,
@@ -56,25 +58,26 @@ fn incomplete(
     let has_more =
         waiting.as_ref().map_or_else(|error| !error.is_denied(), |list| list.next.is_some());
     let is_cut = history.as_ref().is_ok_and(|history| history.next.is_some());
-    let history = is_cut.then_some("part of the history (choose a shorter time)");
-    has_more.then_some("quarantined messages").into_iter().chain(history)
+    let history = is_cut.then_some("part of the timeline (choose a shorter period)");
+    has_more.then_some("messages in the error queue").into_iter().chain(history)
 }
 
 pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
-    let moment = moment(visit);
+    let moment = as_of_time(visit);
     let at = moment.map(stamp);
     let mut then = at.as_ref().map_or_else(String::new, |at| format!("as-of={at}&known-at={at}&"));
-    let base = format!("/api/v1/patients/{}", encoded(id));
+    let base = format!("/api/v1/patients/{}", url_encode(id));
     let mut view = visit.api.get::<PatientView>(&format!("{base}?{then}")).await;
-    // What was true before the record began is known by now: an older system's history, for one.
+    // The record may not have existed at the as-of time. Fall back to data that was received later,
+    // such as history migrated from a legacy system.
     let is_hindsight = at.is_some() && view.as_ref().is_err_and(|trouble| trouble.status == 404);
     if let Some(at) = at.as_ref().filter(|_| is_hindsight) {
-        then = format!("as-of={at}&{}", first_known(visit, &base, at).await);
+        then = format!("as-of={at}&{}", earliest_known_at(visit, &base, at).await);
         view = visit.api.get::<PatientView>(&format!("{base}?{then}")).await;
     }
     let view = match (view, moment) {
         (Ok(view), Some(at)) if is_hindsight && view.latest.is_empty() => {
-            return Ok(nobody_yet(visit, at));
+            return Ok(no_data_page(visit, at));
         }
         (Ok(view), _) => view,
         (Err(trouble), _) => return Err(trouble),
@@ -82,7 +85,7 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     let window = window(visit, &view, moment);
     let history = history_path(&base, window.from, moment.unwrap_or(window.to));
     let explained = format!("{base}/explain?model=news2&{then}");
-    let trail = format!("/api/v1/audit/patients/{}?limit=20", encoded(&view.patient));
+    let trail = format!("/api/v1/audit/patients/{}?limit=20", url_encode(&view.patient));
     let waiting = format!("{base}/waiting");
     let (history, explained, trail, mut beside, waiting, bedside) = tokio::join!(
         visit.api.get::<Timeline>(&history),
@@ -95,16 +98,16 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     beside.unavailable.extend(incomplete(&waiting, &history));
     let waiting = waiting.map(|found| found.items).unwrap_or_default();
     let all = history.as_ref().map_or_else(|_| Vec::new(), |history| history.items.clone());
-    let (items, came_later) = known_at(all, moment.filter(|_| !is_hindsight));
+    let (items, came_later) = split_by_recorded_at(all, moment.filter(|_| !is_hindsight));
     let late = came_later.iter().filter(|item| item.kind == "observation").count();
     let later = if visit.parameter("later").is_some() { &came_later[..] } else { &[] };
     let news2 = explained.ok().and_then(|found| found.explanations.into_iter().next());
     let chart = PatientPage { visit, view: &view, moment, items: &items, later, beside: &beside };
     let main = html! {
         (part("banner", chart.banner(&beside.allergies)))
-        p.paper { (chart.printed()) }
+        p.paper { (chart.print_notice()) }
         (outcome(visit))
-        @if let Some(at) = moment { (chart.past(at, late, is_hindsight)) }
+        @if let Some(at) = moment { (chart.historical_notice(at, late, is_hindsight)) }
         div."cols chart" {
             div.stack {
                 (part("news2", chart.news2(news2.as_ref(), &window)))
@@ -112,15 +115,15 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
                 (part("laboratory", chart.laboratory(&waiting)))
                 (part("history", match &history {
                     Ok(_) => chart.history(),
-                    Err(trouble) => panel("What happened", html! {},
-                        failed("The history", trouble)),
+                    Err(trouble) => panel("Timeline", html! {},
+                        error_state("The timeline", trouble)),
                 }))
             }
             div.stack {
                 (part("alerts", chart.alerts()))
                 (part("home", bedside.home)) (part("apps", bedside.apps))
                 (part("scores", chart.scores()))
-                (part("trail", chart.trail(&trail)))
+                (part("trail", chart.access_log_panel(&trail)))
                 (part("images", chart.images()))
                 (part("devices", chart.devices()))
                 (part("record", chart.record())) (super::corrections::link(&view.patient))
@@ -128,11 +131,11 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
         }
     };
     let follows = moment.map_or(UpdateTrigger::Patients, |_| UpdateTrigger::Nothing);
-    let (title, above) = (place(&view), Some(("Wards", "/console/wards")));
+    let (title, above) = (location_title(&view), Some(("Wards", "/console/wards")));
     Ok(Page { title, above, at: "wards", main, follows })
 }
 
-/// What is true only now: curves of devices, what is expected at home, and the apps to launch.
+/// The panels shown only in the current view: waveforms, remote monitoring and launchable apps.
 #[derive(Default)]
 struct Bedside {
     strips: Markup,
@@ -146,23 +149,25 @@ impl Bedside {
             return Self::default();
         }
         let (strips, home) =
-            tokio::join!(strip::of_patient(visit, view), home::of_patient(visit, view));
-        Self { strips, home, apps: crate::apps::of_chart(visit, &view.patient).await }
+            tokio::join!(strip::waveform_panels(visit, view), home::monitoring_panel(visit, view));
+        Self { strips, home, apps: crate::pages::apps::chart_panel(visit, &view.patient).await }
     }
 }
 
-/// The moment at which it was known here what was true then: later, more of it was let go. It is
-/// that of the last thing that happened before.
-async fn first_known(visit: &Visit, base: &str, at: &str) -> String {
+/// Returns the `known-at` parameter for an as-of time `at` at which the record did not exist yet.
+/// It is the time at which the last event before `at` was recorded. A later `known-at` would show
+/// less, because more of the data from before `at` had been evicted by then.
+async fn earliest_known_at(visit: &Visit, base: &str, at: &str) -> String {
     let last = format!("{base}/timeline?of=chart&order=newest&limit=1&to={at}");
     let last = visit.api.get::<Timeline>(&last).await.ok();
     let last = last.and_then(|last| last.items.into_iter().next());
     last.map_or_else(String::new, |last| {
-        format!("known-at={}&", encoded(last.recorded_at.as_str()))
+        format!("known-at={}&", url_encode(last.recorded_at.as_str()))
     })
 }
 
-/// The time that the lanes show: up to now while the moment lies in it, else up to the moment.
+/// Returns the chart window. It ends at the current time, unless the as-of time would then be
+/// before its start. In that case it ends at the as-of time.
 fn window(visit: &Visit, view: &PatientView, moment: Option<DateTime<Utc>>) -> ChartWindow {
     let now = visit.now.at;
     let stay = view.encounters.iter().filter(|stay| stay.status == "open");
@@ -177,8 +182,8 @@ fn window(visit: &Visit, view: &PatientView, moment: Option<DateTime<Utc>>) -> C
     ChartWindow { from: to - length, to }
 }
 
-/// What was known at a moment, and what was told of the same time later.
-fn known_at(
+/// Splits items into those recorded by the as-of time and those recorded later.
+fn split_by_recorded_at(
     items: Vec<TimelineItem>,
     moment: Option<DateTime<Utc>>,
 ) -> (Vec<TimelineItem>, Vec<TimelineItem>) {
@@ -188,8 +193,9 @@ fn known_at(
     })
 }
 
-/// Where a patient lies; the name stands below, in the banner, as long as it is.
-fn place(view: &PatientView) -> String {
+/// Returns the patient's location as the page title. The name is in the banner below, where it is
+/// never truncated.
+fn location_title(view: &PatientView) -> String {
     let stay = view.encounters.iter().find(|stay| stay.status == "open");
     let place = stay.and_then(|stay| stay.location.as_ref());
     match place.filter(|place| !place.ward.is_empty()) {
@@ -200,13 +206,13 @@ fn place(view: &PatientView) -> String {
     }
 }
 
-/// At some moment nothing was known of a patient who is known now.
-fn nobody_yet(visit: &Visit, at: DateTime<Utc>) -> Page {
-    let more = "What was true then may have been told later.";
-    let title = format!("Nothing was known of this patient at {}", visit.now.clock(at));
-    let back = html! { a.btn href={ "/console/" (visit.path) } { "Back to now" } };
-    let main = panel("The past", back, blank("history", &title, more));
-    let (title, follows) = ("The past".to_owned(), UpdateTrigger::Nothing);
+/// Renders the page for an as-of time at which the patient had no data yet.
+fn no_data_page(visit: &Visit, at: DateTime<Utc>) -> Page {
+    let more = "Data for this time may have been received later.";
+    let title = format!("No data recorded as of {}", visit.now.clock(at));
+    let back = html! { a.btn href={ "/console/" (visit.path) } { "Return to current view" } };
+    let main = panel("Historical view", back, empty_state("history", &title, more));
+    let (title, follows) = ("Historical view".to_owned(), UpdateTrigger::Nothing);
     Page { title, above: Some(("Wards", "/console/wards")), at: "wards", main, follows }
 }
 
@@ -214,8 +220,8 @@ fn stamp(at: DateTime<Utc>) -> String {
     at.format("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
-/// The moment of the address: an instant, or minutes before now.
-fn moment(visit: &Visit) -> Option<DateTime<Utc>> {
+/// Returns the as-of time from the URL, given as a timestamp or as minutes before now.
+fn as_of_time(visit: &Visit) -> Option<DateTime<Utc>> {
     if let Some(minutes) = visit.parameter("back").and_then(|text| text.parse::<i64>().ok()) {
         return (minutes > 0).then(|| visit.now.at - TimeDelta::minutes(minutes.min(1_000_000)));
     }
@@ -234,47 +240,53 @@ pub(super) struct PatientPage<'a> {
     pub(super) visit: &'a Visit,
     pub(super) view: &'a PatientView,
     pub(super) moment: Option<DateTime<Utc>>,
-    /// What was known at the moment, of the time that is shown.
+    /// The items in the chart window that had been recorded by the as-of time.
     pub(super) items: &'a [TimelineItem],
-    /// What came later of the same time, where somebody wants to see it.
+    /// The items in the window that were received later, if the user chose to show them.
     pub(super) later: &'a [TimelineItem],
     pub(super) beside: &'a RecordExtras,
 }
 
 impl PatientPage<'_> {
-    fn printed(&self) -> String {
+    fn print_notice(&self) -> String {
         let at = self.visit.now.at.with_timezone(&self.visit.now.zone).format("%d-%b-%Y %H:%M");
-        let by = self.visit.session.as_ref().map_or("nobody signed in", |session| &session.name);
+        let by = self.visit.session.as_ref().map_or("an anonymous user", |session| &session.name);
         let site = &self.visit.shell.settings.site;
-        format!("Printed {at} by {by}, {site}. Values change: look at the screen before you act.")
+        format!(
+            "Printed {at} by {by}, {site}. Values may have changed. Check the live chart before \
+             acting."
+        )
     }
 
-    /// The frame of the past. `late`: how many values of this time came afterwards.
-    fn past(&self, at: DateTime<Utc>, late: usize, is_hindsight: bool) -> Markup {
+    /// Renders the notice of the historical view. `late` is the number of values for this period
+    /// that were received later.
+    fn historical_notice(&self, at: DateTime<Utc>, late: usize, is_hindsight: bool) -> Markup {
         let is_shown = self.visit.parameter("later").is_some();
         html! {
             div.past role="status" {
                 (sign("history"))
                 div.grow {
-                    b { "You see the past: " (self.visit.now.clock(at)) ". " }
+                    b { "Historical view as of: " (self.visit.now.clock(at)) ". " }
                     @match late {
-                        _ if is_hindsight => "Nothing was known here then: this came later.",
-                        0 => "As it was known then; nothing for this time came later.",
+                        _ if is_hindsight => "No data had been received by then. The data shown \
+                            was received later.",
+                        0 => "Data as recorded at that time. No data for this period was received \
+                            later.",
                         _ => {
-                            "As it was known then; "
-                            (words::count(late, "value", "values")) " for this time came later"
-                            @if is_shown { ", in outline" } "."
+                            "Data as recorded at that time. "
+                            (words::count(late, "value", "values")) " for this period arrived later"
+                            @if is_shown { " (shown in outline)" } "."
                         },
                     }
                 }
                 @if late > 0 {
                     @if is_shown {
-                        a.btn href=(self.visit.with("later", "")) { "Hide what came later" }
+                        a.btn href=(self.visit.with("later", "")) { "Hide data received later" }
                     } @else {
-                        a.btn href=(self.visit.with("later", "1")) { "Show what came later" }
+                        a.btn href=(self.visit.with("later", "1")) { "Show data received later" }
                     }
                 }
-                a."btn main" href=(self.without_moment()) { "Back to now" }
+                a."btn main" href=(self.current_view_url()) { "Return to current view" }
             }
         }
     }
@@ -284,10 +296,10 @@ impl PatientPage<'_> {
         let open = &self.view.alerts.open;
         if open.is_empty() {
             let last = self.view.alerts.recent.first();
-            let more = last.map_or("There was none yet.".to_owned(), |alert| {
-                format!("The last one was {}.", about(alert))
+            let more = last.map_or("No previous alerts.".to_owned(), |alert| {
+                format!("Last alert: {}.", alert_title(alert))
             });
-            return panel("Alerts", html! {}, blank("ok", "No open alert", &more));
+            return panel("Alerts", html! {}, empty_state("ok", "No open alerts", &more));
         }
         panel(
             "Alerts",
@@ -298,22 +310,26 @@ impl PatientPage<'_> {
                         li {
                             (urgency(alert).sign())
                             span.grow {
-                                b { (about(alert)) } br;
+                                b { (alert_title(alert)) } br;
                                 small.dim {
                                     (now.age(&alert.raised_at))
                                     @if let Some(muted) = &alert.muted {
-                                        ", muted until " (now.time(&muted.until)) " by "
+                                        ", snoozed until " (now.time(&muted.until)) " by "
                                         bdi { (muted.by) } ": " (muted.reason)
                                     } @else if let Some(by) = &alert.acknowledged_by {
-                                        ", taken by " bdi { (by) }
+                                        ", acknowledged by " bdi { (by) }
                                     }
                                 }
                                 @if self.moment.is_none() {
                                     div."line no-print" {
-                                        @if !is_taken(alert) { (take(self.visit, alert, "btn")) }
-                                        (call(self.visit, alert))
-                                        @if alert.muted.is_some() { (unmute(self.visit, alert)) }
-                                        @else { (mute(self.visit, alert)) }
+                                        @if !is_handled(alert) {
+                                            (acknowledge_button(self.visit, alert, "btn"))
+                                        }
+                                        (escalate_button(self.visit, alert))
+                                        @if alert.muted.is_some() {
+                                            (cancel_snooze_button(self.visit, alert))
+                                        }
+                                        @else { (snooze_form(self.visit, alert)) }
                                     }
                                 }
                             }

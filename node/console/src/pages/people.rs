@@ -1,4 +1,4 @@
-//! Who patients are: names for lists of keys, by one search that records each look.
+//! Resolves patient keys to names and demographics with a FHIR search, which audits each access.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,18 +6,19 @@ use maud::{Markup, html};
 use schema_api::view::{Demographics, PersonName};
 use serde_json::Value;
 
+use crate::address::url_encode;
 use crate::api::{Api, ApiFailure};
 use crate::words::{self, Now};
 
-/// Patients of one search: their keys stand in its address.
+/// The maximum number of patients per search, because their keys are sent in the URL.
 const SEARCHED_MAX: usize = 50;
 
-/// What a list says of each patient.
+/// Demographics for the patients in a list, by key.
 #[derive(Default)]
 pub(crate) struct People(BTreeMap<String, Demographics>);
 
 impl People {
-    /// Looks up some patients. Who may not be seen by name stays without one.
+    /// Loads the given patients. Patients whom the user may not identify are omitted.
     pub(crate) async fn of<'a>(
         api: &Api,
         keys: impl IntoIterator<Item = &'a str>,
@@ -37,21 +38,21 @@ impl People {
         Ok(Self(people))
     }
 
-    /// Whether nobody may be seen by name.
+    /// Whether no patients were loaded, for example because the user may not see their names.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// What is told of one.
+    /// Returns a patient's name, or `None` if the patient was not loaded.
     pub(crate) fn person(&self, key: &str) -> Option<Option<&PersonName>> {
         self.0.get(key).map(|person| person.name.as_ref())
     }
 
-    /// Name, age and sex, leading to the chart.
-    pub(crate) fn shown(&self, now: &Now, key: &str) -> Markup {
+    /// Renders the name as a link to the chart, followed by age and sex.
+    pub(crate) fn chart_link(&self, now: &Now, key: &str) -> Markup {
         let person = self.0.get(key);
         html! {
-            a.who href=(chart(key)) {
+            a.who href=(chart_url(key)) {
                 @match person {
                     Some(person) => (words::name(person.name.as_ref())),
                     None => bdi.mono { (key) },
@@ -63,8 +64,8 @@ impl People {
         }
     }
 
-    /// Name, birth date and key, to tell namesakes apart.
-    pub(crate) fn identified(&self, key: &str) -> Markup {
+    /// Renders the name, birth date and key, to distinguish patients with the same name.
+    pub(crate) fn full_identity(&self, key: &str) -> Markup {
         let person = self.0.get(key);
         html! {
             (self.name(key))
@@ -75,7 +76,7 @@ impl People {
         }
     }
 
-    /// Only the name.
+    /// Renders only the name.
     pub(crate) fn name(&self, key: &str) -> Markup {
         match self.0.get(key) {
             Some(person) => words::name(person.name.as_ref()),
@@ -84,9 +85,9 @@ impl People {
     }
 }
 
-/// The address of a patient's chart.
-pub(crate) fn chart(key: &str) -> String {
-    format!("/console/patient/{}", crate::address::encoded(key))
+/// Returns the URL of a patient's chart.
+pub(crate) fn chart_url(key: &str) -> String {
+    format!("/console/patient/{}", url_encode(key))
 }
 
 fn person(resource: &Value) -> Option<(String, Demographics)> {

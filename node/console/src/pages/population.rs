@@ -1,25 +1,26 @@
-//! Patients in groups, without names. Groups below ten are shown as "few", also where another
-//! number would give them away.
+//! Aggregate patient counts, without names. Groups smaller than ten are suppressed and shown as
+//! "few". Other counts are suppressed too if they would reveal a small group.
 
 use maud::{Markup, html};
 use schema_api::query::QueryAnswer;
 use serde_json::Value;
 
-use super::ward::{ask, text};
-use crate::address::encoded;
+use super::ward::{run_live_query, text};
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{failed, panel, tabs};
+use crate::parts::{error_state, panel, tabs};
 use crate::visit::Visit;
 use crate::words::{self, grouped};
 
-/// Groups with fewer people are not told.
+/// Groups smaller than this are suppressed.
 const PEOPLE_MIN: u64 = 10;
-/// Who is looked at: those in hospital, or everybody whom somebody saw within a year.
+/// The query conditions for the two populations: current inpatients, and all patients seen within a
+/// year.
 const IN_HOSPITAL: &str = "in_hospital";
 const IN_A_YEAR: &str = "(in_hospital or days_since(last_observed_at) <= 365)";
 
-/// A way to part people into groups.
+/// A column by which patients are grouped.
 struct Grouping {
     title: &'static str,
     column: &'static str,
@@ -28,19 +29,19 @@ struct Grouping {
 const GROUPS: [Grouping; 3] = [
     Grouping { title: "Risk by NEWS2", column: "news2_band" },
     Grouping { title: "Sex", column: "sex" },
-    Grouping { title: "Why they are here", column: "encounter_class" },
+    Grouping { title: "Encounter type", column: "encounter_class" },
 ];
 
-/// What the newest values say of a person, with the condition for Query.
+/// Clinical findings based on the latest values, each with its query condition.
 const FINDINGS: [(&str, &str); 8] = [
-    ("High blood pressure, from 140 mmHg", "systolic >= 140"),
+    ("High blood pressure, systolic ≥ 140 mmHg", "systolic >= 140"),
     ("Kidney injury", "kdigo_aki >= 1"),
-    ("Low oxygen, below 92 %", "spo2 < 92"),
-    ("Fever, from 38 °C", "temperature >= 38"),
+    ("Oxygen saturation below 92 %", "spo2 < 92"),
+    ("Fever, ≥ 38 °C", "temperature >= 38"),
     ("Lactate above 2 mmol/L", "lactate > 2"),
-    ("Potassium from 5.5 mmol/L", "potassium >= 5.5"),
+    ("Potassium ≥ 5.5 mmol/L", "potassium >= 5.5"),
     ("Haemoglobin below 10 g/dL", "haemoglobin < 10"),
-    ("Possible sepsis, qSOFA from 2", "qsofa >= 2"),
+    ("Possible sepsis, qSOFA ≥ 2", "qsofa >= 2"),
 ];
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
@@ -48,12 +49,12 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let whom = if is_year { IN_A_YEAR } else { IN_HOSPITAL };
     let total = count(visit, whom).await?;
     let mut panels = Vec::new();
-    // Who left has no reason to be here.
+    // Discharged patients have no current encounter type.
     for group in GROUPS.iter().filter(|group| !is_year || group.column != "encounter_class") {
         let column = group.column;
         let question =
             format!("select {column}, count(*) from patients where {whom} group by {column}");
-        panels.push(shown(group, ask(&visit.api, &question).await));
+        panels.push(grouping_panel(group, run_live_query(&visit.api, &question).await));
     }
     let mut findings = Vec::new();
     for (name, condition) in FINDINGS {
@@ -62,8 +63,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     }
     let at = visit.now.at.with_timezone(&visit.now.zone).format("%H:%M");
     let choices = tabs(&[
-        ("In hospital now", visit.with("seen", ""), !is_year),
-        ("Seen in 12 months", visit.with("seen", "year"), is_year),
+        ("Current inpatients", visit.with("seen", ""), !is_year),
+        ("Seen in the last 12 months", visit.with("seen", "year"), is_year),
     ]);
     let main = html! {
         div.line {
@@ -71,10 +72,11 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
             span.grow {}
             p.soft {
                 @if total >= PEOPLE_MIN { (grouped(total)) } @else { "Few" }
-                " people at " (at) ". No names here; groups below 10 are “few”."
+                " patients as \
+                 of " (at) ". No names are shown. Groups smaller than 10 appear as “few”."
             }
         }
-        (found(&findings, total))
+        (findings_panel(&findings, total))
         div."cols even" { @for panel in panels { (panel) } }
     };
     let (title, follows) = ("Population".to_owned(), UpdateTrigger::Nothing);
@@ -83,23 +85,24 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
 
 async fn count(visit: &Visit, whom: &str) -> Result<u64, ApiFailure> {
     let question = format!("select count(*) from patients where {whom}");
-    let answer = ask(&visit.api, &question).await?;
+    let answer = run_live_query(&visit.api, &question).await?;
     Ok(answer.rows.first().and_then(|row| row.get("count(*)")?.as_u64()).unwrap_or(0))
 }
 
-/// What people have; each leads to its question, which shows names only to those who treat.
-fn found(findings: &[(&str, String, u64)], total: u64) -> Markup {
-    let told = |number: u64| Some(number).filter(|number| may_be_told(*number, total));
+/// Renders the clinical findings. Each links to its query, which shows names only to treating
+/// staff.
+fn findings_panel(findings: &[(&str, String, u64)], total: u64) -> Markup {
+    let told = |number: u64| Some(number).filter(|number| may_disclose(*number, total));
     let mut findings: Vec<_> = findings.iter().collect();
     findings.sort_by_key(|(name, _, number)| (std::cmp::Reverse(told(*number)), *name));
-    let address = |question: &str| format!("/console/query?q={}", encoded(question));
+    let address = |question: &str| format!("/console/query?q={}", url_encode(question));
     panel(
-        "What they have",
-        html! { span.dim { "by their newest values" } },
+        "Clinical findings",
+        html! { span.dim { "based on the latest values" } },
         html! {
             table {
                 thead { tr {
-                    th scope="col" { "Finding" } th.num scope="col" { "People" }
+                    th scope="col" { "Finding" } th.num scope="col" { "Patients" }
                     th scope="col" { "Share" }
                     th.num scope="col" { span.vh { "Percent" } }
                 } }
@@ -114,7 +117,7 @@ fn found(findings: &[(&str, String, u64)], total: u64) -> Markup {
                                     td.num { (percent(number, total)) }
                                 },
                                 None => {
-                                    td.num { (left_out(*number)) } td {} td {}
+                                    td.num { (suppressed_label(*number)) } td {} td {}
                                 },
                             }
                         }
@@ -125,28 +128,29 @@ fn found(findings: &[(&str, String, u64)], total: u64) -> Markup {
     )
 }
 
-/// Neither those who have it nor those who do not are few: the whole is told too. Nobody at all is
-/// no group.
-const fn may_be_told(number: u64, total: u64) -> bool {
+/// Whether a count may be shown. The total is also shown, so neither the count nor its complement
+/// may be small. A complement of zero is allowed.
+const fn may_disclose(number: u64, total: u64) -> bool {
     let others = total.saturating_sub(number);
     number >= PEOPLE_MIN && (others == 0 || others >= PEOPLE_MIN)
 }
 
-/// Why a number is not told: it is small, or it would give a small one away.
-fn left_out(number: u64) -> Markup {
-    html! { span.dim { @if number < PEOPLE_MIN { "few" } @else { "not shown" } } }
+/// Renders the placeholder for a suppressed count, which is either small or would reveal a small
+/// count.
+fn suppressed_label(number: u64) -> Markup {
+    html! { span.dim { @if number < PEOPLE_MIN { "few" } @else { "suppressed" } } }
 }
 
-/// `38.1 %`.
+/// Formats a percentage, for example `38.1 %`.
 fn percent(part: u64, whole: u64) -> String {
     let tenths = (part * 1_000).checked_div(whole).unwrap_or(0);
     format!("{}.{}\u{a0}%", tenths / 10, tenths % 10)
 }
 
-fn shown(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> Markup {
+fn grouping_panel(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> Markup {
     let answer = match answer {
         Ok(answer) => answer,
-        Err(trouble) => return panel(group.title, html! {}, failed(group.title, &trouble)),
+        Err(trouble) => return panel(group.title, html! {}, error_state(group.title, &trouble)),
     };
     let numbers: Vec<(String, u64)> = answer
         .rows
@@ -155,7 +159,7 @@ fn shown(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> Markup {
             (text(row, group.column), row.get("count(*)").and_then(Value::as_u64).unwrap_or(0))
         })
         .collect();
-    let told = told(&numbers);
+    let told = suppress_small_groups(&numbers);
     let most = told.iter().flatten().copied().max().unwrap_or(1).max(1);
     panel(
         group.title,
@@ -165,7 +169,7 @@ fn shown(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> Markup {
                 @for ((name, all), number) in numbers.iter().zip(&told) {
                     tr {
                         th scope="row" {
-                            (if name.is_empty() { "Not known".to_owned() }
+                            (if name.is_empty() { "Unknown".to_owned() }
                               else { words::capitalised(&name.replace('-', " ")) }) }
                         td {
                             @if let Some(number) = number {
@@ -174,7 +178,7 @@ fn shown(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> Markup {
                         }
                         td.num {
                             @match number {
-                                Some(number) => (grouped(*number)), None => (left_out(*all))
+                                Some(number) => (grouped(*number)), None => (suppressed_label(*all))
                             }
                         }
                     }
@@ -184,9 +188,10 @@ fn shown(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> Markup {
     )
 }
 
-/// Numbers that may be told. The whole is known, and subtracting tells how many the others are
-/// together: the next smallest are left out too until these are no small group either.
-fn told(numbers: &[(String, u64)]) -> Vec<Option<u64>> {
+/// Applies small-cell suppression. The total is known, so subtraction reveals the sum of the
+/// suppressed groups. The next smallest groups are therefore suppressed too, until that sum is no
+/// longer small.
+fn suppress_small_groups(numbers: &[(String, u64)]) -> Vec<Option<u64>> {
     let mut told: Vec<Option<u64>> = numbers
         .iter()
         .map(|(_, number)| Some(*number).filter(|number| *number >= PEOPLE_MIN))
@@ -215,7 +220,9 @@ mod tests {
     #[test]
     fn no_small_group_can_be_found_by_subtraction() {
         let groups = |numbers: &[u64]| {
-            told(&numbers.iter().map(|number| (String::new(), *number)).collect::<Vec<_>>())
+            suppress_small_groups(
+                &numbers.iter().map(|number| (String::new(), *number)).collect::<Vec<_>>(),
+            )
         };
         assert_eq!(groups(&[40, 3, 25]), [Some(40), None, None]);
         assert_eq!(groups(&[40, 3, 2, 25]), [Some(40), None, None, None], "five are few, too");
@@ -225,9 +232,9 @@ mod tests {
     }
 
     #[test]
-    fn those_without_a_finding_are_no_small_group_either() {
-        assert!(may_be_told(10, 20) && may_be_told(20, 20));
-        assert!(!may_be_told(9, 200) && !may_be_told(195, 200) && !may_be_told(0, 200));
+    fn the_complement_of_a_finding_must_not_be_small_either() {
+        assert!(may_disclose(10, 20) && may_disclose(20, 20));
+        assert!(!may_disclose(9, 200) && !may_disclose(195, 200) && !may_disclose(0, 200));
         assert_eq!(percent(381, 1_000), "38.1\u{a0}%");
     }
 }

@@ -1,5 +1,6 @@
-//! One refused message: what is wrong with it, where and what would be right; trying a repair
-//! before it counts, on this one and then on all alike; or discarding it with a reason.
+//! The page for one quarantined message. It shows the error, its location and the suggested
+//! correction. The user can validate a repair with a dry run and apply it to this message or to all
+//! similar ones, or discard the message with a reason.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,32 +9,34 @@ use schema_api::quarantine::{QuarantineItem, QuarantineList, Repair};
 use schema_api::source::Rehearsal;
 use serde_json::{Value, json};
 
-use super::raw::Raw;
-use super::sources::{IN_PART, fault, plain_reason, sender};
-use crate::address::encoded;
+use super::raw::RawMessage;
+use super::sources::{IN_PART, grouping_key, plain_reason, sender};
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{failed, outcome, panel, sign, tag};
+use crate::parts::{error_state, outcome, panel, sign, tag};
 use crate::visit::Visit;
 use crate::words::{self, count};
 
-/// Characters of a message that can be edited as a whole.
+/// The maximum size of a message whose full text can be edited.
 const EDITED_MAX: usize = 40_000;
 
-/// Everything about an item that its page needs.
+/// The data needed to render a quarantine item.
 struct ItemView<'a> {
     visit: &'a Visit,
     item: &'a QuarantineItem,
-    raw: Raw<'a>,
-    /// Its place among those that are alike, from 1, how many there are, and the next one.
+    raw: RawMessage<'a>,
+    /// The item's 1-based position among items with the same error, their total, and the ID of the
+    /// next one.
     among: (usize, usize, Option<String>),
     tried: Option<Result<Rehearsal, ApiFailure>>,
 }
 
 pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     let reason = visit.parameter("show");
-    let because = reason.map(|reason| format!("?reason={}", encoded(reason))).unwrap_or_default();
-    let address = format!("/api/v1/quarantine/{}", encoded(id));
+    let because =
+        reason.map(|reason| format!("?reason={}", url_encode(reason))).unwrap_or_default();
+    let address = format!("/api/v1/quarantine/{}", url_encode(id));
     let asked = format!("{address}{because}");
     let (item, list) = tokio::join!(
         visit.api.get::<QuarantineItem>(&asked),
@@ -51,15 +54,16 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
         }
     };
     let list = list.map(|list| list.items).unwrap_or_default();
-    let raw = Raw { text: &text, location: &item.location, is_open: reason.is_some() };
-    let seen = ItemView { visit, item: &item, raw, among: among(&list, &item), tried };
+    let raw = RawMessage { text: &text, location: &item.location, is_open: reason.is_some() };
+    let seen =
+        ItemView { visit, item: &item, raw, among: position_among_similar(&list, &item), tried };
     let main = html! {
         (outcome(visit))
         div."cols even" {
             div.stack { (seen.message()) }
             div.stack {
-                @if let Some(tried) = &seen.tried { (rehearsed(tried)) }
-                @if item.resolved_at.is_none() { (seen.by_hand()) (seen.discard()) }
+                @if let Some(tried) = &seen.tried { (dry_run_panel(tried)) }
+                @if item.resolved_at.is_none() { (seen.edit_panel()) (seen.discard()) }
                 (seen.facts())
             }
         }
@@ -73,15 +77,19 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     })
 }
 
-fn among(list: &[QuarantineItem], item: &QuarantineItem) -> (usize, usize, Option<String>) {
-    let alike: Vec<&QuarantineItem> = list.iter().filter(|one| fault(one) == fault(item)).collect();
+fn position_among_similar(
+    list: &[QuarantineItem],
+    item: &QuarantineItem,
+) -> (usize, usize, Option<String>) {
+    let alike: Vec<&QuarantineItem> =
+        list.iter().filter(|one| grouping_key(one) == grouping_key(item)).collect();
     let place = alike.iter().position(|one| one.id == item.id);
     let next = place.map_or(0, |place| place + 1) % alike.len().max(1);
     let next = alike.get(next).filter(|next| next.id != item.id).map(|next| next.id.clone());
     (place.map_or(0, |place| place + 1), alike.len(), next)
 }
 
-/// A value of the message, in quotation marks.
+/// Formats a value of the message for display inside quotation marks.
 fn quoted(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -91,16 +99,16 @@ fn quoted(value: &Value) -> String {
 }
 
 impl ItemView<'_> {
-    /// Whether the values at the faulty place may stand in the page.
-    fn tells(&self) -> bool {
-        self.raw.is_open || !self.raw.is_of_person()
+    /// Whether the values at the error location may be shown.
+    fn may_show_values(&self) -> bool {
+        self.raw.is_open || !self.raw.is_error_identifying()
     }
 
     fn message(&self) -> Markup {
         let (place, all, next) = &self.among;
         let title = words::capitalised(&plain_reason(self.item));
         let more = html! {
-            @if self.item.resolved_at.is_some() { (tag("calm", "ok", "Ended")) }
+            @if self.item.resolved_at.is_some() { (tag("calm", "ok", "Resolved")) }
             @if *all > 1 && *place > 0 { span."dim nowrap" { (place) " of " (all) } }
             @if let Some(next) = next { a.btn href={ "/console/sources/" (next) } { "Next" } }
         };
@@ -109,72 +117,75 @@ impl ItemView<'_> {
             more,
             html! {
                 div.pad { (self.fault()) }
-                (self.raw.shown())
+                (self.raw.render_message())
                 @if self.item.resolved_at.is_none() { div."pad line" { (self.steps()) } }
-                (self.show())
+                (self.reveal_control())
             },
         )
     }
 
-    /// What is wrong and what would be right, in words.
+    /// Describes the error and the suggested correction.
     fn fault(&self) -> Markup {
-        let place = self.raw.place();
+        let place = self.raw.describe_location();
         html! {
-            b { (place.unwrap_or_else(|| "The whole of it".to_owned())) ": " }
+            b { (place.unwrap_or_else(|| "Entire message".to_owned())) ": " }
             @match &self.item.repair {
                 Some(Repair { words, edits, .. }) => {
-                    @if let Some(edit) = edits.first().filter(|_| self.tells()) {
+                    @if let Some(edit) = edits.first().filter(|_| self.may_show_values()) {
                         @match edit.was.as_deref() {
                             None | Some("") => { q { (quoted(&edit.value)) } " is missing" },
-                            Some(was) => { q { (was) } " is to be " q { (quoted(&edit.value)) } },
+                            Some(was) => { q { (was) } " should be " q { (quoted(&edit.value)) } },
                         }
                         ": "
                     }
                     (words) "."
                     @let further = edits.len().saturating_sub(1);
                     @if further > 0 {
-                        " " (count(further, "further place changes", "further places change")) "."
+                        " " (count(further, "other field is also \
+                            changed", "other fields are also changed")) "."
                     }
                 },
                 None => {
                     (plain_reason(self.item)) ". "
-                    span.soft { "What is right only a person can say." }
+                    span.soft { "Manual correction required." }
                 },
             }
-            @if self.item.reason.starts_with(IN_PART) { " The rest of it was taken." }
+            @if self.item.reason.starts_with(IN_PART) { " The rest of the message was accepted." }
             " " span."dim mono" { (self.item.code) }
         }
     }
 
-    /// First a trial, then this one, then all alike.
+    /// Renders the actions: first a dry run, then reprocessing of this message or of all similar
+    /// messages.
     fn steps(&self) -> Markup {
         let all = self.among.1;
         let repair = self.item.repair.as_ref();
         let name = repair.map_or("as-it-is", |repair| repair.name.as_str());
-        let edit = repair.and_then(|repair| repair.edits.first()).filter(|_| self.tells());
+        let edit =
+            repair.and_then(|repair| repair.edits.first()).filter(|_| self.may_show_values());
         let words = match (repair, edit) {
-            (None, _) => "Try it as it is".to_owned(),
+            (None, _) => "Validate unchanged".to_owned(),
             (Some(_), Some(edit)) if quoted(&edit.value).chars().count() <= 20 => {
-                format!("Try “{}” on this one", quoted(&edit.value))
+                format!("Validate with “{}”", quoted(&edit.value))
             }
-            (Some(_), _) => "Try the repair on this one".to_owned(),
+            (Some(_), _) => "Validate the repair".to_owned(),
         };
         let is_sound = matches!(&self.tried, Some(Ok(tried)) if tried.would_be_taken);
         html! {
             @if is_sound {
                 (self.form("repair", repair, html! {
-                    button."btn main" { "Take this one" }
+                    button."btn main" { "Reprocess message" }
                 }))
                 @if all > 1 {
                     (self.form("repair-alike", repair, html! {
-                        button.btn { "Take all " (all) " alike" }
+                        button.btn { "Reprocess all " (all) " similar messages" }
                     }))
                 }
             } @else {
                 a."btn main" href=(self.visit.with("try", name)) { (words) }
                 @if all > 1 {
-                    a.btn role="link" aria-disabled="true" title="Try it on this one first" {
-                        "Then all " (all) "…"
+                    a.btn role="link" aria-disabled="true" title="Validate this message first" {
+                        "Reprocess all " (all) "…"
                     }
                 }
             }
@@ -184,7 +195,7 @@ impl ItemView<'_> {
     fn form(&self, what: &str, repair: Option<&Repair>, body: Markup) -> Markup {
         html! {
             form method="post" action={ "/console/do/" (what) } {
-                (self.visit.proof())
+                (self.visit.csrf_field())
                 input type="hidden" name="to" value="/console/sources";
                 input type="hidden" name="item" value=(self.item.id);
                 @if let Some(repair) = repair {
@@ -195,20 +206,20 @@ impl ItemView<'_> {
         }
     }
 
-    /// Patient data come with a reason, which is recorded.
-    fn show(&self) -> Markup {
+    /// Renders the control that reveals patient data. It requires a reason, which is audited.
+    fn reveal_control(&self) -> Markup {
         if self.raw.is_open {
             return html! {
                 footer {
-                    "Patient data is shown, and that is recorded. "
-                    a href=(self.visit.with("show", "")) { "Hide it" }
+                    "Patient data is shown. Your access has been logged. "
+                    a href=(self.visit.with("show", "")) { "Hide patient data" }
                 }
             };
         }
         html! {
             footer {
-                "Patient data is hidden, and not in this page. To show it you give a reason, "
-                "and it is recorded."
+                "Patient data has been removed from this page. To view it, enter a reason, "
+                "which will be recorded in the audit log."
                 form.line method="get" action={ "/console/sources/" (self.item.id) } {
                     label."line grow" { "Reason" input.grow name="show" required maxlength="200"; }
                     button.btn { (sign("eye")) "Show patient data" }
@@ -217,8 +228,8 @@ impl ItemView<'_> {
         }
     }
 
-    /// One place, or the whole text where patient data is shown.
-    fn by_hand(&self) -> Markup {
+    /// Renders forms to edit one field or, when patient data is shown, the full message.
+    fn edit_panel(&self) -> Markup {
         let place = &self.item.location;
         let has_place = place.contains(['-', '.']);
         let is_whole = self.raw.is_open && self.raw.text.len() <= EDITED_MAX;
@@ -229,24 +240,24 @@ impl ItemView<'_> {
                         (self.form("repair", None, html! {
                             div."pad stack" {
                                 input type="hidden" name="place" value=(place);
-                                label { "What is to stand at " (place) input.mono name="value"; }
-                                div.line { button.btn { "Take it so" } }
+                                label { "New value for " (place) input.mono name="value"; }
+                                div.line { button.btn { "Save and reprocess" } }
                             }
                         }))
                     }
                     @if is_whole {
                         (self.form("repair", None, html! {
                             div."pad stack" {
-                                label { "The whole text"
+                                label { "Full message"
                                     textarea.mono name="text" rows="12" spellcheck="false" {
                                         (self.raw.text.replace("\r\n", "\n").replace('\r', "\n"))
                                     }
                                 }
-                                div.line { button.btn { "Take this text" } }
+                                div.line { button.btn { "Save and reprocess" } }
                             }
                         }))
                     } @else {
-                        footer { "The whole text can be edited where patient data is shown." }
+                        footer { "Show patient data to edit the full message." }
                     }
                 }))
             }
@@ -261,19 +272,20 @@ impl ItemView<'_> {
             html! {
                 (self.form("discard", None, html! {
                     div."pad stack" {
-                        label { "Why it is not to be taken"
+                        label { "Reason for discarding"
                             input name="reason" required maxlength="200";
                         }
                         @if all > 1 {
                             label.line {
                                 input type="checkbox" name="alike" value="true";
-                                "The same for all " (all) " alike"
+                                "Apply to all " (all) " similar messages"
                             }
                         }
                         div.line { button."btn risky" { "Discard" } }
                     }
                 }))
-                footer { "It is kept with the reason, and found under “Ended”." }
+                footer { "Discarded messages are retained with the reason and listed under \
+                    “Resolved”." }
             },
         )
     }
@@ -281,22 +293,22 @@ impl ItemView<'_> {
     fn facts(&self) -> Markup {
         let item = self.item;
         panel(
-            "Where it came from",
+            "Message details",
             html! {},
             html! {
                 dl."facts pad" {
                     dt { "Source" }
                     dd {
-                        a href={ "/console/sources?source=" (encoded(&item.source)) } {
+                        a href={ "/console/sources?source=" (url_encode(&item.source)) } {
                             bdi { (sender(item)) }
                         }
                         ", by " (item.channel)
                     }
-                    dt { "Came" } dd { (self.visit.now.time(&item.received_at)) }
-                    dt { "Tried" } dd { (super::alerts::times(item.attempts)) }
+                    dt { "Received" } dd { (self.visit.now.time(&item.received_at)) }
+                    dt { "Attempted" } dd { (super::alerts::times(item.attempts)) }
                     dt { "Size" } dd { (words::grouped(item.bytes)) " bytes" }
                     @if let Some(at) = &item.resolved_at {
-                        dt { "Ended" }
+                        dt { "Resolved" }
                         dd {
                             (self.visit.now.time(at)) ", " bdi { (item.resolution) }
                         }
@@ -307,16 +319,16 @@ impl ItemView<'_> {
     }
 }
 
-/// What a message would do; nothing of it is recorded.
-pub(crate) fn rehearsed(tried: &Result<Rehearsal, ApiFailure>) -> Markup {
-    let title = "What it would do";
+/// Renders the result of a dry run, which stores nothing.
+pub(crate) fn dry_run_panel(tried: &Result<Rehearsal, ApiFailure>) -> Markup {
+    let title = "Dry run result";
     let tried = match tried {
         Ok(tried) => tried,
-        Err(trouble) => return panel(title, html! {}, failed("The trial", trouble)),
+        Err(trouble) => return panel(title, html! {}, error_state("The dry run", trouble)),
     };
     let verdict = match tried.would_be_taken {
-        true => tag("calm", "ok", "Would be taken"),
-        false => tag("full", "crit", "Would be refused"),
+        true => tag("calm", "ok", "Would be accepted"),
+        false => tag("full", "crit", "Would be rejected"),
     };
     let findings = tried.refused.iter().chain(&tried.warnings);
     let is_empty = tried.patients.is_empty() && tried.refused.is_none();
@@ -334,21 +346,24 @@ pub(crate) fn rehearsed(tried: &Result<Rehearsal, ApiFailure>) -> Markup {
                 }
                 @for patient in &tried.patients {
                     li {
-                        "Patient " @if patient.known { "known here" } @else { "new here" } ": "
+                        "Patient " @if patient.known { "already \
+                            registered" } @else { "not yet registered" } ": "
                         (count(patient.would_record.len(), "entry", "entries"))
-                        @if let Some(reason) = &patient.refused { ", refused: " (reason.reason) }
-                        @if patient.withheld { ". Scores and alerts are not for you" }
+                        @if let Some(reason) = &patient.refused { ", rejected: " (reason.reason) }
+                        @if patient.withheld { ". You are not authorised to view scores and \
+                            alerts" }
                         ul.soft { @for entry in patient.would_record.iter().take(8) {
-                            // Other entries say who somebody is.
+                            // Other kinds of entry can identify the patient, so only their kind is
+                            // shown.
                             @let tells = matches!(entry.kind.as_str(), "observation" | "score");
                             @let kind = entry.kind.replace('-', " ");
                             li { (words::capitalised(if tells { &entry.text } else { &kind })) }
                         } }
                     }
                 }
-                @if is_empty { li { "It changes no patient." } }
+                @if is_empty { li { "No patient record would change." } }
             }
-            footer { "Nothing counted yet." }
+            footer { "Nothing has been stored." }
         },
     )
 }

@@ -1,18 +1,18 @@
-//! A refused message as text, with the fault marked. Patient data in it is replaced by a
-//! placeholder of fixed length until the user asks for it, since even the length of a name reveals
-//! something.
+//! Renders a quarantined message as text, with the error highlighted. Until the user asks to see
+//! it, patient data is replaced by a fixed-length placeholder, because even the length of a name
+//! reveals information.
 
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use serde_json::Value;
 
-use crate::parts::shortened;
+use crate::parts::truncation_note;
 
-/// Lines of a message that a page shows.
+/// The maximum number of message lines shown.
 const LINES_MAX: usize = 500;
-/// Segments of HL7 v2 that say who somebody is, with the fields that do not.
-const OF_PERSONS: [(&str, &[usize]); 8] = [
+/// The HL7 v2 segments that identify a person, each with the fields that are safe to show.
+const IDENTIFYING_SEGMENTS: [(&str, &[usize]); 8] = [
     ("PID", &[1]),
     ("PD1", &[]),
     ("NK1", &[1]),
@@ -22,8 +22,8 @@ const OF_PERSONS: [(&str, &[usize]); 8] = [
     ("GT1", &[1]),
     ("ACC", &[]),
 ];
-/// Members of FHIR resources that do.
-const MEMBERS_OF_PERSONS: [&str; 11] = [
+/// The FHIR elements that identify a person.
+const IDENTIFYING_ELEMENTS: [&str; 11] = [
     "identifier",
     "name",
     "telecom",
@@ -37,20 +37,20 @@ const MEMBERS_OF_PERSONS: [&str; 11] = [
     "subject",
 ];
 
-/// Something that a page does not say.
+/// Renders the placeholder for hidden patient data.
 fn hidden() -> Markup {
     html! { span.hide title="Patient data, hidden" { "xxxxxxxx" } }
 }
 
-/// A message and the place where it is wrong.
-pub(crate) struct Raw<'a> {
+/// A raw message and the location of its error.
+pub(crate) struct RawMessage<'a> {
     pub(crate) text: &'a str,
     pub(crate) location: &'a str,
     /// Whether patient data is shown.
     pub(crate) is_open: bool,
 }
 
-/// A place such as `OBX[3]-5.1`.
+/// A parsed location such as `OBX[3]-5.1`.
 struct FaultLocation<'a> {
     segment: &'a str,
     number: usize,
@@ -69,23 +69,23 @@ impl<'a> FaultLocation<'a> {
     }
 }
 
-impl Raw<'_> {
+impl RawMessage<'_> {
     pub(crate) fn is_json(&self) -> bool {
         self.text.trim_start().starts_with(['{', '['])
     }
 
-    /// Whether the faulty place says who somebody is.
-    pub(crate) fn is_of_person(&self) -> bool {
+    /// Whether the error is in a field that identifies a person.
+    pub(crate) fn is_error_identifying(&self) -> bool {
         if self.is_json() {
             let mut names = self.location.split(['.', '[']);
-            return names.any(|name| MEMBERS_OF_PERSONS.contains(&name));
+            return names.any(|name| IDENTIFYING_ELEMENTS.contains(&name));
         }
         FaultLocation::of(self.location)
             .is_some_and(|marked| is_hidden(marked.segment, marked.field))
     }
 
-    /// The line and field in words: `Line 5, field OBX-5`.
-    pub(crate) fn place(&self) -> Option<String> {
+    /// Describes the error location, for example `Line 5, field OBX-5`.
+    pub(crate) fn describe_location(&self) -> Option<String> {
         if self.is_json() {
             return Some(self.location.to_owned()).filter(|place| !place.is_empty());
         }
@@ -106,25 +106,26 @@ impl Raw<'_> {
         self.text.split(['\r', '\n']).filter(|line| !line.trim().is_empty())
     }
 
-    pub(crate) fn shown(&self) -> Markup {
+    pub(crate) fn render_message(&self) -> Markup {
         if !self.is_json() {
-            return html! { (self.segments()) (shortened(LINES_MAX, self.lines().count())) };
+            return html! { (self.segments()) (truncation_note(LINES_MAX, self.lines().count())) };
         }
         let Ok(value) = schema_budget::json::parse(self.text.as_bytes()) else {
             return html! {
                 @if self.is_open {
                     ol.raw { @for line in self.lines().take(LINES_MAX) { li { (line) } } }
-                    (shortened(LINES_MAX, self.lines().count()))
+                    (truncation_note(LINES_MAX, self.lines().count()))
                 } @else {
                     div."pad soft" {
-                        "It is no complete JSON, so that patient data in it cannot be told apart."
+                        "The message is not valid JSON, so it cannot be shown with patient data \
+                         hidden."
                     }
                 }
             };
         };
         let mut lines = Lines { raw: self, shown: Vec::new() };
         let root = value.get("resourceType").and_then(Value::as_str).unwrap_or_default();
-        lines.add((&value, root), ("", ""), 0);
+        lines.add(&value, root, "", "", 0);
         let is_cut = lines.shown.len() >= LINES_MAX;
         html! {
             ol."raw json" { @for line in lines.shown { (line) } }
@@ -153,7 +154,7 @@ impl Raw<'_> {
                             @let number = if name == "MSH" { place + 1 } else { place };
                             @if place == 0 { b { (field) } } @else {
                                 (separator)
-                                @let field = self.field((&name, number), field);
+                                @let field = self.field(&name, number, field);
                                 @if marked.is_some_and(|one| one.field == number) {
                                     mark { (field) }
                                 } @else { (field) }
@@ -165,27 +166,27 @@ impl Raw<'_> {
         }
     }
 
-    fn field(&self, (segment, number): (&str, usize), field: &str) -> Markup {
+    fn field(&self, segment: &str, number: usize, field: &str) -> Markup {
         let is_hidden = is_hidden(segment, number) && !self.is_open && !field.is_empty();
         html! { @if is_hidden { (hidden()) } @else { (field) } }
     }
 }
 
 fn is_hidden(segment: &str, number: usize) -> bool {
-    let of_persons = OF_PERSONS.iter().find(|(name, _)| *name == segment);
-    // What segments of a site's own say, nobody knows.
+    let of_persons = IDENTIFYING_SEGMENTS.iter().find(|(name, _)| *name == segment);
+    // The content of site-defined Z segments is unknown, so they are hidden.
     of_persons.map_or(segment.starts_with('Z'), |(_, open)| !open.contains(&number))
 }
 
-/// JSON line by line.
+/// Renders JSON line by line.
 struct Lines<'a> {
-    raw: &'a Raw<'a>,
+    raw: &'a RawMessage<'a>,
     shown: Vec<Markup>,
 }
 
 impl Lines<'_> {
-    /// Adds a value with the name before it and the comma behind it.
-    fn add(&mut self, (value, path): (&Value, &str), (name, end): (&str, &str), depth: usize) {
+    /// Adds a value, preceded by its name and followed by `end` (a comma or nothing).
+    fn add(&mut self, value: &Value, path: &str, name: &str, end: &str, depth: usize) {
         if self.shown.len() >= LINES_MAX {
             return;
         }
@@ -194,13 +195,13 @@ impl Lines<'_> {
             @if !name.is_empty() { b { (name) } ": " }
         };
         let is_bad = path == self.raw.location;
-        let is_person = MEMBERS_OF_PERSONS.contains(&name) && !self.raw.is_open;
+        let is_person = IDENTIFYING_ELEMENTS.contains(&name) && !self.raw.is_open;
         let one = |content: Markup| html! { li.bad[is_bad] { (begin) (content) } };
         if is_person {
             self.shown.push(one(html! { (hidden()) (end) }));
             return;
         }
-        // A place that is missing is marked where it should be.
+        // A missing element is marked where it should appear.
         let lacks = self.raw.location.rsplit_once('.').filter(|(owner, _)| *owner == path);
         let lacks = lacks.filter(|(_, name)| {
             value.is_object() && value.get(name.split('[').next().unwrap_or_default()).is_none()
@@ -219,16 +220,16 @@ impl Lines<'_> {
         let last = members.len() - 1;
         for (at, (name, path, value)) in members.iter().enumerate() {
             let end = if at == last { "" } else { "," };
-            self.add((value, path), (name, end), depth + 1);
+            self.add(value, path, name, end, depth + 1);
         }
         self.shown.push(html! { li { ("\u{a0}\u{a0}".repeat(depth)) (signs[1]) (end) } });
     }
 }
 
-/// A member with its name and its place.
+/// A child value with its name and path.
 type JsonMember<'a> = (String, String, &'a Value);
 
-/// What is within a value, and the signs around it; `None`: nothing is.
+/// Returns the brackets and children of an object or array, or `None` if the value has no children.
 fn members<'a>(value: &'a Value, path: &str) -> Option<([&'static str; 2], Vec<JsonMember<'a>>)> {
     if let Some(members) = value.as_object().filter(|members| !members.is_empty()) {
         let named =
@@ -247,35 +248,37 @@ mod tests {
     const RAW: &str = "MSH|^~\\&|LAB|N|M|H|2026||ORU^R01|7|P|2.5.1\rPID|1||4711^^^N^MR||Brook^Ada\r\
         OBX|1|NM|a||1\rOBX|2|NM|b||4,9\rZPD|Brook";
 
-    fn raw<'a>(text: &'a str, location: &'a str) -> Raw<'a> {
-        Raw { text, location, is_open: false }
+    fn raw<'a>(text: &'a str, location: &'a str) -> RawMessage<'a> {
+        RawMessage { text, location, is_open: false }
     }
 
     #[test]
-    fn the_faulty_field_is_marked_and_nobody_is_named() {
+    fn the_error_is_marked_and_patient_data_is_hidden() {
         let message = raw(RAW, "OBX[2]-5");
-        let shown = message.shown().into_string();
+        let shown = message.render_message().into_string();
         assert!(shown.contains("<mark>4,9</mark>"), "{shown}");
         assert!(!shown.contains("4711") && !shown.contains("Brook"), "{shown}");
-        assert_eq!(message.place().as_deref(), Some("Line 4, field OBX-5"));
-        let open = Raw { is_open: true, ..raw(RAW, "") };
-        assert!(open.shown().into_string().contains("Brook^Ada"));
-        assert!(raw(RAW, "MSH-12").shown().into_string().contains("<mark>2.5.1</mark>"));
-        assert!(raw(RAW, "PID-7").is_of_person() && !raw(RAW, "OBX-5").is_of_person());
+        assert_eq!(message.describe_location().as_deref(), Some("Line 4, field OBX-5"));
+        let open = RawMessage { is_open: true, ..raw(RAW, "") };
+        assert!(open.render_message().into_string().contains("Brook^Ada"));
+        assert!(raw(RAW, "MSH-12").render_message().into_string().contains("<mark>2.5.1</mark>"));
+        assert!(
+            raw(RAW, "PID-7").is_error_identifying() && !raw(RAW, "OBX-5").is_error_identifying()
+        );
     }
 
     #[test]
-    fn a_resource_is_marked_where_it_is_wrong_or_lacks_something() {
+    fn invalid_and_missing_fhir_elements_are_marked() {
         let text = r#"{"resourceType":"Patient","name":[{"family":"Brook"}],"gender":"F"}"#;
-        let shown = raw(text, "Patient.gender").shown().into_string();
+        let shown = raw(text, "Patient.gender").render_message().into_string();
         assert!(
             shown.contains("<mark>&quot;F&quot;</mark>") && !shown.contains("Brook"),
             "{shown}"
         );
         let text = r#"{"resourceType":"Bundle","entry":[{"resource":{"status":"final"}}]}"#;
-        let shown = raw(text, "Bundle.entry[0].resource.code").shown().into_string();
+        let shown = raw(text, "Bundle.entry[0].resource.code").render_message().into_string();
         assert!(shown.contains("<mark>code is missing</mark>"), "{shown}");
-        let broken = raw(r#"{"name":"Brook"#, "").shown().into_string();
+        let broken = raw(r#"{"name":"Brook"#, "").render_message().into_string();
         assert!(!broken.contains("Brook"), "{broken}");
     }
 }

@@ -1,5 +1,5 @@
-//! Systems to which HL7 v2 is sent: what waits, what they refused, when they acknowledged last. A
-//! refused message can be sent again or given up.
+//! Outbound HL7 v2 destinations: queued messages, rejected messages and the time of the last ACK. A
+//! rejected message can be resent or skipped.
 
 use maud::{Markup, html};
 use schema_api::receiver::{MessageRefusal, Receiver, ReceiverList, RefusedMessage};
@@ -7,7 +7,7 @@ use schema_api::receiver::{MessageRefusal, Receiver, ReceiverList, RefusedMessag
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::RICH_ROWS_MAX;
-use crate::parts::{blank, outcome, panel, part, scroll, shortened, tag};
+use crate::parts::{empty_state, outcome, panel, part, scroll, tag, truncation_note};
 use crate::visit::Visit;
 use crate::words::{self, count, grouped};
 
@@ -16,30 +16,34 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let main = html! {
         (outcome(visit))
         (part("receivers", table(visit, &known.receivers)))
-        (part("refused", refused(visit, &known.receivers)))
+        (part("refused", rejected_panel(visit, &known.receivers)))
     };
-    let (title, follows) = ("Receivers".to_owned(), UpdateTrigger::Platform);
+    let (title, follows) = ("Destinations".to_owned(), UpdateTrigger::Platform);
     Ok(Page { title, above: None, at: "receivers", main, follows })
 }
 
 fn table(visit: &Visit, receivers: &[Receiver]) -> Markup {
-    let title = "Where messages go to";
+    let title = "Outbound interfaces";
     if receivers.is_empty() {
-        let more = "The section [[outbound]] of the configuration names systems that get HL7 v2.";
-        return panel(title, html! {}, blank("receivers", "Nobody is told anything", more));
+        let more = "Add HL7 v2 destinations in the [[outbound]] section of the configuration.";
+        return panel(
+            title,
+            html! {},
+            empty_state("receivers", "No destinations configured", more),
+        );
     }
-    // Who needs somebody comes first.
+    // List the destinations that need attention first.
     let mut sorted: Vec<&Receiver> = receivers.iter().collect();
     sorted.sort_by_key(|one| (one.state == "sound" && one.refused.is_empty(), &one.name));
     let body = html! {
         table {
             thead { tr {
-                th scope="col" { "Receiver" }
+                th scope="col" { "Destination" }
                 th scope="col" { "State" }
-                th.num scope="col" { "Waiting" }
-                th.num scope="col" { "Refused" }
+                th.num scope="col" { "Queued" }
+                th.num scope="col" { "Rejected" }
                 th.num scope="col" { "Last acknowledged" }
-                th scope="col" { "Trouble" }
+                th scope="col" { "Last error" }
             } }
             tbody { @for one in sorted.iter().take(RICH_ROWS_MAX) { (row(visit, one)) } }
         }
@@ -47,7 +51,7 @@ fn table(visit: &Visit, receivers: &[Receiver]) -> Markup {
     panel(
         title,
         html! { span.dim { "HL7 v2" } },
-        html! { (scroll("Receivers", body)) (shortened(RICH_ROWS_MAX, sorted.len())) },
+        html! { (scroll("Destinations", body)) (truncation_note(RICH_ROWS_MAX, sorted.len())) },
     )
 }
 
@@ -70,23 +74,23 @@ fn row(visit: &Visit, one: &Receiver) -> Markup {
                     None => span.dim { "Never" },
                 }
             }
-            td { (trouble(visit, one)) }
+            td { (last_error_cell(visit, one)) }
         }
     }
 }
 
 fn state(one: &Receiver) -> Markup {
     match one.state.as_str() {
-        "sound" if one.refused.is_empty() => tag("calm", "ok", "Sound"),
-        "sound" => tag("warn", "warn", "Refused some"),
-        "unreachable" => tag("full", "crit", "Does not answer"),
-        "refusing" => tag("full", "crit", "Refuses"),
+        "sound" if one.refused.is_empty() => tag("calm", "ok", "Healthy"),
+        "sound" => tag("warn", "warn", "Some rejected"),
+        "unreachable" => tag("full", "crit", "Not responding"),
+        "refusing" => tag("full", "crit", "Rejecting messages"),
         "unconfigured" => tag("warn", "warn", "Not configured"),
         other => html! { (words::capitalised(other)) },
     }
 }
 
-fn trouble(visit: &Visit, one: &Receiver) -> Markup {
+fn last_error_cell(visit: &Visit, one: &Receiver) -> Markup {
     let refusal = one.refusal.as_ref().filter(|_| one.state == "refusing");
     let again = one.again_at.as_ref().filter(|_| one.state != "sound");
     let is_quiet = one.lost == 0 && one.withheld == 0 && one.error.is_empty();
@@ -95,35 +99,35 @@ fn trouble(visit: &Visit, one: &Receiver) -> Markup {
             span.dim { "None" }
         }
         @if !one.error.is_empty() { div { (words::capitalised(&one.error)) } }
-        @if let Some(refusal) = refusal { div { (answer(refusal)) } }
-        @if let Some(at) = again { div.soft { "Next try " (visit.now.time(at)) } }
+        @if let Some(refusal) = refusal { div { (format_nack(refusal)) } }
+        @if let Some(at) = again { div.soft { "Next retry " (visit.now.time(at)) } }
         @if one.lost > 0 {
-            div.crit { (grouped(one.lost)) " messages were lost: too many waited" }
+            div.crit { (grouped(one.lost)) " messages were dropped because the queue was full" }
         }
         @if one.withheld > 0 {
-            div.soft { (grouped(one.withheld)) " not sent, by policy or consent" }
+            div.soft { (grouped(one.withheld)) " withheld by policy or consent" }
         }
         @if one.state == "unconfigured" {
             details {
-                summary."btn bare" { "Forget it…" }
+                summary."btn bare" { "Remove destination…" }
                 form.line method="post" action="/console/do/remove-receiver" {
-                    (visit.proof())
+                    (visit.csrf_field())
                     input type="hidden" name="to" value=(visit.address());
                     input type="hidden" name="receiver" value=(one.name);
-                    span { "What waits for it is gone then, on all nodes." }
-                    button."btn risky" { "Forget " (one.name) }
+                    span { "Its queued messages will be deleted on all nodes." }
+                    button."btn risky" { "Remove " (one.name) }
                 }
             }
         }
     }
 }
 
-/// `AE 101 at PID-5`.
-fn answer(refusal: &MessageRefusal) -> String {
+/// Formats a negative ACK, for example `AE 101 at PID-5`.
+fn format_nack(refusal: &MessageRefusal) -> String {
     format!("{} {}", refusal.answer, refusal.reason).trim_end().to_owned()
 }
 
-fn refused(visit: &Visit, receivers: &[Receiver]) -> Markup {
+fn rejected_panel(visit: &Visit, receivers: &[Receiver]) -> Markup {
     let all = receivers.iter().flat_map(|one| one.refused.iter().map(move |it| (one, it)));
     let all: Vec<(&Receiver, &RefusedMessage)> = all.collect();
     if all.is_empty() {
@@ -132,41 +136,41 @@ fn refused(visit: &Visit, receivers: &[Receiver]) -> Markup {
     let body = html! {
         table {
             thead { tr {
-                th scope="col" { "Receiver" }
+                th scope="col" { "Destination" }
                 th.num scope="col" { "Message" }
-                th scope="col" { "About" }
-                th.num scope="col" { "Happened" }
-                th scope="col" { "Its answer" }
-                th scope="col" { span.vh { "What to do" } }
+                th scope="col" { "Type" }
+                th.num scope="col" { "Event time" }
+                th scope="col" { "Response" }
+                th scope="col" { span.vh { "Actions" } }
             } }
             tbody { @for (receiver, message) in all.iter().take(RICH_ROWS_MAX) {
-                (waiting(visit, receiver, message))
+                (rejected_row(visit, receiver, message))
             } }
         }
     };
     panel(
-        "Messages that were refused",
-        html! { span.dim { (count(all.len(), "message waits", "messages wait")) " for somebody" } },
+        "Rejected messages",
+        html! { span.dim { (count(all.len(), "message", "messages")) " awaiting action" } },
         html! {
-            (scroll("Refused messages", body))
+            (scroll("Rejected messages", body))
             footer {
                 @if all.len() > RICH_ROWS_MAX { "The first " (RICH_ROWS_MAX) " are shown. " }
-                "Send one again when the receiver is mended; later messages did not wait for it."
+                "Resend a message once the destination is fixed. Later messages were not held back."
             }
         },
     )
 }
 
-fn waiting(visit: &Visit, receiver: &Receiver, message: &RefusedMessage) -> Markup {
+fn rejected_row(visit: &Visit, receiver: &Receiver, message: &RefusedMessage) -> Markup {
     let refusal = &message.refusal;
     let about = match message.kind.as_str() {
-        "adt" => "Admission, transfer or person",
+        "adt" => "ADT event",
         "results" => "Results",
         "scores" => "Scores and alerts",
         other => other,
     };
     let fields = html! {
-        (visit.proof())
+        (visit.csrf_field())
         input type="hidden" name="to" value=(visit.address());
         input type="hidden" name="receiver" value=(receiver.name);
         input type="hidden" name="number" value=(refusal.number);
@@ -180,25 +184,25 @@ fn waiting(visit: &Visit, receiver: &Receiver, message: &RefusedMessage) -> Mark
             td."num nowrap" {
                 @match &message.happened_at {
                     Some(at) => (visit.now.age(at)),
-                    None => span.dim { "Not known" },
+                    None => span.dim { "Unknown" },
                 }
             }
             td {
-                (answer(refusal))
+                (format_nack(refusal))
                 @if refusal.times > 1 { " " small.dim { (refusal.times) " times" } }
             }
             td."num nowrap" {
-                @if message.released { span.dim { "On its way" } } @else {
+                @if message.released { span.dim { "Resending" } } @else {
                     form method="post" action="/console/do/send-refused" {
                         (fields)
-                        button.btn { "Send again" span.vh { (name) } }
+                        button.btn { "Resend" span.vh { (name) } }
                     }
                     " "
                     details {
-                        summary."btn bare" { "Give up…" span.vh { (name) } }
+                        summary."btn bare" { "Skip message…" span.vh { (name) } }
                         form method="post" action="/console/do/discard-refused" {
                             (fields)
-                            button."btn risky" { "Do without message " (refusal.number) }
+                            button."btn risky" { "Skip message " (refusal.number) }
                         }
                     }
                 }
@@ -214,11 +218,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_told_in_the_words_of_the_receiver() {
+    fn a_rejection_shows_the_code_and_reason_of_the_receiver() {
         let refusal = json!({ "number": 7, "at": null, "times": 3, "answer": "AE", "reason": "" });
         let refusal: MessageRefusal = serde_json::from_value(refusal).unwrap();
-        assert_eq!(answer(&refusal), "AE");
+        assert_eq!(format_nack(&refusal), "AE");
         let refusal = MessageRefusal { reason: "101 at PID-5".to_owned(), ..refusal };
-        assert_eq!(answer(&refusal), "AE 101 at PID-5");
+        assert_eq!(format_nack(&refusal), "AE 101 at PID-5");
     }
 }

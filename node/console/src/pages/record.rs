@@ -1,6 +1,5 @@
-//! The rest of the chart beside the vital signs: risk scores, devices, documents, consent, stays,
-//! and who accessed the record. What only resources contain is read from them, and omitted when
-//! they contain nothing.
+//! The remaining chart panels: risk scores, devices, documents, consent, encounters and the access
+//! log. Data that the patient view lacks is read from FHIR resources, and omitted if there is none.
 
 use std::collections::BTreeMap;
 
@@ -14,37 +13,38 @@ use serde_json::Value;
 use super::banner::{Allergies, allergies};
 use super::images::ImageStudy;
 use super::patient::PatientPage;
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::{Api, ApiFailure};
-use crate::parts::{failed, panel, score, tag};
+use crate::parts::{error_state, panel, score, tag};
 use crate::visit::Visit;
 use crate::words::{self, instant};
 
-/// Devices of one patient that are asked how they are.
+/// The maximum number of devices whose status is fetched for one patient.
 const DEVICES_MAX: usize = 8;
-/// Resources of one kind that are read at once.
+/// The page size of FHIR searches.
 const READ_MAX: usize = 200;
-/// Battery charge below which somebody should look, percent.
+/// The battery level below which a warning is shown, in percent.
 const BATTERY_LOW: u8 = 20;
-/// Codes of pregnancy: SNOMED CT, and ICD-10 Z33 to Z35 as they are written most.
+/// Pregnancy codes: SNOMED CT, and the most common forms of ICD-10 Z33 to Z35.
 const PREGNANCY: &str = "77386006,Z33,Z33.1,Z34,Z34.0,Z34.8,Z34.9,Z34.90,Z35,Z35.9";
-/// Records that are documents.
+/// The resource types that count as documents.
 const DOCUMENTS: [&str; 3] = ["DocumentReference", "DiagnosticReport", "Composition"];
 
-/// What resources say that the view does not.
+/// Chart data that comes from FHIR resources and not from the patient view.
 pub(super) struct RecordExtras {
     /// The parts of the chart that could not be read in full.
     pub(super) unavailable: Vec<&'static str>,
     pub(super) allergies: Allergies,
     pub(super) is_pregnant: bool,
-    /// Who is responsible for the open stay.
+    /// The clinician responsible for the open encounter.
     pub(super) consultant: Option<String>,
     consents: Vec<String>,
     devices: Vec<Device>,
     pub(super) images: Vec<ImageStudy>,
 }
 
-/// Every match of a FHIR search, over all its pages; `path` has a query.
+/// Returns all matches of a FHIR search, following its pages. `path` must already have a query
+/// string.
 pub(super) async fn search_all(api: &Api, path: &str) -> Result<Vec<Value>, ApiFailure> {
     let (mut all, mut after) = (Vec::new(), String::new());
     loop {
@@ -66,9 +66,9 @@ fn text(value: &Value, place: &str) -> Option<String> {
 }
 
 impl RecordExtras {
-    /// Asks only for what the record has.
+    /// Loads the data, searching only for resource types that the record contains.
     pub(super) async fn of(visit: &Visit, view: &PatientView) -> Self {
-        let (api, patient) = (&visit.api, encoded(&view.patient));
+        let (api, patient) = (&visit.api, url_encode(&view.patient));
         let has = |kind: &str| view.records.contains_key(kind);
         let wanted = async |kind: &str, rest: &str| match has(kind) {
             true => search_all(api, &format!("/fhir/{kind}?patient={patient}{rest}")).await,
@@ -96,7 +96,7 @@ impl RecordExtras {
         Self {
             unavailable,
             allergies,
-            is_pregnant: conditions.iter().any(is_going_on),
+            is_pregnant: conditions.iter().any(is_active_condition),
             consultant: stays.iter().find_map(consultant),
             consents: consents.collect(),
             devices,
@@ -108,14 +108,14 @@ impl RecordExtras {
 async fn devices(api: &Api, view: &PatientView) -> Vec<Device> {
     let mut devices = Vec::new();
     for one in view.devices.iter().take(DEVICES_MAX) {
-        let path = format!("/api/v1/devices/{}", encoded(&one.device));
+        let path = format!("/api/v1/devices/{}", url_encode(&one.device));
         devices.extend(api.get::<Device>(&path).await.ok());
     }
     devices
 }
 
-/// Whether a condition is neither over nor wrong.
-fn is_going_on(condition: &Value) -> bool {
+/// Whether a condition is neither resolved nor refuted.
+fn is_active_condition(condition: &Value) -> bool {
     let status = text(condition, "/clinicalStatus/coding/0/code").unwrap_or_default();
     let doubt = text(condition, "/verificationStatus/coding/0/code").unwrap_or_default();
     let is_over = matches!(status.as_str(), "inactive" | "resolved" | "remission");
@@ -123,7 +123,7 @@ fn is_going_on(condition: &Value) -> bool {
     !is_over && !is_wrong && condition.get("abatementDateTime").is_none()
 }
 
-/// The attending or responsible person of a stay that goes on.
+/// Returns the attending or responsible clinician of an encounter in progress.
 fn consultant(stay: &Value) -> Option<String> {
     let status = text(stay, "/status")?;
     let people = stay.get("participant").and_then(Value::as_array)?;
@@ -135,7 +135,7 @@ fn consultant(stay: &Value) -> Option<String> {
     text(person, "/individual/display").filter(|_| matches!(&*status, "in-progress" | "arrived"))
 }
 
-/// `Refuses research since 02-Nov-2026`.
+/// Describes an active consent, for example `Refuses research since 02-Nov-2026`.
 fn consent(consent: &Value) -> Option<String> {
     if text(consent, "/status").as_deref() != Some("active") {
         return None;
@@ -143,7 +143,7 @@ fn consent(consent: &Value) -> Option<String> {
     let verb = match text(consent, "/provision/type").as_deref() {
         Some("deny") => "Refuses",
         Some("permit") => "Permits",
-        _ => "Decided about",
+        _ => "Consent on file:",
     };
     let purpose = text(consent, "/provision/purpose/0/code");
     let what = match purpose.as_deref() {
@@ -206,41 +206,43 @@ impl PatientPage<'_> {
                                 @match (&one.silent_since, one.battery_percent) {
                                     (Some(since), _) => {
                                         span."tag crit" {
-                                            (crate::parts::sign("warn")) "Silent " (now.age(since))
+                                            (crate::parts::sign("warn"))
+                                                "No signal " (now.age(since))
                                         }
                                     },
-                                    (None, Some(..BATTERY_LOW)) => (tag("warn", "warn", "Charge")),
-                                    (None, _) => (tag("calm", "ok", "Heard")),
+                                    (None, Some(..BATTERY_LOW)) =>
+                                        (tag("warn", "warn", "Low battery")),
+                                    (None, _) => (tag("calm", "ok", "Online")),
                                 }
                             }
                         }
                     }
                 } }
-                @if devices.is_empty() { div."pad dim" { "None measures this patient" } }
+                @if devices.is_empty() { div."pad dim" { "No devices assigned" } }
             },
         )
     }
 
-    pub(super) fn trail(&self, trail: &Result<PatientTrail, ApiFailure>) -> Markup {
+    pub(super) fn access_log_panel(&self, trail: &Result<PatientTrail, ApiFailure>) -> Markup {
         let now = &self.visit.now;
-        let title = "Who looked at this chart";
+        let title = "Access log";
         let trail = match trail {
             Ok(trail) => trail,
-            Err(trouble) => return panel(title, html! {}, failed("The trail", trouble)),
+            Err(trouble) => return panel(title, html! {}, error_state("The access log", trouble)),
         };
-        let address = format!("/console/audit?patient={}", encoded(&self.view.patient));
+        let address = format!("/console/audit?patient={}", url_encode(&self.view.patient));
         let total = u64::try_from(trail.total).unwrap_or(u64::MAX);
         panel(
             title,
             html! { a href=(address) { "All " (words::grouped(total)) } },
             html! {
                 ul.seen {
-                    @for look in looks(&trail.records) {
+                    @for look in accesses_by_user(&trail.records) {
                         li {
                             span {
                                 b { bdi { (look.principal) } }
                                 br;
-                                small.dim { (words::count(look.times, "look", "looks")) }
+                                small.dim { (words::count(look.times, "access", "accesses")) }
                             }
                             span.num {
                                 (now.time(look.last))
@@ -251,7 +253,7 @@ impl PatientPage<'_> {
                         }
                     }
                 }
-                footer { "You are on this list, with your purpose." }
+                footer { "Your access has been logged." }
             },
         )
     }
@@ -274,7 +276,7 @@ impl PatientPage<'_> {
             html! {},
             html! {
                 dl."facts pad" {
-                    dt { "Stays" }
+                    dt { "Admissions" }
                     dd {
                         (view.counts.encounters)
                         @if let Some(first) = first { " since " (first.format("%Y")) }
@@ -283,7 +285,7 @@ impl PatientPage<'_> {
                         dt { "Documents" }
                         dd {
                             (number)
-                            @if let Some(newest) = newest { ", newest " (now.time(newest)) }
+                            @if let Some(newest) = newest { ", latest " (now.time(newest)) }
                         }
                     }
                     @for said in &self.beside.consents { dt { "Consent" } dd { (said) } }
@@ -298,10 +300,10 @@ impl PatientPage<'_> {
                             }
                         }
                     }
-                    dt { "Values" } dd { (words::grouped(view.counts.observations)) }
+                    dt { "Observations" } dd { (words::grouped(view.counts.observations)) }
                     dt { "Key" } dd.mono { (view.patient) }
                     @for link in &view.links {
-                        dt { "Joined with" }
+                        dt { "Merged with" }
                         dd { bdi { (link.retired) } ", " (now.time(&link.since)) }
                     }
                 }
@@ -310,7 +312,7 @@ impl PatientPage<'_> {
     }
 }
 
-/// How often and when last somebody looked.
+/// The number of accesses by one user and the time of the latest.
 struct AccessCount<'a> {
     principal: &'a str,
     last: &'a Time,
@@ -318,8 +320,8 @@ struct AccessCount<'a> {
     is_emergency: bool,
 }
 
-/// Who looked, the last first.
-fn looks(records: &[AuditRecord]) -> Vec<AccessCount<'_>> {
+/// Groups read accesses by user, most recent first.
+fn accesses_by_user(records: &[AuditRecord]) -> Vec<AccessCount<'_>> {
     let mut seen: BTreeMap<&str, AccessCount<'_>> = BTreeMap::new();
     for record in records.iter().filter(|record| record.action == "R") {
         let (principal, last) = (record.principal.as_str(), &record.at);
@@ -341,7 +343,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn consents_are_said_in_words() {
+    fn consents_are_described() {
         let refusal = json!({
             "status": "active", "dateTime": "2026-11-02T10:00:00Z",
             "provision": { "type": "deny", "purpose": [{ "code": "HRESCH" }] },
@@ -352,16 +354,16 @@ mod tests {
     }
 
     #[test]
-    fn a_pregnancy_ends() {
+    fn a_resolved_pregnancy_is_not_active() {
         let active = json!({ "clinicalStatus": { "coding": [{ "code": "active" }] } });
-        assert!(is_going_on(&active) && is_going_on(&json!({})));
+        assert!(is_active_condition(&active) && is_active_condition(&json!({})));
         let over = json!({ "clinicalStatus": { "coding": [{ "code": "resolved" }] } });
-        assert!(!is_going_on(&over));
-        assert!(!is_going_on(&json!({ "abatementDateTime": "2026-10-01" })));
+        assert!(!is_active_condition(&over));
+        assert!(!is_active_condition(&json!({ "abatementDateTime": "2026-10-01" })));
     }
 
     #[test]
-    fn who_treats_is_told_while_the_stay_goes_on() {
+    fn the_consultant_is_shown_only_for_an_open_encounter() {
         let stay = |status: &str| {
             json!({ "status": status, "participant": [{
                 "type": [{ "coding": [{ "code": "ATND" }] }],

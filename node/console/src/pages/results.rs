@@ -1,4 +1,4 @@
-//! What laboratories measured, with what is usual, and what happened to a patient, as tables.
+//! The chart's tables of laboratory results with reference ranges, and the patient timeline.
 
 use maud::{Markup, html};
 use schema_api::quarantine::QuarantineItem;
@@ -6,44 +6,46 @@ use schema_api::timeline::TimelineItem;
 use schema_api::view::{Measured, Usual};
 use serde_json::Number;
 
-use super::patient::{PatientPage, VITAL};
+use super::patient::{PatientPage, VITAL_SIGNS};
+use crate::address::url_encode;
 use crate::limits::ROWS_MAX;
-use crate::parts::{blank, panel, scroll, shortened, small_sign, tabs};
+use crate::parts::{empty_state, panel, scroll, small_icon, tabs, truncation_note};
 use crate::words::{self, instant, span};
 
 impl PatientPage<'_> {
-    /// `waiting`: messages about the patient that could not be taken.
+    /// Renders the results panel. `waiting` lists the patient's quarantined messages.
     pub(super) fn laboratory(&self, waiting: &[QuarantineItem]) -> Markup {
         let is_listed = self.visit.parameter("results") == Some("all");
         let choices = tabs(&[
-            ("Newest", self.visit.with("results", ""), !is_listed),
-            ("All by time", self.visit.with("results", "all"), is_listed),
+            ("Latest", self.visit.with("results", ""), !is_listed),
+            ("All results", self.visit.with("results", "all"), is_listed),
         ]);
-        let is_result = |measure: &str| !VITAL.contains(&measure);
-        let title = "Laboratory and measures";
+        let is_result = |measure: &str| !VITAL_SIGNS.contains(&measure);
+        let title = "Results";
         let mut note = html! {};
         let table = if is_listed {
             let all = self.items.iter().rev().filter(|item| {
                 item.kind == "observation" && item.measure.as_deref().is_none_or(is_result)
             });
             let mut all: Vec<&TimelineItem> = all.collect();
-            note = shortened(ROWS_MAX, all.len());
+            note = truncation_note(ROWS_MAX, all.len());
             all.truncate(ROWS_MAX);
-            (!all.is_empty()).then(|| self.by_time(&all))
+            (!all.is_empty()).then(|| self.all_results_table(&all))
         } else {
             let newest = self.view.latest.iter().filter(|value| is_result(&value.measure));
             let newest: Vec<&Measured> = newest.collect();
-            (!newest.is_empty()).then(|| self.newest(&newest))
+            (!newest.is_empty()).then(|| self.latest_results_table(&newest))
         };
         let body = match table {
             Some(table) => scroll("Laboratory results", table),
-            None => blank("info", "No results", "None has come."),
+            None => empty_state("info", "No results", "None has come in yet."),
         };
-        panel(title, choices, html! { (self.not_arrived(waiting)) (body) (note) })
+        panel(title, choices, html! { (self.quarantine_warning(waiting)) (body) (note) })
     }
 
-    /// A result that is missing is seen before those that came.
-    fn not_arrived(&self, waiting: &[QuarantineItem]) -> Markup {
+    /// Renders the warning about quarantined messages, which appears above the results that were
+    /// received.
+    fn quarantine_warning(&self, waiting: &[QuarantineItem]) -> Markup {
         let newest = waiting
             .iter()
             .filter(|_| self.moment.is_none())
@@ -51,34 +53,34 @@ impl PatientPage<'_> {
         html! {
             @if let Some(newest) = newest {
                 p."pad crit" role="status" {
-                    (small_sign("warn")) " " b { "Not arrived. " }
+                    (small_icon("warn")) " " b { "Results may be incomplete. " }
                     @if waiting.len() > 1 {
                         (words::count(waiting.len(), "message", "messages"))
-                        " about this patient wait in quarantine, the last one from "
+                        " for this patient are in the error queue, the latest from "
                     } @else {
-                        "A message about this patient waits in quarantine, from "
+                        "A message for this patient is in the error queue, from "
                     }
                     bdi { (source(&newest.source)) }
                     " at " (self.visit.now.time(&newest.received_at))
                     ": "
-                    a href={ "/console/sources/" (crate::address::encoded(&newest.id)) } { "why" }
+                    a href={ "/console/sources/" (url_encode(&newest.id)) } { "view error" }
                 }
             }
         }
     }
 
-    fn newest(&self, results: &[&Measured]) -> Markup {
+    fn latest_results_table(&self, results: &[&Measured]) -> Markup {
         let now = &self.visit.now;
         html! {
             table {
                 thead { tr {
                     th scope="col" { "Test" }
                     th.num scope="col" { "Result" }
-                    th scope="col" { "Meaning" }
-                    th.wide scope="col" { "In its range" }
-                    th scope="col" { "Usual" }
-                    th.num scope="col" { "Before" }
-                    th.num scope="col" { "Taken" }
+                    th scope="col" { "Flag" }
+                    th.wide scope="col" { "Position in range" }
+                    th scope="col" { "Reference range" }
+                    th.num scope="col" { "Previous" }
+                    th.num scope="col" { "Collected" }
                 } }
                 tbody {
                     @for value in results {
@@ -97,9 +99,9 @@ impl PatientPage<'_> {
                                     (value.value) }
                                 " " small.dim { (words::unit(&value.unit)) }
                             }
-                            td { (meaning(value.meaning.as_deref())) }
+                            td { (interpretation_flag(value.meaning.as_deref())) }
                             td.wide { @if let Some(usual) = &value.usual { (bar(value, usual)) } }
-                            td."nowrap dim" { (self.usual(value)) }
+                            td."nowrap dim" { (self.reference_range_cell(value)) }
                             td."num nowrap" {
                                 @if let Some(before) = &value.before {
                                     (before.comparator.as_deref().unwrap_or_default())
@@ -115,8 +117,9 @@ impl PatientPage<'_> {
         }
     }
 
-    /// The range of a result; one that cannot be compared as the laboratory wrote it.
-    fn usual(&self, value: &Measured) -> Markup {
+    /// Renders a result's reference range. A range that cannot be compared is quoted as the
+    /// laboratory sent it.
+    fn reference_range_cell(&self, value: &Measured) -> Markup {
         let said = self.items.iter().rev();
         let mut said =
             said.filter(|item| item.observation.as_deref() == Some(value.observation.as_str()));
@@ -133,24 +136,24 @@ impl PatientPage<'_> {
         }
     }
 
-    fn by_time(&self, all: &[&TimelineItem]) -> Markup {
+    fn all_results_table(&self, all: &[&TimelineItem]) -> Markup {
         let now = &self.visit.now;
         html! {
             table {
                 thead { tr {
-                    th scope="col" { "Taken" }
+                    th scope="col" { "Collected" }
                     th scope="col" { "Result" }
-                    th scope="col" { "Meaning" }
-                    th scope="col" { "Usual" }
-                    th.wide scope="col" { "Said by" }
-                    th.num scope="col" { "Known here" }
+                    th scope="col" { "Flag" }
+                    th scope="col" { "Reference range" }
+                    th.wide scope="col" { "Source" }
+                    th.num scope="col" { "Received" }
                 } }
                 tbody {
                     @for item in all {
                         tr {
                             td { (now.time(&item.at)) }
                             td { bdi { (words::capitalised(&item.text)) } }
-                            td { (meaning(item.meaning.as_deref())) }
+                            td { (interpretation_flag(item.meaning.as_deref())) }
                             td.dim { bdi {
                                 (item.reference_range.as_deref().unwrap_or_default())
                             } }
@@ -168,7 +171,7 @@ impl PatientPage<'_> {
         let wanted = self.visit.parameter("kind").unwrap_or("");
         let kinds = [
             ("All", ""),
-            ("Moves", "movement"),
+            ("Transfers", "movement"),
             ("Alerts", "alert"),
             ("Records", "resource"),
             ("Late", "late"),
@@ -177,10 +180,11 @@ impl PatientPage<'_> {
             .map(|(word, kind)| (word, self.visit.with("kind", kind), kind == wanted))
             .into_iter()
             .collect();
-        // What stands in the lanes above is no news, nor are further triggers of an open alert.
+        // Omit scores and vital signs, which the lanes already show, and repeated triggers of an
+        // open alert.
         let is_news = |item: &&TimelineItem| match item.kind.as_str() {
             "score" => false,
-            "observation" => item.measure.as_deref().is_none_or(|one| !VITAL.contains(&one)),
+            "observation" => item.measure.as_deref().is_none_or(|one| !VITAL_SIGNS.contains(&one)),
             "alert" => !item.text.ends_with("no new page") && !item.text.ends_with("threshold"),
             _ => true,
         };
@@ -190,21 +194,21 @@ impl PatientPage<'_> {
             kind => item.kind == kind,
         };
         let shown: Vec<&TimelineItem> = self.items.iter().rev().filter(is_shown).collect();
-        let shown = together(&shown);
+        let shown = group_by_sample(&shown);
         if shown.is_empty() {
-            let more = "Choose a longer time above.";
+            let more = "Choose a longer period above.";
             return panel(
-                "What happened",
+                "Timeline",
                 tabs(&choices),
-                blank("history", "Nothing in this time", more),
+                empty_state("history", "No events in this period", more),
             );
         }
-        let note = shortened(ROWS_MAX, shown.len());
+        let note = truncation_note(ROWS_MAX, shown.len());
         let table = html! {
             table {
                 thead { tr {
-                    th scope="col" { "When" } th scope="col" { "What" } th scope="col" { "Said by" }
-                    th.num scope="col" { "Known here" }
+                    th scope="col" { "Time" } th scope="col" { "Event" } th scope="col" { "Source" }
+                    th.num scope="col" { "Received" }
                 } }
                 tbody {
                     @for (item, count) in shown.into_iter().take(ROWS_MAX) {
@@ -223,12 +227,12 @@ impl PatientPage<'_> {
                 }
             }
         };
-        panel("What happened", tabs(&choices), html! { (scroll("What happened", table)) (note) })
+        panel("Timeline", tabs(&choices), html! { (scroll("Timeline", table)) (note) })
     }
 }
 
-/// Results of one sample are one line: the first of them, and how many there are.
-fn together<'a>(items: &[&'a TimelineItem]) -> Vec<(&'a TimelineItem, usize)> {
+/// Groups the results of one sample into one row, given as the first result and the count.
+fn group_by_sample<'a>(items: &[&'a TimelineItem]) -> Vec<(&'a TimelineItem, usize)> {
     let mut shown: Vec<(&TimelineItem, usize)> = Vec::new();
     for item in items {
         let is_next = |last: &TimelineItem| {
@@ -243,8 +247,8 @@ fn together<'a>(items: &[&'a TimelineItem]) -> Vec<(&'a TimelineItem, usize)> {
     shown
 }
 
-/// A result in a word, with the sign of its direction.
-fn meaning(word: Option<&str>) -> Markup {
+/// Renders the interpretation of a result as a label with an icon.
+fn interpretation_flag(word: Option<&str>) -> Markup {
     let (class, name, word) = match word {
         Some("critically-high") => ("crit", "up", "Critically high"),
         Some("critically-low") => ("crit", "down", "Critically low"),
@@ -252,14 +256,14 @@ fn meaning(word: Option<&str>) -> Markup {
         Some("high") => ("warn", "up", "High"),
         Some("low") => ("warn", "down", "Low"),
         Some("abnormal") => ("warn", "warn", "Abnormal"),
-        Some("usual") => return html! { span.dim { "Usual" } },
+        Some("usual") => return html! { span.dim { "Normal" } },
         Some(other) => return html! { (words::capitalised(other)) },
         None => return html! {},
     };
-    html! { span class={ (class) " nowrap" } { (small_sign(name)) " " b { (word) } } }
+    html! { span class={ (class) " nowrap" } { (small_icon(name)) " " b { (word) } } }
 }
 
-/// `3.5–5.1`, `up to 5`, `from 60`.
+/// Formats a reference range: `3.5–5.1`, `up to 5` or `from 60`.
 fn range(usual: &Usual) -> String {
     match (&usual.low, &usual.high) {
         (Some(low), Some(high)) => format!("{low}–{high}"),
@@ -269,12 +273,12 @@ fn range(usual: &Usual) -> String {
     }
 }
 
-/// Where a value lies: the usual values are the middle third, what is further off than twice their
-/// width stands at the edge.
-fn place(value: f64, (low, high): (Option<f64>, Option<f64>)) -> Option<(f64, f64, f64)> {
+/// Returns the start and width of the reference range and the position of the value, in percent of
+/// the bar. The range fills the middle third, and values beyond the bar are clamped to its edge.
+fn bar_positions(value: f64, (low, high): (Option<f64>, Option<f64>)) -> Option<(f64, f64, f64)> {
     let (low, high) = match (low, high) {
         (Some(low), Some(high)) if high > low => (low, high),
-        // One bound alone: nothing, or twice as much, is the other end.
+        // With only one bound, use zero as the lower bound or twice the lower bound as the upper.
         (None, Some(high)) if high > 0.0 => (0.0, high),
         (Some(low), None) if low > 0.0 => (low, low * 2.0),
         _ => return None,
@@ -289,10 +293,10 @@ fn place(value: f64, (low, high): (Option<f64>, Option<f64>)) -> Option<(f64, f6
 fn bar(value: &Measured, usual: &Usual) -> Markup {
     let number = |number: &Option<Number>| number.as_ref().and_then(Number::as_f64);
     let bounds = (number(&usual.low), number(&usual.high));
-    let place = value.value.as_f64().and_then(|value| place(value, bounds));
+    let place = value.value.as_f64().and_then(|value| bar_positions(value, bounds));
     html! {
         @if let Some((start, width, at)) = place {
-            svg.spark role="img" aria-label={ "Usual " (range(usual)) } {
+            svg.spark role="img" aria-label={ "Reference range " (range(usual)) } {
                 rect y="8" width="100%" height="6" rx="3" class="f0" {}
                 rect x=(format!("{start:.0}%")) width=(format!("{width:.0}%")) y="8" height="6"
                     class="fe" {}
@@ -302,15 +306,16 @@ fn bar(value: &Measured, usual: &Usual) -> Markup {
     }
 }
 
-/// The application of a sender; systems of the node itself are Medulla.
+/// Returns the sending application of a source. The node's own internal sources are shown as
+/// Medulla.
 fn source(name: &str) -> &str {
     if name.starts_with("outbox") { "Medulla" } else { name.split('|').next().unwrap_or(name) }
 }
 
-/// After so long something came late.
+/// An item received this many seconds after its effective time counts as late.
 const LATE_SECONDS: i64 = 7_200;
 
-/// How long after it was true something was known.
+/// Returns the delay between an item's effective time and the time it was recorded.
 fn delay_seconds(item: &TimelineItem) -> i64 {
     let pair = instant(&item.at).zip(instant(&item.recorded_at));
     pair.map_or(0, |(at, known)| (known - at).num_seconds())
@@ -320,7 +325,7 @@ fn delay(item: &TimelineItem) -> Markup {
     let seconds = delay_seconds(item);
     html! {
         @match seconds {
-            ..60 => "at once",
+            ..60 => "immediately",
             60..LATE_SECONDS => { "after " (span(seconds)) },
             _ => b.warn { "after " (span(seconds)) },
         }
@@ -332,9 +337,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_lies_where_its_range_says() {
+    fn a_value_is_positioned_relative_to_its_range() {
         let place = |value, low, high| {
-            place(value, (low, high)).map(|(start, width, at)| {
+            bar_positions(value, (low, high)).map(|(start, width, at)| {
                 [start, width, at].map(|percent: f64| format!("{percent:.0}"))
             })
         };
@@ -348,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_are_said_whole() {
+    fn open_and_closed_ranges_are_formatted() {
         let of = |text: &str| range(&serde_json::from_str(text).unwrap());
         assert_eq!(of(r#"{"low": 3.5, "high": 5.10}"#), "3.5–5.10");
         assert_eq!(of(r#"{"low": null, "high": 5}"#), "up to 5");

@@ -1,5 +1,5 @@
-//! What to do: the pages for operators that are in the program, and the line that leads to them
-//! when nothing can be decided.
+//! The operator runbooks embedded in the binary, and the banner that links to them when the cluster
+//! has lost its quorum.
 
 use maud::{Markup, html};
 use schema_api::cluster::Control;
@@ -9,13 +9,13 @@ use crate::frame::{Page, UpdateTrigger};
 use crate::parts::{part, sign};
 use crate::visit::Visit;
 
-/// Names with their pages.
+/// The runbooks, as pairs of name and Markdown text.
 const PAGES: [(&str, &str); 2] = [
-    ("lose-a-node", include_str!("../../../../deploy/runbooks/lose-a-node.md")),
-    ("lose-the-quorum", include_str!("../../../../deploy/runbooks/lose-the-quorum.md")),
+    ("lose-a-node", include_str!("../../../../deploy/docs/operations/lose-a-node.md")),
+    ("lose-the-quorum", include_str!("../../../../deploy/docs/operations/lose-the-quorum.md")),
 ];
 
-/// Pages on which the line stands.
+/// The pages that show the quorum banner.
 const PLATFORM: [&str; 3] = ["sources", "nodes", "shards"];
 
 pub(crate) fn address(name: &str) -> String {
@@ -24,16 +24,16 @@ pub(crate) fn address(name: &str) -> String {
 
 pub(crate) fn page(name: &str) -> Result<Page, ApiFailure> {
     let found = PAGES.iter().find(|(known, _)| *known == name);
-    let (_, text) = found.ok_or_else(|| ApiFailure::new(404, "There is no such runbook"))?;
+    let (_, text) = found.ok_or_else(|| ApiFailure::new(404, "Runbook not found"))?;
     let (title, text) = text.split_once('\n').unwrap_or((text, ""));
     let title = title.trim_start_matches('#').trim().to_owned();
-    let main = html! { section.panel { div."pad runbook" { (written(text)) } } };
+    let main = html! { section.panel { div."pad runbook" { (render_markdown(text)) } } };
     let above = Some(("Nodes", "/console/nodes"));
     Ok(Page { title, above, at: "nodes", main, follows: UpdateTrigger::Nothing })
 }
 
-/// A page of the platform with a line on top when the cluster cannot decide.
-pub(crate) async fn with_quorum(visit: &Visit, page: Page) -> Page {
+/// Adds a banner to a platform page if the cluster has no quorum.
+pub(crate) async fn with_quorum_banner(visit: &Visit, page: Page) -> Page {
     if !PLATFORM.contains(&page.at) || visit.path.starts_with("runbook") {
         return page;
     }
@@ -44,17 +44,18 @@ pub(crate) async fn with_quorum(visit: &Visit, page: Page) -> Page {
             div."note crit" role="alert" {
                 (sign("crit"))
                 div.grow {
-                    b { "The cluster has no majority. " }
-                    "What is served goes on; nothing can move, join or be decided. MED-CLUS-002"
+                    b { "The cluster has no quorum. " }
+                    "Shards that are being served remain available. Shard moves, node joins and \
+                     other cluster changes need a majority. MED-CLUS-002"
                 }
-                a.btn href=(address("lose-the-quorum")) { "What to do" }
+                a.btn href=(address("lose-the-quorum")) { "Open runbook" }
             }
         }
     };
     Page { main: html! { (part("quorum", line)) (page.main) }, ..page }
 }
 
-/// What a line of Markdown is.
+/// The kind of a Markdown line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum MarkdownLine {
     Blank,
@@ -77,8 +78,8 @@ fn kind(line: &str) -> MarkdownLine {
     }
 }
 
-/// The little of Markdown that runbooks use.
-fn written(text: &str) -> Markup {
+/// Renders the subset of Markdown that the runbooks use.
+fn render_markdown(text: &str) -> Markup {
     let mut blocks: Vec<Markup> = Vec::new();
     for (place, part) in text.split("```").enumerate() {
         if place % 2 == 1 {
@@ -96,7 +97,7 @@ fn written(text: &str) -> Markup {
                 continue;
             }
             if let Some((kind, text)) = block.take() {
-                blocks.push(shown(kind, &text));
+                blocks.push(render_block(kind, &text));
             }
             if kind != MarkdownLine::Blank {
                 block = Some((kind, line.trim().to_owned()));
@@ -106,7 +107,7 @@ fn written(text: &str) -> Markup {
     html! { @for block in &blocks { (block) } }
 }
 
-fn shown(kind: MarkdownLine, text: &str) -> Markup {
+fn render_block(kind: MarkdownLine, text: &str) -> Markup {
     match kind {
         MarkdownLine::Title => html! { h2 { (inline(text.trim_start_matches(['#', ' ']))) } },
         MarkdownLine::Item => html! { p.item { (inline(text.trim_start_matches("- "))) } },
@@ -116,7 +117,7 @@ fn shown(kind: MarkdownLine, text: &str) -> Markup {
     }
 }
 
-/// Code and strong words; of links the words.
+/// Renders inline code and bold text. Links are reduced to their text.
 fn inline(text: &str) -> Markup {
     let mut plain = String::new();
     let mut rest = text;
@@ -143,10 +144,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_runbook_is_read_as_it_is_meant() {
+    fn runbook_markdown_is_rendered() {
         let text = "## What *to* do\n\n1. **Leave** `a` alone,\n   see [this](x.md#y).\n- b\n\n\
                     ```text\n$ <x>\n```\n";
-        let shown = written(text).into_string();
+        let shown = render_markdown(text).into_string();
         assert_eq!(
             shown,
             "<h2>What *to* do</h2><p class=\"item\">1. <b>Leave</b> <code class=\"mono\">a</code> \

@@ -1,21 +1,23 @@
-//! NEWS2 of a patient: what it is, what it may be while something is missing, its lanes, and a way
-//! into the past. Those for whom it is not meant have their vital signs without a score.
+//! A patient's NEWS2 panel: the score, its possible range while parameters are missing, the vital
+//! sign lanes and the as-of slider. Patients for whom NEWS2 is not validated have vital signs
+//! without a score.
 
 use maud::{Markup, html};
 use schema_api::explanation::{Explanation, Part};
 
-use super::chart::{ChartData, ChartWindow, lanes, plain_lanes};
+use super::chart::{ChartData, ChartWindow, lanes, unscored_lanes};
 use super::patient::PatientPage;
-use crate::address::encoded;
-use crate::parts::{band, blank, panel, range, tabs};
+use crate::address::url_encode;
+use crate::parts::{band, empty_state, panel, range, tabs};
 use crate::words::{self, instant, span};
 
-/// NEWS2 is not for anybody younger (Royal College of Physicians, 2017).
+/// The minimum age for NEWS2 (Royal College of Physicians, 2017).
 const YEARS_MIN: u32 = 16;
-/// Hours that can be seen before now, beside the whole stay.
-const HOURS: [(&str, &str); 4] = [("8 h", "8"), ("24 h", ""), ("3 days", "72"), ("Stay", "stay")];
+/// The selectable chart windows: a number of hours, or the entire encounter.
+const HOURS: [(&str, &str); 4] =
+    [("8 h", "8"), ("24 h", ""), ("3 days", "72"), ("Admission", "stay")];
 
-/// Why somebody has no score.
+/// The reason why NEWS2 does not apply to a patient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum NoScoreReason {
     Newborns,
@@ -24,7 +26,7 @@ enum NoScoreReason {
 }
 
 impl PatientPage<'_> {
-    /// Completed years and days of life, where the date of birth tells.
+    /// Returns the age in completed years and in days, if the full date of birth is known.
     fn age(&self) -> Option<(u32, i64)> {
         let born = self.view.demographics.birth_date.as_deref()?;
         let born = chrono::NaiveDate::parse_from_str(born.get(..10)?, "%Y-%m-%d").ok()?;
@@ -32,7 +34,7 @@ impl PatientPage<'_> {
         Some((day.date_naive().years_since(born)?, (day.date_naive() - born).num_days()))
     }
 
-    fn not_for(&self) -> Option<NoScoreReason> {
+    fn no_score_reason(&self) -> Option<NoScoreReason> {
         match self.age() {
             Some((_, days)) if days < 28 => Some(NoScoreReason::Newborns),
             Some((years, _)) if years < YEARS_MIN => Some(NoScoreReason::Children),
@@ -46,19 +48,19 @@ impl PatientPage<'_> {
         let choices =
             HOURS.map(|(word, hours)| (word, self.visit.with("hours", hours), hours == chosen));
         let choices = tabs(&choices);
-        let silent = self.silences(window);
-        // After the moment nothing is known yet.
+        let silent = self.device_gaps(window);
+        // The period after the as-of time has no data.
         let unknown = self.moment.and_then(|at| window.part(at, window.to));
         let (items, later, moment) = (self.items, self.later, self.moment);
         let drawn = ChartData { items, later, window, silent: &silent, moment, unknown };
-        if let Some(reason) = self.not_for() {
+        if let Some(reason) = self.no_score_reason() {
             return panel("Vital signs", choices, self.without_score(reason, &drawn));
         }
-        let title = "NEWS2 and what it is made of";
+        let title = "NEWS2 and vital signs";
         let Some(news2) = news2 else {
-            let more = "Nothing that NEWS2 reads was measured yet.";
+            let more = "No vital signs recorded.";
             let nothing = html! {
-                (blank("clock", "No score yet", more))
+                (empty_state("clock", "No score yet", more))
                 @if self.moment.is_none() { (self.record_form(&[])) }
             };
             return panel(title, choices, nothing);
@@ -76,10 +78,11 @@ impl PatientPage<'_> {
                     div.grow {
                         b.lead { (words::capitalised(band(&news2.band).1)) (self.direction(news2)) }
                         br;
-                        span.soft { (self.meaning(news2, &missing)) }
+                        span.soft { (self.completeness_note(news2, &missing)) }
                     }
                     @if self.moment.is_none() {
-                        a."btn main no-print" href=(self.visit.with("record", "1")) { "Record it" }
+                        a."btn main \
+                           no-print" href=(self.visit.with("record", "1")) { "Record vital signs" }
                     }
                 }
                 @if self.visit.parameter("record").is_some() && self.moment.is_none() {
@@ -88,9 +91,9 @@ impl PatientPage<'_> {
                 (lanes(self.visit, news2, &drawn))
                 (self.slider(window))
                 footer {
-                    "Yellow, orange and red fields give 1, 2 and 3 points. "
+                    "Yellow, orange and red bands score 1, 2 and 3 points. "
                     "NEWS2: Royal College of Physicians. "
-                    @if !silent.is_empty() { "Grey: the device was silent." }
+                    @if !silent.is_empty() { "Grey: no device data." }
                 }
             },
         )
@@ -100,15 +103,15 @@ impl PatientPage<'_> {
         let (title, more) = match reason {
             NoScoreReason::Newborns => (
                 "No score for newborns",
-                "NEWS2 starts at 16 years. Judge by the newborn chart of your ward.",
+                "NEWS2 is not validated under 16 years. Use the newborn early warning score.",
             ),
             NoScoreReason::Children => (
                 "No score for children",
-                "NEWS2 starts at 16 years. Judge by the children's chart of your ward.",
+                "NEWS2 is not validated under 16 years. Use the paediatric early warning score.",
             ),
             NoScoreReason::Pregnancy => (
                 "No score in pregnancy",
-                "NEWS2 is not made for it. Judge by the maternity chart of your ward.",
+                "NEWS2 is not validated in pregnancy. Use the maternity early warning score.",
             ),
         };
         html! {
@@ -116,12 +119,13 @@ impl PatientPage<'_> {
                 span."sc big none" { "–" }
                 div.grow { b.lead { (title) } br; span.soft { (more) } }
             }
-            (plain_lanes(self.visit, &self.view.latest, drawn))
+            (unscored_lanes(self.visit, &self.view.latest, drawn))
             (self.slider(drawn.window))
         }
     }
 
-    /// Whether the score rose or fell since the last other one of the time shown.
+    /// Returns whether the score is rising or falling, compared with the last different score in
+    /// the window.
     fn direction(&self, news2: &Explanation) -> &'static str {
         let now = news2.minimum.as_f64();
         let results = self
@@ -137,42 +141,42 @@ impl PatientPage<'_> {
         }
     }
 
-    fn meaning(&self, news2: &Explanation, missing: &[&Part]) -> String {
+    fn completeness_note(&self, news2: &Explanation, missing: &[&Part]) -> String {
         let at = self.moment.unwrap_or(self.visit.now.at);
         let (minimum, maximum) = (&news2.minimum, &news2.maximum);
         match missing {
             [] => {
                 let since = instant(&news2.as_of).map_or(0, |as_of| (at - as_of).num_seconds());
                 match since {
-                    ..60 => "All parts are known, the newest just measured.".to_owned(),
-                    _ => format!("All parts are known, the newest {} old.", span(since)),
+                    ..60 => "Complete set, just updated.".to_owned(),
+                    _ => format!("Complete set, last updated {} ago.", span(since)),
                 }
             }
             [only] => {
                 let last = only.inputs.iter().filter_map(|input| instant(&input.observed_at)).max();
                 let since = last.map_or_else(
-                    || "nobody ever recorded it".to_owned(),
-                    |last| format!("nobody recorded it for {}", span((at - last).num_seconds())),
+                    || "not recorded".to_owned(),
+                    |last| format!("not recorded for {}", span((at - last).num_seconds())),
                 );
                 let what = words::measure(&only.parameter).to_lowercase();
                 match only.parameter.as_str() {
                     "consciousness" => format!(
-                        "At least {minimum}. It is {maximum} if consciousness has changed; {since}."
+                        "At least {minimum}, or {maximum} if consciousness is altered ({since})."
                     ),
-                    _ => format!("At least {minimum}, at most {maximum}, by {what}; {since}."),
+                    _ => format!("Between {minimum} and {maximum}, depending on {what} ({since})."),
                 }
             }
             several => {
                 let names = several.iter().map(|part| words::measure(&part.parameter));
                 let names: Vec<String> = names.map(|name| name.to_lowercase()).collect();
                 let names = names.join(", ");
-                format!("At least {minimum}, at most {maximum}: not known, or too old: {names}.")
+                format!("Between {minimum} and {maximum}. Missing or out of date: {names}.")
             }
         }
     }
 
-    /// Goes back in time: a field with a button, which the script makes a slider that acts at once.
-    /// It runs from right to left, like the lanes above it.
+    /// Renders the as-of control: a range input with a button. The script submits it on every
+    /// change. It runs from right to left, to match the lanes above it.
     fn slider(&self, window: &ChartWindow) -> Markup {
         let visit = self.visit;
         let minutes = self.moment.map_or(0, |at| (visit.now.at - at).num_minutes());
@@ -183,9 +187,9 @@ impl PatientPage<'_> {
                 @if let Some(hours) = visit.parameter("hours") {
                     input type="hidden" name="hours" value=(hours);
                 }
-                label for="asof" { b { "See the past" } }
+                label for="asof" { b { "View as of" } }
                 output for="asof" { (then) }
-                noscript { button.btn { "Look" } }
+                noscript { button.btn { "View" } }
                 input #asof type="range" name="back" min="0" max=(most) step="5" dir="rtl"
                     value=(minutes) data-send aria-valuetext=(if minutes == 0 { "Now".to_owned() }
                         else { format!("{} ago", span(minutes * 60)) });
@@ -193,14 +197,14 @@ impl PatientPage<'_> {
         }
     }
 
-    /// Vital signs that somebody took by hand. What is missing stands first.
+    /// Renders the form for entering vital signs manually, with the missing parameters first.
     fn record_form(&self, missing: &[&Part]) -> Markup {
         let mut signs = crate::observe::SIGNS;
         signs.sort_by_key(|sign| !missing.iter().any(|part| part.parameter == sign.parameter));
         let back = self.visit.with("record", "");
         html! {
             form."pad record no-print" method="post" action="/console/do/observe" {
-                (self.visit.proof())
+                (self.visit.csrf_field())
                 input type="hidden" name="to" value=(back);
                 input type="hidden" name="patient" value=(self.view.patient);
                 @for sign in signs {
@@ -214,22 +218,23 @@ impl PatientPage<'_> {
                                 pattern="[0-9]+([.,][0-9]+)?";
                         } @else {
                             select name=(sign.parameter) {
-                                option value="" { "Not looked at" }
+                                option value="" { "Not assessed" }
                                 @for level in sign.levels { option { (level) } }
                             }
                         }
                     }
                 }
-                button."btn main" { "Record" }
+                button."btn main" { "Save" }
                 @if self.visit.parameter("record").is_some() {
-                    a."btn bare" href=(self.visit.with("record", "")) { "Leave it" }
+                    a."btn bare" href=(self.visit.with("record", "")) { "Cancel" }
                 }
             }
         }
     }
 
-    /// When devices of the patient were silent, as parts of the window.
-    fn silences(&self, window: &ChartWindow) -> Vec<(f64, f64)> {
+    /// Returns the intervals in which the patient's devices sent no data, as fractions of the
+    /// window.
+    fn device_gaps(&self, window: &ChartWindow) -> Vec<(f64, f64)> {
         let alerts = self.view.alerts.open.iter().chain(&self.view.alerts.recent);
         let silent = alerts.filter(|alert| alert.about.kind == "device-silent");
         let spans = silent.filter_map(|alert| {
@@ -241,14 +246,14 @@ impl PatientPage<'_> {
         spans.collect()
     }
 
-    /// This page at another time of its address, without a moment.
-    pub(super) fn without_moment(&self) -> String {
+    /// Returns the URL of the current view: this page with the same window and no as-of time.
+    pub(super) fn current_view_url(&self) -> String {
         let pairs: Vec<String> = self
             .visit
             .pairs
             .iter()
             .filter(|(name, _)| name == "hours")
-            .map(|(name, value)| format!("{name}={}", encoded(value)))
+            .map(|(name, value)| format!("{name}={}", url_encode(value)))
             .collect();
         format!("/console/{}?{}", self.visit.path, pairs.join("&"))
     }

@@ -1,5 +1,5 @@
-//! What holds for the whole site: accounts, policies, organisations, records that may be one
-//! person; and what concerns whoever looks: their own password, and how the page looks.
+//! The settings page. Site-wide settings: accounts, policies, organisations and potential
+//! duplicates. Personal settings: the user's own password and display preferences.
 
 mod accounts;
 mod duplicates;
@@ -13,7 +13,7 @@ use schema_api::duplicate::DuplicateList;
 
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{blank, failed, outcome, panel, part, tag};
+use crate::parts::{empty_state, error_state, outcome, panel, part, tag};
 use crate::visit::Visit;
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
@@ -33,18 +33,19 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         );
         html! {
             div."cols even" id="policies" {
-                (policies::kept(visit, kept))
+                (policies::policies_panel(visit, kept))
                 (panel("Organisations", html! {}, match &tenants {
                     Ok(list) => organisations(visit, list),
-                    Err(trouble) if trouble.code == NO_CLUSTER => alone("One organisation"),
-                    Err(trouble) => failed("Organisations", trouble),
+                    Err(trouble) if trouble.code == NO_CLUSTER => standalone_notice("Single \
+                        organisation"),
+                    Err(trouble) => error_state("Organisations", trouble),
                 }))
             }
         }
     };
     let pairs = async {
         let path = "/api/v1/patients/duplicates?limit=20";
-        duplicates::pairs(visit, visit.api.get::<DuplicateList>(path).await).await
+        duplicates::duplicates_panel(visit, visit.api.get::<DuplicateList>(path).await).await
     };
     let me = visit.api.get::<Me>("/api/v1/me").await?;
     let main = html! {
@@ -54,12 +55,13 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         @if may("patients") { (part("duplicates", pairs.await)) }
         div."cols even" {
             @if me.has_password { (own::panels(visit)) }
-            (this_page())
+            (preferences_panel())
             @if may("sources") {
                 (panel("Sources", html! {}, html! {
                     div."pad stack" {
-                        p.soft { "How each sender's messages are read, and what was refused." }
-                        div.line { a.btn href="/console/sources" { "To the sources" } }
+                        p.soft { "Interface settings and rejected messages for each source \
+                            system." }
+                        div.line { a.btn href="/console/sources" { "View sources" } }
                     }
                 }))
             }
@@ -69,30 +71,30 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     Ok(Page { title, above: None, at: "key", main, follows })
 }
 
-/// What a node without a cluster answers.
+/// The error code returned by a node that is not in a cluster.
 const NO_CLUSTER: &str = "MED-NODE-014";
 
-/// A node without a cluster.
-fn alone(title: &str) -> Markup {
-    blank("info", title, "This node is in no cluster: its configuration says what holds.")
+/// Renders the notice for a node that is not in a cluster.
+fn standalone_notice(title: &str) -> Markup {
+    empty_state("info", title, "This node is not in a cluster, so its configuration file applies.")
 }
 
-fn this_page() -> Markup {
+fn preferences_panel() -> Markup {
     panel(
-        "This page",
+        "Preferences",
         html! {},
         html! {
             div."pad stack" id="page" {
-                label { "Light or dark"
+                label { "Theme"
                     select data-theme-choice {
-                        option value="" { "As the system" }
+                        option value="" { "System default" }
                         option value="light" { "Light" }
                         option value="dark" { "Dark" }
                     }
                 }
                 label.line {
                     input type="checkbox" data-keys-choice checked;
-                    span { "Letters are shortcuts (" a href="/console/keys" { "which" } ")" }
+                    span { "Enable letter shortcuts (" a href="/console/keys" { "view list" } ")" }
                 }
             }
         },
@@ -100,41 +102,43 @@ fn this_page() -> Markup {
 }
 
 fn organisations(visit: &Visit, list: &TenantList) -> Markup {
-    let standings = [("active", "Served"), ("suspended", "Suspended"), ("closed", "Closed")];
+    let standings = [("active", "Active"), ("suspended", "Suspended"), ("closed", "Closed")];
     html! {
         @if list.tenants.is_empty() {
-            (blank("wards", "One organisation", "It is the site's own."))
+            (empty_state("wards", "Single \
+                organisation", "Only the site's own organisation exists."))
         }
         table { tbody { @for tenant in &list.tenants {
             tr {
                 th scope="row" { bdi { (tenant.tenant) } }
                 td {
-                    @if tenant.standing == "active" { (tag("calm", "ok", "Served")) }
+                    @if tenant.standing == "active" { (tag("calm", "ok", "Active")) }
                     @else if tenant.standing == "closed" { (tag("crit", "off", "Closed")) }
                     @else { (tag("warn", "off", "Suspended")) }
                 }
                 td.num {
                     form."line tight" method="post" action="/console/do/put-tenant"
-                        data-ask="People of an organisation that is not served are out at once." {
-                        (visit.proof())
+                        data-ask="Users of a suspended or closed organisation lose access \
+                            immediately." {
+                        (visit.csrf_field())
                         input type="hidden" name="to" value=(visit.address());
                         input type="hidden" name="name" value=(tenant.tenant);
-                        select name="standing" aria-label={ "Standing of " (tenant.tenant) } {
+                        select name="standing" aria-label={ "Status of " (tenant.tenant) } {
                             @for (code, words) in standings {
                                 option value=(code) selected[code == tenant.standing] { (words) }
                             }
                         }
-                        button.btn { "Set" }
+                        button.btn { "Save" }
                     }
                 }
             }
         } } }
         form."pad line" method="post" action="/console/do/put-tenant" {
-            (visit.proof())
+            (visit.csrf_field())
             input type="hidden" name="to" value=(visit.address());
             input type="hidden" name="standing" value="active";
-            label { "Another organisation" input name="name" required maxlength="64"; }
-            button.btn { "Serve it" }
+            label { "New organisation" input name="name" required maxlength="64"; }
+            button.btn { "Add organisation" }
         }
     }
 }

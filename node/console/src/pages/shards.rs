@@ -1,20 +1,20 @@
-//! The shards in the order of their hash: who has each, what is on its way and why nothing moves.
-//! One shard with its steps is in `shards/story`, the grid in `shards/grid`.
+//! The shards page: all shards in hash order with their owners, the moves in progress and the
+//! reasons why moves are blocked. Submodules render the grid and the details of one shard.
 
+mod detail;
 mod grid;
-mod story;
 
 use maud::{Markup, html};
 use schema_api::Time;
 use schema_api::cluster::{Control, NodeList, Shard, ShardList, ShardLoad};
 
+use super::cluster_actions;
 use super::owners::{Owners, float, unknown};
-use super::steps;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::ROWS_MAX;
-use crate::pages::nodes::short;
-use crate::parts::{blank, outcome, panel, part, scroll, tabs, tag};
+use crate::pages::nodes::format_millis;
+use crate::parts::{empty_state, outcome, panel, part, scroll, tabs, tag};
 use crate::visit::Visit;
 use crate::words::{capitalised, count, grouped, instant};
 
@@ -37,22 +37,24 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let owners = Owners::of(&nodes);
     let main = html! {
         (outcome(visit))
-        (steps::asked(visit, &owners, control.as_ref()))
+        (cluster_actions::confirmation_form(visit, &owners, control.as_ref()))
         div.cols {
             div.stack {
                 (part("ring", grid(visit, &shards, &owners)))
-                (part("moving", moving(visit, &shards, control.as_ref())))
+                (part("moving", moves_panel(visit, &shards, control.as_ref())))
             }
             div.stack {
                 @match &chosen {
                     Some(shard) => {
-                        (part("story", story::story(visit, shard)))
-                        (story::forms(visit, shard, (&shards, &owners)))
+                        (part("story", detail::detail_panel(visit, shard)))
+                        (detail::forms(visit, shard, &shards, &owners))
                     },
-                    None if visit.parameter("shard").is_some() => (panel("One shard", html! {},
-                        blank("shards", "There is no such shard", "It may be part of another."))),
-                    None => (panel("One shard", html! {},
-                        blank("shards", "Choose a shard", "It tells who has it and why."))),
+                    None if visit.parameter("shard").is_some() => (panel("Shard details", html! {},
+                        empty_state("shards", "Shard not \
+                            found", "It may have been merged into another shard."))),
+                    None => (panel("Shard details", html! {},
+                        empty_state("shards", "Select a \
+                            shard", "Its owner and history appear here."))),
                 }
                 (part("owners", owners.table()))
             }
@@ -62,7 +64,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     Ok(Page { title, above: None, at: "shards", main, follows })
 }
 
-/// What a shard has to do, if its owner answers.
+/// Returns the load of a shard, if its owner is reachable.
 fn load(shard: &Shard) -> Option<&ShardLoad> {
     shard.load.as_ref().and_then(Option::as_ref)
 }
@@ -82,12 +84,12 @@ fn grid(visit: &Visit, shards: &[Shard], owners: &Owners<'_>) -> Markup {
         choice("Epoch", "epoch"),
         choice("Table", "table"),
     ]);
-    let title = format!("{} in the order of their hash", count(shards.len(), "shard", "shards"));
+    let title = format!("{} in hash order", count(shards.len(), "shard", "shards"));
     let body = match chosen {
         "table" => table(visit, shards),
-        "load" => grid::ring(visit, shards, (owners, grid::CellContent::Load)),
-        "epoch" => grid::ring(visit, shards, (owners, grid::CellContent::Epoch)),
-        _ => grid::ring(visit, shards, (owners, grid::CellContent::Owner)),
+        "load" => grid::ring(visit, shards, owners, grid::CellContent::Load),
+        "epoch" => grid::ring(visit, shards, owners, grid::CellContent::Epoch),
+        _ => grid::ring(visit, shards, owners, grid::CellContent::Owner),
     };
     panel(&title, choices, body)
 }
@@ -100,15 +102,17 @@ fn table(visit: &Visit, shards: &[Shard]) -> Markup {
         table {
             thead { tr {
                 th scope="col" { "Shard" } th scope="col" { "Owner" } th.num scope="col" { "Epoch" }
-                th scope="col" { "State" } th.num scope="col" { "Commits a second" }
-                th."num wide" scope="col" { "Awake" } th."num wide" scope="col" { "Audit records" }
+                th scope="col" { "State" } th.num scope="col" { "Commits per second" }
+                th."num wide" scope="col" { "In memory" } th."num wide" scope="col" {
+                    "Audit records"
+                }
             } }
             tbody { @for shard in rows { tr {
                 th scope="row" {
                     a href=(visit.with("shard", &shard.shard.to_string())) { (shard.shard) }
                 }
                 td { @match &shard.owner {
-                    Some(owner) => bdi { (owner) }, None => (tag("full", "crit", "Nobody")),
+                    Some(owner) => bdi { (owner) }, None => (tag("full", "crit", "No owner")),
                 } }
                 td.num { (shard.epoch) }
                 td { (capitalised(shard.state.as_deref().unwrap_or("open"))) }
@@ -127,7 +131,7 @@ fn table(visit: &Visit, shards: &[Shard]) -> Markup {
         (scroll("Shards", table))
         @if shards.len() > ROWS_MAX {
             footer.line {
-                @if from > 0 { a href=(turn(from.saturating_sub(ROWS_MAX))) { "Before" } }
+                @if from > 0 { a href=(turn(from.saturating_sub(ROWS_MAX))) { "Previous" } }
                 @if from + ROWS_MAX < shards.len() {
                     a href=(turn(from + ROWS_MAX)) { "Next" }
                 }
@@ -136,65 +140,67 @@ fn table(visit: &Visit, shards: &[Shard]) -> Markup {
     }
 }
 
-/// How long ago something was.
+/// Formats the time elapsed since `since`.
 fn ago(visit: &Visit, since: Option<&Time>) -> Option<String> {
     let at = instant(since?)?;
-    Some(short(u64::try_from((visit.now.at - at).num_milliseconds()).unwrap_or(0)))
+    Some(format_millis(u64::try_from((visit.now.at - at).num_milliseconds()).unwrap_or(0)))
 }
 
-/// Why a shard is on its way, in words.
-fn why(shard: &Shard) -> String {
+/// Describes why a shard is moving.
+fn move_reason(shard: &Shard) -> String {
     let reason = match shard.why.as_deref().unwrap_or_default() {
-        "moved" => "the planner balances",
-        "move-cancelled" => "the move was called off",
-        "owner-down" => "its owner was lost",
+        "moved" => "load balancing",
+        "move-cancelled" => "the move was cancelled",
+        "owner-down" => "its owner became unreachable",
         "owner-restarted" => "its owner restarted",
-        "released" => "its owner did not get on",
-        "cluster-formed" => "the cluster is new",
-        "epoch-raised" => "the store knew a newer owner",
-        "split" => "it was divided",
-        "merged" => "two became one",
+        "released" => "its owner stalled",
+        "cluster-formed" => "the cluster was formed",
+        "epoch-raised" => "the store had a newer owner",
+        "split" => "it was split",
+        "merged" => "two shards were merged",
         other => return capitalised(other),
     };
     match (&shard.asked_by, &shard.reason) {
         (Some(by), Some(reason)) => format!("{by}: {reason}"),
-        (Some(by), None) => format!("{by} asked for it"),
+        (Some(by), None) => format!("Requested by {by}"),
         (None, _) => capitalised(reason),
     }
 }
 
-fn moving(visit: &Visit, shards: &[Shard], control: Option<&Control>) -> Markup {
+fn moves_panel(visit: &Visit, shards: &[Shard], control: Option<&Control>) -> Markup {
     let moving: Vec<&Shard> = shards.iter().filter(|shard| is_moving(shard)).collect();
     let reasons = control.map(|control| control.reasons.as_slice()).unwrap_or_default();
     let more = match control.and_then(|control| control.moves_at_once_max) {
-        Some(most) => format!("{} of at most {most} at once for balance", moving.len()),
+        Some(most) => {
+            format!("{} in progress; load balancing runs at most {most} at a time", moving.len())
+        }
         None => String::new(),
     };
     let body = html! {
         @if moving.is_empty() {
-            (blank("ok", "None is on its way", "Every shard is served by its owner."))
+            (empty_state("ok", "No moves in progress", "Every shard is served by its owner."))
         } @else {
-            (scroll("Shards on their way", html! { table {
+            (scroll("Shard moves in progress", html! { table {
                 thead { tr {
                     th scope="col" { "Shard" } th scope="col" { "From, to" }
                     th.wide scope="col" { "Progress" } th scope="col" { "Step" }
-                    th scope="col" { "Why" } th.num scope="col" { "For" }
+                    th scope="col" { "Reason" } th.num scope="col" { "Duration" }
                     th scope="col" { span.vh { "Actions" } }
                 } }
-                tbody { @for shard in moving.iter().take(ROWS_MAX) { (on_its_way(visit, shard)) } }
+                tbody { @for shard in moving.iter().take(ROWS_MAX) { (move_row(visit, shard)) } }
             } }))
         }
         footer {
-            @if control.is_none() { "This node has all of them and is in no cluster." }
-            @else if reasons.is_empty() { "The planner has no reason to tell." } @else {
-                b { "Why nothing else moves: " } (reasons.join("; ")) "."
+            @if control.is_none() { "This node is not in a cluster and owns all shards." }
+            @else if reasons.is_empty() { "The planner reports no blocked moves." } @else {
+                b { "Other moves are blocked: " } (reasons.join("; ")) "."
             }
         }
     };
-    panel("On their way", html! { span.dim { (more) } }, body)
+    panel("Shard moves in progress", html! { span.dim { (more) } }, body)
 }
 
-fn on_its_way(visit: &Visit, shard: &Shard) -> Markup {
+fn move_row(visit: &Visit, shard: &Shard) -> Markup {
     let step = shard.step.as_deref().unwrap_or_default();
     let place = STEPS.iter().position(|known| *known == step).unwrap_or(0);
     let address = format!("/console/shards?do=cancel-move&shard={}", shard.shard);
@@ -205,7 +211,7 @@ fn on_its_way(visit: &Visit, shard: &Shard) -> Markup {
             }
             td.nowrap {
                 (shard.from.as_deref().unwrap_or("–")) " → "
-                (shard.owner.as_deref().unwrap_or("nobody yet"))
+                (shard.owner.as_deref().unwrap_or("unassigned"))
             }
             td.wide {
                 svg.bar role="img" aria-label={ "Step " (place + 1) " of 5: " (step) } {
@@ -219,14 +225,15 @@ fn on_its_way(visit: &Visit, shard: &Shard) -> Markup {
                 }
             }
             td.nowrap { (capitalised(step)) }
-            td { (why(shard)) }
+            td { (move_reason(shard)) }
             td."num nowrap" { (ago(visit, shard.since.as_ref()).unwrap_or_default()) }
-            td.num { @if shard.can_cancel == Some(true) { a.btn href=(address) { "Call off…" } } }
+            td.num { @if shard.can_cancel == Some(true) { a.btn href=(address) { "Cancel \
+                move…" } } }
         }
     }
 }
 
-/// A load in one number, for bars and tints.
+/// Returns a shard's load as a single number, for bars and colours.
 fn heat(shard: &Shard) -> f64 {
     load(shard).map_or(0.0, |load| float(&load.accesses_per_second))
 }

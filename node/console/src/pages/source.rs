@@ -1,5 +1,5 @@
-//! One sending system: what comes of it and how it is read, describing a new one, and trying a file
-//! before anything counts.
+//! The page for one source system: its traffic and interface settings, the form for a new source,
+//! and the dry run of a message.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,9 @@ use maud::{Markup, html};
 use schema_api::quarantine::{QuarantineItem, QuarantineList};
 use schema_api::source::{Profile, Source};
 
-use super::sources::{delay, fault, kinds, plain_reason, state};
+use super::sources::{delay, grouping_key, kinds, plain_reason, state};
 use super::traffic;
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::parts::{outcome, panel, part};
@@ -17,7 +17,7 @@ use crate::visit::Visit;
 use crate::words::{self, count, grouped};
 
 pub(super) async fn page(visit: &Visit, name: &str) -> Result<Page, ApiFailure> {
-    let address = format!("/api/v1/sources/{}", encoded(name));
+    let address = format!("/api/v1/sources/{}", url_encode(name));
     let (source, waiting) = tokio::join!(
         visit.api.get::<Source>(&address),
         visit.api.get::<QuarantineList>("/api/v1/quarantine?limit=1000"),
@@ -29,9 +29,9 @@ pub(super) async fn page(visit: &Visit, name: &str) -> Result<Page, ApiFailure> 
         (outcome(visit))
         div."cols even" {
             div.stack {
-                (part("source", comes(visit, &source)))
-                (part("refused", refused(visit, &items)))
-                (trial(visit))
+                (part("source", traffic_panel(visit, &source)))
+                (part("refused", rejected_panel(visit, &items)))
+                (dry_run_form(visit))
             }
             (settings(visit, Some(&source)))
         }
@@ -41,7 +41,7 @@ pub(super) async fn page(visit: &Visit, name: &str) -> Result<Page, ApiFailure> 
     Ok(Page { title, above, at: "sources", main, follows: UpdateTrigger::Platform })
 }
 
-/// A source that somebody describes before it sends.
+/// Renders the form for configuring a source before it sends any messages.
 pub(super) fn new(visit: &Visit) -> Page {
     let main = html! { (outcome(visit)) (settings(visit, None)) };
     let above = Some(("Sources", "/console/sources"));
@@ -54,37 +54,37 @@ pub(super) fn new(visit: &Visit) -> Page {
     }
 }
 
-fn comes(visit: &Visit, source: &Source) -> Markup {
+fn traffic_panel(visit: &Visit, source: &Source) -> Markup {
     let comes = &source.arrivals;
     let now = &visit.now;
     let hour: u64 = comes.last_hour.iter().sum();
     panel(
-        "What comes",
+        "Traffic",
         state(comes),
         html! {
             dl."facts pad" {
-                dt { "Sends" } dd { (kinds(source)) }
+                dt { "Message types" } dd { (kinds(source)) }
                 @if let Some(at) = &comes.last_at { dt { "Last message" } dd { (now.age(at)) } }
                 @if let Some(since) = comes.since.as_ref().filter(|_| comes.state == "refused") {
-                    dt { "Refused since" } dd { (now.time(since)) }
+                    dt { "Rejected since" } dd { (now.time(since)) }
                 }
                 dt { "Last hour" }
                 dd { (traffic::spark(&comes.last_hour)) (count_of(hour)) }
                 dt { "Today" }
                 dd {
-                    (grouped(comes.taken_today)) " taken, "
-                    (grouped(comes.refused_today)) " refused"
+                    (grouped(comes.taken_today)) " accepted, "
+                    (grouped(comes.refused_today)) " rejected"
                 }
                 @if let Some(pause) = comes.usual_pause_seconds {
-                    dt { "Usually" } dd { "one every " (traffic::pause(pause)) }
-                    dt { "Usual delay" } dd { (delay(comes)) }
+                    dt { "Typical rate" } dd { "one every " (traffic::format_interval(pause)) }
+                    dt { "Typical delay" } dd { (delay(comes)) }
                 }
                 @let silent_from = comes.silent_from.as_ref();
                 @if let Some(from) = silent_from.filter(|_| comes.state != "silent") {
-                    dt { "Silent from" } dd { (now.time(from)) " on, if nothing comes" }
+                    dt { "Inactive from" } dd { (now.time(from)) ", unless a message arrives" }
                 }
                 @if let Some(at) = &source.first_heard_at {
-                    dt { "First heard" } dd { (now.time(at)) }
+                    dt { "First message" } dd { (now.time(at)) }
                 }
             }
             @if let Some(minutes) = source.clock_ahead_minutes {
@@ -92,7 +92,7 @@ fn comes(visit: &Visit, source: &Source) -> Markup {
                     footer {
                         "Its first message was " (words::span(minutes.abs() * 60))
                         (if minutes > 0 { " ahead" } else { " behind" })
-                        ": it may need a zone of its own."
+                        ". This source may need its own time zone."
                     }
                 }
             }
@@ -104,15 +104,15 @@ fn count_of(messages: u64) -> String {
     format!("{} {}", grouped(messages), if messages == 1 { "message" } else { "messages" })
 }
 
-fn refused(visit: &Visit, items: &[&QuarantineItem]) -> Markup {
+fn rejected_panel(visit: &Visit, items: &[&QuarantineItem]) -> Markup {
     let mut reasons: BTreeMap<_, Vec<&QuarantineItem>> = BTreeMap::new();
     for item in items {
-        reasons.entry(fault(item)).or_default().push(item);
+        reasons.entry(grouping_key(item)).or_default().push(item);
     }
     html! {
         @if !reasons.is_empty() {
-            (panel("Refused", html! {
-                span.dim { (count(items.len(), "message waits", "messages wait")) }
+            (panel("Rejected", html! {
+                span.dim { (count(items.len(), "message queued", "messages queued")) }
             }, html! {
                 table.wrap { tbody { @for items in reasons.values() {
                     @if let Some(last) = items.last() {
@@ -141,49 +141,50 @@ fn settings(visit: &Visit, source: Option<&Source>) -> Markup {
     };
     let to = if source.is_some() { visit.address() } else { "/console/sources".to_owned() };
     let silence = source.and_then(|source| source.silent_after_minutes);
-    let title = if source.is_some() { "How it is read" } else { "A new source" };
+    let title = if source.is_some() { "Interface settings" } else { "New source" };
     panel(
         title,
         html! {},
         html! {
             form."pad stack" method="post" action="/console/do/set-source" {
-                (visit.proof())
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(to);
                 @match source {
                     Some(source) => input type="hidden" name="name" value=(source.name);,
                     None => {
-                        label { "Application, as in MSH-3" input name="application" required; }
-                        label { "Facility, as in MSH-4" input name="facility"; }
+                        label { "Sending application (MSH-3)" input name="application" required; }
+                        label { "Sending facility (MSH-4)" input name="facility"; }
                     },
                 }
-                label { "Zone of times without an offset"
+                label { "Default time zone"
                     input name="time_zone" value=(profile.time_zone)
-                        placeholder="As the site's, or Europe/Berlin";
+                        placeholder="Site default, or e.g. Europe/Berlin";
                 }
-                label { "Letters of messages that declare none"
+                label { "Default character set"
                     input name="character_set" value=(profile.character_set)
-                        placeholder="As the site's, or 8859/1";
+                        placeholder="Site default, or e.g. 8859/1";
                 }
-                (lines("authorities", "Its names for who gives numbers, and ours", "KIS = NORTH",
+                (mapping_field("authorities", "Assigning authority mapping (source name = local \
+                    name)", "KIS = NORTH",
                     &profile.authorities))
-                (lines("numbers", "What numbers without a type are", "NORTH = MR",
+                (mapping_field("numbers", "Default identifier type", "NORTH = MR",
                     &profile.numbers))
-                (lines("units", "Units of results that state none, by code", "2345-7 = mg/dL",
+                (mapping_field("units", "Default result units, by code", "2345-7 = mg/dL",
                     &profile.units))
-                label { "Silent after so many minutes"
+                label { "Inactivity threshold (minutes)"
                     input name="silent_after_minutes" inputmode="numeric" pattern="[0-9]*"
-                        value=[silence] placeholder="As usual for it; 0: never";
+                        value=[silence] placeholder="Automatic; 0 disables";
                 }
                 (check("reports_only", profile.reports_only,
-                    "It only reports: it registers and moves nobody"))
-                (check("is_test", profile.is_test, "All of it is for testing and reaches no chart"))
+                    "Results only: this source cannot register or move patients"))
+                (check("is_test", profile.is_test, "Test source: its messages never reach a chart"))
                 div.line {
-                    button."btn main" { "Read it so" }
-                    a."btn bare" href="/console/sources" { "Leave it" }
+                    button."btn main" { "Save settings" }
+                    a."btn bare" href="/console/sources" { "Cancel" }
                 }
             }
             footer {
-                "It holds for messages from now on."
+                "Changes apply to new messages only."
                 @if let Some(source) = source.filter(|source| source.revision > 0) {
                     " Changed by " bdi { (source.changed_by) }
                     @if let Some(at) = &source.changed_at { ", " (visit.now.time(at)) } "."
@@ -193,8 +194,13 @@ fn settings(visit: &Visit, source: Option<&Source>) -> Markup {
     )
 }
 
-/// A list of names with what they mean, one a line.
-fn lines(name: &str, title: &str, example: &str, known: &BTreeMap<String, String>) -> Markup {
+/// Renders a text area of `name = value` mappings, one per line.
+fn mapping_field(
+    name: &str,
+    title: &str,
+    example: &str,
+    known: &BTreeMap<String, String>,
+) -> Markup {
     let text: Vec<String> = known.iter().map(|(name, value)| format!("{name} = {value}")).collect();
     let names: Vec<&str> = known.keys().map(String::as_str).collect();
     html! {
@@ -206,19 +212,20 @@ fn lines(name: &str, title: &str, example: &str, known: &BTreeMap<String, String
     }
 }
 
-/// A file or a text that is tried and not taken.
-pub(crate) fn trial(visit: &Visit) -> Markup {
+/// Renders the form for a dry run of a file or pasted text.
+pub(crate) fn dry_run_form(visit: &Visit) -> Markup {
     panel(
-        "Try a message",
+        "Test a message",
         html! {},
         html! {
             form."pad stack" method="post" action="/console/try" enctype="multipart/form-data" {
-                (visit.proof())
+                (visit.csrf_field())
                 label { "File, HL7 v2 or FHIR" input type="file" name="file"; }
-                label { "Or its text" textarea.mono name="text" rows="3" spellcheck="false" {} }
-                div.line { button.btn { "See what it would do" } }
+                label { "Or paste the \
+                    message" textarea.mono name="text" rows="3" spellcheck="false" {} }
+                div.line { button.btn { "Validate (dry run)" } }
             }
-            footer { "Nothing of it is recorded but that you tried." }
+            footer { "The message is not stored. Only the attempt is logged." }
         },
     )
 }

@@ -1,5 +1,5 @@
-//! Sending systems: how much comes of them and whether that is as usual, and what was refused,
-//! grouped by reason and not by message.
+//! The sources page: the traffic of each source system compared with its baseline, and rejected
+//! messages grouped by reason.
 
 use std::collections::BTreeMap;
 
@@ -10,33 +10,33 @@ use schema_api::source::{Arrivals, Source, SourceList};
 use super::{source, traffic};
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
-use crate::parts::{blank, failed, outcome, panel, part, scroll, shortened, tag};
+use crate::parts::{empty_state, error_state, outcome, panel, part, scroll, tag, truncation_note};
 use crate::visit::Visit;
 use crate::words::{self, count, grouped};
 
-/// How a reason begins where only a part of the message waits.
+/// The prefix of a quarantine reason when only part of the message was quarantined.
 pub(crate) const IN_PART: &str = "taken without this: ";
 
-/// Messages that were refused for one reason.
-pub(crate) struct RefusalReason<'a> {
+/// A group of messages rejected for the same reason.
+pub(crate) struct RejectionGroup<'a> {
     pub(crate) source: String,
     pub(crate) words: String,
     pub(crate) code: &'a str,
     pub(crate) location: String,
     pub(crate) number: usize,
-    /// The newest of them.
+    /// The most recent message in the group.
     pub(crate) last: &'a QuarantineItem,
 }
 
-/// The sender's application, or the way by which something came when it does not say who it is.
+/// Returns the sending application, or the channel if the sender is not identified.
 pub(crate) fn sender(item: &QuarantineItem) -> String {
     match item.source.split('|').next().unwrap_or_default() {
-        "" | "unknown" => format!("Unknown, by {}", item.channel),
+        "" | "unknown" => format!("Unknown sender, via {}", item.channel),
         name => name.split_once(':').map_or(name, |(_, client)| client).to_owned(),
     }
 }
 
-/// What is wrong, without the code in front of it and the place behind it.
+/// Returns the reason without its leading error code and trailing location.
 pub(crate) fn plain_reason(item: &QuarantineItem) -> String {
     let reason = item.reason.trim_start_matches(&item.code).trim_start_matches(':').trim_start();
     let reason = match reason.strip_prefix("at ") {
@@ -45,29 +45,30 @@ pub(crate) fn plain_reason(item: &QuarantineItem) -> String {
     };
     let reason = reason.split(" at line ").next().unwrap_or(reason);
     let reason = reason.strip_prefix(IN_PART).unwrap_or(reason);
-    // Of several faults the first one is told, and their number differs.
+    // With several errors only the first is reported. Drop the count of the others, which varies
+    // between messages.
     reason.split("; ").filter(|part| !part.ends_with(" more")).collect::<Vec<_>>().join("; ")
 }
 
-/// A place without the number of the segment or entry.
-pub(crate) fn plain_place(location: &str) -> String {
+/// Removes segment and entry indices from a location.
+pub(crate) fn strip_indices(location: &str) -> String {
     let parts = location.split('[');
     parts.map(|part| part.split_once(']').map_or(part, |(_, rest)| rest)).collect()
 }
 
-/// What alike items have in common.
-pub(crate) fn fault(item: &QuarantineItem) -> (&str, &str, String, String) {
-    (&item.source, &item.code, plain_place(&item.location), plain_reason(item))
+/// Returns the key by which similar items are grouped.
+pub(crate) fn grouping_key(item: &QuarantineItem) -> (&str, &str, String, String) {
+    (&item.source, &item.code, strip_indices(&item.location), plain_reason(item))
 }
 
-pub(crate) fn reasons(items: &[QuarantineItem]) -> Vec<RefusalReason<'_>> {
-    let mut groups: BTreeMap<_, RefusalReason<'_>> = BTreeMap::new();
+pub(crate) fn group_by_reason(items: &[QuarantineItem]) -> Vec<RejectionGroup<'_>> {
+    let mut groups: BTreeMap<_, RejectionGroup<'_>> = BTreeMap::new();
     for item in items {
-        let group = groups.entry(fault(item)).or_insert_with(|| RefusalReason {
+        let group = groups.entry(grouping_key(item)).or_insert_with(|| RejectionGroup {
             source: sender(item),
             words: plain_reason(item),
             code: &item.code,
-            location: plain_place(&item.location),
+            location: strip_indices(&item.location),
             number: 0,
             last: item,
         });
@@ -76,7 +77,7 @@ pub(crate) fn reasons(items: &[QuarantineItem]) -> Vec<RefusalReason<'_>> {
             group.last = item;
         }
     }
-    let mut found: Vec<RefusalReason<'_>> = groups.into_values().collect();
+    let mut found: Vec<RejectionGroup<'_>> = groups.into_values().collect();
     found.sort_by_key(|reason| std::cmp::Reverse(reason.number));
     found
 }
@@ -101,11 +102,12 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         (part("sources", table(visit, &known)))
         div.cols {
             (part("quarantine", match &found {
-                Ok(list) if settled => ended(visit, list),
+                Ok(list) if settled => resolved_panel(visit, list),
                 Ok(list) => quarantine(visit, list),
-                Err(trouble) => panel("Quarantine", html! {}, failed("Quarantine", trouble)),
+                Err(trouble) => panel("Error queue", html! {}, error_state("The error \
+                    queue", trouble)),
             }))
-            div.stack { (source::trial(visit)) (authorities(&known)) }
+            div.stack { (source::dry_run_form(visit)) (authorities(&known)) }
         }
     };
     let (title, follows) = ("Sources".to_owned(), UpdateTrigger::Platform);
@@ -113,23 +115,23 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
 }
 
 fn table(visit: &Visit, known: &SourceList) -> Markup {
-    let title = "Where messages come from";
+    let title = "Inbound interfaces";
     let add = html! { a.btn href="/console/sources?add=1" { "Add a source…" } };
     if known.sources.is_empty() {
         let more = "A source appears with its first message.";
-        return panel(title, add, blank("sources", "Nothing has come yet", more));
+        return panel(title, add, empty_state("sources", "No messages received", more));
     }
-    // Who needs somebody comes first.
+    // List the sources that need attention first.
     let mut sources: Vec<&Source> = known.sources.iter().collect();
-    sources.sort_by_key(|source| !traffic::needs_somebody(source));
+    sources.sort_by_key(|source| !traffic::needs_attention(source));
     let body = html! {
         table {
             thead { tr {
-                th scope="col" { "Source" } th.wide scope="col" { "What it sends" }
+                th scope="col" { "Source" } th.wide scope="col" { "Message types" }
                 th scope="col" { "State" }
                 th.num scope="col" { "Last message" } th.num scope="col" { "Last minute" }
                 th scope="col" { "Last hour" } th."num wide" scope="col" { "Delay" }
-                th.num scope="col" { "Refused today" }
+                th.num scope="col" { "Rejected today" }
             } }
             tbody { @for source in sources.iter().take(crate::limits::ROWS_MAX) {
                 (row(visit, source))
@@ -140,7 +142,7 @@ fn table(visit: &Visit, known: &SourceList) -> Markup {
         }
     };
     let rate = html! {
-        span.dim { (traffic::rate(known.traffic.last_minute)) " in all" }
+        span.dim { (traffic::rate(known.traffic.last_minute)) " in total" }
         (add)
     };
     panel(title, rate, scroll("Sources", body))
@@ -153,14 +155,14 @@ fn row(visit: &Visit, source: &Source) -> Markup {
             th scope="row" {
                 a href=(traffic::address(source)) { bdi { (traffic::name(source)) } }
                 br;
-                small.dim { bdi { (traffic::whose(source)) } }
+                small.dim { bdi { (traffic::origin_label(source)) } }
             }
             td."soft wide" { (kinds(source)) }
             td { (state(comes)) }
             td."num nowrap" {
                 @match &comes.last_at {
                     Some(at) => (visit.now.age(at)),
-                    None => span.dim { "None yet" },
+                    None => span.dim { "Never" },
                 }
             }
             td.num { (grouped(comes.last_minute)) }
@@ -174,21 +176,21 @@ fn row(visit: &Visit, source: &Source) -> Markup {
     }
 }
 
-/// How a source stands, in a word.
+/// Renders the status label of a source.
 pub(crate) fn state(comes: &Arrivals) -> Markup {
     match comes.state.as_str() {
-        "refused" => tag("full", "crit", "Refused"),
-        "silent" => tag("full", "crit", "Silent"),
-        "sound" => tag("calm", "ok", "Sound"),
-        _ => html! { span.dim { "Nothing yet" } },
+        "refused" => tag("full", "crit", "Rejected"),
+        "silent" => tag("full", "crit", "Inactive"),
+        "sound" => tag("calm", "ok", "Healthy"),
+        _ => html! { span.dim { "No messages yet" } },
     }
 }
 
-/// The usual time from sending to taking.
+/// Renders the typical delay between sending and ingestion.
 pub(crate) fn delay(comes: &Arrivals) -> Markup {
     match comes.delay_ms {
         None => {
-            html! { span.dim title="Its messages do not say when they were sent" { "Not said" } }
+            html! { span.dim title="Its messages have no send time" { "Not available" } }
         }
         Some(ms @ ..0) => html! { "clock " (words::span(-ms / 1_000)) " ahead" },
         Some(ms @ 0..60_000) => html! { (ms / 1_000) "." (ms % 1_000 / 100) "\u{a0}s" },
@@ -196,7 +198,7 @@ pub(crate) fn delay(comes: &Arrivals) -> Markup {
     }
 }
 
-/// What a source sends, in words.
+/// Describes the message types and the protocol of a source.
 pub(crate) fn kinds(source: &Source) -> String {
     let kinds = source.arrivals.kinds.iter().take(2).map(|kind| match kind.as_str() {
         "ADT" => "Admissions",
@@ -206,7 +208,7 @@ pub(crate) fn kinds(source: &Source) -> String {
         "MDM" => "Documents",
         "RDE" | "RAS" | "RDS" => "Medicines",
         "DFT" | "BAR" => "Charges",
-        "Observation" => "Measurements",
+        "Observation" => "Observations",
         "Bundle" => "Bundles",
         "cda" => "Clinical documents",
         "x12" => "Claims",
@@ -221,14 +223,15 @@ pub(crate) fn kinds(source: &Source) -> String {
         Some(("fhir", _)) => "FHIR",
         Some(("rpc", _)) => "RPC",
         Some(("api", _)) => "API",
-        Some(_) | None if is_of_files(source) => "files",
+        Some(_) | None if is_file_source(source) => "files",
         Some(_) | None => "HL7 v2",
     };
     if kinds.is_empty() { way.to_owned() } else { format!("{kinds}, {way}") }
 }
 
-/// Formats of files are named in small letters, types of messages and resources are not.
-fn is_of_files(source: &Source) -> bool {
+/// Whether a source sends files. File format names are lower-case, unlike message and resource
+/// types.
+fn is_file_source(source: &Source) -> bool {
     let kind = source.arrivals.kinds.first();
     kind.is_some_and(|kind| kind.starts_with(|first: char| first.is_ascii_lowercase()))
 }
@@ -236,16 +239,16 @@ fn is_of_files(source: &Source) -> bool {
 fn tabs(settled: bool) -> Markup {
     let tab = |word, address: &str, is_chosen| (word, address.to_owned(), is_chosen);
     crate::parts::tabs(&[
-        tab("Waiting", "/console/sources", !settled),
-        tab("Ended", "/console/sources?settled=1", settled),
+        tab("Pending", "/console/sources", !settled),
+        tab("Resolved", "/console/sources?settled=1", settled),
     ])
 }
 
 fn quarantine(visit: &Visit, list: &QuarantineList) -> Markup {
-    let reasons = reasons(&list.items);
+    let reasons = group_by_reason(&list.items);
     if reasons.is_empty() {
-        let more = "What cannot be taken waits here for somebody.";
-        return panel("Quarantine", tabs(false), blank("ok", "Nothing is refused", more));
+        let more = "Messages that cannot be processed are held here for review.";
+        return panel("Error queue", tabs(false), empty_state("ok", "No rejected messages", more));
     }
     let more = if list.next.is_some() { " and more" } else { "" };
     let number = html! {
@@ -260,7 +263,7 @@ fn quarantine(visit: &Visit, list: &QuarantineList) -> Markup {
         table {
             thead { tr {
                 th scope="col" { "Reason" } th scope="col" { "Source" }
-                th.num scope="col" { "Number" } th.num scope="col" { "Last" }
+                th.num scope="col" { "Count" } th.num scope="col" { "Latest" }
             } }
             tbody {
                 @for reason in reasons.iter().take(crate::limits::ROWS_MAX) {
@@ -281,33 +284,34 @@ fn quarantine(visit: &Visit, list: &QuarantineList) -> Markup {
         }
     };
     panel(
-        "Quarantine",
+        "Error queue",
         number,
         html! {
-            (scroll("Reasons of refusal", body))
-            (shortened(crate::limits::ROWS_MAX, reasons.len()))
+            (scroll("Rejection reasons", body))
+            (truncation_note(crate::limits::ROWS_MAX, reasons.len()))
             footer {
-                "Nothing refused is lost. It stays here until somebody sends it on or discards it."
+                "Rejected messages are never lost. They stay here until they are reprocessed or \
+                 discarded."
             }
         },
     )
 }
 
-/// What waited once, the newest first, and how that ended.
-fn ended(visit: &Visit, list: &QuarantineList) -> Markup {
+/// Renders the resolved items and their resolutions, most recent first.
+fn resolved_panel(visit: &Visit, list: &QuarantineList) -> Markup {
     let mut items: Vec<&QuarantineItem> =
         list.items.iter().filter(|item| item.resolved_at.is_some()).collect();
     items.sort_by(|one, other| other.resolved_at.cmp(&one.resolved_at));
     if items.is_empty() {
-        let more = "What was taken later or discarded is listed here.";
-        return panel("Quarantine", tabs(true), blank("ok", "Nothing ended yet", more));
+        let more = "Reprocessed and discarded messages are listed here.";
+        return panel("Error queue", tabs(true), empty_state("ok", "No resolved messages", more));
     }
-    let note = shortened(crate::limits::ROWS_MAX, items.len());
+    let note = truncation_note(crate::limits::ROWS_MAX, items.len());
     let body = html! {
         table {
             thead { tr {
                 th scope="col" { "Reason" } th scope="col" { "Source" }
-                th scope="col" { "How it ended" } th.num scope="col" { "When" }
+                th scope="col" { "Resolution" } th.num scope="col" { "Resolved" }
             } }
             tbody { @for item in items.into_iter().take(crate::limits::ROWS_MAX) {
                 tr {
@@ -325,13 +329,13 @@ fn ended(visit: &Visit, list: &QuarantineList) -> Markup {
             } }
         }
     };
-    panel("Quarantine", tabs(true), html! { (scroll("What ended", body)) (note) })
+    panel("Error queue", tabs(true), html! { (scroll("Resolved messages", body)) (note) })
 }
 
 fn authorities(known: &SourceList) -> Markup {
     html! {
         @if !known.authorities.is_empty() {
-            (panel("Who gives numbers", html! {}, html! {
+            (panel("Assigning authorities", html! {}, html! {
                 table { tbody {
                     @for one in known.authorities.iter().take(crate::limits::ROWS_MAX) {
                         @let same_as = one.system.as_deref().unwrap_or(&one.same_as);
@@ -342,7 +346,7 @@ fn authorities(known: &SourceList) -> Markup {
                         }
                     }
                 } }
-                (shortened(crate::limits::ROWS_MAX, known.authorities.len()))
+                (truncation_note(crate::limits::ROWS_MAX, known.authorities.len()))
             }))
         }
     }
@@ -374,26 +378,26 @@ mod tests {
     }
 
     #[test]
-    fn messages_are_grouped_by_what_is_wrong() {
+    fn messages_are_grouped_by_error() {
         let words = "MED-FHIR-002 at Observation.status: code is not in observation-status";
         let items = [
             item("1", "LAB|N", "MED-HL7-010", "the field is no number"),
             item("3", "LAB|N", "MED-HL7-010", "the field is no number; 2 more"),
             item("2", "unknown", "MED-FHIR-002", words),
         ];
-        let found = reasons(&items);
+        let found = group_by_reason(&items);
         assert_eq!(found.len(), 2);
         assert_eq!((found[0].number, found[0].source.as_str()), (2, "LAB"));
         assert_eq!((found[0].last.id.as_str(), found[0].location.as_str()), ("3", "OBX-5"));
         assert_eq!(found[1].words, "code is not in observation-status");
-        assert_eq!(found[1].source, "Unknown, by mllp");
+        assert_eq!(found[1].source, "Unknown sender, via mllp");
     }
 
     #[test]
-    fn a_delay_is_said_in_its_own_unit() {
+    fn delays_are_formatted_in_a_suitable_unit() {
         let of = |delay_ms| delay(&Arrivals { delay_ms, ..Arrivals::default() }).into_string();
         assert_eq!(of(Some(1_140)), "1.1\u{a0}s");
         assert!(of(Some(-3_600_000)).starts_with("clock 1"), "{}", of(Some(-3_600_000)));
-        assert!(of(None).contains("Not said"));
+        assert!(of(None).contains("Not available"));
     }
 }

@@ -1,16 +1,16 @@
-//! A question in SQL over everything that ever came in: the answer as a table and as a file, what
-//! is wrong with the question, the tables with their columns, and the past.
+//! The SQL page, for queries over all historical data: results as a table or CSV file, error
+//! display, the available tables and columns, and as-of queries.
 
 use maud::{Markup, html};
 use schema_api::Time;
 use schema_api::sql::{SqlAnswer, SqlColumn, SqlRequest, SqlTable, SqlTables};
 use serde_json::Value;
 
-use super::audit::{for_field, moment};
-use super::mistake::mistake;
-use super::people::chart;
-use super::query::{keep_form, kept};
-use crate::address::encoded;
+use super::audit::{input_to_rfc3339, to_datetime_input};
+use super::people::chart_url;
+use super::query::{save_query_form, saved_query_panels};
+use super::query_error::render_query_error;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::ROWS_MAX;
@@ -18,16 +18,17 @@ use crate::parts::{outcome, panel, scroll, tag};
 use crate::visit::Visit;
 use crate::words::{self, grouped};
 
-const FIRST: &str = "SELECT unit, count(*) AS stays\nFROM stay\nGROUP BY unit\nORDER BY stays DESC";
-const BEGINNINGS: [(&str, &str); 5] = [
-    ("Stays by ward", FIRST),
+const DEFAULT_QUERY: &str =
+    "SELECT unit, count(*) AS stays\nFROM stay\nGROUP BY unit\nORDER BY stays DESC";
+const EXAMPLE_QUERIES: [(&str, &str); 5] = [
+    ("Stays per ward", DEFAULT_QUERY),
     (
-        "Patients in beds by hour, newest first",
+        "Inpatients by hour, most recent first",
         "SELECT time, sum(occupied) AS patients\nFROM fact_census_hour\nGROUP BY time\n\
          ORDER BY time DESC",
     ),
     (
-        "Alerts by reason, and how many were answered",
+        "Alerts by condition, with the number acknowledged",
         "SELECT condition, count(*) AS alerts, count(answered_at) AS answered\nFROM fact_alert\n\
          GROUP BY condition\nORDER BY alerts DESC",
     ),
@@ -37,15 +38,16 @@ const BEGINNINGS: [(&str, &str); 5] = [
          FROM observation\nGROUP BY measure\nORDER BY results DESC",
     ),
     (
-        "Diagnoses, the most common first",
+        "Diagnoses, most common first",
         "SELECT code, count(DISTINCT patient_key) AS people\nFROM view_condition\nGROUP BY code\n\
          ORDER BY people DESC",
     ),
 ];
-/// Cells of a table that are sent at once: a page stays quick however many columns there are.
+/// The maximum number of table cells per page, which keeps the page fast regardless of the number
+/// of columns.
 const CELLS_MAX: usize = 700;
-/// What tables begin with that a view makes of resources.
-const OF_VIEWS: &str = "view_";
+/// The name prefix of tables that a view derives from resources.
+const VIEW_TABLE_PREFIX: &str = "view_";
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let known: SqlTables = visit.api.get("/api/v1/sql/tables").await?;
@@ -53,7 +55,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         None => None,
         Some(query) => {
             let version = visit.parameter("version").and_then(|version| version.parse().ok());
-            let as_of = visit.parameter("at").map(|at| Time(moment(visit, at)));
+            let as_of = visit.parameter("at").map(|at| Time(input_to_rfc3339(visit, at)));
             let version = version.filter(|_| as_of.is_none());
             let limit = Some(ROWS_MAX);
             let question = SqlRequest { query: query.to_owned(), version, as_of, limit };
@@ -61,7 +63,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         }
     };
     if let Some(Err(trouble)) = &answer
-        && (trouble.is_stranger() || trouble.is_denied() && trouble.code == "MED-AUTH-001")
+        && (trouble.is_unauthenticated() || trouble.is_denied() && trouble.code == "MED-AUTH-001")
     {
         return Err(trouble.clone());
     }
@@ -69,11 +71,11 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         (outcome(visit))
         div.cols {
             div.stack {
-                (panel("Ask", html! {}, form(visit, answer.as_ref())))
-                @if let Some(Ok(answer)) = &answer { (shown(visit, answer)) }
+                (panel("Query", html! {}, form(visit, answer.as_ref())))
+                @if let Some(Ok(answer)) = &answer { (results_panel(visit, answer)) }
             }
             div.stack {
-                (kept(visit, &BEGINNINGS))
+                (saved_query_panels(visit, &EXAMPLE_QUERIES))
                 (tables(&known.tables))
             }
         }
@@ -83,48 +85,48 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
 }
 
 fn form(visit: &Visit, answer: Option<&Result<SqlAnswer, ApiFailure>>) -> Markup {
-    let question = visit.parameter("q").unwrap_or(FIRST);
+    let question = visit.parameter("q").unwrap_or(DEFAULT_QUERY);
     let at = visit.parameter("at").unwrap_or_default();
     let version = visit.parameter("version").filter(|_| at.is_empty());
     html! {
         form action="/console/sql" {
-            textarea.code name="q" rows="4" spellcheck="false" aria-label="Question in SQL"
+            textarea.code name="q" rows="4" spellcheck="false" aria-label="SQL query"
                 data-enter { (question) }
             div."pad line" {
-                button."btn main" { "Ask " kbd { "Ctrl ↵" } }
+                button."btn main" { "Run " kbd { "Ctrl ↵" } }
                 span.grow {}
                 @if let Some(version) = version {
                     input type="hidden" name="version" value=(version);
                     span.soft { "At version " (version) }
-                    a."btn bare" href=(visit.with("version", "")) { "Ask the newest" }
+                    a."btn bare" href=(visit.with("version", "")) { "Run on latest data" }
                 } @else {
                     label."line tight" {
-                        "As it was at"
-                        input type="datetime-local" name="at" value=(for_field(visit, at));
+                        "As of"
+                        input type="datetime-local" name="at" value=(to_datetime_input(visit, at));
                     }
                 }
             }
         }
         @match answer {
-            Some(Err(trouble)) => (mistake(visit, question, trouble)),
-            Some(Ok(_)) => (keep_form(visit, question)),
+            Some(Err(trouble)) => (render_query_error(visit, question, trouble)),
+            Some(Ok(_)) => (save_query_form(visit, question)),
             None => {},
         }
     }
 }
 
-fn shown(visit: &Visit, answer: &SqlAnswer) -> Markup {
+fn results_panel(visit: &Visit, answer: &SqlAnswer) -> Markup {
     let most = (CELLS_MAX / answer.columns.len().max(1)).clamp(1, ROWS_MAX);
     let is_cut = answer.truncated || answer.rows.len() > most;
     let rows = words::count(answer.rows.len().min(most), "row", "rows");
-    let title = if is_cut { format!("The first {rows}") } else { rows };
+    let title = if is_cut { format!("First {rows}") } else { rows };
     let more = html! {
-        @if is_cut { (tag("warn", "warn", "There are more")) }
+        @if is_cut { (tag("warn", "warn", "Truncated")) }
         @if !answer.is_fresh || !answer.incomplete_tables.is_empty() {
             (tag("warn", "warn", "Incomplete"))
         }
         form."line tight no-print" method="post" action="/console/sql.csv" {
-            (visit.proof())
+            (visit.csrf_field())
             input type="hidden" name="q" value=(visit.parameter("q").unwrap_or_default());
             input type="hidden" name="version" value=(answer.version);
             button.btn { "Download as CSV" }
@@ -146,26 +148,27 @@ fn shown(visit: &Visit, answer: &SqlAnswer) -> Markup {
         &title,
         more,
         html! {
-            (scroll("Answer", table))
+            (scroll("Results", table))
             footer {
                 @if answer.groups_left_out > 0 {
-                    (grouped(answer.groups_left_out)) " groups of too few people are not shown. "
+                    (grouped(answer.groups_left_out)) " small groups are suppressed. "
                 }
-                @if !answer.is_fresh { "What came last may be missing: the history is behind. " }
+                @if !answer.is_fresh { "Recent data may be missing because the historical store \
+                    is lagging. " }
                 @if !answer.incomplete_tables.is_empty() {
                     "Rows are missing from " (answer.incomplete_tables.join(", "))
                     ": see the table lake_error. "
                 }
                 "Read at version " (answer.version) ". "
-                a href=(at_version(visit, answer.version)) { "Ask for the same again" }
+                a href=(at_version(visit, answer.version)) { "Link to this version" }
             }
         },
     )
 }
 
-/// The address of an answer that stays as it is, as long as the version is kept.
+/// Returns a URL that gives the same result for as long as the version is retained.
 fn at_version(visit: &Visit, version: i64) -> String {
-    let query = encoded(visit.parameter("q").unwrap_or_default());
+    let query = url_encode(visit.parameter("q").unwrap_or_default());
     format!("/console/sql?q={query}&version={version}")
 }
 
@@ -176,9 +179,9 @@ fn is_number(column: &SqlColumn) -> bool {
 fn cell(visit: &Visit, column: &SqlColumn, value: &Value) -> Markup {
     html! {
         @match value {
-            Value::Null => span.dim { "Not known" },
+            Value::Null => span.dim { "Unknown" },
             Value::String(key) if column.name == "patient_id" => {
-                a.who href=(chart(key)) { bdi { (key) } }
+                a.who href=(chart_url(key)) { bdi { (key) } }
             },
             Value::String(text) if column.holds == "time" => (visit.now.time(&Time(text.clone()))),
             Value::String(text) if column.holds == "date" => span.nowrap { (words::date(text)) },
@@ -189,11 +192,11 @@ fn cell(visit: &Visit, column: &SqlColumn, value: &Value) -> Markup {
     }
 }
 
-/// The tables that questions can name.
+/// Renders the tables available to queries.
 fn tables(known: &[SqlTable]) -> Markup {
     let (made, own): (Vec<&SqlTable>, Vec<&SqlTable>) =
-        known.iter().partition(|table| table.name.starts_with(OF_VIEWS));
-    let title = "What you can ask for";
+        known.iter().partition(|table| table.name.starts_with(VIEW_TABLE_PREFIX));
+    let title = "Available tables";
     panel(
         title,
         html! { span.dim { (words::count(known.len(), "table", "tables")) } },
@@ -207,7 +210,7 @@ fn tables(known: &[SqlTable]) -> Markup {
                     }
                 }
             }
-            footer { "patient_key joins all tables. It names nobody." }
+            footer { "Join tables on patient_key, which does not identify the patient." }
         },
     )
 }
@@ -222,8 +225,8 @@ fn table(one: &SqlTable) -> Markup {
     html! {
         details {
             summary { span.mono { (one.name) } }
-            p.small { (one.about) ". " a href={ "/console/sql?q=" (encoded(&rows)) } {
-                "See some" span.vh { " of " (one.name) } } }
+            p.small { (one.about) ". " a href={ "/console/sql?q=" (url_encode(&rows)) } {
+                "Preview rows" span.vh { " of " (one.name) } } }
             p."small mono" { (columns.join(", ")) }
         }
     }
@@ -234,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_tells_what_its_columns_hold() {
+    fn a_table_lists_its_column_types() {
         let column = |name: &str, holds: &str| SqlColumn { name: name.into(), holds: holds.into() };
         let columns = vec![column("unit", "text"), column("start_at", "time")];
         let stay = SqlTable { name: "stay".into(), about: "Time in a place".into(), columns };

@@ -1,35 +1,36 @@
-//! Curves of the devices at a patient, as a monitor shows them: so many millimetres a second and a
-//! millivolt, with gaps as gaps. What a device no longer sends says so.
+//! Waveform strips from a patient's devices, drawn to scale as on a monitor (mm/s and mm/mV). Gaps
+//! are not interpolated, and a waveform that has stopped is labelled.
 
 use maud::{Markup, html};
 use schema_api::device::{Strip, StripCurve};
 use schema_api::view::PatientView;
 
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::Api;
 use crate::parts::{panel, tabs, tag};
 use crate::visit::Visit;
 use crate::words::{count, instant, span};
 
-/// Devices that are asked for curves.
+/// The maximum number of devices queried for waveforms.
 const DEVICES_MAX: usize = 4;
-/// Curves of a device, unless somebody wants all.
-const CURVES: usize = 3;
-/// Millimetres of paper at most: it fits a sheet.
+/// The number of waveforms shown per device, unless the user requests all.
+const DEFAULT_WAVEFORMS: usize = 3;
+/// The maximum strip width in millimetres, chosen to fit a printed page.
 const WIDTH_MM: u32 = 175;
-/// Paper speeds in millimetres a second, the usual one first.
+/// The paper speeds in mm/s. The first is the default.
 const SPEEDS: [u32; 2] = [25, 50];
-/// Gains in millimetres a millivolt, the usual one first.
+/// The gains in mm/mV. The first is the default.
 const GAINS: [u32; 3] = [10, 5, 20];
-/// Heights of a curve: of one without millivolts, and the bounds of the others.
+/// The height of a waveform that is not a voltage. `MILLIVOLT_HEIGHT_MM` is the minimum and maximum
+/// height of voltage waveforms.
 const HEIGHT_MM: f64 = 18.0;
 const MILLIVOLT_HEIGHT_MM: (f64, f64) = (20.0, 50.0);
-/// Room above and below a curve.
-const ROOM_MM: f64 = 4.0;
-/// A curve that ended longer ago is not live.
+/// The margin above and below a waveform.
+const MARGIN_MM: f64 = 4.0;
+/// A waveform whose last sample is older than this is not live.
 const LIVE_SECONDS: i64 = 10;
 
-/// How curves are drawn.
+/// The paper speed and gain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Paper {
     speed: u32,
@@ -54,28 +55,28 @@ impl Paper {
     }
 }
 
-/// The strips of a patient's devices; nothing where none sends curves.
-pub(super) async fn of_patient(visit: &Visit, view: &PatientView) -> Markup {
+/// Renders the strips of a patient's devices. It is empty if no device sends waveforms.
+pub(super) async fn waveform_panels(visit: &Visit, view: &PatientView) -> Markup {
     let paper = Paper::of(visit);
     let mut strips = Vec::new();
     for one in view.devices.iter().take(DEVICES_MAX) {
-        let strip = newest(&visit.api, &one.device, paper).await;
+        let strip = load_latest_strip(&visit.api, &one.device, paper).await;
         strips.extend(strip.filter(|strip| !strip.curves.is_empty()));
     }
-    html! { @for strip in &strips { (shown(visit, strip, paper)) } }
+    html! { @for strip in &strips { (strip_panel(visit, strip, paper)) } }
 }
 
-async fn newest(api: &Api, device: &str, paper: Paper) -> Option<Strip> {
-    let path = format!("/api/v1/devices/{}/strip?seconds={}", encoded(device), paper.seconds());
+async fn load_latest_strip(api: &Api, device: &str, paper: Paper) -> Option<Strip> {
+    let path = format!("/api/v1/devices/{}/strip?seconds={}", url_encode(device), paper.seconds());
     api.get(&path).await.ok()
 }
 
-fn shown(visit: &Visit, strip: &Strip, paper: Paper) -> Markup {
+fn strip_panel(visit: &Visit, strip: &Strip, paper: Paper) -> Markup {
     let is_all = visit.parameter("curves") == Some("all");
-    // What the heart does comes first.
+    // Show ECG (voltage) waveforms first.
     let mut curves: Vec<&StripCurve> = strip.curves.iter().collect();
     curves.sort_by_key(|curve| per_millivolt(curve).is_none());
-    let most = if is_all { curves.len() } else { CURVES };
+    let most = if is_all { curves.len() } else { DEFAULT_WAVEFORMS };
     let more = curves.len().saturating_sub(most);
     curves.truncate(most);
     let ended_at = strip.curves.iter().filter_map(|curve| instant(&curve.ends_at)).max();
@@ -95,9 +96,9 @@ fn shown(visit: &Visit, strip: &Strip, paper: Paper) -> Markup {
             (tag("full", "crit", &format!("Stopped {} ago", span(age))))
         } @else { (tag("calm", "ok", "Live")) }
     };
-    let until = ended_at.map(|at| visit.now.second(at)).unwrap_or_default();
+    let until = ended_at.map(|at| visit.now.clock_with_seconds(at)).unwrap_or_default();
     panel(
-        &format!("Curves of {}", strip.device),
+        &format!("Waveforms: {}", strip.device),
         header,
         html! {
             div."line pad no-print" {
@@ -107,12 +108,12 @@ fn shown(visit: &Visit, strip: &Strip, paper: Paper) -> Markup {
                 }
             }
             div.scroll.pad tabindex="0" role="region"
-                aria-label={ "Curves of " (strip.device) } { (drawing(&curves, paper, &until)) }
+                aria-label={ "Waveforms: " (strip.device) } { (drawing(&curves, paper, &until)) }
             footer {
                 (paper.seconds()) " seconds until " (until) ", " (paper.speed) " mm/s"
                 @if more > 0 {
                     ". " a href=(visit.with("curves", "all")) {
-                        (count(more, "more curve", "more curves"))
+                        (count(more, "more waveform", "more waveforms"))
                     }
                 }
             }
@@ -120,7 +121,7 @@ fn shown(visit: &Visit, strip: &Strip, paper: Paper) -> Markup {
     )
 }
 
-/// How many of its units a millivolt has; `None`: it is no voltage.
+/// Returns the number of the waveform's units per millivolt, or `None` if it is not a voltage.
 fn per_millivolt(curve: &StripCurve) -> Option<f64> {
     match curve.unit.as_str() {
         "mV" => Some(1.0),
@@ -130,12 +131,12 @@ fn per_millivolt(curve: &StripCurve) -> Option<f64> {
     }
 }
 
-/// Where a curve lies on the paper, in millimetres.
+/// The position of a waveform on the strip, in millimetres.
 struct Lane<'a> {
     curve: &'a StripCurve,
     top: f64,
     height: f64,
-    /// The value in the middle, and millimetres for each unit.
+    /// The value at the vertical centre. `scale` is in millimetres per unit.
     middle: f64,
     scale: f64,
 }
@@ -148,9 +149,9 @@ fn lanes<'a>(curves: &[&'a StripCurve], paper: Paper) -> Vec<Lane<'a>> {
             Some(units) => {
                 let scale = f64::from(paper.gain) / units;
                 let (least, most) = MILLIVOLT_HEIGHT_MM;
-                (((high - low) * scale + 2.0 * ROOM_MM).clamp(least, most).ceil(), scale)
+                (((high - low) * scale + 2.0 * MARGIN_MM).clamp(least, most).ceil(), scale)
             }
-            None => (HEIGHT_MM, (HEIGHT_MM - 2.0 * ROOM_MM) / (high - low).max(f64::EPSILON)),
+            None => (HEIGHT_MM, (HEIGHT_MM - 2.0 * MARGIN_MM) / (high - low).max(f64::EPSILON)),
         };
         let lane = Lane { curve, top, height, middle: f64::midpoint(low, high), scale };
         top += height;
@@ -166,7 +167,7 @@ impl Lane<'_> {
         y.clamp(self.top, self.top + self.height)
     }
 
-    /// A line for each part between gaps.
+    /// Builds an SVG path with one line for each run of samples between gaps.
     fn path(&self, paper: Paper) -> String {
         let mut path = String::new();
         for part in &self.curve.parts {
@@ -182,7 +183,7 @@ impl Lane<'_> {
         path
     }
 
-    /// Where nothing was measured: begin and end in millimetres.
+    /// Returns the start and end of each gap, in millimetres.
     fn gaps(&self, paper: Paper) -> Vec<(f64, f64)> {
         let parts = self.curve.parts.iter();
         let bounds = parts.filter_map(|part| Some((part.first()?.0, part.last()?.0)));
@@ -212,8 +213,8 @@ fn x(milliseconds: i64, paper: Paper) -> f64 {
     milliseconds / 1_000.0 * f64::from(paper.speed)
 }
 
-/// Lines of the paper, so many millimetres apart.
-fn grid((width, height): (u32, u32), apart: usize) -> String {
+/// Builds the grid lines, `apart` millimetres from each other.
+fn grid(width: u32, height: u32, apart: usize) -> String {
     let across = (0..=height).step_by(apart).map(|y| format!("M0 {y}H{width}"));
     let down = (0..=width).step_by(apart).map(|x| format!("M{x} 0V{height}"));
     across.chain(down).collect()
@@ -238,8 +239,8 @@ fn drawing(curves: &[&StripCurve], paper: Paper, until: &str) -> Markup {
                             height=(format!("{:.1}", lane.height)) {}
                     }
                 }
-                path.fine d=(grid((width, height), 1)) {}
-                path.coarse d=(grid((width, height), 5)) {}
+                path.fine d=(grid(width, height, 1)) {}
+                path.coarse d=(grid(width, height, 5)) {}
                 @for lane in &lanes { path."ln k" d=(lane.path(paper)) {} }
             }
             @for (lane, name) in lanes.iter().zip(&names) {
@@ -265,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_millivolt_is_as_high_and_a_second_as_long_as_the_paper_says() {
+    fn waveforms_are_scaled_by_paper_speed_and_gain() {
         let paper = Paper { speed: 25, gain: 10 };
         assert_eq!((paper.seconds(), paper.width()), (7, 175));
         assert_eq!(Paper { speed: 50, gain: 10 }.width(), 150);
@@ -279,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_stays_a_gap() {
+    fn gaps_are_not_interpolated() {
         let (lead, paper) = (curve("mV", (0.0, 1.0)), Paper { speed: 25, gain: 10 });
         let lanes = lanes(&[&lead], paper);
         assert_eq!(lanes[0].gaps(paper), [(25.0, 100.0)]);

@@ -1,5 +1,5 @@
-//! What insurers and patients have not paid: by payer, reason and age, and each open amount with
-//! the way to its patient.
+//! Accounts receivable: totals by payer, reason and age, and each outstanding balance with a link
+//! to the patient.
 
 use std::collections::BTreeMap;
 
@@ -9,24 +9,24 @@ use schema_api::claim::{OpenSum, UnpaidAmount, UnpaidList};
 use schema_types::Decimal;
 
 use super::people::People;
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::limits::RICH_ROWS_MAX;
-use crate::parts::{blank, panel, scroll, tag};
+use crate::parts::{empty_state, panel, scroll, tag};
 use crate::visit::Visit;
 use crate::words::{self, count, grouped};
 
-/// Sums of one kind that are shown.
+/// The maximum number of rows in each table of totals.
 const SUMS_MAX: usize = 10;
-/// Parameters by which the list is narrowed.
+/// The URL parameters that filter the list.
 const FILTERS: [&str; 3] = ["insurer", "why", "age"];
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let mut path = format!("/api/v1/claims/unpaid?limit={RICH_ROWS_MAX}");
     for name in FILTERS.iter().chain(&["from", "after"]) {
         if let Some(value) = visit.parameter(name) {
-            path.push_str(&format!("&{name}={}", encoded(value)));
+            path.push_str(&format!("&{name}={}", url_encode(value)));
         }
     }
     let known: UnpaidList = visit.api.get(&path).await?;
@@ -36,18 +36,18 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         (lead(visit, &known))
         @if !known.by_why.is_empty() {
             div."cols three" {
-                (sums(visit, ("By payer", "insurer"), &known.by_insurer))
-                (sums(visit, ("By reason", "why"), &known.by_why))
-                (sums(visit, ("By age", "age"), &known.by_age))
+                (sums(visit, "By payer", "insurer", &known.by_insurer))
+                (sums(visit, "By reason", "why", &known.by_why))
+                (sums(visit, "Ageing", "age", &known.by_age))
             }
         }
         (list(visit, &known, &people))
     };
-    let (title, follows) = ("Unpaid".to_owned(), UpdateTrigger::Nothing);
+    let (title, follows) = ("Accounts receivable".to_owned(), UpdateTrigger::Nothing);
     Ok(Page { title, above: None, at: "unpaid", main, follows })
 }
 
-/// `1,234.50 USD`, with the digits that were recorded.
+/// Formats an amount such as `1,234.50 USD`, preserving the recorded digits.
 fn money(amount: &Number, currency: &str) -> String {
     let text = amount.to_string();
     let (whole, cents) = text.split_once('.').unwrap_or((&text, ""));
@@ -60,7 +60,7 @@ fn decimal(amount: &Number) -> Decimal {
     amount.to_string().parse().unwrap_or_default()
 }
 
-/// All that is open, in each currency.
+/// Returns the total outstanding in each currency.
 fn totals(sums: &[OpenSum]) -> Vec<String> {
     let mut all: BTreeMap<&str, Decimal> = BTreeMap::new();
     for sum in sums {
@@ -79,13 +79,13 @@ fn lead(visit: &Visit, known: &UnpaidList) -> Markup {
     html! {
         div.line {
             p.lead.grow {
-                @if known.by_why.is_empty() { "Nothing is open" }
-                @else { (totals(&known.by_why).join(" and ")) " open" }
+                @if known.by_why.is_empty() { "No outstanding balances" }
+                @else { (totals(&known.by_why).join(" and ")) " outstanding" }
             }
             @for (name, value) in chosen {
                 a.btn href=(visit.without(&[name, "after"])) {
-                    (said(name, value)) " " span aria-hidden="true" { "×" }
-                    span.vh { ": show all again" }
+                    (display_label(name, value)) " " span aria-hidden="true" { "×" }
+                    span.vh { ": clear this filter" }
                 }
             }
             p.soft { "Claims of the last 12 months" }
@@ -93,43 +93,43 @@ fn lead(visit: &Visit, known: &UnpaidList) -> Markup {
     }
 }
 
-/// A word of the interface as people say it.
-fn said(name: &str, value: &str) -> String {
+/// Returns the display text for an API value.
+fn display_label(name: &str, value: &str) -> String {
     let known = match (name, value) {
-        ("why", "never-answered") => "No answer",
-        ("why", "returned") => "Sent back to us",
-        ("why", "in-process") => "Being decided",
+        ("why", "never-answered") => "No response",
+        ("why", "returned") => "Rejected",
+        ("why", "in-process") => "Pending adjudication",
         ("why", "denied") => "Denied",
-        ("why", "partly-paid") => "Paid in part",
-        ("why", "patient-owes") => "The patient owes it",
+        ("why", "partly-paid") => "Partially paid",
+        ("why", "patient-owes") => "Patient responsibility",
         ("age", "to-30-days") => "Up to 30 days",
         ("age", "to-60-days") => "31 to 60 days",
         ("age", "to-90-days") => "61 to 90 days",
         ("age", "older") => "More than 90 days",
-        (_, "") => "Not named",
+        (_, "") => "Not specified",
         (_, other) => other,
     };
     known.to_owned()
 }
 
-fn sums(visit: &Visit, (title, name): (&str, &str), sums: &[OpenSum]) -> Markup {
+fn sums(visit: &Visit, title: &str, name: &str, sums: &[OpenSum]) -> Markup {
     let address = |sum: &OpenSum| {
         let rest = visit.without(&[name, "after"]);
         let mark = if rest.contains('?') { '&' } else { '?' };
-        format!("{rest}{mark}{name}={}", encoded(&sum.name))
+        format!("{rest}{mark}{name}={}", url_encode(&sum.name))
     };
     let table = html! {
         table {
             thead { tr {
                 th scope="col" { span.vh { (title) } }
                 th.num scope="col" { "Amount" }
-                th.num scope="col" { "Number" }
+                th.num scope="col" { "Count" }
             } }
             tbody { @for sum in sums.iter().take(SUMS_MAX) {
                 tr {
                     th scope="row" {
-                        @if sum.name.is_empty() { (said(name, "")) }
-                        @else { a href=(address(sum)) { bdi { (said(name, &sum.name)) } } }
+                        @if sum.name.is_empty() { (display_label(name, "")) }
+                        @else { a href=(address(sum)) { bdi { (display_label(name, &sum.name)) } } }
                     }
                     td."num nowrap" { (money(&sum.amount, &sum.currency)) }
                     td.num { (grouped(sum.count)) }
@@ -143,25 +143,25 @@ fn sums(visit: &Visit, (title, name): (&str, &str), sums: &[OpenSum]) -> Markup 
         html! {
             (scroll(title, table))
             @if sums.len() > SUMS_MAX {
-                footer { (sums.len() - SUMS_MAX) " smaller ones are not shown." }
+                footer { (sums.len() - SUMS_MAX) " smaller totals are not shown." }
             }
         },
     )
 }
 
 fn list(visit: &Visit, known: &UnpaidList, people: &People) -> Markup {
-    let title = "Open amounts, oldest first";
+    let title = "Outstanding balances, oldest first";
     if known.unpaid.is_empty() {
-        let more = "Claims and payments come as X12 or FHIR.";
-        return panel(title, html! {}, blank("ok", "Nothing is unpaid", more));
+        let more = "Claims and payments are received as X12 or FHIR.";
+        return panel(title, html! {}, empty_state("ok", "No outstanding balances", more));
     }
     let table = html! {
         table {
             thead { tr {
                 th scope="col" { "Patient" }
-                th.num scope="col" { "Open since" }
+                th.num scope="col" { "Outstanding since" }
                 th.num scope="col" { "Amount" }
-                th scope="col" { "Why" }
+                th scope="col" { "Reason" }
                 th scope="col" { "Payer" }
                 th scope="col" { "Claim" }
             } }
@@ -172,19 +172,19 @@ fn list(visit: &Visit, known: &UnpaidList, people: &People) -> Markup {
         title,
         html! { span.dim { (count(known.unpaid.len(), "amount", "amounts")) } },
         html! {
-            (scroll("Open amounts", table))
+            (scroll("Outstanding balances", table))
             @if let Some(next) = &known.next {
-                footer { a href=(visit.with("after", next)) { "The next " (RICH_ROWS_MAX) } }
+                footer { a href=(visit.with("after", next)) { "Next " (RICH_ROWS_MAX) } }
             }
         },
     )
 }
 
 fn row(visit: &Visit, one: &UnpaidAmount, people: &People) -> Markup {
-    let why = said("why", &one.why);
+    let why = display_label("why", &one.why);
     html! {
         tr {
-            td.person { (people.shown(&visit.now, &one.patient)) }
+            td.person { (people.chart_link(&visit.now, &one.patient)) }
             td."num nowrap" {
                 (words::date(&one.since))
                 @if let Some(days) = one.days { " " small.dim { (days) "\u{a0}d" } }
@@ -197,7 +197,7 @@ fn row(visit: &Visit, one: &UnpaidAmount, people: &People) -> Markup {
                 }
                 @if !one.reasons.is_empty() { br; small.soft { (one.reasons.join("; ")) } }
             }
-            td { bdi { (said("insurer", &one.insurer)) } }
+            td { bdi { (display_label("insurer", &one.insurer)) } }
             td.mono { bdi { (one.number) } }
         }
     }
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn currencies_are_never_added_up() {
+    fn different_currencies_are_totalled_separately() {
         let sum = |amount: &str, currency: &str| OpenSum {
             name: "denied".to_owned(),
             currency: currency.to_owned(),

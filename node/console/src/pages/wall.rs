@@ -1,4 +1,4 @@
-//! A ward on a wall display: readable from four metres, without names.
+//! The wall display of a ward. It is readable from four metres and shows no names.
 
 use maud::{Markup, html};
 use schema_api::facility::{Bed, BedBoard};
@@ -7,19 +7,18 @@ use schema_api::ward::{Ward, WardPatient};
 use super::ward::{self, bed_name, occupants};
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger, WALL};
-use crate::parts::{band, part, small_sign};
+use crate::parts::{band, part, small_icon};
 use crate::visit::Visit;
 use crate::words;
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
-    let facilities = ward::facility(&visit.api, visit.parameter("facility")).await?;
-    let facility =
-        facilities.first().ok_or_else(|| ApiFailure::new(404, "There is no hospital yet"))?;
+    let facilities = ward::list_facilities(&visit.api, visit.parameter("facility")).await?;
+    let facility = facilities.first().ok_or_else(|| ApiFailure::new(404, "No facilities yet"))?;
     let (wards, board) = ward::wards(&visit.api, facility).await?;
     let name = visit.parameter("ward").or_else(|| wards.keys().next().map(String::as_str));
-    let name = name.ok_or_else(|| ApiFailure::new(404, "There is no ward yet"))?;
+    let name = name.ok_or_else(|| ApiFailure::new(404, "No wards yet"))?;
     let summary = wards.get(name).cloned().unwrap_or_default();
-    let ward = ward::patients(&visit.api, (facility, name), "order=risk").await?;
+    let ward = ward::patients(&visit.api, facility, name, "order=risk").await?;
     let beds: Vec<&Bed> = board.beds.iter().filter(|bed| bed.ward == name).collect();
     let kept = beds.iter().filter(|bed| bed.reserved_for.is_some()).count();
     let time = visit.now.at.with_timezone(&visit.now.zone);
@@ -29,15 +28,16 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
             header {
                 h1 { (name) }
                 p { b.crit { (ward.high) } " high risk" }
-                p { b { (ward.late) } " late observations" }
+                p { b { (ward.late) } " overdue observations" }
                 p { b.calm { (summary.ready) } " beds ready" }
                 @if kept > 0 { p { b { (kept) } " expected" } }
                 time data-clock { (time.format("%H:%M")) }
             }
-            ol { @for bed in beds { (place(visit, (&board, bed), &ward)) } }
+            ol { @for bed in beds { (bed_tile(visit, &board, bed, &ward)) } }
             footer {
                 span.live { i {} span { "Live" } }
-                span { "Large: NEWS2. Heavy frame: nobody has answered. No names here." }
+                span { "Large number: NEWS2. Heavy frame: unacknowledged alert. No names are \
+                    shown." }
                 span.grow {}
                 span { (facility) ", " (time.format("%d-%b-%Y")) }
             }
@@ -47,8 +47,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     Ok(Page { title, above: Some(("Wards", "/console/wards")), at: WALL, main, follows })
 }
 
-/// A bed; of two patients in one the more ill is shown.
-fn place(visit: &Visit, (board, bed): (&BedBoard, &Bed), ward: &Ward) -> Markup {
+/// Renders a bed. If two patients are recorded in it, the one with the higher score is shown.
+fn bed_tile(visit: &Visit, board: &BedBoard, bed: &Bed, ward: &Ward) -> Markup {
     let name = bed_name(&bed.room, &bed.bed);
     let here = occupants(board, bed);
     let patients = ward.patients.iter().filter(|one| here.contains(&one.patient.as_str()));
@@ -58,9 +58,9 @@ fn place(visit: &Visit, (board, bed): (&BedBoard, &Bed), ward: &Ward) -> Markup 
         let (class, words) = match bed.state.as_str() {
             "ready" => ("free", "Ready".to_owned()),
             "blocked" | "closed" => ("shut", words::capitalised(&bed.state)),
-            "conflict" => ("wait", "Two here".to_owned()),
-            "occupied" => ("", "Taken".to_owned()),
-            "reserved" => ("wait", "Kept".to_owned()),
+            "conflict" => ("wait", "Bed conflict".to_owned()),
+            "occupied" => ("", "Occupied".to_owned()),
+            "reserved" => ("wait", "Reserved".to_owned()),
             state => ("wait", words::capitalised(state)),
         };
         return html! { li class=(class) { b { (name) } span {} small { (words) } } };
@@ -73,20 +73,22 @@ fn place(visit: &Visit, (board, bed): (&BedBoard, &Bed), ward: &Ward) -> Markup 
             span { (ward::points(one).unwrap_or_else(|| "–".to_owned())) (arrow(one)) }
             small {
                 @if bed.state == "conflict" {
-                    (small_sign("warn")) " Two here"
+                    (small_icon("warn")) " Bed conflict"
                 } @else if let (true, Some(at)) = (is_called, &one.unanswered_since) {
-                    (small_sign("alerts")) " " (visit.now.age(at))
+                    (small_icon("alerts")) " " (visit.now.age(at))
                 } @else if one.late {
-                    (small_sign("clock")) @if one.news2.is_some() { " Late" } @else { " Measure" }
+                    (small_icon("clock")) @if one.news2.is_some() { " Overdue" } @else {
+                        " Measure"
+                    }
                 } @else if one.open_alerts > 0 && one.unanswered_alerts == 0 {
-                    (small_sign("ok")) " Taken"
+                    (small_icon("ok")) " Acknowledged"
                 }
             }
         }
     }
 }
 
-/// Whether it rose or fell, where that matters.
+/// Renders a trend arrow for scores in the medium and high bands.
 fn arrow(one: &WardPatient) -> Markup {
     let news2 = one.news2.as_ref().filter(|news2| matches!(&*news2.band, "high" | "medium"));
     let now = news2.and_then(|news2| news2.minimum.as_u64());
@@ -94,9 +96,9 @@ fn arrow(one: &WardPatient) -> Markup {
     html! {
         @match now.zip(before) {
             Some((now, before)) if now > before => {
-                (small_sign("up")) span.vh { " was " (before) }
+                (small_icon("up")) span.vh { " was " (before) }
             },
-            Some((_, before)) => { (small_sign("down")) span.vh { " was " (before) } },
+            Some((_, before)) => { (small_icon("down")) span.vh { " was " (before) } },
             None => {},
         }
     }

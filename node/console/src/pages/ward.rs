@@ -1,4 +1,4 @@
-//! What the list of a ward, its bed board, the wall and the overview know of wards.
+//! Ward data shared by the ward list, the bed board, the wall display and the overview.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use schema_api::query::QueryAnswer;
 use schema_api::ward::{Scoring, Ward, WardPatient};
 use serde_json::{Map, Value};
 
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::{Api, ApiFailure};
 use crate::limits::ROWS_MAX;
 
-/// Text within a question of the query language.
+/// Quotes text as a string literal of the query language.
 pub(crate) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
-/// Asks a live query.
-pub(crate) async fn ask(api: &Api, question: &str) -> Result<QueryAnswer, ApiFailure> {
-    api.get(&format!("/api/v1/query?q={}", encoded(question))).await
+/// Runs a live query.
+pub(crate) async fn run_live_query(api: &Api, question: &str) -> Result<QueryAnswer, ApiFailure> {
+    api.get(&format!("/api/v1/query?q={}", url_encode(question))).await
 }
 
 pub(crate) fn text(row: &Map<String, Value>, name: &str) -> String {
@@ -29,42 +29,43 @@ pub(crate) fn text(row: &Map<String, Value>, name: &str) -> String {
     }
 }
 
-/// A bed with its room, as short as it can be.
+/// Formats a room and bed, omitting whichever is empty.
 pub(crate) fn bed_name(room: &str, bed: &str) -> String {
     format!("{room} {bed}").trim().to_owned()
 }
 
-/// A page of those who are in a ward, by the parameters of the interface.
+/// Loads a page of a ward's patients. `wanted` contains additional API query parameters.
 pub(crate) async fn patients(
     api: &Api,
-    (facility, ward): (&str, &str),
+    facility: &str,
+    ward: &str,
     wanted: &str,
 ) -> Result<Ward, ApiFailure> {
-    let (facility, ward) = (encoded(facility), encoded(ward));
+    let (facility, ward) = (url_encode(facility), url_encode(ward));
     let path = format!("/api/v1/facilities/{facility}/wards/{ward}?limit={ROWS_MAX}&{wanted}");
     api.get(&path).await
 }
 
-/// The band of NEWS2; empty without a result.
+/// Returns the NEWS2 band, or an empty string if there is no score.
 pub(crate) fn band(one: &WardPatient) -> &str {
     one.news2.as_ref().map_or("", |news2| news2.band.as_str())
 }
 
-/// The points of NEWS2, or a range of them.
+/// Returns the NEWS2 score, or its range if parameters are missing.
 pub(crate) fn points(one: &WardPatient) -> Option<String> {
     let news2 = one.news2.as_ref()?;
     Some(crate::parts::range(&news2.minimum.to_string(), &news2.maximum.to_string()))
 }
 
-/// What gives points, as a ward says it: `Pulse 112, oxygen 2 L/min`.
+/// Summarises the parameters that score points, for example `Pulse 112, oxygen 2 L/min`.
 pub(crate) fn scoring(parts: &[Scoring]) -> String {
     let said = parts.iter().map(|part| {
         let value = crate::words::value(&part.measure, &part.value.to_string(), &part.unit);
         match part.measure.as_str() {
             "consciousness" => value.to_lowercase(),
-            "respiratory-rate" => format!("respiration {}", part.value),
+            "respiratory-rate" => format!("respiratory rate {}", part.value),
             "heart-rate" => format!("pulse {}", part.value),
-            "systolic-pressure" => format!("pressure {}", part.value),
+            "systolic-pressure" => format!("systolic BP {}", part.value),
             "oxygen-saturation" => format!("SpO₂ {value}"),
             "oxygen-flow" | "inspired-oxygen" => format!("oxygen {value}"),
             _ => value,
@@ -73,7 +74,7 @@ pub(crate) fn scoring(parts: &[Scoring]) -> String {
     crate::words::capitalised(&said.collect::<Vec<_>>().join(", "))
 }
 
-/// A ward in numbers.
+/// The patient and bed counts of a ward.
 #[derive(Default, Clone)]
 pub(crate) struct WardSummary {
     pub(crate) patients: u64,
@@ -83,7 +84,7 @@ pub(crate) struct WardSummary {
     pub(crate) ready: u64,
 }
 
-/// Every ward of a hospital in numbers, and its beds.
+/// Loads the counts for every ward of a facility, and the facility's bed board.
 pub(crate) async fn wards(
     api: &Api,
     facility: &str,
@@ -93,8 +94,8 @@ pub(crate) async fn wards(
          group by unit, news2_band limit 1000",
         quoted(facility)
     );
-    let path = format!("/api/v1/facilities/{}/beds", encoded(facility));
-    let (answer, board) = tokio::join!(ask(api, &question), api.get::<BedBoard>(&path));
+    let path = format!("/api/v1/facilities/{}/beds", url_encode(facility));
+    let (answer, board) = tokio::join!(run_live_query(api, &question), api.get::<BedBoard>(&path));
     let (answer, board) = (answer?, board?);
     let mut wards: BTreeMap<String, WardSummary> = BTreeMap::new();
     for row in &answer.rows {
@@ -108,18 +109,18 @@ pub(crate) async fn wards(
     for bed in &board.beds {
         let ward = wards.entry(bed.ward.clone()).or_default();
         ward.beds += 1;
-        ward.taken += u64::from(is_taken(bed));
+        ward.taken += u64::from(is_occupied(bed));
         ward.ready += u64::from(bed.state == "ready");
     }
     wards.remove("");
     Ok((wards, board))
 }
 
-pub(crate) fn is_taken(bed: &Bed) -> bool {
+pub(crate) fn is_occupied(bed: &Bed) -> bool {
     matches!(bed.state.as_str(), "occupied" | "conflict")
 }
 
-/// Who is recorded in a bed: nobody, one, or more than one can be.
+/// Returns the patients recorded in a bed. There is more than one in case of a conflict.
 pub(crate) fn occupants<'a>(board: &'a BedBoard, bed: &'a Bed) -> Vec<&'a str> {
     let is_it = |other: &&schema_api::facility::BedConflict| {
         (&other.ward, &other.room, &other.bed) == (&bed.ward, &bed.room, &bed.bed)
@@ -132,8 +133,11 @@ pub(crate) fn occupants<'a>(board: &'a BedBoard, bed: &'a Bed) -> Vec<&'a str> {
     }
 }
 
-/// The hospitals that there are; the chosen one first, else the first by name.
-pub(crate) async fn facility(api: &Api, chosen: Option<&str>) -> Result<Vec<String>, ApiFailure> {
+/// Lists the facilities by name, with the selected one moved to the front.
+pub(crate) async fn list_facilities(
+    api: &Api,
+    chosen: Option<&str>,
+) -> Result<Vec<String>, ApiFailure> {
     let list: schema_api::facility::FacilityList = api.get("/api/v1/facilities").await?;
     let mut names = list.facilities;
     if let Some(place) = names.iter().position(|name| Some(name.as_str()) == chosen) {
@@ -150,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_scores_is_said_in_words_of_the_ward() {
+    fn scoring_parameters_are_summarised() {
         let part = |parameter: &str, measure: &str, value: Value, unit: &str| {
             let part = json!({
                 "parameter": parameter, "points": 2, "measure": measure, "value": value,

@@ -1,4 +1,5 @@
-//! Wards: all of them in numbers, one with its patients by risk, its beds, and those expected.
+//! The wards page: counts for all wards, and the selected ward's patients by risk, bed board and
+//! occupancy forecast.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,20 +11,21 @@ use schema_api::ward::{Ward, WardPatient, WardScore};
 use super::beds::{BedBoardView, forecast};
 use super::people::People;
 use super::ward::{self, WardSummary, bed_name, occupants};
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::frame::{Page, UpdateTrigger};
 use crate::parts::{
-    bar, blank, outcome, panel, part, score_sign, scroll, sign, small_sign, spark, tabs, tag,
+    bar, empty_state, outcome, panel, part, score_badge, scroll, sign, small_icon, spark, tabs, tag,
 };
 use crate::visit::Visit;
 use crate::words::instant;
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
-    let facilities = ward::facility(&visit.api, visit.parameter("facility")).await?;
+    let facilities = ward::list_facilities(&visit.api, visit.parameter("facility")).await?;
     let title = "Wards".to_owned();
     let Some(facility) = facilities.first() else {
-        let main = panel("Wards", html! {}, blank("wards", "No hospital yet", NOTHING));
+        let main =
+            panel("Wards", html! {}, empty_state("wards", "No facilities yet", NO_WARDS_HINT));
         let follows = UpdateTrigger::Patients;
         return Ok(Page { title, above: None, at: "wards", main, follows });
     };
@@ -33,21 +35,22 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let chosen = chosen.or_else(|| sickest.map(|(name, _)| name.as_str())).unwrap_or_default();
     let order = visit.parameter("order").unwrap_or("risk");
     let sorted = if order == "bed" { "order=bed" } else { "order=risk" };
-    let after = visit.parameter("after").map(encoded).unwrap_or_default();
+    let after = visit.parameter("after").map(url_encode).unwrap_or_default();
     let after = if after.is_empty() { after } else { format!("&after={after}") };
     let late = if order == "late" { "&late=true" } else { "" };
     let ahead =
-        format!("/api/v1/facilities/{}/forecast?ward={}", encoded(facility), encoded(chosen));
+        format!("/api/v1/facilities/{}/forecast?ward={}", url_encode(facility), url_encode(chosen));
     let wanted = format!("{sorted}{late}{after}");
     let (ward, ahead) = tokio::join!(
-        ward::patients(&visit.api, (facility, chosen), &wanted),
+        ward::patients(&visit.api, facility, chosen, &wanted),
         visit.api.get::<Forecast>(&ahead),
     );
     let ward = ward?;
-    // The beds show the most ill in any case, the list perhaps not.
+    // The bed board always needs the highest-risk patients, which a filtered or paged list may
+    // omit.
     let is_part = order == "late" || !after.is_empty() || order == "bed" && ward.next.is_some();
     let all = match is_part {
-        true => Some(ward::patients(&visit.api, (facility, chosen), "order=risk").await?),
+        true => Some(ward::patients(&visit.api, facility, chosen, "order=risk").await?),
         false => None,
     };
     let clash = board.beds.iter().filter(|bed| {
@@ -66,7 +69,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         div.cols {
             (part("patients", list.patients()))
             div.stack {
-                (part("beds", beds.shown()))
+                (part("beds", beds.render_board()))
                 (part("forecast", forecast(visit, &ahead)))
             }
         }
@@ -74,7 +77,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     Ok(Page { title, above: None, at: "wards", main, follows: UpdateTrigger::Patients })
 }
 
-const NOTHING: &str = "Wards appear with the first admission that a source sends.";
+const NO_WARDS_HINT: &str = "Wards appear when the first admission is received.";
 
 fn hospitals(visit: &Visit, facilities: &[String]) -> Markup {
     let mut names: Vec<&String> = facilities.iter().collect();
@@ -89,7 +92,7 @@ fn hospitals(visit: &Visit, facilities: &[String]) -> Markup {
 fn ward_tiles(visit: &Visit, wards: &BTreeMap<String, WardSummary>, chosen: &str) -> Markup {
     let facility = visit.parameter("facility").unwrap_or_default();
     let address = |name: &str| {
-        format!("/console/wards?facility={}&ward={}", encoded(facility), encoded(name))
+        format!("/console/wards?facility={}&ward={}", url_encode(facility), url_encode(name))
     };
     html! {
         nav.wards aria-label="Wards" {
@@ -97,12 +100,12 @@ fn ward_tiles(visit: &Visit, wards: &BTreeMap<String, WardSummary>, chosen: &str
                 a href=(address(name)) aria-current=[(name == chosen).then_some("true")] {
                     span.line { b { (name) } span.soft { (ward.patients) " / " (ward.beds) } }
                     (bar(ward.taken, ward.beds,
-                        &format!("{} of {} beds taken", ward.taken, ward.beds)))
+                        &format!("{} of {} beds occupied", ward.taken, ward.beds)))
                     span."line small" {
                         @if ward.high > 0 {
                             span.crit { b { (ward.high) } " high" span.vh { " risk" } }
                         } @else {
-                            span.dim { "None high" }
+                            span.dim { "No high risk" }
                         }
                         span.dim { (ward.ready) " ready" }
                     }
@@ -124,11 +127,11 @@ struct PatientList<'a> {
 impl PatientList<'_> {
     fn choices(&self) -> Markup {
         let (visit, order, ward) = (self.visit, self.order, self.ward);
-        let late = format!("Late observations {}", ward.late);
+        let late = format!("Overdue observations {}", ward.late);
         let base = format!(
             "/console/wards?facility={}&ward={}",
-            encoded(self.facility),
-            encoded(&ward.ward)
+            url_encode(self.facility),
+            url_encode(&ward.ward)
         );
         let wall = base.replacen("/wards?", "/wall?", 1);
         debug_assert!(visit.path == "wards", "only this page has the list");
@@ -136,7 +139,7 @@ impl PatientList<'_> {
             ("Risk", base.clone(), !matches!(order, "bed" | "late")),
             ("Bed", format!("{base}&order=bed"), order == "bed"),
             (&late, format!("{base}&order=late"), order == "late"),
-            ("Wall", wall, false),
+            ("Wall display", wall, false),
         ])
     }
 
@@ -144,14 +147,14 @@ impl PatientList<'_> {
         let (name, shown) = (&self.ward.ward, &self.ward.patients);
         let title = match self.order {
             "bed" => format!("{name}, by bed"),
-            "late" => format!("{name}, observations that are due"),
+            "late" => format!("{name}, overdue observations"),
             _ => format!("{name}, highest risk first"),
         };
         if shown.is_empty() {
-            let nobody = blank("ok", "Nobody", "The ward was looked at just now.");
+            let nobody = empty_state("ok", "No patients", "This list is up to date.");
             return panel(&title, self.choices(), nobody);
         }
-        let doubled = self.doubled();
+        let doubled = self.patients_in_conflict();
         let table = html! {
             table {
                 thead {
@@ -160,7 +163,7 @@ impl PatientList<'_> {
                         th scope="col" { "Patient" }
                         th scope="col" { "NEWS2" }
                         th.wide scope="col" { "24 hours" }
-                        th scope="col" { "What scores" }
+                        th scope="col" { "Scoring parameters" }
                         th.num scope="col" { "Observed" }
                     }
                 }
@@ -181,17 +184,17 @@ impl PatientList<'_> {
             @if is_later || self.ward.next.is_some() {
                 footer {
                     (self.ward.patients.len()) " of " (total) ". "
-                    @if is_later { a href=(self.visit.with("after", "")) { "The first ones" } " " }
+                    @if is_later { a href=(self.visit.with("after", "")) { "First page" } " " }
                     @if let Some(next) = &self.ward.next {
-                        a href=(self.visit.with("after", next)) { "The next ones" }
+                        a href=(self.visit.with("after", next)) { "Next page" }
                     }
                 }
             }
         }
     }
 
-    /// Who is recorded in one bed with somebody else.
-    fn doubled(&self) -> BTreeSet<&str> {
+    /// Returns the patients who are recorded in the same bed as another patient.
+    fn patients_in_conflict(&self) -> BTreeSet<&str> {
         let conflicts = self.board.conflicts.iter().filter(|bed| bed.ward == self.ward.ward);
         conflicts.flat_map(|bed| &bed.patients).filter_map(|one| one.patient.as_deref()).collect()
     }
@@ -203,9 +206,9 @@ impl PatientList<'_> {
         html! {
             tr data-row=(one.patient) class=(if band == "normal" { "low" } else { band }) {
                 td.nowrap { b { (bed) } }
-                td.person { (self.people.shown(now, &one.patient)) }
+                td.person { (self.people.chart_link(now, &one.patient)) }
                 td.nowrap {
-                    (score_sign(points.as_deref().unwrap_or("–"), band))
+                    (score_badge(points.as_deref().unwrap_or("–"), band))
                     @if let Some(news2) = &one.news2 { " " (self.trend(news2)) }
                 }
                 td.wide { @if let Some(news2) = &one.news2 { (self.day(news2)) } }
@@ -215,24 +218,24 @@ impl PatientList<'_> {
                         one.unanswered_alerts > 0
                     }) {
                         br;
-                        a.who href={ "/console/alerts?patient=" (encoded(&one.patient)) } {
+                        a.who href={ "/console/alerts?patient=" (url_encode(&one.patient)) } {
                             span class=(if band == "high" { "tag full" } else { "tag warn" }) {
-                                (sign("alerts")) "No answer, " (now.age(at))
+                                (sign("alerts")) "Unacknowledged, " (now.age(at))
                             }
                         }
                     } @else if one.open_alerts > 0 {
-                        br; (tag("", "alerts", "Alert taken"))
+                        br; (tag("", "alerts", "Acknowledged"))
                     }
                     @if doubled.contains(one.patient.as_str()) {
                         br; (tag("crit", "warn", &format!("Two patients in bed {bed}")))
                     }
                 }
-                td.num { (self.observed(one)) }
+                td.num { (self.last_observed_cell(one)) }
             }
         }
     }
 
-    /// Whether it rose or fell, and from what.
+    /// Renders whether the score rose or fell, and its previous value.
     fn trend(&self, news2: &WardScore) -> Markup {
         let points = news2.minimum.as_u64().unwrap_or_default();
         let same = || {
@@ -243,17 +246,17 @@ impl PatientList<'_> {
                 hours => format!("for {hours}\u{a0}h"),
             })
         };
-        // Normal is quiet: a rise within what is low needs nobody.
+        // A rise within the low band needs no action, so it is not highlighted.
         let rise =
             if matches!(&*news2.band, "high" | "medium" | "low-medium") { "crit" } else { "dim" };
         html! {
             @match news2.before {
                 Some(before) if before < points => {
-                    span class={ "nowrap " (rise) } { (small_sign("up")) " was " (before) }
+                    span class={ "nowrap " (rise) } { (small_icon("up")) " was " (before) }
                 },
-                Some(before) => span."nowrap dim" { (small_sign("down")) " was " (before) },
+                Some(before) => span."nowrap dim" { (small_icon("down")) " was " (before) },
                 None => @if let Some(same) = same() {
-                    span."nowrap dim" { (small_sign("flat")) " " (same) }
+                    span."nowrap dim" { (small_icon("flat")) " " (same) }
                 },
             }
         }
@@ -276,23 +279,23 @@ impl PatientList<'_> {
                 _ if one.child => "No score under 16 years",
                 None => @match &one.admitted_at {
                     Some(at) => (arrived(at)),
-                    None => "Not measured",
+                    None => "No observations",
                 },
                 Some(news2) if !news2.scoring.is_empty() => (ward::scoring(&news2.scoring)),
-                Some(news2) if news2.minimum.as_u64() == Some(0) => "Nothing",
+                Some(news2) if news2.minimum.as_u64() == Some(0) => "None",
                 Some(_) => {},
             }
         }
     }
 
-    fn observed(&self, one: &WardPatient) -> Markup {
+    fn last_observed_cell(&self, one: &WardPatient) -> Markup {
         let now = &self.visit.now;
         html! {
             @match &one.observed_at {
-                None if one.late => b."warn nowrap" { (small_sign("clock")) " None" },
+                None if one.late => b."warn nowrap" { (small_icon("clock")) " None" },
                 None => "None",
                 Some(at) if one.late => {
-                    b."warn nowrap" { (small_sign("clock")) span.vh { " Late," } " " (now.age(at)) }
+                    b."warn nowrap" { (small_icon("clock")) span.vh { " Late," } " " (now.age(at)) }
                 },
                 Some(at) => (now.age(at)),
             }

@@ -1,15 +1,17 @@
-//! Whole files with identifiers wherever a file has room for them.
+//! Tests with complete DICOM files that have identifiers planted in every attribute that can hold
+//! one.
 
 use std::sync::Arc;
 
 use chrono::NaiveDate;
 use dicom_core::dictionary::{DataDictionary, DataDictionaryEntry, VirtualVr};
 use dicom_dictionary_std::{StandardDataDictionary, uids};
-use node_env::fake::SeededRng;
+use schema_env::fake::SeededRng;
 
 use super::*;
 
-/// Of the eighteen kinds of 164.514(b)(2)(i), those that have a text, each in a form of its own.
+/// Distinctive values for those of the eighteen identifier types of 164.514(b)(2)(i) that are
+/// textual.
 const PLANTED: [&str; 16] = [
     "ZZNAME",
     "Zzstreet 1",
@@ -29,7 +31,7 @@ const PLANTED: [&str; 16] = [
     "Zzunique",
 ];
 
-/// Groups of the dictionary whose attributes are planted.
+/// The dictionary groups in which identifiers are planted.
 const GROUPS: [u16; 36] = [
     0x0008, 0x0010, 0x0012, 0x0014, 0x0016, 0x0018, 0x0020, 0x0022, 0x0024, 0x0028, 0x0032, 0x0034,
     0x0038, 0x003A, 0x0040, 0x0042, 0x0044, 0x0046, 0x0048, 0x0050, 0x0052, 0x0054, 0x0062, 0x0066,
@@ -49,7 +51,7 @@ fn pixels() -> Vec<u16> {
     (0..256).map(|number| number * 257).collect()
 }
 
-/// A small image of a patient.
+/// Builds a small image with patient attributes.
 fn image(kind: &str, modality: &str) -> InMemDicomObject {
     let pixels = PrimitiveValue::U16(pixels().into());
     InMemDicomObject::from_element_iter([
@@ -102,7 +104,7 @@ fn assert_clean(bytes: &[u8]) {
     }
 }
 
-/// Every attribute of the dictionary that can hold text, with something of each kind in it.
+/// Returns every dictionary attribute that can hold text, each with a planted identifier.
 fn everywhere() -> Vec<Element> {
     let of_text = [
         VR::AE,
@@ -131,7 +133,8 @@ fn everywhere() -> Vec<Element> {
             let Some(entry) = StandardDataDictionary.by_tag(tag) else { continue };
             let VirtualVr::Exact(vr) = entry.vr() else { continue };
             let mut value = planted.next().unwrap();
-            // Here stays what no name is in.
+            // These attributes are kept unless they contain a name from the file, so plant the
+            // name.
             if [Action::Label, Action::Word].contains(&action(tag, vr)) {
                 value = &PLANTED[0];
             }
@@ -147,12 +150,13 @@ fn everywhere() -> Vec<Element> {
 }
 
 #[test]
-fn no_planted_identifier_stays_in_any_byte_of_a_dicom_file() {
+fn no_planted_identifier_remains_in_a_dicom_file() {
     let planted = everywhere();
     assert!(planted.len() > 2_500, "{}", planted.len());
     let mut object = InMemDicomObject::from_element_iter(planted.iter().cloned());
     object.extend(ct());
-    // Below a sequence that stays, in a private block, drawn over the image, and after it.
+    // Also plant identifiers in a retained sequence, a private block, an overlay and the trailing
+    // padding.
     object.put(sequence(
         tags::REFERENCED_IMAGE_SEQUENCE,
         InMemDicomObject::from_element_iter(planted),
@@ -161,7 +165,7 @@ fn no_planted_identifier_stays_in_any_byte_of_a_dicom_file() {
     object.put(strings(Tag(0x0009, 0x1001), VR::UT, "Zzcity"));
     object.put(strings(Tag(0x6000, 0x0022), VR::LO, "MRN-4711"));
     object.put(strings(Tag(0xFFFC, 0xFFFC), VR::OB, "SERIAL-5"));
-    // A name in a number's clothes.
+    // A name encoded under the wrong VR.
     let disguised = PrimitiveValue::U8(b"ZZNAME".as_slice().into());
     object.put(DataElement::new(tags::IMAGE_COMMENTS, VR::OB, disguised));
     for syntax in [uids::EXPLICIT_VR_LITTLE_ENDIAN, uids::IMPLICIT_VR_LITTLE_ENDIAN] {
@@ -181,7 +185,7 @@ fn no_planted_identifier_stays_in_any_byte_of_a_dicom_file() {
 }
 
 #[test]
-fn what_research_needs_of_an_image_stays_and_files_still_fit_together() {
+fn research_attributes_and_uid_links_are_preserved() {
     let mut export = export(Mode::SafeHarbor);
     let bytes = file(ct(), uids::EXPLICIT_VR_LITTLE_ENDIAN);
     let mut second = ct();
@@ -213,7 +217,7 @@ fn what_research_needs_of_an_image_stays_and_files_still_fit_together() {
 }
 
 #[test]
-fn great_ages_of_a_dicom_file_are_one_group() {
+fn dicom_ages_over_89_are_aggregated() {
     let mut object = ct();
     object.put(strings(tags::PATIENT_AGE, VR::AS, "094Y"));
     object.put(strings(tags::PATIENT_BIRTH_DATE, VR::DA, "1932.05.04"));
@@ -224,7 +228,7 @@ fn great_ages_of_a_dicom_file_are_one_group() {
 }
 
 #[test]
-fn shifted_dates_of_a_dicom_file_keep_their_distances_and_say_what_they_are() {
+fn shifted_dicom_dates_keep_their_intervals_and_are_labelled() {
     let bytes = file(ct(), uids::EXPLICIT_VR_LITTLE_ENDIAN);
     let shown = read(&export(Mode::ShiftedDates).dicom(&bytes, BurnedIn::Refused).unwrap().bytes);
     let day = |tag| NaiveDate::parse_from_str(&text(&shown, tag).unwrap(), "%Y%m%d").unwrap();
@@ -235,7 +239,7 @@ fn shifted_dates_of_a_dicom_file_keep_their_distances_and_say_what_they_are() {
 }
 
 #[test]
-fn images_that_may_show_a_name_are_refused_until_somebody_looked() {
+fn images_with_possible_burned_in_text_need_a_manual_check() {
     let burned = |word: &str| Some(strings(tags::BURNED_IN_ANNOTATION, VR::CS, word));
     let hidden = Tag(0x6000, 0x0102);
     let hidden = DataElement::new(hidden, VR::US, PrimitiveValue::from(12_u16));
@@ -262,7 +266,7 @@ fn images_that_may_show_a_name_are_refused_until_somebody_looked() {
 }
 
 #[test]
-fn what_is_no_dicom_file_or_made_to_break_readers_is_refused() {
+fn invalid_and_malicious_files_are_rejected() {
     let mut deep = InMemDicomObject::new_empty();
     for _ in 0..40 {
         let tag = tags::REFERENCED_IMAGE_SEQUENCE;
@@ -272,7 +276,7 @@ fn what_is_no_dicom_file_or_made_to_break_readers_is_refused() {
     let syntax = uids::EXPLICIT_VR_LITTLE_ENDIAN;
     let whole = file(ct(), syntax);
     let directory = image(uids::MEDIA_STORAGE_DIRECTORY_STORAGE, "CT");
-    // The last value is the pixels; their length stands before them.
+    // The pixel data is the last value, and its length field precedes it.
     let mut claiming = whole.clone();
     let length = whole.len() - 2 * pixels().len() - 4;
     claiming[length..length + 4].copy_from_slice(&0xFFFF_FFF0_u32.to_le_bytes());
@@ -290,7 +294,7 @@ fn what_is_no_dicom_file_or_made_to_break_readers_is_refused() {
     }
 }
 
-/// The identifying texts of a file, as it has them.
+/// Returns the identifying values of a file.
 fn identifying(object: &InMemDicomObject) -> Vec<String> {
     let tags = [
         tags::PATIENT_NAME,
@@ -303,13 +307,13 @@ fn identifying(object: &InMemDicomObject) -> Vec<String> {
         tags::STATION_NAME,
         tags::STUDY_DATE,
     ];
-    // Short ones occur in any pixels.
+    // Short values can occur by chance in the pixel data.
     tags.iter().filter_map(|tag| text(object, *tag)).filter(|text| text.len() >= 6).collect()
 }
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn public_dicom_files_lose_who_they_are_of() {
+fn public_dicom_files_are_deidentified() {
     let folder = std::env::var("MEDULLA_CORPUS").ok().map(std::path::PathBuf::from);
     let Some(folder) = folder.map(|root| root.join("dicom/files")).filter(|path| path.is_dir())
     else {
@@ -329,11 +333,12 @@ fn public_dicom_files_lose_who_they_are_of() {
         let pixels =
             |object: &InMemDicomObject| Some(object.get(tags::PIXEL_DATA)?.value().clone());
         assert!(pixels(&before) == pixels(&after), "{path:?}");
-        // Some of these files name the manufacturer as the hospital.
+        // Some of these files give the manufacturer as the institution.
         let maker = text(&before, tags::MANUFACTURER).unwrap_or_default();
         for word in identifying(&before).into_iter().filter(|word| !maker.contains(word)) {
             let is_there = image.bytes.windows(word.len()).any(|part| part == word.as_bytes());
-            // The years of some dates are their first days already.
+            // An original date of 1 January is unchanged by the reduction to a year, so it may
+            // still appear.
             assert!(!is_there || word.ends_with("0101"), "{path:?}");
         }
     }

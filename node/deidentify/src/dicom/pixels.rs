@@ -1,17 +1,20 @@
-//! Whether pixels or sounds may tell who the patient is. Nothing here looks at them: what the file
-//! says of itself decides, and where it says nothing, what such machines usually do.
+//! Decides whether pixel or audio data may identify the patient. The data itself is not inspected.
+//! The decision uses the file's attributes or, if they are absent, what is typical for the
+//! modality.
 
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
 
 use super::text;
 
-/// Kinds of images into which machines burn no names unless the file says so. Ultrasound,
-/// endoscopy, photographs, captured screens and scanned paper are not among them.
-const PLAIN: [&str; 9] = ["CR", "CT", "DX", "IO", "MG", "MR", "NM", "PT", "RTDOSE"];
-/// Captured screens and films.
+/// The modalities whose images are assumed to have no burned-in text, unless the file declares that
+/// they do. Ultrasound, endoscopy, photographs, screen captures and scanned documents are not
+/// included.
+const MODALITIES_WITHOUT_TEXT: [&str; 9] =
+    ["CR", "CT", "DX", "IO", "MG", "MR", "NM", "PT", "RTDOSE"];
+/// The SOP class of secondary captures, such as screenshots and digitised film.
 const SECONDARY_CAPTURE: &str = "1.2.840.10008.5.1.4.1.1.7";
-/// Recorded sound, voices among it.
+/// The SOP class prefix of audio recordings, which may contain voices.
 const AUDIO: &str = "1.2.840.10008.5.1.4.1.1.9.4.";
 const OVERLAYS: u16 = 0x6000;
 const OVERLAY_BIT_POSITION: u16 = 0x0102;
@@ -33,11 +36,11 @@ pub(super) fn may_show_patient(object: &InMemDicomObject, kind: &str) -> bool {
     let is_capture = kind.starts_with(SECONDARY_CAPTURE)
         || object.get(tags::CONVERSION_TYPE).is_some()
         || image_type.contains("SCREEN");
-    let is_plain = PLAIN.contains(&modality.as_str()) && !is_capture;
+    let is_plain = MODALITIES_WITHOUT_TEXT.contains(&modality.as_str()) && !is_capture;
     !is_plain && !says(tags::BURNED_IN_ANNOTATION, "NO")
 }
 
-/// Old files draw in bits of the pixels that the image does not use.
+/// Whether the file has an overlay embedded in unused pixel bits, as older files may.
 fn has_hidden_overlay(object: &InMemDicomObject) -> bool {
     object.iter().any(|element| {
         let tag = element.header().tag;

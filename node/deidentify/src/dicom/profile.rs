@@ -1,53 +1,54 @@
-//! What becomes of each attribute of DICOM, after the Basic Application Level Confidentiality
-//! Profile (PS3.15, table E.1-1). Where the table there lists what goes, this one is turned round:
-//! text goes unless it is listed, and so does what the dictionary does not know.
+//! The action for each DICOM attribute, based on the Basic Application Level Confidentiality
+//! Profile (PS3.15, table E.1-1). The standard lists what to remove, whereas this table is an
+//! allowlist: text is removed unless it is listed, as is any attribute that is not in the
+//! dictionary.
 
 use dicom_core::dictionary::{DataDictionary, DataDictionaryEntry, VirtualVr};
 use dicom_core::{Tag, VR};
 use dicom_dictionary_std::{StandardDataDictionary, tags};
 
-/// What becomes of an attribute.
+/// The de-identification action for an attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// It goes.
+    /// Remove the attribute.
     Remove,
-    /// It has to be there, but nothing in it.
+    /// Keep the attribute, which is required, but clear its value.
     Empty,
-    /// A number of this export in place of the patient's.
+    /// Replace the patient ID with a pseudonym for this export.
     Patient,
-    /// A UID of this export, unless the standard itself gave it.
+    /// Replace the UID with one for this export, unless the standard defines it.
     Uid,
-    /// A date, to be made coarse or moved.
+    /// A date: reduce it to the year or shift it.
     Date,
     /// A time of day.
     Time,
-    /// An age; great ones are one group.
+    /// An age: ages over the limit are aggregated into one group.
     Age,
     /// A number written as text.
     Number,
-    /// A word of a closed set.
+    /// A code string from a fixed set.
     Word,
-    /// Text that a manufacturer writes about the machine, and nobody about a patient.
+    /// Text in which the manufacturer describes the equipment. It is never about a patient.
     Label,
-    /// A part of a code, if its system is public.
+    /// Part of a code: keep it if the coding scheme is public.
     Code,
-    /// The meaning of a code is free text; the code itself says it.
+    /// A code meaning, which is free text: replace it with the code value.
     Meaning,
-    /// Items to look into.
+    /// A sequence: process its items.
     Items,
-    /// It stays, byte by byte.
+    /// Keep the attribute unchanged.
     Keep,
 }
 
-/// Groups of which nothing stays: clinical trials, cameras and where they were, orders, visits,
+/// The groups that are removed entirely: clinical trials, camera and location data, orders, visits,
 /// encapsulated documents, hanging protocols, signatures, results and padding.
-const GROUPS: [u16; 11] =
+const REMOVED_GROUPS: [u16; 11] =
     [0x0012, 0x0016, 0x0032, 0x0034, 0x0038, 0x0042, 0x0072, 0x0400, 0x4008, 0xFFFA, 0xFFFC];
 
-/// Groups of curves and overlays, by their first byte.
-const DRAWN: [u16; 2] = [0x5000, 0x6000];
+/// The curve and overlay groups, identified by their high byte.
+const CURVE_AND_OVERLAY_GROUPS: [u16; 2] = [0x5000, 0x6000];
 
-/// Attributes that are not treated as others with their kind of value.
+/// The attributes whose action differs from the default for their VR.
 const TAGS: [(Tag, Action); 75] = [
     (tags::PATIENT_NAME, Action::Empty),
     (tags::PATIENT_ID, Action::Patient),
@@ -64,12 +65,12 @@ const TAGS: [(Tag, Action); 75] = [
     (tags::CONVOLUTION_KERNEL, Action::Label),
     (tags::IMAGED_NUCLEUS, Action::Label),
     (tags::RESCALE_TYPE, Action::Label),
-    // Numbers and words that tell of one study or one machine.
+    // Numbers and codes that identify a study or a device.
     (Tag(0x0020, 0x1070), Action::Remove), // Other Study Numbers
     (Tag(0x0020, 0x00AA), Action::Remove), // Report Number
     (Tag(0x0020, 0x3401), Action::Remove), // Modifying Device ID
     (Tag(0x0020, 0x3402), Action::Remove), // Modified Image ID
-    // People, places and what was written about them, as codes or as files of their own.
+    // Sequences that describe people or places, as codes or as embedded content.
     (tags::ACQUISITION_CONTEXT_SEQUENCE, Action::Remove),
     (tags::ACTUAL_HUMAN_PERFORMERS_SEQUENCE, Action::Remove),
     (tags::ADMITTING_DIAGNOSES_CODE_SEQUENCE, Action::Remove),
@@ -128,26 +129,26 @@ const TAGS: [(Tag, Action); 75] = [
     (tags::BURNED_IN_ANNOTATION, Action::Word),
 ];
 
-/// What becomes of an attribute that a file gives with this kind of value.
+/// Returns the action for an attribute with the given tag and VR.
 pub(crate) fn action(tag: Tag, vr: VR) -> Action {
     let Tag(group, element) = tag;
     let is_private = !group.is_multiple_of(2);
-    let is_drawn = DRAWN.contains(&(group & 0xFF00));
-    if is_private || is_drawn || group < 8 || element == 0 || GROUPS.contains(&group) {
+    let is_drawn = CURVE_AND_OVERLAY_GROUPS.contains(&(group & 0xFF00));
+    if is_private || is_drawn || group < 8 || element == 0 || REMOVED_GROUPS.contains(&group) {
         return Action::Remove;
     }
-    // A name in a number's clothes: the dictionary says what to expect.
+    // Check the VR against the dictionary, because a name could be encoded under a numeric VR.
     let Some(expected) = StandardDataDictionary.by_tag(tag).map(DataDictionaryEntry::vr) else {
         return Action::Remove;
     };
-    if !fits(expected, vr) {
+    if !matches_vr(expected, vr) {
         return Action::Remove;
     }
     let listed = TAGS.iter().find(|(listed, _)| *listed == tag);
-    listed.map_or_else(|| usual(expected, vr), |(_, action)| *action)
+    listed.map_or_else(|| default_action(expected, vr), |(_, action)| *action)
 }
 
-fn fits(expected: VirtualVr, vr: VR) -> bool {
+fn matches_vr(expected: VirtualVr, vr: VR) -> bool {
     match expected {
         VirtualVr::Exact(exact) => exact == vr,
         VirtualVr::Xs => [VR::US, VR::SS].contains(&vr),
@@ -157,7 +158,7 @@ fn fits(expected: VirtualVr, vr: VR) -> bool {
     }
 }
 
-fn usual(expected: VirtualVr, vr: VR) -> Action {
+fn default_action(expected: VirtualVr, vr: VR) -> Action {
     match vr {
         VR::SQ => Action::Items,
         VR::UI => Action::Uid,
@@ -166,7 +167,8 @@ fn usual(expected: VirtualVr, vr: VR) -> Action {
         VR::AS => Action::Age,
         VR::IS | VR::DS => Action::Number,
         VR::CS => Action::Word,
-        // Samples are of either kind; what is of bytes alone may be a file with text in it.
+        // Sample data may be OB or OW. An attribute that is always OB may be an embedded file
+        // containing text.
         VR::OB if expected.exact().is_some() => Action::Remove,
         VR::AT | VR::FD | VR::FL | VR::SL | VR::SS | VR::SV | VR::UL | VR::US | VR::UV => {
             Action::Keep

@@ -1,13 +1,14 @@
-//! Who may do what with images, and the record of it.
+//! Authorisation and auditing of access to images.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actors_core::purpose::Needless;
+use actors_core::purpose::WithheldData;
 use actors_store::Snapshot;
-use node_ingest::disclosure::{Disclosed, Disclosure, Permit};
-use node_ingest::error::ApiError;
-use node_ingest::gateway::{Caller, Origin};
+use node_gateway::context::{Caller, Origin};
+use node_gateway::disclosure::{Disclosure, Permit};
+use node_gateway::error::ApiError;
+use node_gateway::receipt::Disclosed;
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
@@ -17,41 +18,42 @@ use super::filing::{CurrentPatient, FiledStudy};
 
 const SOURCE: &str = "dicom";
 
-/// Whether the purpose of use hides who patients are.
+/// Whether the purpose of use requires patient identities to be hidden.
 pub(crate) fn hides_identity(caller: &Caller) -> bool {
-    Needless::of(&caller.purpose) == Some(Needless::Identity)
+    WithheldData::of(&caller.purpose) == Some(WithheldData::Identity)
 }
 
 /// A patient whose images the caller may see.
-struct Visible {
+struct VisiblePatient {
     current: Arc<CurrentPatient>,
     own: Permit,
     survivor: Permit,
 }
 
-/// The patients of one request: each is loaded and authorised once.
-pub(super) struct Sight<'a> {
+/// Tracks the patients accessed by one request, so that each is loaded and authorised once.
+pub(super) struct PatientAccess<'a> {
     archive: &'a Archive,
     disclosure: Disclosure,
-    known: BTreeMap<EntityId, Option<Visible>>,
+    known: BTreeMap<EntityId, Option<VisiblePatient>>,
 }
 
-impl<'a> Sight<'a> {
+impl<'a> PatientAccess<'a> {
     pub(super) fn new(archive: &'a Archive, caller: &Caller, operation: &'static str) -> Self {
         let desk = (archive.gateway.directory("ImagingStudy"), operation);
         let disclosure = Disclosure::new(&archive.gateway, caller, desk).via(SOURCE);
         Self { archive, disclosure, known: BTreeMap::new() }
     }
 
-    /// The current patient of a study; `None` if the caller may not see the study.
+    /// Returns the current patient of a study, or `None` if the caller may not see the study.
     pub(super) async fn patient(
         &mut self,
         snapshot: &dyn Snapshot,
         study: &FiledStudy,
     ) -> Result<Option<Arc<CurrentPatient>>, ApiError> {
         if study.row_owner != study.patient {
-            // The ImagingStudy was moved by a plain FHIR update.
-            self.archive.note_change(&study.uid);
+            // The ImagingStudy was moved to another patient by a plain FHIR update, so the index
+            // must catch up.
+            self.archive.schedule_refresh(&study.uid);
         }
         if !self.known.contains_key(&study.patient) {
             let visible = self.load(snapshot, &study.patient).await?;
@@ -62,12 +64,13 @@ impl<'a> Sight<'a> {
         Ok(visible.map(|one| Arc::clone(&one.current)))
     }
 
-    /// After a merge both records must allow it, since the images then show the survivor's name.
+    /// Authorises access to a patient. After a merge both records must allow it, because the images
+    /// then show the surviving patient's name.
     async fn load(
         &self,
         snapshot: &dyn Snapshot,
         patient: &EntityId,
-    ) -> Result<Option<Visible>, ApiError> {
+    ) -> Result<Option<VisiblePatient>, ApiError> {
         let Some(own) = self.disclosure.check(snapshot, patient).await? else { return Ok(None) };
         let current = self.archive.current_patient(snapshot, patient).await?;
         let survivor = if current.entity == *patient {
@@ -75,30 +78,32 @@ impl<'a> Sight<'a> {
         } else {
             self.disclosure.check(snapshot, &current.entity).await?
         };
-        Ok(survivor.map(|survivor| Visible { current, own, survivor }))
+        Ok(survivor.map(|survivor| VisiblePatient { current, own, survivor }))
     }
 
-    /// Notes that a study for which [`Sight::patient`] returned a patient is in the answer.
-    pub(super) fn show(&mut self, study: &FiledStudy) {
+    /// Marks a study as included in the response. [`PatientAccess::patient`] must have returned its
+    /// patient.
+    pub(super) fn mark_disclosed(&mut self, study: &FiledStudy) {
         if let Some(Some(visible)) = self.known.get(&study.patient) {
             self.disclosure.add(&visible.own);
             self.disclosure.add(&visible.survivor);
         }
     }
 
-    /// Records the patients of the studies in the answer.
+    /// Audits the patients of the studies in the response, then releases the response.
     pub(super) async fn release<T>(self, answer: T) -> Result<Disclosed<T>, ApiError> {
         Ok(self.disclosure.release_to_trail(answer).await?)
     }
 }
 
 impl Archive {
-    /// Refuses callers without an accepted purpose, and those whom no policy lets do this at all.
-    /// The refusal is audited.
+    /// Denies callers who have no accepted purpose of use or whom no policy allows the operation.
+    /// The denial is audited.
     pub(super) async fn check(
         &self,
         caller: &Caller,
-        (action, operation): (AuditAction, &'static str),
+        action: AuditAction,
+        operation: &'static str,
     ) -> Result<(), ApiError> {
         let place = self.gateway.directory("ImagingStudy");
         let error = if actors_core::purpose::check(&caller.purpose).is_err() {
@@ -114,18 +119,18 @@ impl Archive {
         Err(error)
     }
 
-    /// Records an access, unless it is part of one that is on record (AUD-1).
+    /// Audits an access, unless it is part of an access that is already audited (AUD-1).
     pub(super) async fn audit(
         &self,
         caller: &Caller,
         entity: EntityId,
         what: (AuditAction, &str, AuditOutcome),
     ) -> Result<(), ApiError> {
-        let draft = self.gateway.draft(caller, &self.question(), entity, what);
-        Ok(self.gateway.record_look(caller, draft).await?)
+        let draft = self.gateway.draft(caller, &self.request_origin(), entity, what);
+        Ok(self.gateway.audit_access_once(caller, draft).await?)
     }
 
-    pub(super) fn question(&self) -> Origin {
+    pub(super) fn request_origin(&self) -> Origin {
         Origin {
             source: SourceId::new(SOURCE),
             command_id: CommandId::new(self.gateway.fresh_id()),

@@ -6,30 +6,32 @@ use actors_store::Mutation;
 use bytes::Bytes;
 use chrono::{Datelike as _, Days, NaiveDate};
 use dicom_dictionary_std::tags;
-use node_ingest::error::ApiError;
-use node_ingest::foreign::{self, ForeignFile};
-use node_ingest::gateway::Caller;
+use node_files::file::InputFile;
+use node_files::import;
+use node_gateway::context::Caller;
+use node_gateway::error::ApiError;
+use schema_conversion::{ConversionContext, Format};
 use schema_dicom::{
     Attributes, Level, SeriesContent, StudyContent, encode_data_set, encode_file_head, patient,
     study_part, syntaxes,
 };
-use schema_drafts::{Format, Reading};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 
 use super::Archive;
 use super::filing::FiledStudy;
-use super::put::{Arriving, OPERATION};
+use super::put::{IncomingInstance, OPERATION};
 use crate::index::{self, InstanceRow, Reason, Rejection, StudyRecord};
 use crate::limits::STUDY_INSTANCES_MAX;
 
-/// An instance that may be stored.
+/// An instance that has been accepted for storage.
 pub(super) struct Admission {
     pub(super) study: FiledStudy,
     /// The stored instance with the same UID in this study.
     pub(super) existing: Option<InstanceRow>,
-    /// Clears the rejections that storing this instance reverts.
+    /// The mutations that clear the earlier rejections of this instance that no longer apply once
+    /// it is stored again.
     pub(super) reinstates: Vec<Mutation>,
 }
 
@@ -38,7 +40,7 @@ impl Archive {
     pub(super) async fn admit(
         &self,
         caller: &Caller,
-        arriving: &Arriving,
+        arriving: &IncomingInstance,
     ) -> Result<Admission, ApiError> {
         let (tenant, at) = (&self.gateway.tenant, &arriving.at);
         let snapshot = self.gateway.runtime.snapshot().await?;
@@ -63,31 +65,33 @@ impl Archive {
             None => Box::pin(self.create_study(caller, arriving)).await?,
         };
         if study.is_retracted {
-            let reason = "the study was retracted: revert that, then send the instance again";
+            let reason =
+                "the study was retracted: revert the retraction, then send the instance again";
             return Err(ApiError::new(ErrorCode::DicomRejected, reason));
         }
-        // The same bytes passed the identity decision before, and the study may have moved since.
+        // Skip the patient check for a resend of identical bytes. They have already passed it, and
+        // the study may have moved to another patient since.
         if !is_resend {
             self.check_patient(arriving, &study).await?;
         }
         let count = study.record.attributes.first(tags::NUMBER_OF_STUDY_RELATED_INSTANCES);
         if existing.is_none() && count.parse().is_ok_and(|n: usize| n >= STUDY_INSTANCES_MAX) {
-            let reason = format!("a study has at most {STUDY_INSTANCES_MAX} instances");
+            let reason = format!("a study can have at most {STUDY_INSTANCES_MAX} instances");
             return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
         }
         Ok(Admission { study, existing, reinstates })
     }
 
-    /// Refuses a caller who may not add to the record that has the study.
+    /// Denies a caller who may not write to the patient record that owns the study.
     async fn check_writer(
         &self,
         caller: &Caller,
         study: FiledStudy,
     ) -> Result<FiledStudy, ApiError> {
         let (runtime, patient) = (&self.gateway.runtime, &study.patient);
-        let record = runtime.known_state::<Patient>(&*runtime.snapshot().await?, patient).await?;
+        let record = runtime.cached_state::<Patient>(&*runtime.snapshot().await?, patient).await?;
         let what = (AuditAction::Create, OPERATION);
-        if runtime.may_change::<Patient>(caller.asking(), (patient, &record.state), what) {
+        if runtime.may_change::<Patient>(caller.access_request(), (patient, &record.state), what) {
             return Ok(study);
         }
         let code = ErrorCode::AccessDenied;
@@ -95,11 +99,11 @@ impl Archive {
         Err(ApiError::new(code, "no policy allows this"))
     }
 
-    /// Rejects an instance that another study of the same patient has rejected as misfiled. IOCM
-    /// gives a replacement a new SOP Instance UID.
+    /// Rejects an instance that was rejected as misfiled in another study of the same patient.
+    /// Under IOCM, a replacement must have a new SOP Instance UID.
     async fn check_not_barred(
         &self,
-        arriving: &Arriving,
+        arriving: &IncomingInstance,
         barring: Vec<(String, Reason)>,
     ) -> Result<(), ApiError> {
         if barring.is_empty() {
@@ -117,8 +121,12 @@ impl Archive {
         Ok(())
     }
 
-    /// Rejects an instance unless the identity decision finds the patient of the study.
-    async fn check_patient(&self, arriving: &Arriving, study: &FiledStudy) -> Result<(), ApiError> {
+    /// Rejects an instance unless its patient attributes identify the patient of the study.
+    async fn check_patient(
+        &self,
+        arriving: &IncomingInstance,
+        study: &FiledStudy,
+    ) -> Result<(), ApiError> {
         if let Some(found) = self.identify(arriving).await? {
             let snapshot = self.gateway.runtime.snapshot().await?;
             let expected = self.survivor(&*snapshot, &study.patient).await?;
@@ -130,29 +138,30 @@ impl Archive {
         Err(ApiError::new(ErrorCode::FilePerson, reason))
     }
 
-    /// The shared identity decision for the patient attributes of an instance.
-    async fn identify(&self, arriving: &Arriving) -> Result<Option<EntityId>, ApiError> {
-        let reading = Reading {
+    /// Resolves the patient attributes of an instance with the shared patient identification logic.
+    async fn identify(&self, arriving: &IncomingInstance) -> Result<Option<EntityId>, ApiError> {
+        let reading = ConversionContext {
             source: arriving.source.as_str(),
             received_at: self.gateway.runtime.now(),
             east_seconds: &|_| 0,
         };
         let patient = patient(&arriving.content.attributes, &reading, &arriving.issuer);
         let born = birth_year(&arriving.content.attributes);
-        foreign::person_of_age(&self.gateway, ("PatientID (0010,0020)", &patient), born).await
+        import::person_of_age(&self.gateway, ("PatientID (0010,0020)", &patient), born).await
     }
 
     async fn create_study(
         &self,
         caller: &Caller,
-        arriving: &Arriving,
+        arriving: &IncomingInstance,
     ) -> Result<FiledStudy, ApiError> {
         let (runtime, uid) = (&self.gateway.runtime, arriving.at.study.as_str());
         let _alone = self.growing.admission(uid).await;
         if let Some(study) = self.study(&*runtime.snapshot().await?, uid).await? {
             return Ok(study);
         }
-        // Before the header is stored, so that a conflict quarantines only the complete file.
+        // Identify the patient before the header is stored, so that a conflict quarantines only the
+        // complete file.
         self.identify(arriving).await?;
         let series = SeriesContent {
             attributes: arriving.content.of(&[Level::Series]),
@@ -169,32 +178,33 @@ impl Archive {
             issuer: arriving.issuer.clone(),
         };
         let mut rows = index::study_rows(&owner, uid, &record)?;
-        // If the instance is never stored, the ImagingStudy must stop listing it.
-        rows.push(index::news_row(&owner, uid, runtime.now().unix_micros())?);
+        // Mark the study as outdated, so that the ImagingStudy stops listing this instance if it is
+        // never stored.
+        rows.push(index::outdated_marker_row(&owner, uid, runtime.now().unix_micros())?);
         let what = (AuditAction::Create, "dicom-store study", AuditOutcome::Done);
-        let draft = self.gateway.draft(caller, &self.question(), owner.clone(), what);
+        let draft = self.gateway.draft(caller, &self.request_origin(), owner.clone(), what);
         runtime.record(draft, rows).await?;
-        self.filed(&*runtime.snapshot().await?, uid, (owner, record)).await
+        self.resolve_filing(&*runtime.snapshot().await?, uid, (owner, record)).await
     }
 
-    /// Stores the ImagingStudy and any new Patient; returns the patient and the study's id.
+    /// Stores the ImagingStudy and any new Patient. Returns the patient and the ImagingStudy ID.
     async fn create_resources(
         &self,
         caller: &Caller,
-        arriving: &Arriving,
+        arriving: &IncomingInstance,
         study: &StudyContent,
     ) -> Result<(EntityId, String), ApiError> {
         let (gateway, source) = (&self.gateway, arriving.source.clone());
         let zone = gateway.limits.zone();
-        let reading = Reading {
+        let reading = ConversionContext {
             source: arriving.source.as_str(),
             received_at: gateway.runtime.now(),
             east_seconds: &|local| zone.east_seconds_at(local),
         };
         let part = study_part(study, &reading, &arriving.issuer);
         let bytes = Bytes::from(header_file(&arriving.content.attributes));
-        let file = ForeignFile { format: Format::Dicom, source, bytes, patient: None };
-        let taken = Box::pin(foreign::take_parts(gateway, caller, &file, vec![part])).await?;
+        let file = InputFile { format: Format::Dicom, source, bytes, patient: None };
+        let taken = Box::pin(import::ingest_parts(gateway, caller, &file, vec![part])).await?;
         let id = |kind: &str| {
             let mut references = taken.resources.iter().map(|one| one.reference.as_str());
             references.find_map(|one| one.strip_prefix(kind)).map(str::to_owned)
@@ -210,7 +220,7 @@ impl Archive {
     }
 }
 
-/// The year of birth according to Patient's Age (PS3.5 6.2, AS) and the date of the study.
+/// Derives the year of birth from Patient's Age (PS3.5 6.2, AS) and the study date.
 fn birth_year(attributes: &Attributes) -> Option<i32> {
     const AGE_DAYS_MAX: u64 = 150 * 365;
     let age = attributes.first(tags::PATIENT_AGE).trim().to_ascii_uppercase();
@@ -237,8 +247,8 @@ fn rejected_error(reason: Reason) -> ApiError {
     ApiError::new(ErrorCode::DicomRejected, reason)
 }
 
-/// The indexed attributes as a file: the source message of a new ImagingStudy. It names no series,
-/// so it can never be stored in place of the image.
+/// Encodes the indexed attributes as a file, which serves as the source message of a new
+/// ImagingStudy. It has no Series Instance UID, so it can never be stored in place of the image.
 fn header_file(attributes: &Attributes) -> Vec<u8> {
     let class = attributes.first(tags::SOP_CLASS_UID);
     let instance = attributes.first(tags::SOP_INSTANCE_UID);

@@ -1,38 +1,40 @@
-//! Decides which instances the archive commits to. The sender deletes its own copy afterwards, so
-//! any doubt is a failure (LOSS-1).
+//! Storage Commitment: decides which instances the archive commits to. The sender deletes its own
+//! copy afterwards, so any doubt is reported as a failure (LOSS-1).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors_runtime::SubmitError;
 use actors_store::Mutation;
 use dicom_dictionary_std::tags;
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Caller;
-use node_ingest::quarantine;
+use node_gateway::context::Caller;
+use node_gateway::error::ApiError;
+use node_gateway::quarantine;
 use schema_dicom::DicomFile;
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 
-use super::put::Arriving;
-use super::{Archive, failed};
+use super::put::IncomingInstance;
+use super::{Archive, object_api_error};
+use crate::archive::UID_LENGTH_MAX;
 use crate::index::{self, InstanceRecord, RefusedFile};
 use crate::objects::ObjectError;
-use crate::web::limits::UID_LENGTH_MAX;
 
 impl Archive {
-    /// The SOP classes of the instances that the archive commits to, by UID: those that are not
-    /// rejected or retracted, whose file has just been read and found intact and complete, and
-    /// whose UID no refused file shares. Any caller who may store may ask.
+    /// Returns the SOP class of each instance that the archive commits to, by UID. An instance
+    /// qualifies if it is not rejected or retracted, its file has just been verified as intact and
+    /// complete, and no file that failed to store has the same UID. Any caller who may store images
+    /// may call this.
     ///
     /// # Errors
-    /// Why the caller may store no images, or the store or the files cannot be read now.
-    pub async fn kept(
+    /// Fails if the caller may not store images, or if the store or the files cannot be read at the
+    /// moment.
+    pub async fn committed_instances(
         &self,
         caller: &Caller,
         instances: &[String],
     ) -> Result<BTreeMap<String, String>, ApiError> {
         const OPERATION: &str = "dicom-commitment";
-        self.check(caller, (AuditAction::Execute, OPERATION)).await?;
+        self.check(caller, AuditAction::Execute, OPERATION).await?;
         let (mut kept, mut outcome) = (BTreeMap::new(), AuditOutcome::Done);
         for instance in instances.iter().collect::<BTreeSet<_>>() {
             let records = self.committable(instance).await?;
@@ -48,8 +50,9 @@ impl Archive {
         Ok(kept)
     }
 
-    /// The records under a UID. A request may mean any of them, so there are none if one is
-    /// rejected, deleted or retracted. A rejection note that has taken effect counts as stored.
+    /// Returns the index records of the instances with this UID. A commitment request could refer
+    /// to any of them, so the result is empty if one is rejected, deleted or retracted. A rejection
+    /// note that has taken effect counts as stored.
     async fn committable(&self, instance: &str) -> Result<Vec<InstanceRecord>, ApiError> {
         let (snapshot, tenant) = (self.gateway.runtime.snapshot().await?, &self.gateway.tenant);
         let mut records = Vec::new();
@@ -67,7 +70,8 @@ impl Archive {
         Ok(records)
     }
 
-    /// Why the sender's copy may not be held in full. The request may mean any of the records.
+    /// Returns the reason why the archive may not have a complete copy of the sender's instance, if
+    /// there is one. The request could refer to any of the records.
     async fn commitment_fault(
         &self,
         instance: &str,
@@ -91,10 +95,11 @@ impl Archive {
                     record.report_lost();
                     return Ok(Some(ErrorCode::DicomFileLost));
                 }
-                Err(error) => return Err(failed(&error)),
+                Err(error) => return Err(object_api_error(&error)),
             };
-            let is_complete =
-                move || DicomFile::open_received(&bytes).is_ok_and(|file| file.cut_in().is_none());
+            let is_complete = move || {
+                DicomFile::open_received(&bytes).is_ok_and(|file| file.truncated_in().is_none())
+            };
             if !self.compute(true, is_complete).await? {
                 return Ok(Some(ErrorCode::FileCut));
             }
@@ -113,15 +118,16 @@ impl Archive {
         }
         let (runtime, tenant) = (&self.gateway.runtime, &self.gateway.tenant);
         let rows = vec![index::refusal_row(tenant, instance, file)?];
-        let is_written = runtime.write_over(runtime.snapshot().await?, &[], rows).await?;
+        let is_written = runtime.write_if_unchanged(runtime.snapshot().await?, &[], rows).await?;
         if is_written { Ok(()) } else { Err(SubmitError::OutcomeUnknown.into()) }
     }
 
-    /// Clears the refusals that a stored file supersedes: its own, and those of its sender if it is
-    /// new content. A refusal without a quarantine item ends with any resend.
+    /// Returns mutations that clear the refusal records (`RefusedFile`) that a newly stored file
+    /// supersedes: those for the same bytes and, if the content is new, those from the same sender.
+    /// A refusal record without a quarantine item is cleared by any resend from its sender.
     pub(super) async fn superseded_refusals(
         &self,
-        Arriving { at, digest, source, .. }: &Arriving,
+        IncomingInstance { at, digest, source, .. }: &IncomingInstance,
         is_new: bool,
     ) -> Result<Vec<Mutation>, ApiError> {
         let snapshot = self.gateway.runtime.snapshot().await?;

@@ -1,13 +1,15 @@
-//! The patient that a study is filed under. It is derived on every access from the ImagingStudy
-//! resource and the patient record, so no move, retraction, merge or correction can be missed.
+//! Resolves the patient that a study is filed under. This is derived from the ImagingStudy resource
+//! and the patient record on every access, so no move, retraction, merge or correction can be
+//! missed.
 
 use std::sync::Arc;
 
 use actors_patient::Patient;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
-use node_ingest::error::ApiError;
-use node_ingest::resources;
+use node_gateway::error::ApiError;
+use node_repository::read::current;
+use node_repository::resources;
 use schema_dicom::PatientRecord;
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, EntityKind};
@@ -23,8 +25,8 @@ pub(crate) const ENTERED_IN_ERROR: &str = "entered-in-error";
 pub(crate) struct FiledStudy {
     pub(crate) uid: String,
     pub(crate) record: StudyRecord,
-    /// The patient whose key encrypts the study's row. Differs from `patient` until a move has been
-    /// followed.
+    /// The patient whose key encrypts the study's row. It differs from `patient` until the index
+    /// has caught up with a move.
     pub(crate) row_owner: EntityId,
     /// The record that owns the ImagingStudy. It may have been merged into another.
     pub(crate) patient: EntityId,
@@ -38,27 +40,27 @@ impl FiledStudy {
     }
 }
 
-/// The record in use for a patient, after all merges.
+/// A patient's surviving record after all merges.
 pub(crate) struct CurrentPatient {
     pub(crate) entity: EntityId,
     pub(crate) record: PatientRecord,
 }
 
 impl Archive {
-    /// A study by its UID.
+    /// Loads a study by its UID.
     pub(crate) async fn study(
         &self,
         snapshot: &dyn Snapshot,
         uid: &str,
     ) -> Result<Option<FiledStudy>, ApiError> {
         match index::study(snapshot, &self.gateway.tenant, uid).await? {
-            Some(row) => Ok(Some(self.filed(snapshot, uid, row).await?)),
+            Some(row) => Ok(Some(self.resolve_filing(snapshot, uid, row).await?)),
             None => Ok(None),
         }
     }
 
-    /// The same for a row that has been read.
-    pub(crate) async fn filed(
+    /// Resolves the patient of a study row that has already been read.
+    pub(crate) async fn resolve_filing(
         &self,
         snapshot: &dyn Snapshot,
         uid: &str,
@@ -68,19 +70,21 @@ impl Archive {
         let mut study = FiledStudy { uid, record, row_owner, patient, is_retracted: false };
         let key = study.resource_key();
         let name = (IMAGING_STUDY, key.id.as_str());
-        let Some(owner) = resources::owner(&self.gateway, snapshot, name).await? else {
+        let Some(owner) =
+            resources::owner(&self.gateway, snapshot, IMAGING_STUDY, key.id.as_str()).await?
+        else {
             return Ok(study);
         };
         if owner.kind() != EntityKind::Patient {
             return Ok(FiledStudy { is_retracted: true, ..study });
         }
-        let loaded = self.gateway.runtime.known_state::<Patient>(snapshot, &owner).await?;
+        let loaded = self.gateway.runtime.cached_state::<Patient>(snapshot, &owner).await?;
         let Some(meta) = loaded.state.resources.get(&key) else { return Ok(study) };
         study.is_retracted = meta.deleted;
         if !meta.deleted && meta.status == ENTERED_IN_ERROR {
             // The archive sets this status itself when no instance is left. Such a study still
             // accepts replacements.
-            let resource = resources::current(&self.gateway, snapshot, &owner, name).await?;
+            let resource = current::current(&self.gateway, snapshot, &owner, name).await?;
             study.is_retracted = resource.is_some_and(|one| one["numberOfInstances"] != 0);
         }
         Ok(FiledStudy { patient: owner, ..study })
@@ -94,7 +98,7 @@ impl Archive {
     ) -> Result<EntityId, ApiError> {
         let mut entity = patient.clone();
         for _ in 0..MERGED_RECORDS_MAX {
-            let loaded = self.gateway.runtime.known_state::<Patient>(snapshot, &entity).await?;
+            let loaded = self.gateway.runtime.cached_state::<Patient>(snapshot, &entity).await?;
             match &loaded.state.merged_into {
                 Some((into, _)) => entity = into.clone(),
                 None => return Ok(entity),
@@ -103,7 +107,7 @@ impl Archive {
         Err(SubmitError::Damaged { place: "cycle of merged patients".to_owned() }.into())
     }
 
-    /// A surviving record, followed by all that were merged into it, directly or not.
+    /// Returns a surviving record followed by all records merged into it, directly or indirectly.
     pub(crate) async fn merged_records(
         &self,
         snapshot: &dyn Snapshot,
@@ -111,21 +115,24 @@ impl Archive {
     ) -> Result<Vec<EntityId>, ApiError> {
         let (mut records, mut at) = (vec![survivor.clone()], 0);
         while let Some(entity) = records.get(at) {
-            let loaded = self.gateway.runtime.known_state::<Patient>(snapshot, entity).await?;
+            let loaded = self.gateway.runtime.cached_state::<Patient>(snapshot, entity).await?;
             for retired in loaded.state.links.keys() {
                 if !records.contains(retired) {
                     records.push(retired.clone());
                 }
             }
             if records.len() > MERGED_RECORDS_MAX {
-                return Err(super::too_many(MERGED_RECORDS_MAX, "merged records of one patient"));
+                return Err(super::limit_exceeded(
+                    MERGED_RECORDS_MAX,
+                    "merged records of one patient",
+                ));
             }
             at += 1;
         }
         Ok(records)
     }
 
-    /// The identity that the images of a patient are returned with.
+    /// Returns the current identity with which a patient's images are returned.
     pub(crate) async fn current_patient(
         &self,
         snapshot: &dyn Snapshot,
@@ -135,14 +142,14 @@ impl Archive {
         let entity = self.survivor(snapshot, patient).await?;
         let mut retired = Vec::new();
         for merged in self.merged_records(snapshot, &entity).await?.iter().skip(1) {
-            let loaded = runtime.known_state::<Patient>(snapshot, merged).await?;
+            let loaded = runtime.cached_state::<Patient>(snapshot, merged).await?;
             retired.extend_from_slice(&loaded.state.demographics.identifiers);
         }
-        let loaded = runtime.known_state::<Patient>(snapshot, &entity).await?;
+        let loaded = runtime.cached_state::<Patient>(snapshot, &entity).await?;
         let same_authority = resources::same_authority(&self.gateway).await?;
         let mut own = loaded.state.demographics.identifiers.clone();
         own.retain(|identifier| !retired.contains(identifier));
-        let replaced = self.replaced_numbers((&entity, loaded.sequence), &own, &same_authority);
+        let replaced = self.replaced_numbers(&entity, loaded.sequence, &own, &same_authority);
         retired.extend(Box::pin(replaced).await?);
         let record = PatientRecord {
             key: entity.key().to_owned(),
@@ -154,7 +161,7 @@ impl Archive {
     }
 }
 
-/// The Study Instance UID of an ImagingStudy.
+/// Returns the Study Instance UID of an ImagingStudy.
 pub(crate) fn study_uid(resource: &serde_json::Value) -> Option<&str> {
     let identifiers = resource["identifier"].as_array()?.iter();
     let uid = identifiers.into_iter().find(|one| one["system"] == "urn:dicom:uid")?;

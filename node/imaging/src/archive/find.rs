@@ -1,33 +1,34 @@
-//! Finds persons, studies, series and objects (C-FIND, QIDO-RS), the newest studies first.
+//! Queries for patients, studies, series and instances (C-FIND, QIDO-RS). The most recent studies
+//! come first.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use actors_patient::Patient;
-use actors_runtime::query::identified;
+use actors_runtime::query::by_identifier_with_system;
 use actors_store::Snapshot;
 use dicom_dictionary_std::tags;
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Caller;
-use node_ingest::resources;
+use node_gateway::context::Caller;
+use node_gateway::error::ApiError;
+use node_repository::read::current;
 use schema_dicom::{Attributes, Level, Query};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
 
-use super::access::{Sight, hides_identity};
+use super::access::{PatientAccess, hides_identity};
 use super::filing::{IMAGING_STUDY, study_uid};
 use super::summary::StudySummary;
 use super::{Archive, summarize};
-use crate::index::{self, FoundBy, day_number};
-use crate::limits::{MATCHES_MAX, READS_PER_SNAPSHOT_MAX, STUDIES_LOOKED_AT_MAX};
+use crate::index::{self, LookupAttribute, day_number};
+use crate::limits::{MATCHES_MAX, READS_PER_SNAPSHOT_MAX, STUDIES_SCANNED_MAX};
 
-/// A part of all matches.
+/// The page of matches to return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Page {
-    /// Matches that are passed over.
+    /// The number of matches to skip.
     pub offset: usize,
-    /// Matches that are given at most.
+    /// The maximum number of matches to return.
     pub limit: usize,
 }
 
@@ -37,28 +38,28 @@ impl Default for Page {
     }
 }
 
-/// What was found.
+/// The result of a query.
 #[derive(Debug, Clone, Default)]
-pub struct Found {
-    /// The attributes of each match: all that are known of its level and of those above.
+pub struct FindResult {
+    /// The attributes of each match: all that are stored for its level and the levels above.
     pub matches: Vec<Attributes>,
-    /// Whether there are more.
+    /// Whether there are more matches after this page.
     pub has_more: bool,
 }
 
-/// Matches on their way into a page.
-struct Gathering {
+/// Collects matches into a page.
+struct PageCollector {
     page: Page,
     passed: usize,
-    found: Found,
+    found: FindResult,
 }
 
-impl Gathering {
+impl PageCollector {
     fn is_full(&self) -> bool {
         self.found.has_more
     }
 
-    /// Whether it is part of the page.
+    /// Counts a match and returns whether it falls within the page.
     fn add(&mut self, attributes: impl FnOnce() -> Attributes) -> bool {
         if self.passed < self.page.offset {
             self.passed += 1;
@@ -74,34 +75,34 @@ impl Gathering {
 }
 
 impl Archive {
-    /// Finds what a query asks for among what the caller may see. The access is audited at the
-    /// patients who are in the answer.
+    /// Returns the matches of a query that the caller may see. The access is audited for each
+    /// patient in the result.
     ///
     /// # Errors
-    /// Why the caller may look at no images; `MED-QRY-002` when the question would look at too many
-    /// studies.
+    /// Fails if the caller may not read images, or with `MED-QRY-002` if the query would scan too
+    /// many studies.
     pub async fn find(
         &self,
         caller: &Caller,
         query: &Query,
         page: Page,
-    ) -> Result<Found, ApiError> {
+    ) -> Result<FindResult, ApiError> {
         Ok(self.find_with_patients(caller, query, page).await?.0)
     }
 
-    /// The same, with the surviving records of the patients in the result.
+    /// Runs a query and also returns the surviving records of the patients in the result.
     pub(crate) async fn find_with_patients(
         &self,
         caller: &Caller,
         query: &Query,
         page: Page,
-    ) -> Result<(Found, BTreeSet<EntityId>), ApiError> {
+    ) -> Result<(FindResult, BTreeSet<EntityId>), ApiError> {
         const OPERATION: &str = "dicom-find";
-        self.check(caller, (AuditAction::Read, OPERATION)).await?;
+        self.check(caller, AuditAction::Read, OPERATION).await?;
         let mut snapshot = self.gateway.runtime.snapshot().await?;
         let studies = self.candidates(&*snapshot, query).await?;
-        let mut sight = Sight::new(self, caller, OPERATION);
-        let mut gathering = Gathering { page, passed: 0, found: Found::default() };
+        let mut sight = PatientAccess::new(self, caller, OPERATION);
+        let mut gathering = PageCollector { page, passed: 0, found: FindResult::default() };
         let (mut survivors, is_anonymous) = (BTreeSet::new(), hides_identity(caller));
         let (tenant, mut persons) = (&self.gateway.tenant, BTreeSet::new());
         for (number, uid) in studies.iter().enumerate() {
@@ -116,7 +117,7 @@ impl Archive {
             };
             let mut summary = None;
             if index::changed_at(&*snapshot, tenant, uid).await?.is_some() {
-                let counted = summary.insert(summarize(&*snapshot, tenant, (uid, &record)).await?);
+                let counted = summary.insert(summarize(&*snapshot, tenant, uid, &record).await?);
                 record.attributes = counted.study.attributes.clone();
             }
             if record.attributes.first(tags::NUMBER_OF_STUDY_RELATED_INSTANCES) == "0"
@@ -125,13 +126,13 @@ impl Archive {
             {
                 continue;
             }
-            let study = self.filed(&*snapshot, uid, (owner, record)).await?;
+            let study = self.resolve_filing(&*snapshot, uid, (owner, record)).await?;
             let current = sight.patient(&*snapshot, &study).await?;
             let Some(current) = current.filter(|_| !study.is_retracted) else { continue };
             let (stored, issuer) = (&study.record.attributes, &study.record.issuer);
             let key = is_anonymous.then_some(current.record.key.as_str());
             let attributes = current.record.present(stored, issuer, &query.keys);
-            // What is hidden is removed before matching: a match would reveal it.
+            // Remove hidden attributes before matching, because a match would reveal them.
             let attributes = visible(&attributes, key).into_owned();
             let is_study = key.is_none() || query.matches(Level::Study, &attributes);
             if !is_study || !query.matches(Level::Patient, &attributes) {
@@ -141,28 +142,36 @@ impl Archive {
                 Level::Patient => {
                     let id = attributes.text(tags::PATIENT_ID).to_owned();
                     persons.insert((current.entity.clone(), id))
-                        && gathering.add(|| attributes.only(of_person))
+                        && gathering.add(|| attributes.only(is_patient_level))
                 }
                 Level::Study => gathering.add(|| attributes),
                 Level::Series | Level::Instance => {
-                    let study = (uid.as_str(), &attributes, summary.as_ref());
-                    self.within(&*snapshot, study, (query, key, &mut gathering)).await?
+                    self.find_within_study(
+                        &*snapshot,
+                        uid.as_str(),
+                        &attributes,
+                        summary.as_ref(),
+                        (query, key, &mut gathering),
+                    )
+                    .await?
                 }
             };
             if is_shown {
-                sight.show(&study);
+                sight.mark_disclosed(&study);
                 survivors.insert(current.entity.clone());
             }
         }
         Ok(sight.release((gathering.found, survivors)).await?.into_inner())
     }
 
-    /// Series or objects of a study; whether any is shown.
-    async fn within(
+    /// Collects the matching series or instances of a study. Returns whether any is in the page.
+    async fn find_within_study(
         &self,
         snapshot: &dyn Snapshot,
-        (uid, study, summary): (&str, &Attributes, Option<&StudySummary>),
-        (query, key, gathering): (&Query, Option<&str>, &mut Gathering),
+        uid: &str,
+        study: &Attributes,
+        summary: Option<&StudySummary>,
+        (query, key, gathering): (&Query, Option<&str>, &mut PageCollector),
     ) -> Result<bool, ApiError> {
         let (tenant, mut is_any) = (&self.gateway.tenant, false);
         let wanted = query.values(tags::SERIES_INSTANCE_UID);
@@ -170,7 +179,7 @@ impl Archive {
             [one] => Some(*one),
             _ => None,
         };
-        for row in index::series(snapshot, tenant, (uid, one)).await? {
+        for row in index::series(snapshot, tenant, uid, one).await? {
             let counted = summary.and_then(|summary| summary.series.get(&row.uid));
             let attributes = visible(counted.unwrap_or(&row.record.attributes), key);
             let attributes: &Attributes = &attributes;
@@ -204,7 +213,7 @@ impl Archive {
         Ok(is_any)
     }
 
-    /// UIDs of the studies that may match, by the key that leads to the fewest.
+    /// Returns the UIDs of candidate studies, using the most selective key in the query.
     async fn candidates(
         &self,
         snapshot: &dyn Snapshot,
@@ -224,8 +233,10 @@ impl Archive {
         if !instances.is_empty() {
             return Ok(of_instances.into_iter().collect());
         }
-        let by_value =
-            [(FoundBy::Accession, tags::ACCESSION_NUMBER), (FoundBy::Patient, tags::PATIENT_ID)];
+        let by_value = [
+            (LookupAttribute::Accession, tags::ACCESSION_NUMBER),
+            (LookupAttribute::Patient, tags::PATIENT_ID),
+        ];
         for (by, tag) in by_value {
             let values = query.values(tag);
             if values.is_empty() {
@@ -233,9 +244,9 @@ impl Archive {
             }
             let mut found = BTreeSet::new();
             for value in values {
-                let most = STUDIES_LOOKED_AT_MAX + 1;
-                found.extend(index::found(snapshot, tenant, (by, value), most).await?);
-                if by == FoundBy::Patient {
+                let most = STUDIES_SCANNED_MAX + 1;
+                found.extend(index::studies_by_attribute(snapshot, tenant, by, value, most).await?);
+                if by == LookupAttribute::Patient {
                     self.add_studies_of_patients(snapshot, value, &mut found).await?;
                 }
             }
@@ -246,11 +257,13 @@ impl Archive {
             (day(&first, i64::from(i32::MIN)), day(&last, i64::from(i32::MAX)))
         });
         let days = days.unwrap_or((i64::from(i32::MIN), i64::from(i32::MAX)));
-        within_limit(index::of_days(snapshot, tenant, days, STUDIES_LOOKED_AT_MAX + 1).await?)
+        within_limit(
+            index::studies_in_date_range(snapshot, tenant, days, STUDIES_SCANNED_MAX + 1).await?,
+        )
     }
 
-    /// Adds the studies of the patients who have an ID now. The index has the IDs as they were
-    /// received, which a merge or a move leaves unchanged.
+    /// Adds the studies of the patients who currently have this ID. The index contains the IDs as
+    /// they were received, which a merge or a move does not change.
     async fn add_studies_of_patients(
         &self,
         snapshot: &dyn Snapshot,
@@ -262,7 +275,8 @@ impl Archive {
             let row = index::study(snapshot, &gateway.tenant, uid).await?;
             indexed.extend(row.map(|(_, record)| record.resource));
         }
-        let carriers = identified(snapshot, &gateway.tenant, patient_id).await?.into_iter();
+        let carriers =
+            by_identifier_with_system(snapshot, &gateway.tenant, patient_id).await?.into_iter();
         let carriers = carriers.map(|(_, entity)| entity).chain([gateway.patient(patient_id)]);
         let mut records = BTreeSet::new();
         for carrier in carriers.filter(|one| one.kind() == EntityKind::Patient).collect::<Vec<_>>()
@@ -270,12 +284,12 @@ impl Archive {
             records.extend(self.merged_records(snapshot, &carrier).await?);
         }
         for record in &records {
-            let loaded = gateway.runtime.known_state::<Patient>(snapshot, record).await?;
+            let loaded = gateway.runtime.cached_state::<Patient>(snapshot, record).await?;
             for (key, meta) in &loaded.state.resources {
                 if key.resource_type == IMAGING_STUDY && !meta.deleted && !indexed.contains(&key.id)
                 {
                     let name = (IMAGING_STUDY, key.id.as_str());
-                    let resource = resources::current(gateway, snapshot, record, name).await?;
+                    let resource = current::current(gateway, snapshot, record, name).await?;
                     studies.extend(resource.as_ref().and_then(study_uid).map(str::to_owned));
                 }
             }
@@ -284,19 +298,20 @@ impl Archive {
     }
 }
 
-/// Attributes as the caller may see them: without identity if there is a `key` to replace it.
+/// Returns the attributes as the caller may see them. If `key`, the patient's record key, is given,
+/// it replaces the patient's identity.
 fn visible<'a>(attributes: &'a Attributes, key: Option<&str>) -> Cow<'a, Attributes> {
     key.map_or(Cow::Borrowed(attributes), |key| Cow::Owned(attributes.without_identity(key)))
 }
 
 fn within_limit(studies: Vec<String>) -> Result<Vec<String>, ApiError> {
-    if studies.len() <= STUDIES_LOOKED_AT_MAX {
+    if studies.len() <= STUDIES_SCANNED_MAX {
         return Ok(studies);
     }
-    let reason = format!("the question would look at more than {STUDIES_LOOKED_AT_MAX} studies");
+    let reason = format!("the query would scan more than {STUDIES_SCANNED_MAX} studies");
     Err(ApiError::new(ErrorCode::QueryLimit, reason))
 }
 
-fn of_person(tag: dicom_core::Tag) -> bool {
+fn is_patient_level(tag: dicom_core::Tag) -> bool {
     schema_dicom::attribute_level(tag) == Some(Level::Patient)
 }

@@ -1,4 +1,4 @@
-//! Returns instances, and verifies their files.
+//! Retrieves instances and verifies their files.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -6,28 +6,28 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chrono::DateTime;
 use dicom_dictionary_std::tags;
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
+use node_gateway::error::ApiError;
 use schema_dicom::{Attributes, Coercion, DicomFile, Level, attribute_level};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 
-use super::access::{Sight, hides_identity};
-use super::{Archive, ImageBytes, Instance, failed, too_many};
+use super::access::{PatientAccess, hides_identity};
+use super::{Archive, ImageBytes, Instance, limit_exceeded, object_api_error};
 use crate::index::{self, InstanceRecord};
 use crate::limits::{
-    READS_PER_SNAPSHOT_MAX, SEALED_IN_PLACE_BYTES_MAX, STUDY_INSTANCES_MAX, VERIFIED_AT_ONCE_BYTES,
+    INLINE_ENCRYPT_BYTES_MAX, READS_PER_SNAPSHOT_MAX, STUDY_INSTANCES_MAX, VERIFIED_AT_ONCE_BYTES,
 };
-use crate::objects::{ObjectError, Piece};
+use crate::objects::{ChunkRanges, ObjectError};
 
-/// Which objects: of a study, of one of its series, or a single one.
+/// The instances to retrieve: a study, one of its series, or a single instance.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Selection {
-    /// UID of the study. Empty: that of the object named.
+    /// The Study Instance UID. If empty, it is looked up from the instance.
     pub study: String,
-    /// UID of the series; `None`: all.
+    /// The Series Instance UID, or `None` for all series.
     pub series: Option<String>,
-    /// UID of the object; `None`: all.
+    /// The SOP Instance UID, or `None` for all instances.
     pub instance: Option<String>,
 }
 
@@ -38,47 +38,48 @@ impl Selection {
 }
 
 impl Archive {
-    /// The objects of a selection that the caller may read; none when there are none. The access is
-    /// audited at their patient.
+    /// Returns the selected instances that the caller may read, which may be none. The access is
+    /// audited for their patient.
     ///
     /// # Errors
-    /// Why the caller may read no images, or the store cannot be read.
+    /// Fails if the caller may not read images or the store cannot be read.
     pub async fn instances(
         &self,
         caller: &Caller,
         selections: &[Selection],
     ) -> Result<Vec<Instance>, ApiError> {
         const OPERATION: &str = "dicom-retrieve";
-        self.check(caller, (AuditAction::Read, OPERATION)).await?;
+        self.check(caller, AuditAction::Read, OPERATION).await?;
         let mut snapshot = self.gateway.runtime.snapshot().await?;
         let (tenant, mut found) = (&self.gateway.tenant, Vec::new());
         let (mut sight, is_anonymous) =
-            (Sight::new(self, caller, OPERATION), hides_identity(caller));
+            (PatientAccess::new(self, caller, OPERATION), hides_identity(caller));
         for (number, selection) in selections.iter().enumerate() {
             if (number + 1) % READS_PER_SNAPSHOT_MAX == 0 {
                 snapshot = self.gateway.runtime.snapshot().await?;
             }
             let mut selection = selection.clone();
             if let (true, Some(instance)) = (selection.study.is_empty(), &selection.instance) {
-                let Some(at) = self.available(&*snapshot, instance).await? else { continue };
+                let Some(at) = self.find_available(&*snapshot, instance).await? else { continue };
                 (selection.study, selection.series) = (at.study, Some(at.series));
             }
             let study = self.study(&*snapshot, &selection.study).await?;
             let Some(study) = study.filter(|study| !study.is_retracted) else { continue };
             let Some(current) = sight.patient(&*snapshot, &study).await? else { continue };
             let rows = index::instances(&*snapshot, tenant, selection.uids()).await?;
-            let instance = |row| Instance::new(&study, (&current, is_anonymous), row);
+            let instance = |row| Instance::new(&study, &current, is_anonymous, row);
             found.extend(rows.into_iter().map(instance));
-            sight.show(&study);
+            sight.mark_disclosed(&study);
             if found.len() > 2 * STUDY_INSTANCES_MAX {
-                return Err(too_many(2 * STUDY_INSTANCES_MAX, "instances in one request"));
+                return Err(limit_exceeded(2 * STUDY_INSTANCES_MAX, "instances in one request"));
             }
         }
         Ok(sight.release(found).await?.into_inner())
     }
 
-    /// Where an instance is available. A sender may have used its UID in several studies.
-    async fn available(
+    /// Finds a study and series in which an instance is available. A sender may have used the same
+    /// UID in several studies.
+    async fn find_available(
         &self,
         snapshot: &dyn actors_store::Snapshot,
         instance: &str,
@@ -94,8 +95,9 @@ impl Archive {
         Ok(None)
     }
 
-    /// Reads and authenticates a whole file, piece by piece. Returns [`ObjectError::Missing`] or
-    /// [`ObjectError::Damaged`] if it is lost, and an error if that cannot be determined now.
+    /// Reads and authenticates an entire file in chunks. Returns `ObjectError::Missing` or
+    /// [`ObjectError::Damaged`] if it is lost, and an error if that cannot be determined at the
+    /// moment.
     pub(crate) async fn file_fault(
         &self,
         record: &InstanceRecord,
@@ -103,7 +105,7 @@ impl Archive {
         self.range_fault(record, 0..record.length).await
     }
 
-    /// Whether a range of the file of an instance is there and authenticates.
+    /// Whether a range of an instance's file exists and passes authentication.
     pub(crate) async fn is_intact(
         &self,
         instance: &Instance,
@@ -125,17 +127,17 @@ impl Archive {
                     record.report_lost();
                     return Ok(Some(fault));
                 }
-                Err(error) => return Err(failed(&error)),
+                Err(error) => return Err(object_api_error(&error)),
             }
         }
         Ok(None)
     }
 
-    /// The file of an instance as clients get it: as it was sent, unless its patient attributes are
-    /// outdated. Its data set starts at [`Instance::data_set_at`] in either case.
+    /// Returns an instance's file for a client. It is returned as sent, unless its patient
+    /// attributes are outdated. In either case its data set starts at [`Instance::data_set_at`].
     ///
     /// # Errors
-    /// As [`Archive::read`]; also when an outdated header cannot be rewritten.
+    /// Fails like [`Archive::read`], or if an outdated header cannot be rewritten.
     pub async fn retrieve(&self, instance: &Instance) -> Result<ImageBytes, ApiError> {
         let bytes = self.read(instance).await?.into_exposed();
         let is_heavy = instance.is_heavy();
@@ -150,32 +152,35 @@ impl Archive {
         self.compute(is_heavy, rewrite).await?.map(ImageBytes::new).ok_or_else(not_rewritable)
     }
 
-    /// The current time as a DT value.
+    /// Returns the current time as a DT value.
     pub(crate) fn coercion_time(&self) -> String {
         let now = DateTime::from_timestamp_micros(self.gateway.runtime.now().unix_micros());
         now.unwrap_or_default().format("%Y%m%d%H%M%S+0000").to_string()
     }
 
-    /// The file of an object as it was sent, without the identity if the purpose of use hides it.
+    /// Returns an instance's file as it was sent, with the identity removed if the purpose of use
+    /// requires it.
     ///
     /// # Errors
-    /// When its bytes are missing, damaged, or cannot be read now.
+    /// Fails if the file is missing, corrupt or unreadable at the moment.
     pub async fn read(&self, instance: &Instance) -> Result<ImageBytes, ApiError> {
         self.read_range(instance, 0..instance.length).await
     }
 
-    /// A range of the file of an object.
+    /// Returns a byte range of an instance's file.
     ///
     /// # Errors
-    /// As [`Archive::read`].
+    /// Fails like [`Archive::read`].
     pub async fn read_range(
         &self,
         instance: &Instance,
         range: Range<u64>,
     ) -> Result<ImageBytes, ApiError> {
-        // All content leaves the archive here, so no service can forget to remove the identity.
+        // All content leaves the archive through this method, so no service can forget to remove
+        // the identity.
         let stored = if instance.is_anonymous { 0..instance.length } else { range.clone() };
-        let bytes = self.open(&instance.record, stored).await.map_err(|error| failed(&error))?;
+        let bytes =
+            self.open(&instance.record, stored).await.map_err(|error| object_api_error(&error))?;
         if !instance.is_anonymous {
             return Ok(ImageBytes::new(bytes));
         }
@@ -185,7 +190,8 @@ impl Archive {
             let reason = "the identity of the patient cannot be removed from the instance";
             ApiError::new(ErrorCode::DicomUnreadable, reason)
         })?;
-        // The rewritten file has another length: the end of the stored one stands for its end.
+        // The rewritten file has a different length, so an offset at the end of the stored file is
+        // mapped to the end of the rewritten file.
         let offset = |at: u64| match usize::try_from(at) {
             Ok(offset) if at < instance.length => offset.min(file.len()),
             Ok(_) | Err(_) => file.len(),
@@ -201,8 +207,9 @@ impl Archive {
     ) -> Result<Bytes, ObjectError> {
         let length = record.length;
         let range = range.start.min(length)..range.end.min(length);
-        let (piece, name) = (Piece::of(&range, length), record.object());
-        // All of it is one look; of a part the tags lie elsewhere.
+        let (piece, name) = (ChunkRanges::of(&range, length), record.object());
+        // A full read needs one request. For a partial read, the authentication tags are in a
+        // separate range.
         let (content, tags) = if piece.content == (0..length) {
             let mut content = self.objects.get(name, 0..piece.tags.end).await?;
             let at = usize::try_from(length).unwrap_or(usize::MAX).min(content.len());
@@ -214,9 +221,10 @@ impl Archive {
             futures::future::try_join(content, tags).await?
         };
         let key = record.key.clone();
-        let open = move || key.open(&piece, (content.into(), &tags), &range);
+        let open = move || key.open(&piece, content.into(), &tags, &range);
         let opened = self.gateway.offload.run(open).await;
-        let opened = opened.map_err(|_| ObjectError::Failed("it was not finished".to_owned()))?;
+        let opened =
+            opened.map_err(|_| ObjectError::Failed("decryption did not finish".to_owned()))?;
         Ok(Bytes::from(opened?))
     }
 }
@@ -224,7 +232,8 @@ impl Archive {
 impl Instance {
     fn new(
         study: &super::FiledStudy,
-        (current, is_anonymous): (&Arc<super::filing::CurrentPatient>, bool),
+        current: &Arc<super::filing::CurrentPatient>,
+        is_anonymous: bool,
         index::InstanceRow { at, record, .. }: index::InstanceRow,
     ) -> Self {
         Self {
@@ -250,11 +259,12 @@ impl Instance {
 
     /// Whether rewriting the file takes too long to do it on the caller's thread.
     fn is_heavy(&self) -> bool {
-        self.length > SEALED_IN_PLACE_BYTES_MAX as u64
+        self.length > INLINE_ENCRYPT_BYTES_MAX as u64
             || self.syntax == schema_dicom::syntaxes::DEFLATED
     }
 
-    /// The changes that the header of this instance's file needs; `None` if it is up to date.
+    /// Returns the changes that the header of this instance's file needs, or `None` if it is up to
+    /// date.
     pub(crate) fn coercion(&self, file: &DicomFile<'_>) -> Option<Coercion> {
         if self.is_anonymous {
             return None;
@@ -265,7 +275,8 @@ impl Instance {
     }
 }
 
-/// A file is never returned with an outdated identity.
+/// Returns the error for a header that cannot be rewritten. A file is never returned with an
+/// outdated identity.
 pub(crate) fn not_rewritable() -> ApiError {
     let reason = "the header of the instance cannot be updated to its patient's current identity";
     ApiError::new(ErrorCode::DicomUnreadable, reason)

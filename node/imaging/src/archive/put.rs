@@ -1,32 +1,33 @@
-//! Stores instances: the file first, durably, then its index rows. Whatever is not stored is
-//! quarantined or answered with a failure (LOSS-1).
+//! Stores instances. The file is made durable first, then its index rows are written. A file that
+//! is not stored is either quarantined or reported to the sender as a failure (LOSS-1).
 
 use actors_runtime::SubmitError;
 use actors_store::Mutation;
 use bytes::Bytes;
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
-use node_ingest::error::ApiError;
-use node_ingest::foreign::{self, ForeignFile};
-use node_ingest::gateway::{Caller, Origin};
-use node_ingest::limits::QUARANTINE_BYTES_MAX;
-use node_ingest::test_data;
+use node_files::file::InputFile;
+use node_files::import;
+use node_gateway::context::{Caller, Origin};
+use node_gateway::error::ApiError;
+use node_gateway::limits::QUARANTINE_BYTES_MAX;
+use node_gateway::test_data;
+use schema_conversion::{Format, Part, Refusal, SkippedItem};
 use schema_dicom::{DicomFile, Level, StoredFile, is_same_content, syntaxes};
-use schema_drafts::{Format, LeftOut, Part, Refusal};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, MessageDigest, SourceId};
 
 use super::admit::Admission;
-use super::{Archive, SentInstance, StoredInstance, failed};
+use super::{Archive, SentInstance, StoredInstance, object_api_error};
 use crate::index::{
     self, Address, Context, InstanceRecord, InstanceRow, RefusedFile, SeriesRecord,
 };
-use crate::limits::{FILE_META_BYTES, INSTANCE_BYTES_MAX, SEALED_IN_PLACE_BYTES_MAX};
+use crate::limits::{FILE_META_BYTES, INLINE_ENCRYPT_BYTES_MAX, INSTANCE_BYTES_MAX};
 use crate::objects::{ObjectError, ObjectKey};
 
 pub(super) const OPERATION: &str = "dicom-store";
-/// Attributes that tell one acquisition from another.
+/// The attributes that distinguish one acquisition from another.
 const ACQUISITION: [Tag; 12] = [
     tags::SOP_CLASS_UID,
     tags::MODALITY,
@@ -43,7 +44,7 @@ const ACQUISITION: [Tag; 12] = [
 ];
 
 /// A received instance, parsed.
-pub(super) struct Arriving {
+pub(super) struct IncomingInstance {
     pub(super) at: Address,
     pub(super) content: StoredFile,
     pub(super) digest: MessageDigest,
@@ -51,7 +52,7 @@ pub(super) struct Arriving {
     pub(super) issuer: String,
 }
 
-/// What storing an instance amounts to.
+/// The action needed to store an instance.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {
     /// The archive has an intact file with the same content.
@@ -65,25 +66,26 @@ enum Action {
 }
 
 impl Archive {
-    /// Stores a file; it is durable when this returns. A resend changes nothing, unless the stored
-    /// file is lost. A correction replaces the instance, whose former version is retained; another
-    /// image with the same UID is quarantined. A rejection note takes effect before this returns.
+    /// Stores a file, which is durable when this method returns. A resend changes nothing unless
+    /// the stored file is lost. A correction replaces the instance, and the previous version is
+    /// retained. A different image with the same UID is quarantined. A rejection note takes effect
+    /// before this method returns.
     ///
     /// # Errors
-    /// `MED-FILE-*`, `MED-DICOM-003` or `MED-PAT-010` when the file is quarantined; otherwise why
-    /// the archive cannot accept it now.
+    /// Returns `MED-FILE-*`, `MED-DICOM-003` or `MED-PAT-010` if the file is quarantined. Any other
+    /// error gives the reason why the archive cannot accept it at the moment.
     pub async fn store(
         &self,
         caller: &Caller,
         sent: SentInstance,
     ) -> Result<StoredInstance, ApiError> {
-        self.check(caller, (AuditAction::Create, OPERATION)).await?;
+        self.check(caller, AuditAction::Create, OPERATION).await?;
         let SentInstance { source, issuer, file } = sent;
         if file.len() > INSTANCE_BYTES_MAX {
-            let reason = format!("an object has at most {INSTANCE_BYTES_MAX} bytes");
+            let reason = format!("an instance must not exceed {INSTANCE_BYTES_MAX} bytes");
             return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
         }
-        let is_heavy = file.len() > SEALED_IN_PLACE_BYTES_MAX || names_deflate(&file);
+        let is_heavy = file.len() > INLINE_ENCRYPT_BYTES_MAX || may_be_deflated(&file);
         let parse = move || {
             let content = StoredFile::read(&file);
             let instance = match &content {
@@ -95,14 +97,17 @@ impl Archive {
             (content, instance, MessageDigest::of(&file), file)
         };
         let (content, instance, digest, file) = self.compute(is_heavy, parse).await?;
-        let name = (instance.as_str(), digest);
         let content = content.and_then(|mut content| match content.test_mark.take() {
             Some(mark) if !self.gateway.limits.accepts_test_data => Err(mark),
             Some(_) | None => Ok(content),
         });
         let content = match content {
             Ok(content) => content,
-            Err(refusal) => return Err(self.refuse(caller, name, (source, file), refusal).await),
+            Err(refusal) => {
+                return Err(self
+                    .reject_file(caller, instance.as_str(), digest, (source, file), refusal)
+                    .await);
+            }
         };
         let uid = |tag| content.attributes.first(tag).to_owned();
         let at = Address {
@@ -110,7 +115,7 @@ impl Archive {
             series: uid(tags::SERIES_INSTANCE_UID),
             instance: uid(tags::SOP_INSTANCE_UID),
         };
-        let arriving = Arriving { at, content, digest, source, issuer };
+        let arriving = IncomingInstance { at, content, digest, source, issuer };
         let file = Bytes::from(file);
         let (admission, action) = match Box::pin(self.plan(caller, &arriving, &file)).await {
             Ok(planned) => planned,
@@ -118,15 +123,14 @@ impl Archive {
                 let is_person = error.code == ErrorCode::FilePerson;
                 let place = if is_person { "PatientID (0010,0020)" } else { "" };
                 let refusal = Refusal::new(error.code, place, error.message);
-                return Err(self
-                    .refuse(caller, name, (arriving.source, file.into()), refusal)
-                    .await);
+                let sent = (arriving.source, file.into());
+                return Err(self.reject_file(caller, &instance, digest, sent, refusal).await);
             }
             Err(error) => return Err(error),
         };
-        self.commit(caller, &arriving, (&admission, action), file.into()).await?;
+        self.commit(caller, &arriving, &admission, action, file.into()).await?;
         if let Some(note) = &arriving.content.rejection {
-            Box::pin(self.apply_note(caller, &admission.study, (&arriving.at, note))).await?;
+            Box::pin(self.apply_note(caller, &admission.study, &arriving.at, note)).await?;
         }
         let Address { study, series, instance } = arriving.at;
         let StoredFile { attributes, warning, .. } = arriving.content;
@@ -142,7 +146,7 @@ impl Archive {
         })
     }
 
-    /// Runs work in place if it is short, else off the executor.
+    /// Runs short work inline and offloads heavy work from the executor.
     pub(crate) async fn compute<T: Send + 'static>(
         &self,
         is_heavy: bool,
@@ -154,12 +158,13 @@ impl Archive {
         Ok(self.gateway.offload.run(work).await.map_err(|_| SubmitError::OutcomeUnknown)?)
     }
 
-    /// Quarantines a file that cannot be stored, and bars storage commitment for its UID. Returns
-    /// the error for its sender.
-    async fn refuse(
+    /// Quarantines a file that cannot be stored, and blocks storage commitment for its UID. Returns
+    /// the error for the sender.
+    async fn reject_file(
         &self,
         caller: &Caller,
-        (instance, digest): (&str, MessageDigest),
+        instance: &str,
+        digest: MessageDigest,
         sent: (SourceId, Vec<u8>),
         refusal: Refusal,
     ) -> ApiError {
@@ -182,24 +187,25 @@ impl Archive {
             return noted.err().unwrap_or_else(|| ApiError::new(code, reason));
         }
         let file =
-            ForeignFile { format: Format::Dicom, source, bytes: Bytes::from(file), patient: None };
-        let left = vec![LeftOut::new(code, place, reason.clone())];
+            InputFile { format: Format::Dicom, source, bytes: Bytes::from(file), patient: None };
+        let left = vec![SkippedItem::new(code, place, reason.clone())];
         let part = Part { left, ..Part::default() };
-        let refused = Box::pin(foreign::take_parts(&self.gateway, caller, &file, vec![part])).await;
+        let refused =
+            Box::pin(import::ingest_parts(&self.gateway, caller, &file, vec![part])).await;
         refused.err().unwrap_or_else(|| ApiError::new(code, reason))
     }
 
-    /// Makes every check that can send the file to quarantine.
+    /// Runs all checks that can send the file to quarantine, and chooses the action.
     async fn plan(
         &self,
         caller: &Caller,
-        arriving: &Arriving,
+        arriving: &IncomingInstance,
         file: &Bytes,
     ) -> Result<(Admission, Action), ApiError> {
         test_data::check_source(&self.gateway, &arriving.source).await?;
         let admission = self.admit(caller, arriving).await?;
         if let Some(note) = &arriving.content.rejection {
-            self.check_note(caller, &admission.study, (&arriving.at.instance, note)).await?;
+            self.check_note(caller, &admission.study, &arriving.at.instance, note).await?;
         }
         let Some(existing) = &admission.existing else {
             return Ok((admission, Action::Write { keeps_existing: false }));
@@ -212,7 +218,7 @@ impl Archive {
     async fn compare(
         &self,
         row: &InstanceRow,
-        arriving: &Arriving,
+        arriving: &IncomingInstance,
         file: &Bytes,
     ) -> Result<Action, ApiError> {
         let existing = &row.record;
@@ -226,14 +232,14 @@ impl Archive {
                 check_same_acquisition(row, arriving)?;
                 return Ok(Action::Write { keeps_existing: false });
             }
-            Err(error) => return Err(failed(&error)),
+            Err(error) => return Err(object_api_error(&error)),
         };
         let file = file.clone();
         let compare = move || match (DicomFile::open(&stored), DicomFile::open_received(&file)) {
             (Ok(stored), Ok(file)) => (
                 is_same_content(&stored, &file),
                 pixels(&stored).is_some_and(|stored| Some(stored) == pixels(&file)),
-                stored.cut_in().is_none(),
+                stored.truncated_in().is_none(),
             ),
             _ => (false, false, false),
         };
@@ -254,15 +260,16 @@ impl Archive {
     async fn commit(
         &self,
         caller: &Caller,
-        arriving: &Arriving,
-        (admission, action): (&Admission, Action),
+        arriving: &IncomingInstance,
+        admission: &Admission,
+        action: Action,
         file: Vec<u8>,
     ) -> Result<(), ApiError> {
         let (runtime, at, study) = (&self.gateway.runtime, &arriving.at, &admission.study);
         let (mut operation, mut rows) = (OPERATION, Vec::new());
         match (action, &admission.existing) {
             (Action::Repeat, _) | (Action::Repair, None) => {}
-            // The same key and content give the same file, which backups also have.
+            // The same key and content produce the same encrypted file, so backups remain valid.
             (Action::Repair, Some(existing)) => {
                 self.write_file(&existing.record, file).await?;
                 operation = "dicom-store repair";
@@ -273,7 +280,7 @@ impl Archive {
             }
             (Action::Write { keeps_existing }, _) => {
                 let record = self.write_new_file(arriving, file).await?;
-                rows = self.rows(arriving, admission, (&record, keeps_existing)).await?;
+                rows = self.rows(arriving, admission, &record, keeps_existing).await?;
             }
         }
         if !admission.reinstates.is_empty() {
@@ -282,7 +289,11 @@ impl Archive {
         }
         let is_changed = !rows.is_empty();
         if is_changed {
-            rows.push(index::news_row(&study.patient, &at.study, runtime.now().unix_micros())?);
+            rows.push(index::outdated_marker_row(
+                &study.patient,
+                &at.study,
+                runtime.now().unix_micros(),
+            )?);
         }
         rows.extend(
             self.superseded_refusals(arriving, matches!(action, Action::Write { .. })).await?,
@@ -299,7 +310,7 @@ impl Archive {
         let draft = self.gateway.draft(caller, &origin, study.patient.clone(), what);
         runtime.record(draft, rows).await?;
         if is_changed {
-            self.note_change(&at.study);
+            self.schedule_refresh(&at.study);
             if changes_lookup(arriving, admission) {
                 Box::pin(self.refresh_now(&at.study)).await;
             }
@@ -309,7 +320,7 @@ impl Archive {
 
     async fn write_new_file(
         &self,
-        Arriving { content, digest, .. }: &Arriving,
+        IncomingInstance { content, digest, .. }: &IncomingInstance,
         file: Vec<u8>,
     ) -> Result<InstanceRecord, ApiError> {
         let record = InstanceRecord {
@@ -326,18 +337,19 @@ impl Archive {
     }
 
     async fn write_file(&self, record: &InstanceRecord, file: Vec<u8>) -> Result<(), ApiError> {
-        let (key, is_heavy) = (record.key.clone(), file.len() > SEALED_IN_PLACE_BYTES_MAX);
+        let (key, is_heavy) = (record.key.clone(), file.len() > INLINE_ENCRYPT_BYTES_MAX);
         let sealed = self.compute(is_heavy, move || key.seal(file)).await?;
-        let sealed = Bytes::from(sealed.map_err(|error| failed(&error))?);
-        self.objects.put(record.object(), sealed).await.map_err(|error| failed(&error))
+        let sealed = Bytes::from(sealed.map_err(|error| object_api_error(&error))?);
+        self.objects.put(record.object(), sealed).await.map_err(|error| object_api_error(&error))
     }
 
-    /// The index rows of a new instance or version.
+    /// Builds the index rows for a new instance or version.
     async fn rows(
         &self,
-        Arriving { at, content, .. }: &Arriving,
+        IncomingInstance { at, content, .. }: &IncomingInstance,
         Admission { study, existing, .. }: &Admission,
-        (record, keeps_existing): (&InstanceRecord, bool),
+        record: &InstanceRecord,
+        keeps_existing: bool,
     ) -> Result<Vec<Mutation>, ApiError> {
         let (owner, mut rows) = (&study.patient, Vec::new());
         if let Some(existing) = existing {
@@ -351,23 +363,26 @@ impl Archive {
         let context = Context::of(content, existing.is_some());
         rows.extend(index::instance_rows(owner, at, (record, &context))?);
         let snapshot = self.gateway.runtime.snapshot().await?;
-        let series = index::series(&*snapshot, owner.tenant(), (&at.study, Some(&at.series)));
+        let series = index::series(&*snapshot, owner.tenant(), &at.study, Some(&at.series));
         if series.await?.is_empty() {
             let record = SeriesRecord { attributes: context.series };
-            rows.push(index::series_row(owner, (&at.study, &at.series), &record)?);
+            rows.push(index::series_row(owner, &at.study, &at.series, &record)?);
         }
         Ok(rows)
     }
 }
 
-/// The complete pixel data of a file, as they are encoded.
+/// Returns the encoded pixel data of a file, if it is complete.
 fn pixels<'a>(file: &'a DicomFile<'_>) -> Option<&'a [u8]> {
     let pixels = file.elements().find(|element| element.tag == tags::PIXEL_DATA)?;
     (!pixels.is_cut && !pixels.value.is_empty()).then_some(pixels.value)
 }
 
-/// Fails if a file with the UID of a stored instance is of another series or acquisition.
-fn check_same_acquisition(stored: &InstanceRow, arriving: &Arriving) -> Result<(), ApiError> {
+/// Fails if a file has the UID of a stored instance but belongs to another series or acquisition.
+fn check_same_acquisition(
+    stored: &InstanceRow,
+    arriving: &IncomingInstance,
+) -> Result<(), ApiError> {
     let mut attributes = stored.record.attributes.clone();
     if let Some(context) = stored.context()? {
         attributes.add(&context.study);
@@ -384,9 +399,13 @@ fn check_same_acquisition(stored: &InstanceRow, arriving: &Arriving) -> Result<(
     Err(ApiError::new(ErrorCode::ItemConflict, reason))
 }
 
-/// Whether an instance may change the date or the accession number by which its study is found:
-/// it states others, and it is a correction or the study has at most rejection notes left.
-fn changes_lookup(arriving: &Arriving, Admission { study, existing, .. }: &Admission) -> bool {
+/// Whether an instance may change the date or accession number under which its study is indexed.
+/// This is the case if it has different values and either it is a correction or the study contains
+/// nothing but rejection notes.
+fn changes_lookup(
+    arriving: &IncomingInstance,
+    Admission { study, existing, .. }: &Admission,
+) -> bool {
     let (stored, sent) = (&study.record.attributes, &arriving.content.attributes);
     let classes = stored.text(tags::SOP_CLASSES_IN_STUDY);
     let is_empty = ["", uids::KEY_OBJECT_SELECTION_DOCUMENT_STORAGE].contains(&classes);
@@ -395,8 +414,8 @@ fn changes_lookup(arriving: &Arriving, Admission { study, existing, .. }: &Admis
         && (differs(tags::STUDY_DATE) || differs(tags::ACCESSION_NUMBER))
 }
 
-/// Whether a file may be deflated: then even a small one takes long to read.
-fn names_deflate(file: &[u8]) -> bool {
+/// Whether a file may be deflated, in which case even a small one is slow to read.
+fn may_be_deflated(file: &[u8]) -> bool {
     let syntax = syntaxes::DEFLATED.as_bytes();
     file.windows(syntax.len()).take(FILE_META_BYTES).any(|bytes| bytes == syntax)
 }

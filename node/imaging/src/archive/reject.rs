@@ -3,14 +3,14 @@
 
 use actors_patient::Patient;
 use actors_store::{Mutation, Snapshot};
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
+use node_gateway::error::ApiError;
 use schema_dicom::{RejectionNote, RejectionTitle};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 
-use super::access::Sight;
+use super::access::PatientAccess;
 use super::filing::FiledStudy;
 use super::{Archive, Selection};
 use crate::index::{self, Address, Reason, Rejection};
@@ -29,7 +29,7 @@ pub struct RejectedInstance {
     pub reason: &'static str,
     /// SOP Instance UID of the rejection note; empty for a deletion.
     pub note: String,
-    /// Time of the rejection, in microseconds since 1970.
+    /// The time of the rejection, in microseconds since the Unix epoch.
     pub at: i64,
 }
 
@@ -37,14 +37,17 @@ impl Archive {
     /// Deletes a study, a series or an instance, reversibly. Returns the number of instances.
     ///
     /// # Errors
-    /// `MED-FHIR-006` when there is nothing that the caller may delete; access and store errors.
+    /// Returns `MED-FHIR-006` if there is nothing that the caller may delete. Also fails on access
+    /// and store errors.
     pub async fn delete(&self, caller: &Caller, selection: &Selection) -> Result<usize, ApiError> {
         let what = (AuditAction::Delete, "dicom-delete");
-        let study = self.study_to_change(caller, selection, what).await?;
+        let study =
+            self.study_to_change(caller, selection, AuditAction::Delete, "dicom-delete").await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
         let (tenant, uids) = (&self.gateway.tenant, selection.uids());
         let mut found = index::stored_instances(&*snapshot, tenant, uids).await?;
-        // A rejected instance is deleted too, so that it stays hidden if its note is reverted.
+        // An instance that is already rejected is deleted too, so that it stays hidden if its
+        // rejection note is reverted.
         let earlier = index::rejections(&*snapshot, tenant, (uids.0, uids.2)).await?;
         found.retain(|row| {
             let mut earlier = earlier.get(&row.at.instance).into_iter().flatten();
@@ -55,23 +58,23 @@ impl Archive {
         let rows = found.iter().map(|one| {
             index::rejection_row(&study.patient, (&study.uid, &one.at.instance), &rejection)
         });
-        self.change(caller, (&study, what), rows.collect::<Result<_, _>>()?).await
+        self.commit_rejections(caller, &study, what, rows.collect::<Result<_, _>>()?).await
     }
 
-    /// Reverts the deletions within a selection; for a single instance that is not deleted, its
-    /// rejections. Returns their number.
+    /// Reverts the deletions within a selection. If the selection is a single instance that is not
+    /// deleted, reverts its rejections instead. Returns the number reverted.
     ///
     /// # Errors
-    /// As [`Archive::delete`].
+    /// Fails like [`Archive::delete`].
     pub async fn restore(&self, caller: &Caller, selection: &Selection) -> Result<usize, ApiError> {
         self.revert(caller, selection, None).await
     }
 
-    /// Reverts what one rejection note rejected within a selection. Returns the number of
+    /// Reverts the rejections made by one rejection note within a selection. Returns the number of
     /// instances.
     ///
     /// # Errors
-    /// As [`Archive::delete`].
+    /// Fails like [`Archive::delete`].
     pub async fn restore_rejected(
         &self,
         caller: &Caller,
@@ -88,7 +91,8 @@ impl Archive {
         note: Option<&str>,
     ) -> Result<usize, ApiError> {
         let what = (AuditAction::Update, "dicom-restore");
-        let study = self.study_to_change(caller, selection, what).await?;
+        let study =
+            self.study_to_change(caller, selection, AuditAction::Update, "dicom-restore").await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
         let mut rejected = self.rejected_within(&*snapshot, selection).await?;
         let is_any = !rejected.is_empty();
@@ -99,33 +103,34 @@ impl Archive {
             None => reverts_notes || one.note.is_empty(),
         });
         if is_any && rejected.is_empty() && note.is_none() {
-            let reason =
-                "nothing is deleted here: to revert a rejection, name its note or instance";
+            let reason = "the selection has no deleted instances: to revert a rejection, specify \
+                its note or instance";
             return Err(ApiError::new(ErrorCode::FhirNotFound, reason));
         }
         let rows = rejected.into_iter().map(|(owner, one)| {
             index::clear_rejection(&owner, (&study.uid, &one.instance), &one.note)
         });
-        self.change(caller, (&study, what), rows.collect()).await
+        self.commit_rejections(caller, &study, what, rows.collect()).await
     }
 
     /// Lists the deleted and rejected instances within a selection. The access is audited.
     ///
     /// # Errors
-    /// `MED-FHIR-006` when the caller may read no such study; access and store errors.
+    /// Returns `MED-FHIR-006` if the study does not exist or the caller may not read it. Also fails
+    /// on access and store errors.
     pub async fn rejected(
         &self,
         caller: &Caller,
         selection: &Selection,
     ) -> Result<Vec<RejectedInstance>, ApiError> {
         const OPERATION: &str = "dicom-find";
-        self.check(caller, (AuditAction::Read, OPERATION)).await?;
+        self.check(caller, AuditAction::Read, OPERATION).await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
         let study = self.study(&*snapshot, &selection.study).await?.ok_or_else(not_found)?;
-        let mut sight = Sight::new(self, caller, OPERATION);
+        let mut sight = PatientAccess::new(self, caller, OPERATION);
         sight.patient(&*snapshot, &study).await?.ok_or_else(not_found)?;
         let rejected = self.rejected_within(&*snapshot, selection).await?;
-        sight.show(&study);
+        sight.mark_disclosed(&study);
         let rejected: Vec<_> = rejected.into_iter().map(|(_, one)| one).collect();
         Ok(sight.release(rejected).await?.into_inner())
     }
@@ -154,17 +159,18 @@ impl Archive {
         Ok(listed.collect())
     }
 
-    /// The study of a selection, if the caller may see and change it. A denial is audited.
+    /// Returns the study of a selection if the caller may see and change it. A denial is audited.
     async fn study_to_change(
         &self,
         caller: &Caller,
         selection: &Selection,
-        (action, operation): (AuditAction, &'static str),
+        action: AuditAction,
+        operation: &'static str,
     ) -> Result<FiledStudy, ApiError> {
-        self.check(caller, (action, operation)).await?;
+        self.check(caller, action, operation).await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
         let study = self.study(&*snapshot, &selection.study).await?.ok_or_else(not_found)?;
-        let mut sight = Sight::new(self, caller, operation);
+        let mut sight = PatientAccess::new(self, caller, operation);
         let is_visible = sight.patient(&*snapshot, &study).await?.is_some();
         if is_visible && self.gateway.is_allowed(caller, action, (&study.patient, operation)) {
             return Ok(study);
@@ -174,17 +180,18 @@ impl Archive {
         Err(not_found())
     }
 
-    /// Commits rejection rows and updates the ImagingStudy; returns their number.
-    async fn change(
+    /// Commits rejection rows and updates the ImagingStudy. Returns the number of rows.
+    async fn commit_rejections(
         &self,
         caller: &Caller,
-        (study, what): (&FiledStudy, (AuditAction, &str)),
+        study: &FiledStudy,
+        what: (AuditAction, &str),
         rows: Vec<Mutation>,
     ) -> Result<usize, ApiError> {
         if rows.is_empty() {
             return Err(not_found());
         }
-        self.write_rejections(caller, (&study.patient, &study.uid), what, &rows).await?;
+        self.write_rejections(caller, &study.patient, &study.uid, what, &rows).await?;
         Box::pin(self.refresh_now(&study.uid)).await;
         Ok(rows.len())
     }
@@ -192,34 +199,38 @@ impl Archive {
     async fn write_rejections(
         &self,
         caller: &Caller,
-        (patient, study): (&EntityId, &str),
+        patient: &EntityId,
+        study: &str,
         (action, operation): (AuditAction, &str),
         rows: &[Mutation],
     ) -> Result<(), ApiError> {
         let runtime = &self.gateway.runtime;
         for rows in rows.chunks(REJECTIONS_PER_TRANSACTION_MAX) {
             let mut rows = rows.to_vec();
-            rows.push(index::news_row(patient, study, runtime.now().unix_micros())?);
+            rows.push(index::outdated_marker_row(patient, study, runtime.now().unix_micros())?);
             let what = (action, operation, AuditOutcome::Done);
-            let draft = self.gateway.draft(caller, &self.question(), patient.clone(), what);
+            let draft = self.gateway.draft(caller, &self.request_origin(), patient.clone(), what);
             runtime.record(draft, rows).await?;
         }
         Ok(())
     }
 
-    /// Checks that the sender of a note may delete, and that the note concerns one patient only.
+    /// Checks that the sender of a rejection note may delete images, and that the note concerns
+    /// only one patient.
     pub(crate) async fn check_note(
         &self,
         caller: &Caller,
         own: &FiledStudy,
-        (note_uid, note): (&str, &RejectionNote),
+        note_uid: &str,
+        note: &RejectionNote,
     ) -> Result<(), ApiError> {
-        self.check(caller, (AuditAction::Delete, REJECT)).await?;
-        let (runtime, asking) = (&self.gateway.runtime, caller.asking());
+        self.check(caller, AuditAction::Delete, REJECT).await?;
+        let (runtime, asking) = (&self.gateway.runtime, caller.access_request());
         let snapshot = runtime.snapshot().await?;
         let patient = self.survivor(&*snapshot, &own.patient).await?;
-        let loaded = runtime.known_state::<Patient>(&*snapshot, &patient).await?;
-        // A sending system reads no record. A user who can read some must be able to read this one.
+        let loaded = runtime.cached_state::<Patient>(&*snapshot, &patient).await?;
+        // Sending systems have no read access at all, so they are exempt from this check. A caller
+        // who does have read access to images must be allowed to read this patient's record.
         let directory = self.gateway.directory("ImagingStudy");
         let reads = self.gateway.is_allowed(caller, AuditAction::Read, (&directory, REJECT));
         let is_hidden =
@@ -231,12 +242,13 @@ impl Archive {
             return Err(ApiError::new(code, "no policy allows this"));
         }
         for (uid, instances) in &note.instances {
-            // The rest of the index limit is left for deletions.
+            // Rejection notes may fill only part of a study's limit of index rows, because the
+            // remainder is reserved for deletions.
             let earlier = index::rejections(&*snapshot, &self.gateway.tenant, (uid, None)).await?;
             let earlier = earlier.values().flatten();
             let others = earlier.filter(|(_, one)| !one.note.is_empty() && one.note != note_uid);
             if others.count() + instances.len() > STUDY_INSTANCES_MAX {
-                let reason = format!("a study has at most {STUDY_INSTANCES_MAX} rejections");
+                let reason = format!("a study can have at most {STUDY_INSTANCES_MAX} rejections");
                 return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
             }
             let other = if *uid == own.uid { None } else { self.study(&*snapshot, uid).await? };
@@ -253,13 +265,14 @@ impl Archive {
         Ok(())
     }
 
-    /// Applies a stored note, once: a resend does not undo a restore. The note's own row is written
-    /// last and marks it as applied.
+    /// Applies a stored rejection note at most once, so that a resend does not undo a restore. The
+    /// note's own row is written last and marks it as applied.
     pub(crate) async fn apply_note(
         &self,
         caller: &Caller,
         own: &FiledStudy,
-        (at, note): (&Address, &RejectionNote),
+        at: &Address,
+        note: &RejectionNote,
     ) -> Result<(), ApiError> {
         let runtime = &self.gateway.runtime;
         if self.is_applied(&*runtime.snapshot().await?, at).await? {
@@ -275,11 +288,11 @@ impl Archive {
             let mut rows = Vec::new();
             for instance in instances {
                 if rejection.reason.bars_patient() {
-                    rows.push(index::barred_row(&study.patient, (uid, instance))?);
+                    rows.push(index::barred_row(&study.patient, uid, instance)?);
                 }
                 rows.push(index::rejection_row(&study.patient, (uid, instance), &rejection)?);
             }
-            self.write_rejections(caller, (&study.patient, uid), what, &rows).await?;
+            self.write_rejections(caller, &study.patient, uid, what, &rows).await?;
             if *uid != own.uid {
                 Box::pin(self.refresh_now(uid)).await;
             }
@@ -287,7 +300,7 @@ impl Archive {
         let reason = if is_quality { Reason::VisibleNote } else { Reason::HiddenNote };
         let applied = Rejection { reason, ..rejection };
         let row = index::rejection_row(&own.patient, (&own.uid, &at.instance), &applied)?;
-        self.write_rejections(caller, (&own.patient, &own.uid), what, &[row]).await?;
+        self.write_rejections(caller, &own.patient, &own.uid, what, &[row]).await?;
         Box::pin(self.refresh_now(&own.uid)).await;
         Ok(())
     }
@@ -304,5 +317,5 @@ impl Archive {
 }
 
 fn not_found() -> ApiError {
-    ApiError::new(ErrorCode::FhirNotFound, "there are no such images")
+    ApiError::new(ErrorCode::FhirNotFound, "no matching images were found")
 }

@@ -1,5 +1,5 @@
-//! Finds the medical record numbers of a patient that were replaced, for example by ADT^A47. A
-//! record only accumulates identifiers; its journal has their order.
+//! Finds a patient's medical record numbers that were replaced, for example by ADT^A47. A record
+//! only accumulates identifiers, so their order is read from its journal.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use actors_patient::{Event, Patient};
 use actors_runtime::blob;
 use actors_runtime::load::{JournalReader, JournalRow};
-use node_ingest::error::ApiError;
+use node_gateway::error::ApiError;
 use schema_dicom::SameAuthority;
 use schema_types::ids::EntityId;
 use schema_types::patient::{Identifier, Registration};
@@ -15,7 +15,7 @@ use schema_types::patient::{Identifier, Registration};
 use super::Archive;
 use crate::limits::RENUMBERED_PATIENTS_MAX;
 
-/// The numbers of a record that compete with each other, as of a journal sequence number.
+/// The competing record numbers of a patient, as of a journal sequence number.
 #[derive(Clone, Default)]
 struct History {
     candidates: Vec<Identifier>,
@@ -24,7 +24,7 @@ struct History {
     sequence: u64,
 }
 
-/// Histories that were read, so that a request reads only the new part of a journal.
+/// A cache of histories, so that a request reads only the new part of a journal.
 #[derive(Default)]
 pub(crate) struct Renumberings(Mutex<BTreeMap<EntityId, History>>);
 
@@ -43,15 +43,17 @@ impl Renumberings {
 }
 
 impl Archive {
-    /// Those of `identifiers` that were replaced up to a sequence number. The journal is read only
-    /// if there are several record numbers of one authority.
+    /// Returns the `identifiers` that had been replaced as of a sequence number. The journal is
+    /// read only if one assigning authority has several record numbers.
     pub(super) async fn replaced_numbers(
         &self,
-        (patient, sequence): (&EntityId, u64),
+        patient: &EntityId,
+        sequence: u64,
         identifiers: &[Identifier],
         same: &SameAuthority,
     ) -> Result<Vec<Identifier>, ApiError> {
-        let has_rival = |one: &&Identifier| identifiers.iter().any(|it| compete(one, it, same));
+        let has_rival =
+            |one: &&Identifier| identifiers.iter().any(|it| are_competing(one, it, same));
         let candidates: Vec<Identifier> = identifiers.iter().filter(has_rival).cloned().collect();
         if candidates.is_empty() {
             return Ok(Vec::new());
@@ -74,8 +76,9 @@ impl Archive {
         Ok(history.replaced)
     }
 
-    /// A registration replaces the numbers that it omits if it brings a new one. Only a message
-    /// that declares a change reinstates a replaced number: other senders may be out of date.
+    /// Applies a journal row to the history. A registration with a new number replaces the numbers
+    /// that it omits. Only a message that declares a change can reinstate a replaced number,
+    /// because other senders may be out of date.
     async fn fold_numbers(
         &self,
         history: &mut History,
@@ -106,7 +109,7 @@ impl Archive {
                 }
                 if replaces {
                     let is_omitted =
-                        |one: &Identifier| compete(one, number, same) && !is_stated(one);
+                        |one: &Identifier| are_competing(one, number, same) && !is_stated(one);
                     history.replaced.retain(|one| one.value != number.value);
                     history.replaced.extend(history.current.extract_if(.., |one| is_omitted(one)));
                 }
@@ -127,7 +130,7 @@ impl Archive {
 }
 
 /// Whether two identifiers are different record numbers of the same type and authority.
-fn compete(one: &Identifier, other: &Identifier, same: &SameAuthority) -> bool {
+fn are_competing(one: &Identifier, other: &Identifier, same: &SameAuthority) -> bool {
     let kind = |identifier: &Identifier| match identifier.type_code.as_str() {
         "" | "MR" | "MRT" => Some("MR"),
         "PI" => Some("PI"),

@@ -1,4 +1,5 @@
-//! The attributes and counts of a study and its series, from the instances that are not hidden.
+//! Computes the attributes and counts of a study and its series from the instances that are not
+//! hidden.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,20 +13,22 @@ use schema_types::ids::{EntityId, TenantId};
 
 use crate::index::{self, InstanceRow, StudyRecord};
 
-/// A study as its instances describe it.
+/// A study summary derived from its instances.
 pub(crate) struct StudySummary {
-    /// Without the series that have no instance left.
+    /// The study, excluding series that have no instances left.
     pub(crate) study: StudyContent,
-    /// Attributes of each series with its count, which may be zero, by UID.
+    /// The attributes of each series by UID, including its instance count, which may be zero.
     pub(crate) series: BTreeMap<String, Attributes>,
     /// The patients whose keys encrypt the rows.
     pub(crate) owners: BTreeSet<EntityId>,
-    /// Instances that should describe their series, but whose rows have no context.
+    /// The instances that should supply their series' attributes, but whose rows do not contain
+    /// them (`Context`).
     pub(crate) without_context: Vec<InstanceRow>,
 }
 
-/// The instance with the lowest rank describes its series or study: the latest correction, else the
-/// first one received. A rejection note repeats the attributes of what it rejects, and comes last.
+/// Ranks an instance. The lowest rank supplies the attributes of its series or study: the latest
+/// correction, or else the first instance received. Rejection notes rank last because they repeat
+/// the attributes of what they reject.
 fn rank(row: &InstanceRow) -> Result<(bool, i64), SubmitError> {
     let is_note = RejectionTitle::of(&row.record.attributes).is_some();
     let is_correction = row.context()?.is_some_and(|context| context.is_correction);
@@ -33,15 +36,16 @@ fn rank(row: &InstanceRow) -> Result<(bool, i64), SubmitError> {
     Ok((is_note, if is_correction { at.saturating_neg() } else { at }))
 }
 
-/// Describes a study by its visible instances.
+/// Summarises a study from its visible instances.
 pub(crate) async fn summarize(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
-    (uid, record): (&str, &StudyRecord),
+    uid: &str,
+    record: &StudyRecord,
 ) -> Result<StudySummary, SubmitError> {
     let mut series: BTreeMap<String, SeriesContent> = BTreeMap::new();
     let (mut classes, mut owners) = (BTreeSet::new(), BTreeSet::new());
-    for row in index::series(snapshot, tenant, (uid, None)).await? {
+    for row in index::series(snapshot, tenant, uid, None).await? {
         let attributes = row.record.attributes;
         series.insert(row.uid, SeriesContent { attributes, ..SeriesContent::default() });
         owners.insert(row.owner);

@@ -1,4 +1,4 @@
-//! An association that is established: messages both ways, in order.
+//! An established association, which exchanges messages in order in both directions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,44 +9,45 @@ use dicom_ul::pdu::{AbortRQServiceProviderReason, AbortRQSource};
 use schema_dicom::encode_file_head;
 
 use super::command::{Command, Operation};
-use super::room::{Place, Room};
-use super::wire::{Broken, Fragment, Fragments, Unit, Wire};
+use super::memory_budget::{MemoryBudget, MemoryReservation};
+use super::wire::{ConnectionError, Fragment, Fragments, ReceivedPdu, Wire};
 use crate::limits::{
-    COMMAND_BYTES_MAX, IDENTIFIER_BYTES_MAX, INSTANCE_BYTES_MAX, PDU_BYTES_SENT_MAX,
-    SILENCE_SECONDS_MAX,
+    COMMAND_BYTES_MAX, IDENTIFIER_BYTES_MAX, IDLE_SECONDS_MAX, INSTANCE_BYTES_MAX,
+    PDU_BYTES_SENT_MAX,
 };
 
-/// What both sides agreed on for one kind of object (PS3.8 9.3.3).
+/// A negotiated presentation context (PS3.8 9.3.3).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Context {
     pub(super) sop_class: String,
     pub(super) syntax: String,
 }
 
-/// A message as it came.
+/// A received message.
 pub(super) struct Message {
     pub(super) context: u8,
     pub(super) command: Command,
-    /// The data set; of an object that is to be stored the whole file.
+    /// The data set or, for C-STORE, the complete file.
     pub(super) data: Vec<u8>,
-    /// There was no room for the data set, or it is too large.
+    /// Whether the data set was discarded because it was too large or the memory budget was
+    /// exhausted.
     pub(super) is_refused: bool,
 }
 
-/// What comes on an association.
+/// An event received on an association.
 pub(super) enum Event {
     Message(Message),
-    /// The peer has nothing more to say.
+    /// The peer requested release of the association.
     Release,
 }
 
-/// A message of which a part is here.
-struct Arriving {
+/// A partially received message.
+struct PartialMessage {
     context: u8,
     command: Vec<u8>,
     known: Option<Command>,
     data: Vec<u8>,
-    place: Place,
+    place: MemoryReservation,
     is_refused: bool,
 }
 
@@ -54,13 +55,13 @@ struct Arriving {
 pub(super) struct Association {
     wire: Wire,
     pub(super) contexts: BTreeMap<u8, Context>,
-    /// What the peer calls itself.
+    /// The peer's AE title.
     pub(super) peer: String,
-    /// Bytes of a unit that the peer takes.
+    /// The maximum PDU size that the peer accepts, in bytes.
     unit_bytes_max: usize,
-    room: Room,
+    room: MemoryBudget,
     fragments: Option<Fragments>,
-    arriving: Option<Arriving>,
+    arriving: Option<PartialMessage>,
     last_id: u16,
 }
 
@@ -68,10 +69,11 @@ impl Association {
     pub(super) fn new(
         wire: Wire,
         contexts: BTreeMap<u8, Context>,
-        (peer, unit_bytes_max): (String, u32),
-        room: Room,
+        peer: String,
+        unit_bytes_max: u32,
+        room: MemoryBudget,
     ) -> Self {
-        // Zero: the peer takes any.
+        // Zero means that the peer has no limit.
         let limit = usize::try_from(unit_bytes_max).ok().filter(|limit| *limit >= 128);
         let unit_bytes_max =
             limit.map_or(PDU_BYTES_SENT_MAX, |limit| limit.min(PDU_BYTES_SENT_MAX));
@@ -87,14 +89,14 @@ impl Association {
         }
     }
 
-    /// Whether a message has begun to arrive.
+    /// Whether a message has been partially received.
     pub(super) const fn is_arriving(&self) -> bool {
         self.arriving.is_some() || self.fragments.is_some()
     }
 
-    /// The next message. Nothing is lost when this is dropped before it ends.
-    pub(super) async fn receive(&mut self) -> Result<Event, Broken> {
-        let patience = Duration::from_secs(SILENCE_SECONDS_MAX);
+    /// Receives the next message. This method is cancel-safe.
+    pub(super) async fn receive(&mut self) -> Result<Event, ConnectionError> {
+        let patience = Duration::from_secs(IDLE_SECONDS_MAX);
         loop {
             if let Some(fragments) = &mut self.fragments {
                 match fragments.next()? {
@@ -108,31 +110,31 @@ impl Association {
                 continue;
             }
             match self.wire.read(patience).await? {
-                Unit::Data(fragments) => self.fragments = Some(fragments),
-                Unit::Control(Pdu::ReleaseRQ) => return Ok(Event::Release),
-                Unit::Control(Pdu::AbortRQ { .. }) => return Err(Broken::Gone),
-                Unit::Control(_) => return Err(Broken::Nonsense),
+                ReceivedPdu::Data(fragments) => self.fragments = Some(fragments),
+                ReceivedPdu::Control(Pdu::ReleaseRQ) => return Ok(Event::Release),
+                ReceivedPdu::Control(Pdu::AbortRQ { .. }) => return Err(ConnectionError::Gone),
+                ReceivedPdu::Control(_) => return Err(ConnectionError::Nonsense),
             }
         }
     }
 
-    fn add(&mut self, fragment: &Fragment) -> Result<Option<Message>, Broken> {
+    fn add(&mut self, fragment: &Fragment) -> Result<Option<Message>, ConnectionError> {
         let room = &self.room;
-        let arriving = self.arriving.get_or_insert_with(|| Arriving {
+        let arriving = self.arriving.get_or_insert_with(|| PartialMessage {
             context: fragment.context,
             command: Vec::new(),
             known: None,
             data: Vec::new(),
-            place: room.place(),
+            place: room.new_reservation(),
             is_refused: false,
         });
         if arriving.context != fragment.context || fragment.is_command == arriving.known.is_some() {
-            return Err(Broken::Nonsense);
+            return Err(ConnectionError::Nonsense);
         }
         if fragment.is_command {
             arriving.command.extend_from_slice(&fragment.bytes);
             if arriving.command.len() > COMMAND_BYTES_MAX {
-                return Err(Broken::Nonsense);
+                return Err(ConnectionError::Nonsense);
             }
             if !fragment.is_last {
                 return Ok(None);
@@ -153,7 +155,7 @@ impl Association {
     }
 
     fn finish(&mut self) -> Option<Message> {
-        let Arriving { context, known, data, is_refused, .. } = self.arriving.take()?;
+        let PartialMessage { context, known, data, is_refused, .. } = self.arriving.take()?;
         Some(Message { context, command: known?, data, is_refused })
     }
 
@@ -163,7 +165,7 @@ impl Association {
         context: u8,
         command: &Command,
         data: Option<&[u8]>,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ConnectionError> {
         let piece = self.unit_bytes_max.saturating_sub(6).max(64);
         let mut output = Vec::with_capacity(piece.min(data.map_or(0, <[u8]>::len)) + 512);
         let command = command.encode(data.is_some());
@@ -180,7 +182,7 @@ impl Association {
         kind: (u8, bool),
         bytes: &[u8],
         piece: usize,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ConnectionError> {
         let count = bytes.len().div_ceil(piece).max(1);
         for number in 0..count {
             let rest = bytes.get(number * piece..).unwrap_or_default();
@@ -194,26 +196,28 @@ impl Association {
         Ok(())
     }
 
-    /// A number for a request of this side.
+    /// Returns a message ID for an outgoing request.
     pub(super) fn next_id(&mut self) -> u16 {
         self.last_id = self.last_id.checked_add(1).unwrap_or(1);
         self.last_id
     }
 
-    /// Sends a request and waits for its answer; `Ok(None)` when the peer released instead.
-    /// `noticed` gets requests that come meanwhile: a cancellation.
-    pub(super) async fn ask(
+    /// Sends a request and waits for its response. Returns `Ok(None)` if the peer releases the
+    /// association instead. Requests received in the meantime, such as a cancellation, are passed
+    /// to `noticed`.
+    pub(super) async fn send_request(
         &mut self,
         context: u8,
-        (command, data): (&Command, &[u8]),
+        command: &Command,
+        data: &[u8],
         mut noticed: impl FnMut(&Command),
-    ) -> Result<Option<Command>, Broken> {
+    ) -> Result<Option<Command>, ConnectionError> {
         let id = command.id();
         self.send(context, command, Some(data)).await?;
         loop {
             match self.receive().await? {
                 Event::Message(message) if message.command.operation() == Operation::Answer => {
-                    if message.command.about() == id {
+                    if message.command.responded_to_id() == id {
                         return Ok(Some(message.command));
                     }
                 }
@@ -223,31 +227,31 @@ impl Association {
         }
     }
 
-    /// Asks the peer to end the association, and ends the connection.
+    /// Requests release of the association and closes the connection.
     pub(super) async fn release(mut self) {
-        if self.wire.control(&Pdu::ReleaseRQ).await.is_ok() {
+        if self.wire.send_control(&Pdu::ReleaseRQ).await.is_ok() {
             let patience = Duration::from_secs(crate::limits::NEGOTIATION_SECONDS_MAX);
-            while matches!(self.wire.read(patience).await, Ok(Unit::Data(_))) {}
+            while matches!(self.wire.read(patience).await, Ok(ReceivedPdu::Data(_))) {}
         }
         self.wire.close().await;
     }
 
-    /// Agrees to end the association.
-    pub(super) async fn released(mut self) {
-        drop(self.wire.control(&Pdu::ReleaseRP).await);
+    /// Confirms the peer's release request and closes the connection.
+    pub(super) async fn confirm_release(mut self) {
+        drop(self.wire.send_control(&Pdu::ReleaseRP).await);
         self.wire.close().await;
     }
 
-    /// Ends the association at once.
+    /// Aborts the association.
     pub(super) async fn abort(mut self) {
         let reason = AbortRQServiceProviderReason::ReasonNotSpecified;
         let source = AbortRQSource::ServiceProvider(reason);
-        drop(self.wire.control(&Pdu::AbortRQ { source }).await);
+        drop(self.wire.send_control(&Pdu::AbortRQ { source }).await);
         self.wire.close().await;
     }
 }
 
-impl Arriving {
+impl PartialMessage {
     fn add_data(&mut self, bytes: &[u8]) {
         if self.is_refused {
             return;
@@ -256,7 +260,7 @@ impl Arriving {
             self.known.as_ref().is_some_and(|known| known.operation() == Operation::Store);
         let bytes_max = if is_object { INSTANCE_BYTES_MAX } else { IDENTIFIER_BYTES_MAX };
         let length = self.data.len() + bytes.len();
-        if length > bytes_max || !self.place.reach(length) {
+        if length > bytes_max || !self.place.try_grow_to(length) {
             self.is_refused = true;
             self.data = Vec::new();
             return;

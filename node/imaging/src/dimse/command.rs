@@ -1,15 +1,16 @@
-//! Commands (PS3.7 annex E): sets of attributes in one encoding, whatever the data set is in.
+//! DIMSE command sets (PS3.7 annex E). They always use the same encoding, regardless of the data
+//! set's transfer syntax.
 
 use dicom_dictionary_std::tags;
 use schema_dicom::{Attributes, Elements, Encoding, encode_data_set};
 
-/// Value of CommandDataSetType that says that no data set follows.
+/// The value of CommandDataSetType that indicates that no data set follows.
 const NO_DATA: &str = "257";
 const WITH_DATA: &str = "1";
-/// Characters of a comment.
+/// The maximum length of an error comment, in characters.
 const COMMENT_LENGTH_MAX: usize = 64;
 
-/// What a command asks for.
+/// The DIMSE operation of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {
     Store,
@@ -22,13 +23,13 @@ pub(super) enum Operation {
     Create,
     Set,
     Cancel,
-    /// An answer to one of these.
+    /// A response to any of these operations.
     Answer,
     Other,
 }
 
-/// What an answer has added to the value of what it answers.
-const ANSWER: u16 = 0x8000;
+/// The bit of the command field that marks a response.
+const RESPONSE_BIT: u16 = 0x8000;
 
 impl Operation {
     const fn code(self) -> u16 {
@@ -43,7 +44,7 @@ impl Operation {
             Self::Action => 0x0130,
             Self::Create => 0x0140,
             Self::Cancel => 0x0FFF,
-            Self::Answer | Self::Other => ANSWER,
+            Self::Answer | Self::Other => RESPONSE_BIT,
         }
     }
 }
@@ -57,7 +58,7 @@ impl Command {
         Self(Attributes::read(Elements::new(bytes, Encoding::IMPLICIT), |_| true))
     }
 
-    /// A request.
+    /// Creates a request.
     pub(super) fn request(operation: Operation, id: u16) -> Self {
         let mut command = Attributes::default();
         command.set(tags::COMMAND_FIELD, operation.code().to_string());
@@ -65,10 +66,10 @@ impl Command {
         Self(command)
     }
 
-    /// An answer to this request.
-    pub(super) fn answer(&self, status: u16) -> Self {
+    /// Creates a response to this request.
+    pub(super) fn to_response(&self, status: u16) -> Self {
         let mut answer = Attributes::default();
-        let field = self.number(tags::COMMAND_FIELD).unwrap_or_default() | ANSWER;
+        let field = self.number(tags::COMMAND_FIELD).unwrap_or_default() | RESPONSE_BIT;
         answer.set(tags::COMMAND_FIELD, field.to_string());
         answer.set(tags::MESSAGE_ID_BEING_RESPONDED_TO, self.id().to_string());
         answer.set(tags::STATUS, status.to_string());
@@ -88,7 +89,7 @@ impl Command {
         Self(answer)
     }
 
-    /// The same with words for people; what is no plain text is left out of them.
+    /// Adds an error comment, keeping only printable ASCII characters other than the backslash.
     pub(super) fn with_comment(mut self, comment: &str) -> Self {
         let plain = comment.chars().filter(|one| matches!(one, ' '..='~') && *one != '\\');
         let comment: String = plain.take(COMMENT_LENGTH_MAX).collect();
@@ -100,7 +101,7 @@ impl Command {
 
     pub(super) fn operation(&self) -> Operation {
         let Some(code) = self.number(tags::COMMAND_FIELD) else { return Operation::Other };
-        if code & ANSWER != 0 {
+        if code & RESPONSE_BIT != 0 {
             return Operation::Answer;
         }
         let all = [
@@ -126,8 +127,8 @@ impl Command {
         self.number(tags::MESSAGE_ID).unwrap_or_default()
     }
 
-    /// The request that an answer or a cancellation is about.
-    pub(super) fn about(&self) -> u16 {
+    /// Returns the ID of the request that a response or cancellation refers to.
+    pub(super) fn responded_to_id(&self) -> u16 {
         self.number(tags::MESSAGE_ID_BEING_RESPONDED_TO).unwrap_or_default()
     }
 
@@ -139,7 +140,7 @@ impl Command {
         self.number(tags::COMMAND_DATA_SET_TYPE).is_some_and(|kind| kind.to_string() != NO_DATA)
     }
 
-    /// Its bytes, with the length of the group.
+    /// Encodes the command, including its group length.
     pub(super) fn encode(&self, has_data: bool) -> Vec<u8> {
         let mut command = self.0.clone();
         command.set(tags::COMMAND_DATA_SET_TYPE, if has_data { WITH_DATA } else { NO_DATA });
@@ -158,15 +159,16 @@ mod tests {
     use crate::dimse::status;
 
     #[test]
-    fn an_answer_names_what_it_answers() {
+    fn a_response_identifies_its_request() {
         let mut request = Command::request(Operation::Store, 7);
         request.0.set(tags::AFFECTED_SOP_CLASS_UID, "1.2.3");
         let request = Command::read(&request.encode(true));
         assert_eq!((request.operation(), request.id()), (Operation::Store, 7));
         assert!(request.has_data());
-        let answer = request.answer(status::CANNOT_UNDERSTAND).with_comment("zu groß, \\sorry");
+        let answer =
+            request.to_response(status::CANNOT_UNDERSTAND).with_comment("zu groß, \\sorry");
         let answer = Command::read(&answer.encode(false));
-        assert_eq!((answer.operation(), answer.about()), (Operation::Answer, 7));
+        assert_eq!((answer.operation(), answer.responded_to_id()), (Operation::Answer, 7));
         assert_eq!(answer.status(), status::CANNOT_UNDERSTAND);
         assert_eq!(answer.0.text(tags::AFFECTED_SOP_CLASS_UID), "1.2.3");
         assert_eq!(answer.0.text(tags::ERROR_COMMENT), "zu gro, sorry");

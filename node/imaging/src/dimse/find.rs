@@ -1,4 +1,4 @@
-//! C-FIND over persons, studies, series and objects (PS3.4 C.4.1).
+//! C-FIND for patients, studies, series and instances (PS3.4 C.4.1).
 
 use std::time::Duration;
 
@@ -10,21 +10,21 @@ use schema_dicom::{
     encode_data_set, syntaxes,
 };
 
-use super::answer::Session;
 use super::association::{Association, Context, Event, Message};
 use super::command::Operation;
+use super::dispatch::Session;
 use super::status;
-use super::wire::Broken;
+use super::wire::ConnectionError;
 use crate::archive::Page;
 use crate::limits::IDENTIFIER_ELEMENTS_MAX;
 
-/// Answers between two looks whether the caller lost interest.
-const ANSWERS_BETWEEN_LOOKS: usize = 16;
+/// The number of responses sent between checks for a cancellation.
+const RESPONSES_PER_CANCEL_CHECK: usize = 16;
 
-/// The data set of a question.
+/// Parses the identifier (data set) of a request.
 pub(super) fn identifier(message: &Message, context: &Context) -> Attributes {
     let file = DicomFile::of_data_set(&message.data, &context.syntax);
-    Attributes::read_whole(file.elements())
+    Attributes::read_unlimited(file.elements())
 }
 
 /// Whether [`identifier`] can read all of a data set within its memory limit.
@@ -40,8 +40,8 @@ pub(super) fn is_within_limits(message: &Message, context: &Context) -> bool {
     file.is_complete() && count(file.elements(), 0) <= IDENTIFIER_ELEMENTS_MAX
 }
 
-/// Attributes that say how to answer, not what to look for.
-pub(super) fn is_of_answer(tag: Tag) -> bool {
+/// Whether an attribute controls the response and is not a matching key.
+pub(super) fn is_control_attribute(tag: Tag) -> bool {
     [
         tags::SPECIFIC_CHARACTER_SET,
         tags::QUERY_RETRIEVE_LEVEL,
@@ -52,15 +52,16 @@ pub(super) fn is_of_answer(tag: Tag) -> bool {
     .contains(&tag)
 }
 
-/// What of a match was asked for, keys without a value as empty ones.
-pub(super) fn wanted(keys: &Attributes, found: &Attributes) -> Attributes {
+/// Returns the requested attributes of a match. Keys for which the match has no value are returned
+/// empty.
+pub(super) fn requested_attributes(keys: &Attributes, found: &Attributes) -> Attributes {
     let mut answer = Attributes::default();
-    for (tag, key) in keys.iter().filter(|(tag, _)| !is_of_answer(*tag)) {
+    for (tag, key) in keys.iter().filter(|(tag, _)| !is_control_attribute(*tag)) {
         let value = match (key, found.get(tag)) {
             (AttributeValue::Items(keys), Some(AttributeValue::Items(items))) => {
                 let asked = keys.first().filter(|keys| !keys.is_empty());
                 let items = items.iter().map(|item| match asked {
-                    Some(keys) => wanted(keys, item),
+                    Some(keys) => requested_attributes(keys, item),
                     None => item.clone(),
                 });
                 AttributeValue::Items(items.collect())
@@ -74,15 +75,18 @@ pub(super) fn wanted(keys: &Attributes, found: &Attributes) -> Attributes {
     answer
 }
 
-/// Whether the caller has cancelled a request meanwhile.
-pub(super) async fn is_cancelled(association: &mut Association, id: u16) -> Result<bool, Broken> {
+/// Whether the caller has cancelled the request in the meantime.
+pub(super) async fn is_cancelled(
+    association: &mut Association,
+    id: u16,
+) -> Result<bool, ConnectionError> {
     match tokio::time::timeout(Duration::ZERO, association.receive()).await {
         Err(_) => Ok(false),
         Ok(Ok(Event::Message(message))) => {
             let command = &message.command;
-            Ok(command.operation() == Operation::Cancel && command.about() == id)
+            Ok(command.operation() == Operation::Cancel && command.responded_to_id() == id)
         }
-        Ok(Ok(Event::Release)) => Err(Broken::Gone),
+        Ok(Ok(Event::Release)) => Err(ConnectionError::Gone),
         Ok(Err(broken)) => Err(broken),
     }
 }
@@ -92,7 +96,7 @@ impl Session {
         &mut self,
         message: &Message,
         context: &Context,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ConnectionError> {
         let keys = identifier(message, context);
         let level = Level::named(keys.text(tags::QUERY_RETRIEVE_LEVEL));
         let is_study_root =
@@ -100,28 +104,30 @@ impl Session {
         let level = match level {
             Some(level) if !(is_study_root && level == Level::Patient) => level,
             Some(_) | None => {
-                let reason = "QueryRetrieveLevel is missing or has no place here";
-                return self.end(message, status::DOES_NOT_MATCH, reason).await;
+                let reason = "QueryRetrieveLevel is missing or invalid for this model";
+                return self.send_final_response(message, status::DOES_NOT_MATCH, reason).await;
             }
         };
-        // Keys that nothing is found by are answered, but do not narrow.
+        // Unsupported keys are returned in the response but do not restrict the matches.
         let is_partly = keys.iter().any(|(tag, value)| {
-            let is_key = attribute_level(tag).is_none() && !is_of_answer(tag);
+            let is_key = attribute_level(tag).is_none() && !is_control_attribute(tag);
             is_key && *value != AttributeValue::Text(String::new())
         });
         let query = Query { level, keys, is_fuzzy: false };
         let page = Page::default();
         let found = match self.archive.find(&self.admitted.caller, &query, page).await {
             Ok(found) if found.has_more => {
-                let reason = "too many matches: narrow the question";
-                return self.end(message, status::OUT_OF_RESOURCES, reason).await;
+                let reason = "too many matches: narrow the query";
+                return self.send_final_response(message, status::OUT_OF_RESOURCES, reason).await;
             }
             Ok(found) => found.matches,
-            Err(error) => return self.end(message, status::of(&error), &error.message).await,
+            Err(error) => {
+                return self.send_final_response(message, status::of(&error), &error.message).await;
+            }
         };
         let pending = if is_partly { status::PENDING_PARTLY } else { status::PENDING };
         let answers = found.iter().map(|found| {
-            let mut answer = wanted(&query.keys, found);
+            let mut answer = requested_attributes(&query.keys, found);
             answer.set(tags::QUERY_RETRIEVE_LEVEL, level.as_str());
             answer.set(tags::RETRIEVE_AE_TITLE, &*self.services.peers.title);
             if query.keys.get(tags::INSTANCE_AVAILABILITY).is_some() {
@@ -130,27 +136,28 @@ impl Session {
             answer
         });
         let answers: Vec<Attributes> = answers.collect();
-        self.tell_matches(message, context, (pending, &answers)).await
+        self.send_matches(message, context, pending, &answers).await
     }
 
     /// Sends matches one by one, until all are sent or the caller cancels.
-    pub(super) async fn tell_matches(
+    pub(super) async fn send_matches(
         &mut self,
         message: &Message,
         context: &Context,
-        (pending, matches): (u16, &[Attributes]),
-    ) -> Result<(), Broken> {
+        pending: u16,
+        matches: &[Attributes],
+    ) -> Result<(), ConnectionError> {
         let is_explicit = context.syntax == syntaxes::EXPLICIT_LITTLE;
         for (number, found) in matches.iter().enumerate() {
-            if number % ANSWERS_BETWEEN_LOOKS == ANSWERS_BETWEEN_LOOKS - 1
+            if number % RESPONSES_PER_CANCEL_CHECK == RESPONSES_PER_CANCEL_CHECK - 1
                 && is_cancelled(&mut self.association, message.command.id()).await?
             {
-                return self.end(message, status::CANCELLED, "").await;
+                return self.send_final_response(message, status::CANCELLED, "").await;
             }
             let data = encode_data_set(found, is_explicit);
-            let answer = message.command.answer(pending);
+            let answer = message.command.to_response(pending);
             self.association.send(message.context, &answer, Some(&data)).await?;
         }
-        self.end(message, status::SUCCESS, "").await
+        self.send_final_response(message, status::SUCCESS, "").await
     }
 }

@@ -1,4 +1,4 @@
-//! Takes associations that others ask for (PS3.8 7.1).
+//! Negotiates incoming association requests (PS3.8 7.1).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,22 +11,23 @@ use dicom_ul::pdu::{
     AssociationRJSource, AssociationRQ, PresentationContextProposed, PresentationContextResult,
     PresentationContextResultReason, UserVariableItem,
 };
-use node_env::BoxedStream;
 use schema_dicom::{IMPLEMENTATION_UID, syntaxes};
+use schema_env::BoxedStream;
 
 use super::association::Context;
-use super::wire::{Broken, Unit, Wire};
-use crate::limits::{NEGOTIATION_SECONDS_MAX, PDU_BYTES_WANTED_MAX};
+use super::wire::{ConnectionError, ReceivedPdu, Wire};
+use crate::limits::{NEGOTIATION_SECONDS_MAX, PDU_BYTES_ADVERTISED_MAX};
 
 pub(super) const APPLICATION_CONTEXT: &str = "1.2.840.10008.3.1.1.1";
 const IMPLEMENTATION_NAME: &str = "MEDULLA";
-/// UIDs that the standard gave.
+/// The prefix of UIDs defined by the standard.
 const STANDARD: &str = "1.2.840.10008.";
-/// Kinds of objects for patients and images; others are stored for devices and displays.
-const STORED: [&str; 3] =
+/// The UID prefixes of the storage SOP classes for patient data. The other storage classes are for
+/// devices and displays.
+const PATIENT_STORAGE_PREFIXES: [&str; 3] =
     ["1.2.840.10008.5.1.4.1.1.", "1.2.840.10008.5.1.4.34.7", "1.2.840.10008.5.1.4.34.10"];
 
-/// Services whose messages have data sets that are read here.
+/// The SOP classes of the services whose data sets this node parses.
 const SERVICES: [&str; 10] = [
     uids::VERIFICATION,
     uids::MODALITY_PERFORMED_PROCEDURE_STEP,
@@ -40,21 +41,25 @@ const SERVICES: [&str; 10] = [
     uids::MODALITY_WORKLIST_INFORMATION_MODEL_FIND,
 ];
 
-/// The first unit of a connection, which asks for an association.
-pub(super) async fn asked(wire: &mut Wire) -> Result<AssociationRQ, Broken> {
+/// Reads the first PDU of a connection, which must be an association request.
+pub(super) async fn read_association_request(
+    wire: &mut Wire,
+) -> Result<AssociationRQ, ConnectionError> {
     match wire.read(Duration::from_secs(NEGOTIATION_SECONDS_MAX)).await? {
-        Unit::Control(Pdu::AssociationRQ(request)) => Ok(request),
-        Unit::Control(_) | Unit::Data(_) => Err(Broken::Nonsense),
+        ReceivedPdu::Control(Pdu::AssociationRQ(request)) => Ok(request),
+        ReceivedPdu::Control(_) | ReceivedPdu::Data(_) => Err(ConnectionError::Nonsense),
     }
 }
 
-/// Whether objects of a kind are stored: all of the standard for patients, and private ones.
+/// Whether instances of a SOP class are accepted: all standard classes for patient data, and all
+/// private classes.
 fn is_stored(sop_class: &str) -> bool {
-    !sop_class.starts_with(STANDARD) || STORED.iter().any(|stored| sop_class.starts_with(stored))
+    !sop_class.starts_with(STANDARD)
+        || PATIENT_STORAGE_PREFIXES.iter().any(|stored| sop_class.starts_with(stored))
 }
 
-/// The encoding that is taken of those proposed.
-fn chosen(
+/// Chooses one of the proposed transfer syntaxes.
+fn choose_syntax(
     context: &PresentationContextProposed,
 ) -> Result<String, PresentationContextResultReason> {
     let proposed =
@@ -65,7 +70,8 @@ fn chosen(
         let plain = [syntaxes::EXPLICIT_LITTLE, syntaxes::IMPLICIT_LITTLE];
         proposed().find(|syntax| plain.contains(syntax))
     } else if is_stored(sop_class) {
-        // Objects are stored as they are sent; the retired encoding only where there is no other.
+        // Instances are stored as sent. Accept the retired big endian syntax only if no other is
+        // proposed.
         proposed().find(|syntax| *syntax != syntaxes::EXPLICIT_BIG).or_else(|| proposed().next())
     } else {
         return Err(PresentationContextResultReason::AbstractSyntaxNotSupported);
@@ -73,24 +79,26 @@ fn chosen(
     one.filter(|syntax| !syntax.is_empty()).map_or(refused, |syntax| Ok(syntax.to_owned()))
 }
 
-/// Answers what is proposed.
+/// Builds the response to an association request, and the accepted presentation contexts.
 pub(super) fn accept(request: &AssociationRQ) -> (AssociationAC, BTreeMap<u8, Context>) {
     let (mut contexts, mut results) = (BTreeMap::new(), Vec::new());
     for proposed in &request.presentation_contexts {
-        let (reason, syntax) = match chosen(proposed) {
+        let (reason, syntax) = match choose_syntax(proposed) {
             Ok(syntax) => {
                 let sop_class = proposed.abstract_syntax.trim_matches(['\0', ' ']).to_owned();
                 contexts.insert(proposed.id, Context { sop_class, syntax: syntax.clone() });
                 (PresentationContextResultReason::Acceptance, syntax)
             }
-            // The encoding has no meaning then, but some peers want one.
+            // The transfer syntax is meaningless for a rejected context, but some peers require
+            // one.
             Err(reason) => (reason, syntaxes::IMPLICIT_LITTLE.to_owned()),
         };
         let (id, transfer_syntax) = (proposed.id, syntax);
         results.push(PresentationContextResult { id, reason, transfer_syntax });
     }
     let roles = request.user_variables.iter().filter(|item| {
-        // Whoever wants to get objects on this association stores them.
+        // Accept the proposed roles: a peer that uses C-GET acts as storage SCP on this
+        // association.
         matches!(item, UserVariableItem::ScuScpRoleSelectionSubItem(..))
     });
     let mut user_variables = variables();
@@ -106,16 +114,16 @@ pub(super) fn accept(request: &AssociationRQ) -> (AssociationAC, BTreeMap<u8, Co
     (answer, contexts)
 }
 
-/// What this side says of itself.
+/// Returns the user information items that describe this implementation.
 pub(super) fn variables() -> Vec<UserVariableItem> {
     vec![
-        UserVariableItem::MaxLength(PDU_BYTES_WANTED_MAX),
+        UserVariableItem::MaxLength(PDU_BYTES_ADVERTISED_MAX),
         UserVariableItem::ImplementationClassUID(IMPLEMENTATION_UID.to_owned()),
         UserVariableItem::ImplementationVersionName(IMPLEMENTATION_NAME.to_owned()),
     ]
 }
 
-/// Bytes of a unit that a peer takes; 0: any.
+/// Returns the maximum PDU size that a peer accepts, or 0 if it has no limit.
 pub(super) fn unit_bytes_max(variables: &[UserVariableItem]) -> u32 {
     let stated = variables.iter().find_map(|item| {
         let UserVariableItem::MaxLength(length) = item else { return None };
@@ -124,22 +132,22 @@ pub(super) fn unit_bytes_max(variables: &[UserVariableItem]) -> u32 {
     stated.unwrap_or_default()
 }
 
-/// Refuses an association for good.
-pub(super) async fn refuse(mut wire: Wire, reason: AssociationRJServiceUserReason) {
+/// Rejects an association permanently.
+pub(super) async fn reject_permanently(mut wire: Wire, reason: AssociationRJServiceUserReason) {
     let source = AssociationRJSource::ServiceUser(reason);
     let refusal = AssociationRJ { result: AssociationRJResult::Permanent, source };
-    drop(wire.control(&Pdu::AssociationRJ(refusal)).await);
+    drop(wire.send_control(&Pdu::AssociationRJ(refusal)).await);
     wire.close().await;
 }
 
-/// Refuses an association because there are too many.
-pub(super) async fn refuse_for_now(stream: BoxedStream) {
+/// Rejects an association temporarily because too many are open.
+pub(super) async fn reject_transiently(stream: BoxedStream) {
     let mut wire = Wire::new(stream);
-    if asked(&mut wire).await.is_ok() {
+    if read_association_request(&mut wire).await.is_ok() {
         let reason = AssociationRJServiceProviderPresentationReason::LocalLimitExceeded;
         let source = AssociationRJSource::ServiceProviderPresentation(reason);
         let refusal = AssociationRJ { result: AssociationRJResult::Transient, source };
-        drop(wire.control(&Pdu::AssociationRJ(refusal)).await);
+        drop(wire.send_control(&Pdu::AssociationRJ(refusal)).await);
     }
     wire.close().await;
 }
@@ -151,11 +159,12 @@ mod tests {
     fn choose(sop_class: &str, syntaxes: &[&str]) -> Option<String> {
         let transfer_syntaxes = syntaxes.iter().map(|syntax| (*syntax).to_owned()).collect();
         let abstract_syntax = sop_class.to_owned();
-        chosen(&PresentationContextProposed { id: 1, abstract_syntax, transfer_syntaxes }).ok()
+        choose_syntax(&PresentationContextProposed { id: 1, abstract_syntax, transfer_syntaxes })
+            .ok()
     }
 
     #[test]
-    fn objects_are_taken_as_proposed_and_questions_in_plain_encodings() {
+    fn storage_accepts_any_syntax_and_queries_only_uncompressed() {
         let jpeg = "1.2.840.10008.1.2.4.50";
         let (big, implicit) = (syntaxes::EXPLICIT_BIG, syntaxes::IMPLICIT_LITTLE);
         assert_eq!(choose(uids::CT_IMAGE_STORAGE, &[jpeg, implicit]).as_deref(), Some(jpeg));

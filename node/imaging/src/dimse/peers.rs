@@ -1,67 +1,68 @@
-//! Other systems: who may call, where they are, and in whose name they act.
+//! DICOM peers: which may connect, their addresses and the accounts that they act as.
 
 use std::net::IpAddr;
 
-use node_env::net::ProvenName;
-use node_ingest::gateway::{Caller, Gateway};
+use node_gateway::context::{Caller, Gateway};
+use schema_env::net::ProvenName;
 use schema_types::error_code::ErrorCode;
 
-/// The purpose for which images are sent and looked at.
+/// The purpose of use under which images are stored and read.
 const PURPOSE: &str = "TREAT";
 
-/// Another system.
+/// A remote DICOM system.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Peer {
-    /// What it calls itself (AE title).
+    /// The peer's AE title.
     pub title: String,
-    /// Where it takes objects and reports, `host:port`; empty: nowhere.
+    /// The `host:port` at which the peer receives instances and reports, or empty if it has none.
     pub address: String,
-    /// From where it may call; empty: from anywhere.
+    /// The addresses from which the peer may connect. Empty allows any address.
     pub calls_from: Vec<IpAddr>,
-    /// The account in whose name it acts; empty: only that of its certificate.
+    /// The account that the peer acts as. If empty, only its certificate can identify it.
     pub account: String,
-    /// Who numbers its patients, where its objects do not say it; may be empty.
+    /// The default issuer of the Patient ID, used if an instance specifies none. May be empty.
     pub issuer: String,
 }
 
-/// All systems that are known, and what this one is called.
+/// The configured peers and this node's AE title.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Peers {
-    /// What this node calls itself.
+    /// This node's AE title.
     pub title: String,
-    /// The others.
+    /// The configured peers.
     pub known: Vec<Peer>,
-    /// Whether callers have to use this node's title.
+    /// Whether the called AE title must match this node's title.
     pub checks_title: bool,
 }
 
-/// Somebody who may call.
+/// An authenticated peer.
 #[derive(Clone)]
-pub(super) struct Admitted {
+pub(super) struct AuthenticatedPeer {
     pub(super) caller: Caller,
     pub(super) gateway: Gateway,
     pub(super) issuer: String,
 }
 
-/// Why somebody may not.
+/// The reason why a peer was denied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Stranger(pub(super) ErrorCode);
+pub(super) struct PeerDenied(pub(super) ErrorCode);
 
 impl Peers {
-    /// The system of a title.
+    /// Returns the peer with this AE title.
     #[must_use]
     pub fn named(&self, title: &str) -> Option<&Peer> {
         self.known.iter().find(|peer| peer.title == title.trim())
     }
 
-    /// In whose name a caller acts. On nodes for development everybody may call. Elsewhere a
-    /// certificate says who it is, or the site, which knows title and address.
+    /// Authenticates a peer. Development nodes accept unknown peers. Other nodes identify the peer
+    /// by its certificate, or by its configured AE title and address.
     pub(super) fn admit(
         &self,
         gateway: &Gateway,
-        (title, address): (&str, Option<IpAddr>),
+        title: &str,
+        address: Option<IpAddr>,
         proven: Option<&ProvenName>,
-    ) -> Result<Admitted, Stranger> {
+    ) -> Result<AuthenticatedPeer, PeerDenied> {
         let peer = self.named(title);
         let issuer = peer.map(|peer| peer.issuer.clone()).unwrap_or_default();
         let comes_from_there = |peer: &&Peer| {
@@ -69,26 +70,28 @@ impl Peers {
         };
         let Some(security) = &gateway.security else {
             if peer.is_some_and(|peer| !comes_from_there(&peer)) {
-                return Err(Stranger(ErrorCode::NotAuthenticated));
+                return Err(PeerDenied(ErrorCode::NotAuthenticated));
             }
             let caller = Caller::unproven(format!("dicom:{title}"), PURPOSE).from(address);
-            return Ok(Admitted { caller, gateway: gateway.clone(), issuer });
+            return Ok(AuthenticatedPeer { caller, gateway: gateway.clone(), issuer });
         };
         let proven = proven.and_then(|name| name.get()).map(String::as_str);
         let account = proven.or_else(|| {
-            // Without a certificate a title alone proves nothing.
+            // Without a certificate, an AE title alone is not sufficient: the address must match
+            // too.
             let peer = peer.filter(|peer| !peer.calls_from.is_empty()).filter(comes_from_there)?;
             Some(peer.account.as_str()).filter(|account| !account.is_empty())
         });
-        let account = account.ok_or(Stranger(ErrorCode::NotAuthenticated))?;
-        let identity =
-            security.of_certificate(account).map_err(|refusal| Stranger(refusal.code()))?;
-        let caller = Caller::known(&identity, PURPOSE).from(address);
+        let account = account.ok_or(PeerDenied(ErrorCode::NotAuthenticated))?;
+        let identity = security
+            .authenticate_certificate(account)
+            .map_err(|refusal| PeerDenied(refusal.code()))?;
+        let caller = Caller::authenticated(&identity, PURPOSE).from(address);
         let gateway = if gateway.tenant == identity.grant.tenant {
             gateway.clone()
         } else {
             gateway.of_tenant(&identity.grant.tenant)
         };
-        Ok(Admitted { caller, gateway, issuer })
+        Ok(AuthenticatedPeer { caller, gateway, issuer })
     }
 }

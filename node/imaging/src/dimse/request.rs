@@ -1,4 +1,4 @@
-//! Asks other systems for an association.
+//! Requests associations with other systems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,36 +8,38 @@ use dicom_ul::pdu::{
     AssociationRQ, PresentationContextProposed, PresentationContextResultReason, RequestorRoles,
     UserVariableItem,
 };
-use node_env::Network;
+use schema_env::Network;
 use tokio::time::timeout;
 
 use super::association::{Association, Context};
+use super::memory_budget::MemoryBudget;
 use super::negotiate::{APPLICATION_CONTEXT, unit_bytes_max, variables};
 use super::peers::Peer;
-use super::room::Room;
-use super::wire::{Broken, Unit, Wire};
+use super::wire::{ConnectionError, ReceivedPdu, Wire};
 use crate::limits::NEGOTIATION_SECONDS_MAX;
 
-/// Kinds of objects, each in one encoding, that one association can have: numbers of contexts are
-/// odd and have one byte.
+/// The maximum number of presentation contexts per association. Context IDs are odd and fit in one
+/// byte.
 pub(super) const CONTEXTS_MAX: usize = 128;
 
-/// A kind of object and how it is to be sent.
+/// A proposed SOP class and transfer syntax.
 pub(super) type Proposal = (String, String);
 
-/// Asks a peer for an association in which this side sends.
+/// Requests an association with a peer, so that this node can send messages to it.
 ///
 /// # Errors
-/// When the peer cannot be reached, or refuses.
+/// Fails if the peer is unreachable or rejects the association.
 pub(super) async fn associate(
     network: &dyn Network,
-    (own_title, peer): (&str, &Peer),
+    own_title: &str,
+    peer: &Peer,
     proposals: &BTreeSet<Proposal>,
     offers_service: bool,
-) -> Result<Association, Broken> {
+) -> Result<Association, ConnectionError> {
     let patience = Duration::from_secs(NEGOTIATION_SECONDS_MAX);
     let connected = timeout(patience, network.connect(&peer.address)).await;
-    let stream = connected.map_err(|_| Broken::Gone)?.map_err(|_| Broken::Gone)?;
+    let stream =
+        connected.map_err(|_| ConnectionError::Gone)?.map_err(|_| ConnectionError::Gone)?;
     let mut wire = Wire::new(stream);
     let numbers = (1..=u8::MAX).step_by(2);
     let proposed: BTreeMap<u8, &Proposal> = numbers.zip(proposals).collect();
@@ -48,7 +50,8 @@ pub(super) async fn associate(
     });
     let mut user_variables = variables();
     if offers_service {
-        // Who reports asks for the association, though the other side asked for the report.
+        // The sender of a report opens the association but acts as SCP, because the peer requested
+        // the report.
         let classes: BTreeSet<&String> = proposals.iter().map(|(sop_class, _)| sop_class).collect();
         let roles = RequestorRoles { scu: false, scp: true };
         let items = classes.into_iter();
@@ -64,9 +67,9 @@ pub(super) async fn associate(
         presentation_contexts: contexts.collect(),
         user_variables,
     };
-    wire.control(&Pdu::AssociationRQ(request)).await?;
-    let Unit::Control(Pdu::AssociationAC(answer)) = wire.read(patience).await? else {
-        return Err(Broken::Gone);
+    wire.send_control(&Pdu::AssociationRQ(request)).await?;
+    let ReceivedPdu::Control(Pdu::AssociationAC(answer)) = wire.read(patience).await? else {
+        return Err(ConnectionError::Gone);
     };
     let accepted = answer.presentation_contexts.iter().filter_map(|result| {
         let is_accepted = result.reason == PresentationContextResultReason::Acceptance;
@@ -75,5 +78,5 @@ pub(super) async fn associate(
     });
     let contexts = accepted.collect();
     let limit = unit_bytes_max(&answer.user_variables);
-    Ok(Association::new(wire, contexts, (peer.title.clone(), limit), Room::default()))
+    Ok(Association::new(wire, contexts, peer.title.clone(), limit, MemoryBudget::default()))
 }

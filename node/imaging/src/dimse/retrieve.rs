@@ -1,47 +1,48 @@
-//! C-MOVE and C-GET: objects are sent to another system, or back on the same association
-//! (PS3.4 C.4.2 and C.4.3).
+//! C-MOVE and C-GET: sends instances to another system, or back over the same association (PS3.4
+//! C.4.2 and C.4.3).
 
 use std::collections::BTreeSet;
 
 use dicom_dictionary_std::tags;
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
+use node_gateway::error::ApiError;
 use schema_dicom::{
     Attributes, DicomFile, Level, Query, encode_data_set, is_plain, recode, syntaxes,
 };
 use schema_types::error_code::ErrorCode;
 
-use super::answer::Session;
 use super::association::{Association, Context, Message};
 use super::command::{Command, Operation};
+use super::dispatch::Session;
 use super::find::{identifier, is_cancelled};
 use super::request::{CONTEXTS_MAX, Proposal, associate};
 use super::status;
-use super::wire::Broken;
+use super::wire::ConnectionError;
 use crate::archive::{Archive, Instance, Page, Selection};
 use crate::limits::RETRIEVED_MAX;
 
-/// Encodings in which an object is offered: its own, and the two plain ones.
+/// Number of transfer syntaxes in which an instance is offered: its own and the two uncompressed
+/// ones.
 const ENCODINGS_EACH: usize = 3;
 
-/// How far a retrieval is.
+/// Sub-operation counts of a retrieval.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Tally {
+struct RetrievalProgress {
     remaining: usize,
     completed: usize,
     warned: usize,
     failed: Vec<String>,
 }
 
-/// Who asked for objects that this side sends: named in each command.
+/// The requester of a C-MOVE, which is named in each C-STORE sub-operation.
 struct Originator<'a> {
     title: &'a str,
     id: u16,
 }
 
-impl Tally {
-    fn answer(&self, message: &Message, status: u16) -> Command {
-        let mut answer = message.command.answer(status);
+impl RetrievalProgress {
+    fn to_response(&self, message: &Message, status: u16) -> Command {
+        let mut answer = message.command.to_response(status);
         let counts = [
             (tags::NUMBER_OF_COMPLETED_SUBOPERATIONS, self.completed),
             (tags::NUMBER_OF_FAILED_SUBOPERATIONS, self.failed.len()),
@@ -56,7 +57,7 @@ impl Tally {
         answer
     }
 
-    /// Counts the answer of whoever got an object.
+    /// Records the C-STORE status that the receiver returned for an instance.
     fn count(&mut self, instance: &Instance, status: Option<u16>) {
         self.remaining = self.remaining.saturating_sub(1);
         match status {
@@ -67,13 +68,14 @@ impl Tally {
     }
 }
 
-/// Sends one object; gives the status of its answer, or nothing when the peer does not take it.
+/// Sends one instance. Returns the response status (`None` if the instance could not be sent) and
+/// whether the peer cancelled the retrieval.
 async fn send_object(
     archive: &Archive,
     association: &mut Association,
     instance: &Instance,
     originator: Option<&Originator<'_>>,
-) -> Result<(Option<u16>, bool), Broken> {
+) -> Result<(Option<u16>, bool), ConnectionError> {
     let of_class = |context: &&(u8, Context)| context.1.sop_class == instance.sop_class;
     let contexts: Vec<(u8, Context)> =
         association.contexts.iter().map(|(id, context)| (*id, context.clone())).collect();
@@ -105,12 +107,12 @@ async fn send_object(
     }
     let mut is_cancelled = false;
     let note = |command: &Command| is_cancelled |= command.operation() == Operation::Cancel;
-    let answer = association.ask(*id, (&command, data), note).await?;
-    let answer = answer.ok_or(Broken::Gone)?;
+    let answer = association.send_request(*id, &command, data, note).await?;
+    let answer = answer.ok_or(ConnectionError::Gone)?;
     Ok((Some(answer.status()), is_cancelled))
 }
 
-/// Encodings in which objects are offered to another system.
+/// Returns the presentation contexts to propose to the destination.
 fn proposals(kinds: &[Proposal]) -> BTreeSet<Proposal> {
     let mut all = BTreeSet::new();
     for (sop_class, syntax) in kinds {
@@ -123,10 +125,11 @@ fn proposals(kinds: &[Proposal]) -> BTreeSet<Proposal> {
     all
 }
 
-/// All studies of the patients that a retrieval names. An ID that several issuers have assigned
-/// would mix the images of different people, so it is rejected.
+/// Returns all studies of the patients that a retrieval specifies. An ID that several issuers have
+/// assigned is rejected, because it would mix the images of different people.
 async fn studies_of_patient(
-    (archive, caller): (&Archive, &Caller),
+    archive: &Archive,
+    caller: &Caller,
     query: &Query,
 ) -> Result<Vec<String>, ApiError> {
     let (found, patients) = archive.find_with_patients(caller, query, Page::default()).await?;
@@ -141,9 +144,10 @@ async fn studies_of_patient(
     Ok(found.matches.iter().map(|one| one.text(tags::STUDY_INSTANCE_UID).to_owned()).collect())
 }
 
-/// The objects that a retrieval is about.
-async fn selected(
-    (archive, caller): (&Archive, &Caller),
+/// Returns the instances that a retrieval request selects.
+async fn select_instances(
+    archive: &Archive,
+    caller: &Caller,
     message: &Message,
     context: &Context,
 ) -> Result<Vec<Instance>, ApiError> {
@@ -161,7 +165,7 @@ async fn selected(
     };
     let mut studies: Vec<String> = owned(tags::STUDY_INSTANCE_UID).into_iter().flatten().collect();
     if studies.is_empty() && !query.values(tags::PATIENT_ID).is_empty() {
-        studies = studies_of_patient((archive, caller), &query).await?;
+        studies = studies_of_patient(archive, caller, &query).await?;
     }
     let (mut series, mut instances) = (vec![None], vec![None]);
     if level >= Level::Series {
@@ -175,7 +179,7 @@ async fn selected(
     }
     let count = studies.len().saturating_mul(series.len()).saturating_mul(instances.len());
     if count == 0 || count > RETRIEVED_MAX {
-        let reason = "no study, series or object is named, or too many";
+        let reason = "no study, series or instance is specified, or too many are";
         return Err(ApiError::new(ErrorCode::BadRequest, reason));
     }
     let mut selections = Vec::new();
@@ -192,67 +196,69 @@ async fn selected(
     }
     let found = archive.instances(caller, &selections).await?;
     if found.len() > RETRIEVED_MAX {
-        let reason = format!("more than {RETRIEVED_MAX} objects at once");
+        let reason = format!("more than {RETRIEVED_MAX} instances in one retrieval");
         return Err(ApiError::new(ErrorCode::QueryLimit, reason));
     }
     Ok(found)
 }
 
 impl Session {
-    async fn refuse_retrieval(
+    async fn reject_retrieval(
         &mut self,
         message: &Message,
         error: &ApiError,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ConnectionError> {
         let code = match status::of(error) {
             status::CANNOT_UNDERSTAND => status::DOES_NOT_MATCH,
             status::OUT_OF_RESOURCES => status::NO_MATCHES_COUNTED,
             code => code,
         };
-        self.end(message, code, &error.message).await
+        self.send_final_response(message, code, &error.message).await
     }
 
     pub(super) async fn get_objects(
         &mut self,
         message: &Message,
         context: &Context,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ConnectionError> {
         let instances =
-            match selected((&self.archive, &self.admitted.caller), message, context).await {
+            match select_instances(&self.archive, &self.admitted.caller, message, context).await {
                 Ok(instances) => instances,
-                Err(error) => return self.refuse_retrieval(message, &error).await,
+                Err(error) => return self.reject_retrieval(message, &error).await,
             };
-        let mut tally = Tally { remaining: instances.len(), ..Tally::default() };
+        let mut tally =
+            RetrievalProgress { remaining: instances.len(), ..RetrievalProgress::default() };
         for instance in &instances {
             let sent = send_object(&self.archive, &mut self.association, instance, None);
             let (status, is_cancelled) = Box::pin(sent).await?;
             tally.count(instance, status);
             if is_cancelled {
-                return self.retrieved(message, context, (&tally, true)).await;
+                return self.finish_retrieval(message, context, &tally, true).await;
             }
-            let pending = tally.answer(message, status::PENDING);
+            let pending = tally.to_response(message, status::PENDING);
             self.association.send(message.context, &pending, None).await?;
         }
-        self.retrieved(message, context, (&tally, false)).await
+        self.finish_retrieval(message, context, &tally, false).await
     }
 
     pub(super) async fn move_objects(
         &mut self,
         message: &Message,
         context: &Context,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ConnectionError> {
         let to = message.command.0.text(tags::MOVE_DESTINATION).trim();
         let peer = self.services.peers.named(to).filter(|peer| !peer.address.is_empty()).cloned();
         let Some(peer) = peer else {
-            let reason = "the destination is not known here";
-            return self.end(message, status::DESTINATION_UNKNOWN, reason).await;
+            let reason = "unknown move destination";
+            return self.send_final_response(message, status::DESTINATION_UNKNOWN, reason).await;
         };
         let instances =
-            match selected((&self.archive, &self.admitted.caller), message, context).await {
+            match select_instances(&self.archive, &self.admitted.caller, message, context).await {
                 Ok(instances) => instances,
-                Err(error) => return self.refuse_retrieval(message, &error).await,
+                Err(error) => return self.reject_retrieval(message, &error).await,
             };
-        let mut tally = Tally { remaining: instances.len(), ..Tally::default() };
+        let mut tally =
+            RetrievalProgress { remaining: instances.len(), ..RetrievalProgress::default() };
         let kind = |one: &Instance| (one.sop_class.clone(), one.syntax.clone());
         let kinds: BTreeSet<Proposal> = instances.iter().map(kind).collect();
         let kinds: Vec<Proposal> = kinds.into_iter().collect();
@@ -261,7 +267,7 @@ impl Session {
         for kinds in kinds.chunks(CONTEXTS_MAX / ENCODINGS_EACH) {
             let wanted = instances.iter().filter(|one| kinds.contains(&kind(one)));
             let (network, own_title) = (self.services.network.clone(), self.own_title());
-            let to = associate(&*network, (&own_title, &peer), &proposals(kinds), false).await;
+            let to = associate(&*network, &own_title, &peer, &proposals(kinds), false).await;
             let mut to = to.ok();
             for instance in wanted {
                 let status = match &mut to {
@@ -279,32 +285,33 @@ impl Session {
                 };
                 tally.count(instance, status);
                 if is_cancelled(&mut self.association, id).await? {
-                    return self.retrieved(message, context, (&tally, true)).await;
+                    return self.finish_retrieval(message, context, &tally, true).await;
                 }
-                let pending = tally.answer(message, status::PENDING);
+                let pending = tally.to_response(message, status::PENDING);
                 self.association.send(message.context, &pending, None).await?;
             }
             if let Some(open) = to {
                 open.release().await;
             }
         }
-        self.retrieved(message, context, (&tally, false)).await
+        self.finish_retrieval(message, context, &tally, false).await
     }
 
-    /// The last answer to a retrieval, with the objects that could not be sent.
-    async fn retrieved(
+    /// Sends the final response to a retrieval, listing the instances that could not be sent.
+    async fn finish_retrieval(
         &mut self,
         message: &Message,
         context: &Context,
-        (tally, is_cancelled): (&Tally, bool),
-    ) -> Result<(), Broken> {
+        tally: &RetrievalProgress,
+        is_cancelled: bool,
+    ) -> Result<(), ConnectionError> {
         let status = match (is_cancelled, tally.failed.is_empty()) {
             (true, _) => status::CANCELLED,
             (false, true) if tally.warned == 0 => status::SUCCESS,
             (false, _) if tally.completed + tally.warned == 0 => status::UNABLE_TO_SEND,
             (false, _) => status::SOME_FAILED,
         };
-        let answer = tally.answer(message, status);
+        let answer = tally.to_response(message, status);
         if tally.failed.is_empty() {
             return self.association.send(message.context, &answer, None).await;
         }

@@ -1,11 +1,11 @@
-//! Units of the upper layer (PDU, PS3.8 9.3) on a connection. Those with data are taken apart here,
-//! without a copy; what is said when an association begins and ends, `dicom-ul` reads.
+//! Reads and writes upper layer protocol data units (PDUs, PS3.8 9.3). Data PDUs are parsed here
+//! without copying; association setup and release PDUs are parsed by `dicom-ul`.
 
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use dicom_ul::pdu::{MAXIMUM_PDU_SIZE, Pdu, read_pdu, write_pdu};
-use node_env::BoxedStream;
+use schema_env::BoxedStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
@@ -13,32 +13,32 @@ use crate::limits::{PDU_BYTES_MAX, WRITE_SECONDS_MAX};
 
 const HEAD_BYTES: usize = 6;
 const TYPE_DATA: u8 = 0x04;
-/// Bytes that are asked of the connection at least.
+/// Minimum buffer capacity reserved for each read from the connection, in bytes.
 const READ_BYTES: usize = 64 * 1024;
 
-/// The connection cannot go on: the peer is gone, silent, or says what nobody understands.
+/// A fatal connection error: the peer disconnected, timed out or violated the protocol.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Broken {
-    /// The peer ended the connection, or was silent for too long.
+pub(super) enum ConnectionError {
+    /// The peer closed the connection or timed out.
     Gone,
-    /// What came is none of the protocol.
+    /// The received data violates the protocol.
     Nonsense,
 }
 
-/// A unit.
+/// A received PDU.
 #[derive(Debug)]
-pub(super) enum Unit {
-    /// Parts of messages.
+pub(super) enum ReceivedPdu {
+    /// A data PDU, which contains message fragments.
     Data(Fragments),
-    /// Anything else.
+    /// Any other PDU.
     Control(Pdu),
 }
 
-/// The parts of messages in a unit.
+/// The message fragments in a data PDU.
 #[derive(Debug)]
 pub(super) struct Fragments(Bytes);
 
-/// A part of a message.
+/// A fragment of a message.
 pub(super) struct Fragment {
     pub(super) context: u8,
     pub(super) is_command: bool,
@@ -47,24 +47,24 @@ pub(super) struct Fragment {
 }
 
 impl Fragments {
-    /// The next part; `None` at the end.
-    pub(super) fn next(&mut self) -> Result<Option<Fragment>, Broken> {
+    /// Returns the next fragment, or `None` at the end of the PDU.
+    pub(super) fn next(&mut self) -> Result<Option<Fragment>, ConnectionError> {
         if self.0.is_empty() {
             return Ok(None);
         }
         if self.0.len() < HEAD_BYTES {
-            return Err(Broken::Nonsense);
+            return Err(ConnectionError::Nonsense);
         }
-        let length = usize::try_from(self.0.get_u32()).map_err(|_| Broken::Nonsense)?;
+        let length = usize::try_from(self.0.get_u32()).map_err(|_| ConnectionError::Nonsense)?;
         let (context, header) = (self.0.get_u8(), self.0.get_u8());
         let length = length.checked_sub(2).filter(|length| *length <= self.0.len());
-        let bytes = self.0.split_to(length.ok_or(Broken::Nonsense)?);
+        let bytes = self.0.split_to(length.ok_or(ConnectionError::Nonsense)?);
         let (is_command, is_last) = (header & 1 != 0, header & 2 != 0);
         Ok(Some(Fragment { context, is_command, is_last, bytes }))
     }
 }
 
-/// A connection.
+/// A connection that carries PDUs.
 pub(super) struct Wire {
     stream: BoxedStream,
     input: BytesMut,
@@ -75,8 +75,11 @@ impl Wire {
         Self { stream, input: BytesMut::new() }
     }
 
-    /// The next unit. Nothing is lost when it is dropped before it ends.
-    pub(super) async fn read(&mut self, patience: Duration) -> Result<Unit, Broken> {
+    /// Reads the next PDU. This method is cancel safe.
+    pub(super) async fn read(
+        &mut self,
+        patience: Duration,
+    ) -> Result<ReceivedPdu, ConnectionError> {
         let length = loop {
             if let Some([_, _, length @ ..]) = self.input.first_chunk::<HEAD_BYTES>() {
                 break usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
@@ -84,7 +87,7 @@ impl Wire {
             self.fill(READ_BYTES, patience).await?;
         };
         if length > PDU_BYTES_MAX {
-            return Err(Broken::Nonsense);
+            return Err(ConnectionError::Nonsense);
         }
         while self.input.len() < HEAD_BYTES + length {
             let missing = HEAD_BYTES + length - self.input.len();
@@ -93,31 +96,31 @@ impl Wire {
         let mut unit = self.input.split_to(HEAD_BYTES + length).freeze();
         if unit.first() == Some(&TYPE_DATA) {
             unit.advance(HEAD_BYTES);
-            return Ok(Unit::Data(Fragments(unit)));
+            return Ok(ReceivedPdu::Data(Fragments(unit)));
         }
         match read_pdu(unit, MAXIMUM_PDU_SIZE, false) {
-            Ok(Some(pdu)) => Ok(Unit::Control(pdu)),
-            Ok(None) | Err(_) => Err(Broken::Nonsense),
+            Ok(Some(pdu)) => Ok(ReceivedPdu::Control(pdu)),
+            Ok(None) | Err(_) => Err(ConnectionError::Nonsense),
         }
     }
 
-    async fn fill(&mut self, room: usize, patience: Duration) -> Result<(), Broken> {
+    async fn fill(&mut self, room: usize, patience: Duration) -> Result<(), ConnectionError> {
         self.input.reserve(room);
         match timeout(patience, self.stream.read_buf(&mut self.input)).await {
             Ok(Ok(1..)) => Ok(()),
-            Ok(Ok(0) | Err(_)) | Err(_) => Err(Broken::Gone),
+            Ok(Ok(0) | Err(_)) | Err(_) => Err(ConnectionError::Gone),
         }
     }
 
-    /// Sends a unit without data.
-    pub(super) async fn control(&mut self, pdu: &Pdu) -> Result<(), Broken> {
+    /// Sends a control PDU.
+    pub(super) async fn send_control(&mut self, pdu: &Pdu) -> Result<(), ConnectionError> {
         let mut bytes = Vec::new();
-        write_pdu(&mut bytes, pdu).map_err(|_| Broken::Nonsense)?;
+        write_pdu(&mut bytes, pdu).map_err(|_| ConnectionError::Nonsense)?;
         self.write(&bytes).await
     }
 
-    /// Sends bytes as they are.
-    pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<(), Broken> {
+    /// Sends bytes that are already encoded.
+    pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<(), ConnectionError> {
         let patience = Duration::from_secs(WRITE_SECONDS_MAX);
         let written = timeout(patience, async {
             self.stream.write_all(bytes).await?;
@@ -125,11 +128,11 @@ impl Wire {
         });
         match written.await {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) | Err(_) => Err(Broken::Gone),
+            Ok(Err(_)) | Err(_) => Err(ConnectionError::Gone),
         }
     }
 
-    /// Appends parts of a message, as units of at most `unit_bytes_max`, to what is to be sent.
+    /// Appends a message fragment to `output` as one data PDU.
     pub(super) fn frame(
         output: &mut Vec<u8>,
         (context, is_command): (u8, bool),
@@ -144,7 +147,7 @@ impl Wire {
         output.extend_from_slice(bytes);
     }
 
-    /// Ends the connection.
+    /// Closes the connection.
     pub(super) async fn close(mut self) {
         drop(timeout(Duration::from_secs(1), self.stream.shutdown()).await);
     }

@@ -1,27 +1,28 @@
-//! The modality worklist (PS3.4 annex K): what is ordered and planned, for the device that does it.
+//! Modality Worklist (PS3.4 annex K): provides a modality with the ordered and scheduled
+//! procedures.
 
 use std::collections::BTreeMap;
 
 use dicom_core::Tag;
 use dicom_dictionary_std::tags;
-use node_ingest::error::ApiError;
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::resources;
+use node_gateway::context::{Caller, Gateway};
+use node_gateway::error::ApiError;
+use node_repository::resources;
 use schema_dicom::{AttributeValue, Attributes, Level, Ordered, Query, worklist_step};
 use schema_types::error_code::ErrorCode;
 use serde_json::Value;
 
-use super::answer::Session;
 use super::association::{Context, Message};
-use super::find::{identifier, wanted};
+use super::dispatch::Session;
+use super::find::{identifier, requested_attributes};
 use super::status;
-use super::wire::Broken;
+use super::wire::ConnectionError;
 use crate::archive::access::hides_identity;
 use crate::limits::WORKLIST_ORDERS_MAX;
 
-/// Orders that are to be done.
+/// Search query for open orders.
 const ORDERS: &str = "status=active,draft&_include=ServiceRequest:subject&_count=500";
-/// Appointments that are kept or may still be.
+/// Search query for appointments that the patient has attended or may still attend.
 const APPOINTMENTS: &str = "status=booked,arrived,checked-in,pending,proposed\
     &_include=Appointment:based-on&_include=Appointment:patient&_count=500";
 
@@ -30,13 +31,15 @@ impl Session {
         &mut self,
         message: &Message,
         context: &Context,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ConnectionError> {
         let mut keys = identifier(message, context);
         let days = step_key(&keys, tags::SCHEDULED_PROCEDURE_STEP_START_DATE).replace('.', "");
-        let found = ordered(&self.admitted.gateway, &self.admitted.caller, &days).await;
+        let found = load_worklist_steps(&self.admitted.gateway, &self.admitted.caller, &days).await;
         let found = match found {
             Ok(found) => found,
-            Err(error) => return self.end(message, status::of(&error), &error.message).await,
+            Err(error) => {
+                return self.send_final_response(message, status::of(&error), &error.message).await;
+            }
         };
         keys.remove(tags::SPECIFIC_CHARACTER_SET);
         let query = Query { level: Level::Study, keys, is_fuzzy: false };
@@ -48,21 +51,23 @@ impl Session {
             key if key.is_empty() || key.contains(['*', '?', '\\']) => (tag, other),
             key => (tag, key),
         });
-        let steps = found.into_iter().map(|step| filled(step, &fill));
+        let steps = found.into_iter().map(|step| fill_missing_step_values(step, &fill));
         let steps = steps.filter(|step| query.matches_all(step));
-        let answers: Vec<Attributes> = steps.map(|step| wanted(&query.keys, &step)).collect();
-        self.tell_matches(message, context, (status::PENDING, &answers)).await
+        let answers: Vec<Attributes> =
+            steps.map(|step| requested_attributes(&query.keys, &step)).collect();
+        self.send_matches(message, context, status::PENDING, &answers).await
     }
 }
 
-/// The value of a key within the step that is asked for.
+/// Returns the value of a query key in the Scheduled Procedure Step Sequence.
 fn step_key(keys: &Attributes, tag: Tag) -> String {
     let items = keys.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE);
     items.first().map(|item| item.text(tag).trim().to_owned()).unwrap_or_default()
 }
 
-/// A step whose order names no device or kind of image is for whoever asks for it.
-fn filled(mut step: Attributes, fill: &[(Tag, String)]) -> Attributes {
+/// Fills in a missing station or modality, so that a step whose order specifies none matches any
+/// requester.
+fn fill_missing_step_values(mut step: Attributes, fill: &[(Tag, String)]) -> Attributes {
     let sequence = tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE;
     let Some(AttributeValue::Items(mut items)) = step.remove(sequence) else { return step };
     for item in &mut items {
@@ -76,7 +81,8 @@ fn filled(mut step: Attributes, fill: &[(Tag, String)]) -> Attributes {
     step
 }
 
-/// The days of a question as FHIR writes them: `ge` the first and `le` the last.
+/// Converts a DICOM date range to FHIR search parameters: `ge` for the first day and `le` for the
+/// last.
 fn day_parameters(name: &str, days: &str) -> String {
     let (first, last) = days.split_once('-').unwrap_or((days, days));
     let day = |text: &str| match (text.get(..4), text.get(4..6), text.get(6..8)) {
@@ -88,8 +94,8 @@ fn day_parameters(name: &str, days: &str) -> String {
     format!("{}{}", first.unwrap_or_default(), last.unwrap_or_default())
 }
 
-/// Steps for the orders of some days; empty: of all.
-async fn ordered(
+/// Returns the worklist steps for the orders in a date range, or for all orders if `days` is empty.
+async fn load_worklist_steps(
     gateway: &Gateway,
     caller: &Caller,
     days: &str,
@@ -99,17 +105,16 @@ async fn ordered(
         ("ServiceRequest", format!("{ORDERS}{}", day_parameters("occurrence", days))),
     ];
     if !days.is_empty() {
-        // Without a time they are for the day on which they were written.
+        // An order without an occurrence time is scheduled for the day on which it was authored.
         let authored = day_parameters("authored", days);
         questions.push(("ServiceRequest", format!("{ORDERS}&occurrence:missing=true{authored}")));
     }
     let mut all: BTreeMap<String, Value> = BTreeMap::new();
     for (kind, query) in &questions {
-        let asked = (*kind, query.as_str());
         let (found, has_more) =
-            resources::find(gateway, caller, asked, WORKLIST_ORDERS_MAX).await?;
+            resources::find(gateway, caller, kind, query.as_str(), WORKLIST_ORDERS_MAX).await?;
         if has_more {
-            let reason = "too many orders: ask for fewer days";
+            let reason = "too many orders: request a shorter date range";
             return Err(ApiError::new(ErrorCode::QueryLimit, reason));
         }
         let name = |one: &Value| {

@@ -8,9 +8,10 @@ use schema_dicom::{Attributes, Level, StoredFile};
 use schema_types::ids::EntityId;
 use serde::{Deserialize, Serialize};
 
-use super::{Address, InstanceRow, damaged, decode, instance_keys, set, stored_instances};
+use super::{Address, InstanceRow, corrupt_error, decode, instance_keys, set, stored_instances};
 
-/// Follows the record in the row of an instance. Rows of earlier releases have none.
+/// Study and series attributes, stored after the record in an instance row. Rows written by earlier
+/// releases do not have them.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Context {
     /// Whether the instance replaced an earlier version.
@@ -28,7 +29,7 @@ impl Context {
 impl InstanceRow {
     pub(super) fn decode(owner: EntityId, at: Address, value: &Bytes) -> Result<Self, SubmitError> {
         let (record, rest) =
-            postcard::take_from_bytes(value).map_err(|_| damaged("row of an image"))?;
+            postcard::take_from_bytes(value).map_err(|_| corrupt_error("image index row"))?;
         Ok(Self { owner, at, record, context: value.slice_ref(rest) })
     }
 
@@ -48,7 +49,7 @@ impl InstanceRow {
             let [key, _] = instance_keys(&self.owner, &self.at);
             let read = [KeyRange::single(&key)];
             let rows = vec![set(key, &(&self.record, context))?];
-            if !runtime.write_over(snapshot, &read, rows).await? {
+            if !runtime.write_if_unchanged(snapshot, &read, rows).await? {
                 return Err(SubmitError::OutcomeUnknown);
             }
         }

@@ -1,6 +1,6 @@
 //! Moves the rows of a study to another patient. A row is encrypted with the key of the patient
-//! that its own key ends with, so it is cleared and written again (KEY-1). Readers select rows by
-//! UIDs alone, so a move that spans several transactions is never visible.
+//! whose ID ends the row key, so it must be cleared and rewritten (KEY-1). Readers select rows by
+//! UIDs alone, so they never observe a move that spans several transactions.
 
 use actors_runtime::{Runtime, SubmitError};
 use actors_store::tuple::{Element, TupleWriter, element};
@@ -9,8 +9,8 @@ use bytes::Bytes;
 use schema_types::ids::EntityId;
 
 use super::{
-    Address, BARRED, FORMER, INSTANCE, InstanceRecord, NEWS, REJECTION, SERIES, STUDY, StudyRecord,
-    UID, all_rows, damaged, decode, index, lookup_keys, of, parse,
+    Address, BARRED, FORMER, INSTANCE, InstanceRecord, OUTDATED_STUDY, REJECTION, SERIES, STUDY,
+    StudyRecord, UID, all_rows, corrupt_error, decode, index, lookup_keys, of, parse,
 };
 use crate::limits::{CONFLICT_RETRIES_MAX, ROWS_PER_TRANSACTION_MAX};
 
@@ -22,7 +22,8 @@ struct Batch<'a> {
 }
 
 impl Batch<'_> {
-    /// Moves a row unless it is the patient's already; returns whether it is moved.
+    /// Moves a row unless it already belongs to the target patient. Returns whether the row was
+    /// moved.
     fn add(&mut self, key: &Bytes, value: Bytes) -> Result<bool, SubmitError> {
         let owner = of(TupleWriter::with_capacity(64), self.to);
         let moved = Bytes::from([without_owner(key)?, &owner].concat());
@@ -34,11 +35,12 @@ impl Batch<'_> {
         Ok(true)
     }
 
-    /// Moves the rows that are keyed by a SOP Instance UID, as far as they are of this study.
+    /// Moves the rows that are keyed by a SOP Instance UID and belong to this study.
     async fn add_instance(
         &mut self,
         snapshot: &dyn Snapshot,
-        (study, instance): (&str, &str),
+        study: &str,
+        instance: &str,
     ) -> Result<(), SubmitError> {
         let prefix = |name| index(name, self.to.tenant()).text(instance).finish();
         let (by_uid, former) = (prefix(UID), prefix(FORMER));
@@ -56,27 +58,27 @@ impl Batch<'_> {
     }
 }
 
-/// A key without its last two elements: the kind and the key of the patient.
+/// Returns a key without its last two elements, the entity kind and key of the patient.
 fn without_owner(key: &[u8]) -> Result<&[u8], SubmitError> {
     let (mut starts, mut at) = ([0, 0], 0);
     while at < key.len() {
         starts = [starts[1], at];
         at = match element(key, at) {
             Element::Chars { end } | Element::Number { end, .. } => end,
-            Element::Part => return Err(damaged("key of an image")),
+            Element::Part => return Err(corrupt_error("image index key")),
         };
     }
     Ok(&key[..starts[0]])
 }
 
-/// Moves all rows of a study. The study's own row is last: while it names the former patient, the
-/// move is known to be unfinished.
+/// Moves all rows of a study. The study's own row is moved last, so the move is unfinished as long
+/// as that row refers to the previous patient.
 pub(crate) async fn refile(
     runtime: &Runtime,
     study: &str,
     to: &EntityId,
 ) -> Result<(), SubmitError> {
-    for name in [INSTANCE, SERIES, REJECTION, NEWS, STUDY] {
+    for name in [INSTANCE, SERIES, REJECTION, OUTDATED_STUDY, STUDY] {
         let prefix = index(name, to.tenant()).text(study).finish();
         let all = RangeQuery::forward(KeyRange::prefix(&prefix), ROWS_PER_TRANSACTION_MAX);
         let (mut next, mut conflicts) = (Some(all), 0);
@@ -89,7 +91,7 @@ pub(crate) async fn refile(
                 let is_moved = batch.add(key, value.clone())?;
                 if is_moved && name == INSTANCE {
                     let instance = parse(to.tenant(), rest, 2)?.0.pop().unwrap_or_default();
-                    batch.add_instance(&*snapshot, (study, &instance)).await?;
+                    batch.add_instance(&*snapshot, study, &instance).await?;
                 } else if is_moved && name == REJECTION {
                     let (texts, _) = parse(to.tenant(), rest, 2)?;
                     let instance = texts.into_iter().next().unwrap_or_default();
@@ -105,7 +107,7 @@ pub(crate) async fn refile(
                 }
             }
             let Batch { read, rows, .. } = batch;
-            if rows.is_empty() || runtime.write_over(snapshot, &read, rows).await? {
+            if rows.is_empty() || runtime.write_if_unchanged(snapshot, &read, rows).await? {
                 (next, conflicts) = (query.after(&page), 0);
             } else if conflicts == CONFLICT_RETRIES_MAX {
                 return Err(SubmitError::OutcomeUnknown);

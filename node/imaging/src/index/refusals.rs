@@ -1,6 +1,7 @@
-//! Refusals: files that were received under a SOP Instance UID and not stored. Storage commitment
-//! names only that UID, so it cannot tell such a file from a stored one. Like a quarantine item, a
-//! refusal belongs to the tenant, because its patient is not known.
+//! Refusal records: files that were received under a SOP Instance UID but not stored. A storage
+//! commitment request contains only that UID, so it cannot distinguish such a file from a stored
+//! one. Like a quarantine item, a refusal record belongs to the tenant, because its patient is
+//! unknown.
 
 use actors_runtime::SubmitError;
 use actors_store::{Mutation, Snapshot};
@@ -17,11 +18,11 @@ pub(crate) struct RefusedFile {
     pub(crate) digest: [u8; 32],
     /// The sending system.
     pub(crate) source: String,
-    /// Its quarantine item; `None` if it was too large for quarantine.
+    /// The file's quarantine item, or `None` if the file was too large for quarantine.
     pub(crate) quarantine: Option<u64>,
 }
 
-/// The row of a refusal.
+/// Builds the row of a refusal record.
 pub(crate) fn refusal_row(
     tenant: &TenantId,
     instance: &str,
@@ -30,7 +31,7 @@ pub(crate) fn refusal_row(
     set(index(REFUSED, tenant).text(instance).bytes(&file.digest).finish(), file)
 }
 
-/// The refusals under a UID, with their keys.
+/// Reads the refusal records for a UID, with their keys.
 pub(crate) async fn refusals(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,

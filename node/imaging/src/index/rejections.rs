@@ -44,7 +44,7 @@ impl Reason {
         matches!(self, Self::HiddenNote | Self::VisibleNote)
     }
 
-    /// Whether the instance must not return to its patient, in whichever study.
+    /// Returns whether the instance must not be stored for the same patient again, in any study.
     pub(crate) const fn bars_patient(self) -> bool {
         matches!(self, Self::PatientSafety | Self::IncorrectWorklistEntry)
     }
@@ -75,7 +75,7 @@ pub(crate) struct Rejection {
     pub(crate) at: i64,
 }
 
-/// Rejections by SOP Instance UID, each with the patient whose row it is.
+/// Rejections by SOP Instance UID, each with the patient who owns its row.
 pub(crate) type Rejections = BTreeMap<String, Vec<(EntityId, Rejection)>>;
 
 /// Whether any rejection hides an instance.
@@ -87,7 +87,7 @@ fn key(owner: &EntityId, (study, instance): (&str, &str), note: &str) -> Bytes {
     of(index(REJECTION, owner.tenant()).text(study).text(instance).text(note), owner)
 }
 
-/// The row of a rejection.
+/// Builds the row of a rejection.
 pub(crate) fn rejection_row(
     owner: &EntityId,
     instance: (&str, &str),
@@ -96,12 +96,12 @@ pub(crate) fn rejection_row(
     set(key(owner, instance, &rejection.note), rejection)
 }
 
-/// Clears the rejection by a note, or the deletion if `note` is empty.
+/// Clears the rejection made by a rejection note, or the deletion if `note` is empty.
 pub(crate) fn clear_rejection(owner: &EntityId, instance: (&str, &str), note: &str) -> Mutation {
     Mutation::clear(key(owner, instance, note))
 }
 
-/// The rejections of a study, or of one of its instances.
+/// Reads the rejections of a study, or of one of its instances.
 pub(crate) async fn rejections(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
@@ -119,16 +119,18 @@ pub(crate) async fn rejections(
     Ok(found)
 }
 
-/// The row that finds a rejection by its instance alone. It outlasts a restore, so a reader checks
-/// the rejection itself.
+/// Builds the row that is used to look up a rejection by instance UID alone. The row remains after
+/// the instance is restored, so readers must check the rejection itself.
 pub(crate) fn barred_row(
     owner: &EntityId,
-    (study, instance): (&str, &str),
+    study: &str,
+    instance: &str,
 ) -> Result<Mutation, SubmitError> {
     set(of(index(BARRED, owner.tenant()).text(instance).text(study), owner), &study)
 }
 
-/// The studies in which an instance is rejected for a reason that bars it from their patient.
+/// Returns the studies in which an instance was rejected for a reason that bars it from the study's
+/// patient.
 pub(crate) async fn barring_studies(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use schema_types::ids::TenantId;
 
 use super::{
-    Address, FORMER, INSTANCE, InstanceRecord, STUDY, damaged, decode, is_hidden, rejections,
+    Address, FORMER, INSTANCE, InstanceRecord, STUDY, corrupt_error, decode, is_hidden, rejections,
 };
 use crate::limits::ROWS_PER_TRANSACTION_MAX;
 
-/// A position in an index. It stays valid from one snapshot to the next.
+/// A cursor over an index. It remains valid across snapshots.
 pub(crate) struct Scan {
     name: &'static str,
     next: Option<RangeQuery>,
@@ -32,17 +32,17 @@ impl Scan {
         Self { name, next: Some(all) }
     }
 
-    /// For [`Scan::next_studies`].
+    /// Starts a scan of all studies, for [`Scan::next_studies`].
     pub(crate) fn studies() -> Self {
         Self::new(STUDY)
     }
 
-    /// For [`Scan::next_files`]: the latest version of each instance.
+    /// Starts a scan of the latest version of each instance, for [`Scan::next_files`].
     pub(crate) fn instances() -> Self {
         Self::new(INSTANCE)
     }
 
-    /// For [`Scan::next_files`]: the versions that were replaced.
+    /// Starts a scan of the replaced versions, for [`Scan::next_files`].
     pub(crate) fn replaced_instances() -> Self {
         Self::new(FORMER)
     }
@@ -58,7 +58,7 @@ impl Scan {
         Ok(page.items)
     }
 
-    /// The next Study Instance UIDs.
+    /// Returns the next page of Study Instance UIDs.
     pub(crate) async fn next_studies(
         &mut self,
         snapshot: &dyn Snapshot,
@@ -67,7 +67,7 @@ impl Scan {
         rows.iter().map(|(key, _)| texts(key).map(|(tenant, [uid])| (tenant, uid))).collect()
     }
 
-    /// The next files.
+    /// Returns the next page of files.
     pub(crate) async fn next_files(
         &mut self,
         snapshot: &dyn Snapshot,
@@ -89,10 +89,10 @@ impl Scan {
     }
 }
 
-/// The tenant of an index key, and the texts after it.
+/// Parses an index key into its tenant and the `N` strings that follow.
 pub(super) fn texts<const N: usize>(key: &[u8]) -> Result<(TenantId, [String; N]), SubmitError> {
     let mut reader = TupleReader::new(key);
-    let mut next = || reader.text().map_err(|_| damaged("key of an image"));
+    let mut next = || reader.text().map_err(|_| corrupt_error("image index key"));
     let (_family, _index, tenant) = (next()?, next()?, next()?);
     let mut texts = [const { String::new() }; N];
     for text in &mut texts {

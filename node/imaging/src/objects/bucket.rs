@@ -1,5 +1,5 @@
-//! Objects in a bucket, under the names that they would have in a folder. All nodes of a cluster
-//! see the same ones.
+//! Stores objects in a bucket, with the same names as in a folder. All nodes of a cluster see the
+//! same objects.
 
 use std::ops::Range;
 
@@ -8,40 +8,40 @@ use node_bucket::{Bucket, BucketError};
 
 use super::{ObjectError, ObjectFuture, ObjectName, Objects};
 
-/// A bucket of an object store.
+/// Object storage in a bucket.
 #[derive(Debug, Clone)]
-pub struct InBucket(Bucket);
+pub struct BucketObjects(Bucket);
 
-impl InBucket {
-    /// Objects below the prefix of a bucket.
+impl BucketObjects {
+    /// Creates a backend that stores objects under the bucket's prefix.
     #[must_use]
     pub const fn new(bucket: Bucket) -> Self {
         Self(bucket)
     }
 }
 
-fn within(name: ObjectName) -> String {
+fn object_path(name: ObjectName) -> String {
     let text = hex::encode(name.0);
     let (folder, _) = text.split_at(2);
     format!("{folder}/{text}")
 }
 
-impl Objects for InBucket {
+impl Objects for BucketObjects {
     fn put(&self, name: ObjectName, bytes: Bytes) -> ObjectFuture<'_, ()> {
         Box::pin(async move {
-            self.0.put(&within(name), bytes).await?;
+            self.0.put(&object_path(name), bytes).await?;
             Ok(())
         })
     }
 
     fn get(&self, name: ObjectName, range: Range<u64>) -> ObjectFuture<'_, Bytes> {
         Box::pin(async move {
-            let (name, start) = (within(name), range.start);
+            let (name, start) = (object_path(name), range.start);
             match self.0.get_range(&name, range).await {
                 Ok(bytes) => Ok(bytes),
                 Err(BucketError::Missing) => Err(ObjectError::Missing),
-                // A store refuses a range past the end of a truncated object.
-                Err(error) => match self.0.look(&name).await {
+                // An object store rejects a range that starts past the end of a truncated object.
+                Err(error) => match self.0.head_object(&name).await {
                     Ok(entry) if entry.bytes <= start => Ok(Bytes::new()),
                     Ok(_) | Err(_) => Err(error.into()),
                 },
@@ -50,7 +50,7 @@ impl Objects for InBucket {
     }
 
     fn delete(&self, name: ObjectName) -> ObjectFuture<'_, ()> {
-        Box::pin(async move { Ok(self.0.delete(&within(name)).await?) })
+        Box::pin(async move { Ok(self.0.delete(&object_path(name)).await?) })
     }
 
     fn list(&self) -> ObjectFuture<'_, Vec<ObjectName>> {

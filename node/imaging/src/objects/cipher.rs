@@ -1,19 +1,21 @@
-//! Encrypts objects with a key of their own (AES-256-GCM), in pieces, so that a part of one can be
-//! read. A sealed object is the content, encrypted in place, and behind it the tag of each piece.
+//! Encrypts each object with its own key (AES-256-GCM), in chunks so that it can be read partially.
+//! An encrypted object consists of the content, encrypted in place, followed by the tag of each
+//! chunk.
 
 use std::ops::Range;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use node_env::Rng;
+use schema_env::Rng;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{ObjectError, ObjectName};
-use crate::limits::SEALED_PIECE_BYTES;
+use crate::limits::CIPHER_CHUNK_BYTES;
 
 const TAG_BYTES: usize = 16;
 
-/// The key of one object. Used for one content, so that its pieces can count their nonces.
+/// The key of one object. It is never used for any other content, so chunk numbers are safe to use
+/// as nonces.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ObjectKey([u8; 32]);
 
@@ -23,19 +25,19 @@ impl std::fmt::Debug for ObjectKey {
     }
 }
 
-/// What has to be read for a range of the content.
+/// The byte ranges of an encrypted object that are needed to decrypt a range of its content.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Piece {
-    /// Where the encrypted bytes are.
+pub(crate) struct ChunkRanges {
+    /// The range of the ciphertext.
     pub(crate) content: Range<u64>,
-    /// Where their tags are.
+    /// The range of the authentication tags.
     pub(crate) tags: Range<u64>,
 }
 
-impl Piece {
-    /// What holds a range of a content of so many bytes.
+impl ChunkRanges {
+    /// Returns the ranges of the chunks that cover `range` in a content of `length` bytes.
     pub(crate) fn of(range: &Range<u64>, length: u64) -> Self {
-        let (piece, tag) = (SEALED_PIECE_BYTES as u64, TAG_BYTES as u64);
+        let (piece, tag) = (CIPHER_CHUNK_BYTES as u64, TAG_BYTES as u64);
         let end = range.end.min(length);
         let (first, last) = (range.start.min(end) / piece, end.div_ceil(piece));
         let tags = length + first * tag..length + last * tag;
@@ -50,7 +52,7 @@ impl ObjectKey {
         Self(key)
     }
 
-    /// The name of a content under this key.
+    /// Derives the object name from this key and the content digest.
     pub(crate) fn name(&self, digest: &[u8; 32]) -> ObjectName {
         ObjectName(Sha256::new().chain_update(self.0).chain_update(digest).finalize().into())
     }
@@ -60,11 +62,11 @@ impl ObjectKey {
         Ok(LessSafeKey::new(key))
     }
 
-    /// Seals a content.
+    /// Encrypts the content and appends the tags.
     pub(crate) fn seal(&self, mut content: Vec<u8>) -> Result<Vec<u8>, ObjectError> {
         let cipher = self.cipher()?;
-        let mut tags = Vec::with_capacity(content.len().div_ceil(SEALED_PIECE_BYTES) * TAG_BYTES);
-        for (number, piece) in content.chunks_mut(SEALED_PIECE_BYTES).enumerate() {
+        let mut tags = Vec::with_capacity(content.len().div_ceil(CIPHER_CHUNK_BYTES) * TAG_BYTES);
+        for (number, piece) in content.chunks_mut(CIPHER_CHUNK_BYTES).enumerate() {
             let tag = cipher.seal_in_place_separate_tag(nonce(number as u64), Aad::empty(), piece);
             tags.extend_from_slice(tag.map_err(|_| ObjectError::Damaged)?.as_ref());
         }
@@ -72,33 +74,36 @@ impl ObjectKey {
         Ok(content)
     }
 
-    /// Whether a sealed object is exactly what this key made of a content of `length` bytes.
+    /// Returns whether an encrypted object is the intact encryption, with this key, of a content of
+    /// `length` bytes.
     pub(crate) fn authenticates(&self, sealed: &[u8], length: u64) -> bool {
-        (0..length).step_by(SEALED_PIECE_BYTES).all(|start| {
-            let piece = Piece::of(&(start..start + 1), length);
+        (0..length).step_by(CIPHER_CHUNK_BYTES).all(|start| {
+            let piece = ChunkRanges::of(&(start..start + 1), length);
             let part = |range: &Range<u64>| {
                 sealed.get(usize::try_from(range.start).ok()?..usize::try_from(range.end).ok()?)
             };
             part(&piece.content).zip(part(&piece.tags)).is_some_and(|(content, tags)| {
-                self.open(&piece, (content.to_vec(), tags), &piece.content).is_ok()
+                self.open(&piece, content.to_vec(), tags, &piece.content).is_ok()
             })
         })
     }
 
-    /// Opens pieces: their bytes, their tags, and the range of the content that is wanted.
+    /// Decrypts chunks from their ciphertext and tags, and returns the requested range of the
+    /// content.
     pub(crate) fn open(
         &self,
-        piece: &Piece,
-        (mut bytes, tags): (Vec<u8>, &[u8]),
+        piece: &ChunkRanges,
+        mut bytes: Vec<u8>,
+        tags: &[u8],
         wanted: &Range<u64>,
     ) -> Result<Vec<u8>, ObjectError> {
         let length = usize::try_from(piece.content.end - piece.content.start);
-        let tag_count = bytes.len().div_ceil(SEALED_PIECE_BYTES);
+        let tag_count = bytes.len().div_ceil(CIPHER_CHUNK_BYTES);
         if length != Ok(bytes.len()) || tags.len() != tag_count * TAG_BYTES {
             return Err(ObjectError::Damaged);
         }
-        let (cipher, first) = (self.cipher()?, piece.content.start / SEALED_PIECE_BYTES as u64);
-        let pieces = bytes.chunks_mut(SEALED_PIECE_BYTES).zip(tags.as_chunks::<TAG_BYTES>().0);
+        let (cipher, first) = (self.cipher()?, piece.content.start / CIPHER_CHUNK_BYTES as u64);
+        let pieces = bytes.chunks_mut(CIPHER_CHUNK_BYTES).zip(tags.as_chunks::<TAG_BYTES>().0);
         for (number, (piece, tag)) in pieces.enumerate() {
             let nonce = nonce(first + number as u64);
             let opened = cipher.open_in_place_separate_tag(nonce, Aad::empty(), tag, piece);
@@ -121,26 +126,26 @@ fn nonce(number: u64) -> Nonce {
 
 #[cfg(test)]
 mod tests {
-    use node_env::fake::SeededRng;
+    use schema_env::fake::SeededRng;
 
     use super::*;
 
     #[test]
-    fn any_range_can_be_read_back_and_no_change_is_missed() {
-        let length = 2 * SEALED_PIECE_BYTES + 100;
+    fn any_range_decrypts_and_any_change_is_detected() {
+        let length = 2 * CIPHER_CHUNK_BYTES + 100;
         let content: Vec<u8> = (0..length).map(|at| u8::try_from(at % 251).unwrap()).collect();
         let key = ObjectKey::random(&SeededRng::new(1));
         let sealed = key.seal(content.clone()).unwrap();
         assert_eq!(sealed.len(), length + 3 * TAG_BYTES);
         let read = |sealed: &[u8], range: &Range<u64>| {
-            let piece = Piece::of(range, length as u64);
+            let piece = ChunkRanges::of(range, length as u64);
             let part = |range: &Range<u64>| {
                 sealed[usize::try_from(range.start).unwrap()..usize::try_from(range.end).unwrap()]
                     .to_vec()
             };
-            key.open(&piece, (part(&piece.content), &part(&piece.tags)), range)
+            key.open(&piece, part(&piece.content), &part(&piece.tags), range)
         };
-        let piece = SEALED_PIECE_BYTES as u64;
+        let piece = CIPHER_CHUNK_BYTES as u64;
         let (all, end) = (0..length as u64, length as u64);
         for range in
             [all.clone(), 0..1, piece - 1..piece + 1, piece..piece, end - 1..end, 5..end + 9]
@@ -149,11 +154,14 @@ mod tests {
             let to = usize::try_from(range.end).unwrap().min(length);
             assert_eq!(read(&sealed, &range).unwrap(), content[from..to], "{range:?}");
         }
-        for at in [0, SEALED_PIECE_BYTES, length - 1, length, sealed.len() - 1] {
+        for at in [0, CIPHER_CHUNK_BYTES, length - 1, length, sealed.len() - 1] {
             let mut changed = sealed.clone();
             changed[at] ^= 1;
             assert_eq!(read(&changed, &all), Err(ObjectError::Damaged), "{at}");
         }
-        assert_eq!(key.open(&Piece::of(&(0..0), 0), (Vec::new(), &[]), &(0..0)), Ok(Vec::new()));
+        assert_eq!(
+            key.open(&ChunkRanges::of(&(0..0), 0), Vec::new(), &[], &(0..0)),
+            Ok(Vec::new())
+        );
     }
 }

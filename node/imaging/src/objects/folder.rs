@@ -1,4 +1,4 @@
-//! Objects as files of a folder, in 256 folders within.
+//! Stores objects as files in a folder with 256 subfolders.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -6,22 +6,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
-use node_env::{Disk, DiskError, Offload, OpenMode};
+use schema_env::{Disk, DiskError, Offload, OpenMode};
 
 use super::{ObjectError, ObjectFuture, ObjectName, Objects};
 
-/// A folder of a disk. Nodes of a cluster see each other's images only where they share it.
+/// Object storage in a folder on disk. Nodes of a cluster see each other's images only if they
+/// share the folder.
 pub struct Folder {
-    place: Arc<Place>,
+    place: Arc<FolderState>,
     offload: Offload,
 }
 
-struct Place {
+struct FolderState {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    /// Which of the folders within are known to be there.
+    /// Whether each subfolder is known to exist.
     made: [AtomicBool; 256],
-    /// Numbers the temporary files.
+    /// Counter for the names of temporary files.
     writes: AtomicU64,
 }
 
@@ -32,38 +33,40 @@ impl std::fmt::Debug for Folder {
 }
 
 impl Folder {
-    /// A folder, which is created with the first object.
+    /// Creates a backend for a folder. The folder itself is created when the first object is
+    /// stored.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, path: impl Into<PathBuf>, offload: Offload) -> Self {
         let made = std::array::from_fn(|_| AtomicBool::new(false));
-        let place = Place { disk, path: path.into(), made, writes: AtomicU64::new(0) };
+        let place = FolderState { disk, path: path.into(), made, writes: AtomicU64::new(0) };
         Self { place: Arc::new(place), offload }
     }
 
     async fn on_disk<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Place) -> Result<T, DiskError> + Send + 'static,
+        work: impl FnOnce(&FolderState) -> Result<T, DiskError> + Send + 'static,
     ) -> Result<T, ObjectError> {
         let place = Arc::clone(&self.place);
         let done = self.offload.run(move || work(&place)).await;
-        let done = done.map_err(|_| ObjectError::Failed("the work was not finished".to_owned()))?;
+        let done = done
+            .map_err(|_| ObjectError::Failed("the disk operation did not complete".to_owned()))?;
         Ok(done?)
     }
 }
 
-impl Place {
-    fn within(&self, name: ObjectName) -> (PathBuf, String) {
+impl FolderState {
+    fn object_location(&self, name: ObjectName) -> (PathBuf, String) {
         let text = hex::encode(name.0);
         let (folder, _) = text.split_at(2);
         (self.path.join(folder), text)
     }
 
     fn put(&self, name: ObjectName, bytes: &[u8]) -> Result<(), DiskError> {
-        let (folder, file) = self.within(name);
+        let (folder, file) = self.object_location(name);
         let made = &self.made[usize::from(name.0[0])];
         if made.load(Ordering::Acquire) {
             match self.write(&folder, &file, bytes) {
-                // The folder was removed since.
+                // The subfolder has been removed since it was created, so create it again.
                 Err(DiskError::NotFound { .. }) => {}
                 written => return written,
             }
@@ -77,11 +80,13 @@ impl Place {
         self.write(&folder, &file, bytes)
     }
 
-    /// A file gets its name only when it is complete, so that a backup never copies part of one.
+    /// Writes a temporary file and renames it when complete, so that a backup never copies a
+    /// partial file.
     fn write(&self, folder: &Path, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
         let number = self.writes.fetch_add(1, Ordering::Relaxed);
         let temporary = folder.join(format!("{name}.{number}.new"));
-        // What a crash left of an earlier attempt is a prefix of the same bytes.
+        // A temporary file left by a crash contains a prefix of the same bytes, so it can be
+        // reused.
         let file = self.disk.open(&temporary, OpenMode::CreateOrOpen)?;
         let written = file.write_at(0, bytes).and_then(|()| file.sync_data());
         if let Err(error) = written.and_then(|()| self.disk.rename(&temporary, &folder.join(name)))
@@ -105,7 +110,7 @@ impl Place {
     }
 
     fn get(&self, name: ObjectName, range: &Range<u64>) -> Result<Vec<u8>, DiskError> {
-        let (folder, file) = self.within(name);
+        let (folder, file) = self.object_location(name);
         let file = self.disk.open(&folder.join(file), OpenMode::Read)?;
         let end = range.end.min(file.length()?);
         let length = end.saturating_sub(range.start);
@@ -116,7 +121,7 @@ impl Place {
     }
 
     fn delete(&self, name: ObjectName) -> Result<(), DiskError> {
-        let (folder, file) = self.within(name);
+        let (folder, file) = self.object_location(name);
         match self.disk.remove(&folder.join(file)) {
             Ok(()) => self.disk.sync_dir(&folder),
             Err(DiskError::NotFound { .. }) => Ok(()),
@@ -142,7 +147,7 @@ impl Objects for Folder {
     }
 
     fn list(&self) -> ObjectFuture<'_, Vec<ObjectName>> {
-        Box::pin(self.on_disk(Place::list))
+        Box::pin(self.on_disk(FolderState::list))
     }
 }
 

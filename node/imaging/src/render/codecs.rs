@@ -1,4 +1,4 @@
-//! From compressed bytes to samples: one codec a file.
+//! Decodes compressed frames to samples, with one codec per submodule.
 
 mod jpeg;
 mod jpeg_2000;
@@ -13,20 +13,20 @@ use super::form::Photometric;
 
 pub(super) use jpeg::jpeg;
 pub(super) use jpeg_2000::jpeg_2000;
-pub(super) use jpeg_blocks::{ZIGZAG, waves};
+pub(super) use jpeg_blocks::{ZIGZAG, dct_basis};
 pub(super) use jpeg_ls::jpeg_ls;
 pub(super) use rle::rle;
 
-/// What a compressed picture says of itself, and its samples.
-pub(super) struct Coded {
+/// The decoded samples of a compressed image, with the parameters from its header.
+pub(super) struct CodecOutput {
     pub(super) rows: u32,
     pub(super) columns: u32,
     pub(super) samples: usize,
-    /// Bits of a sample.
+    /// Bits per sample.
     pub(super) precision: u32,
-    /// Whether the samples have their signs already.
+    /// Whether the samples are already sign-extended.
     pub(super) is_signed: bool,
     pub(super) photometric: Photometric,
-    /// Colours of a pixel side by side.
+    /// The samples, with the colour components of each pixel interleaved.
     pub(super) values: Vec<i32>,
 }

@@ -1,57 +1,57 @@
-//! How the pixels of an object are laid out (PS3.3 C.7.6.3).
+//! The pixel layout of an instance: the Image Pixel module (PS3.3 C.7.6.3).
 
 use dicom_core::Tag;
 use dicom_dictionary_std::tags;
 use schema_dicom::{Attributes, Elements};
 
 use super::limits::{FRAME_SAMPLES_MAX, FRAMES_MAX};
-use super::{RenderError, Rendered};
+use super::{RenderError, RenderResult};
 
-/// What the samples of a pixel mean.
+/// The photometric interpretation of the samples of a pixel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Photometric {
     /// Gray; the lowest value is white.
     Monochrome1,
     /// Gray; the lowest value is black.
     Monochrome2,
-    /// Numbers of colours.
+    /// Indexes into a colour palette.
     Palette,
     /// Red, green, blue.
     Rgb,
-    /// Brightness and two colour differences.
+    /// Luminance and two chrominance components.
     YbrFull,
-    /// The same, with one pair of colour differences for two pixels.
+    /// Luminance and chrominance, with one chrominance pair for every two pixels.
     YbrFull422,
-    /// The reversible transform of JPEG 2000, which its decoder undoes.
+    /// The reversible colour transform of JPEG 2000, which the decoder inverts.
     YbrRct,
-    /// The irreversible one.
+    /// The irreversible colour transform of JPEG 2000.
     YbrIct,
 }
 
-/// How pixels are laid out.
+/// The pixel layout of an instance.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct PixelForm {
-    /// Pixels from top to bottom.
+pub struct PixelLayout {
+    /// Height in pixels.
     pub rows: u32,
-    /// Pixels from left to right.
+    /// Width in pixels.
     pub columns: u32,
-    /// Samples of one pixel.
+    /// Samples per pixel.
     pub samples: usize,
-    /// Whether all samples of one kind stand together.
+    /// Whether each colour component is stored as a separate plane.
     pub is_planar: bool,
-    /// Bits that a sample takes.
+    /// Bits allocated for each sample.
     pub bits_allocated: u32,
-    /// Bits of them that count.
+    /// Significant bits in each sample.
     pub bits_stored: u32,
-    /// The highest of these.
+    /// Position of the most significant stored bit.
     pub high_bit: u32,
-    /// Whether samples have a sign.
+    /// Whether samples are signed.
     pub is_signed: bool,
-    /// What they mean.
+    /// The photometric interpretation.
     pub photometric: Photometric,
-    /// How many frames there are.
+    /// Number of frames.
     pub frames: usize,
-    /// How much higher than wide a pixel is.
+    /// Ratio of a pixel's height to its width.
     pub aspect: f64,
 }
 
@@ -72,12 +72,13 @@ const WANTED: [Tag; 14] = [
     tags::NOMINAL_SCANNED_PIXEL_SPACING,
 ];
 
-impl PixelForm {
-    /// The form of an object's pixels.
+impl PixelLayout {
+    /// Reads the pixel layout from a data set.
     ///
     /// # Errors
-    /// [`RenderError::NoPixels`], or why its pixels cannot be understood.
-    pub fn of(elements: Elements<'_>) -> Rendered<Self> {
+    /// Returns [`RenderError::NoPixels`] if there is no pixel data, or another error if the layout
+    /// is invalid or unsupported.
+    pub fn of(elements: Elements<'_>) -> RenderResult<Self> {
         let attributes = Attributes::read(elements, |tag| WANTED.contains(&tag));
         let number = |tag| attributes.first(tag).trim().parse::<u32>().ok();
         let needed = |tag| number(tag).ok_or(RenderError::NoPixels);
@@ -90,7 +91,9 @@ impl PixelForm {
         let samples = usize::try_from(samples).unwrap_or(usize::MAX);
         let frames = match attributes.first(tags::NUMBER_OF_FRAMES).trim() {
             "" => 1,
-            stated => stated.parse().map_err(|_| RenderError::Damaged("the number of frames"))?,
+            stated => {
+                stated.parse().map_err(|_| RenderError::Damaged("invalid number of frames"))?
+            }
         };
         let form = Self {
             rows,
@@ -108,44 +111,46 @@ impl PixelForm {
         form.check().map(|()| form)
     }
 
-    fn check(&self) -> Rendered<()> {
+    fn check(&self) -> RenderResult<()> {
         if self.rows == 0 || self.columns == 0 || self.frames == 0 {
             return Err(RenderError::NoPixels);
         }
         if ![1, 8, 16, 32].contains(&self.bits_allocated) {
-            return Err(RenderError::Unsupported("samples of this many bits"));
+            return Err(RenderError::Unsupported("this Bits Allocated value"));
         }
         let is_within = (1..=self.bits_allocated).contains(&self.bits_stored)
             && self.high_bit < self.bits_allocated
             && self.high_bit + 1 >= self.bits_stored;
         if !is_within {
-            return Err(RenderError::Damaged("the bits of a sample"));
+            return Err(RenderError::Damaged(
+                "Bits Stored and High Bit are inconsistent with Bits Allocated",
+            ));
         }
         if self.frames > FRAMES_MAX || self.frame_samples().is_none() {
-            return Err(RenderError::Unsupported("as many pixels as this"));
+            return Err(RenderError::Unsupported("too many frames or pixels"));
         }
         Ok(())
     }
 
-    /// Samples of one frame; `None`: more than are decoded.
+    /// Returns the number of samples in one frame, or `None` if it exceeds the decoding limit.
     pub(super) fn frame_samples(&self) -> Option<usize> {
         let pixels = usize::try_from(self.rows).ok()?.checked_mul(self.width())?;
         pixels.checked_mul(self.samples).filter(|samples| *samples <= FRAME_SAMPLES_MAX)
     }
 
-    /// Pixels from left to right.
+    /// Returns the width in pixels.
     pub(super) fn width(&self) -> usize {
         usize::try_from(self.columns).unwrap_or(usize::MAX)
     }
 
-    /// Whether the pixels are gray.
+    /// Returns whether the image is monochrome.
     #[must_use]
     pub const fn is_gray(&self) -> bool {
         matches!(self.photometric, Photometric::Monochrome1 | Photometric::Monochrome2)
     }
 }
 
-fn photometric(stated: &str, samples: u32) -> Rendered<Photometric> {
+fn photometric(stated: &str, samples: u32) -> RenderResult<Photometric> {
     let known = match stated.trim() {
         "MONOCHROME1" => Photometric::Monochrome1,
         "MONOCHROME2" => Photometric::Monochrome2,
@@ -165,10 +170,15 @@ fn photometric(stated: &str, samples: u32) -> Rendered<Photometric> {
         | Photometric::YbrRct
         | Photometric::YbrIct => 3,
     };
-    if samples == needed { Ok(known) } else { Err(RenderError::Damaged("samples of a pixel")) }
+    if samples == needed {
+        Ok(known)
+    } else {
+        Err(RenderError::Damaged("Samples per Pixel does not match the photometric interpretation"))
+    }
 }
 
-/// How much higher than wide a pixel is: stated as such, or by the distances between pixels.
+/// Returns the ratio of a pixel's height to its width, from the pixel aspect ratio or the pixel
+/// spacing.
 fn aspect(attributes: &Attributes) -> f64 {
     let sources = [
         tags::PIXEL_ASPECT_RATIO,

@@ -1,5 +1,5 @@
-//! Finds the bytes of a frame: by arithmetic where nothing is packed, else by the fragments and
-//! their table of offsets (PS3.5 A.4).
+//! Locates the bytes of a frame: by calculation for native pixel data, or from the fragments and
+//! the offset table for encapsulated pixel data (PS3.5 A.4).
 
 use std::ops::Range;
 
@@ -7,19 +7,19 @@ use dicom_core::VR;
 use dicom_dictionary_std::tags;
 use schema_dicom::{Element, Elements, syntaxes};
 
-use super::form::PixelForm;
-use super::{RenderError, Rendered};
+use super::form::PixelLayout;
+use super::{RenderError, RenderResult};
 
 const ITEM: [u8; 4] = [0xFE, 0xFF, 0x00, 0xE0];
 const END: [u8; 4] = [0xFE, 0xFF, 0xDD, 0xE0];
-/// Uncompressed, but in fragments.
+/// The transfer syntax for uncompressed pixel data that is encapsulated in fragments.
 const ENCAPSULATED_UNCOMPRESSED: &str = "1.2.840.10008.1.2.1.98";
 
-/// The frames of an object, as they are stored.
+/// The frames of an instance, as stored.
 #[derive(Clone)]
 pub struct StoredFrames<'a> {
     pixels: Element<'a>,
-    /// The pieces of each frame; `None`: nothing is packed.
+    /// The fragments of each frame, or `None` if the pixel data is not encapsulated.
     packed: Option<Vec<Vec<&'a [u8]>>>,
 }
 
@@ -29,7 +29,7 @@ impl std::fmt::Debug for StoredFrames<'_> {
     }
 }
 
-/// Whether pixels in an encoding are packed into fragments.
+/// Returns whether a transfer syntax encapsulates pixel data in fragments.
 #[must_use]
 pub fn is_packed(syntax: &str) -> bool {
     let plain = [
@@ -45,8 +45,8 @@ impl<'a> StoredFrames<'a> {
     /// Finds the frames of a data set.
     ///
     /// # Errors
-    /// [`RenderError`] when there are none, or it is unclear where each begins.
-    pub fn find(elements: Elements<'a>, syntax: &str, frames: usize) -> Rendered<Self> {
+    /// Returns [`RenderError`] if there are no frames or their boundaries cannot be determined.
+    pub fn find(elements: Elements<'a>, syntax: &str, frames: usize) -> RenderResult<Self> {
         let mut offsets: [&[u8]; 2] = [&[]; 2];
         let mut pixels = None;
         for element in elements {
@@ -62,41 +62,43 @@ impl<'a> StoredFrames<'a> {
             return Ok(Self { pixels, packed: None });
         }
         if pixels.is_cut {
-            return Err(RenderError::Damaged("the object ends within them"));
+            return Err(RenderError::Damaged("the pixel data is truncated"));
         }
         let (table, fragments) = fragments(pixels.value)?;
         let packed = by_frame(table, offsets[0], &fragments, frames)?;
         Ok(Self { pixels, packed: Some(packed) })
     }
 
-    /// How many there are, where they are packed.
+    /// Returns the number of frames, if the pixel data is encapsulated.
     #[must_use]
     pub fn packed(&self) -> Option<usize> {
         self.packed.as_ref().map(Vec::len)
     }
 
-    /// The bytes of a packed frame, the first is 0. `None`: nothing is packed.
+    /// Returns the bytes of an encapsulated frame, counted from 0, or `None` if the pixel data is
+    /// not encapsulated.
     ///
     /// # Errors
-    /// [`RenderError::NoFrame`].
-    pub fn packed_frame(&self, frame: usize) -> Option<Rendered<Vec<u8>>> {
+    /// Returns [`RenderError::NoFrame`] if the frame does not exist.
+    pub fn encapsulated_frame(&self, frame: usize) -> Option<RenderResult<Vec<u8>>> {
         let pieces = self.packed.as_ref()?.get(frame);
         Some(pieces.map(|pieces| pieces.concat()).ok_or(RenderError::NoFrame))
     }
 
-    /// The bytes of a frame that is not packed, little endian, the first is 0. Samples of one bit
-    /// begin within a byte, and are moved to its beginning.
+    /// Returns the little-endian bytes of a native (not encapsulated) frame, counted from 0. A
+    /// frame of 1-bit samples may start within a byte, and is then shifted to a byte boundary.
     ///
     /// # Errors
-    /// [`RenderError`].
-    pub fn plain_frame(&self, form: &PixelForm, frame: usize) -> Rendered<Vec<u8>> {
+    /// Returns [`RenderError`] if the frame does not exist or the pixel data is too short.
+    pub fn native_frame(&self, form: &PixelLayout, frame: usize) -> RenderResult<Vec<u8>> {
         if frame >= form.frames {
             return Err(RenderError::NoFrame);
         }
         let samples = form.frame_samples().ok_or(RenderError::NoFrame)?;
         let is_halved = form.photometric == super::Photometric::YbrFull422;
         let samples = if is_halved { samples / 3 * 2 } else { samples };
-        let too_short = RenderError::Damaged("there are fewer than the object says");
+        let too_short =
+            RenderError::Damaged("the pixel data is shorter than the attributes specify");
         let bits = u64::try_from(samples).unwrap_or(u64::MAX) * u64::from(form.bits_allocated);
         let before = bits.checked_mul(u64::try_from(frame).unwrap_or(u64::MAX)).ok_or(too_short)?;
         let byte = |bits: u64| usize::try_from(bits / 8).unwrap_or(usize::MAX);
@@ -113,8 +115,8 @@ impl<'a> StoredFrames<'a> {
         Ok(bytes)
     }
 
-    /// A range of bytes. Words of two bytes are turned as such, whatever a sample takes (PS3.5,
-    /// 8.1.1), and a frame may begin or end within one.
+    /// Returns a byte range in little-endian order. Two-byte words are swapped as words regardless
+    /// of the sample size (PS3.5, 8.1.1), and a frame may start or end within a word.
     fn little_endian(&self, bits_allocated: u32, range: Range<usize>) -> Option<Vec<u8>> {
         let width = match (self.pixels.vr, bits_allocated) {
             _ if !self.pixels.encoding().is_big_endian => 1,
@@ -131,9 +133,9 @@ impl<'a> StoredFrames<'a> {
     }
 }
 
-/// The table of offsets and the fragments after it.
-fn fragments(value: &[u8]) -> Rendered<(&[u8], Vec<&[u8]>)> {
-    let damaged = RenderError::Damaged("a fragment is cut off");
+/// Splits encapsulated pixel data into the offset table and the fragments.
+fn fragments(value: &[u8]) -> RenderResult<(&[u8], Vec<&[u8]>)> {
+    let damaged = RenderError::Damaged("a fragment is truncated");
     let (mut rest, mut found) = (value, Vec::new());
     while let Some((head, after)) = rest.split_first_chunk::<8>() {
         let (mark, length) = (head.first_chunk::<4>(), head.last_chunk::<4>());
@@ -153,13 +155,13 @@ fn fragments(value: &[u8]) -> Rendered<(&[u8], Vec<&[u8]>)> {
     Ok((table, fragments.to_vec()))
 }
 
-/// Sorts fragments into frames.
+/// Groups fragments into frames.
 fn by_frame<'a>(
     table: &[u8],
     extended: &[u8],
     fragments: &[&'a [u8]],
     frames: usize,
-) -> Rendered<Vec<Vec<&'a [u8]>>> {
+) -> RenderResult<Vec<Vec<&'a [u8]>>> {
     if frames == 1 {
         return Ok(vec![fragments.to_vec()]);
     }
@@ -171,25 +173,28 @@ fn by_frame<'a>(
     let long = extended.as_chunks::<8>().0.iter().map(|offset| u64::from_le_bytes(*offset));
     let starts: Vec<u64> = if extended.is_empty() { short.collect() } else { long.collect() };
     if starts.len() != frames {
-        return starts_of_pictures(fragments, frames);
+        return group_by_image_signature(fragments, frames);
     }
     let (mut sorted, mut at) = (Vec::<Vec<&[u8]>>::with_capacity(frames), 0_u64);
     for fragment in fragments {
         if starts.get(sorted.len()) == Some(&at) {
             sorted.push(Vec::new());
         }
-        sorted.last_mut().ok_or(RenderError::Damaged("the table of offsets"))?.push(fragment);
+        sorted.last_mut().ok_or(RenderError::Damaged("invalid offset table"))?.push(fragment);
         at += u64::try_from(fragment.len()).unwrap_or(u64::MAX).saturating_add(8);
     }
     if sorted.len() == frames {
         Ok(sorted)
     } else {
-        Err(RenderError::Damaged("the table of offsets"))
+        Err(RenderError::Damaged("invalid offset table"))
     }
 }
 
-/// Without a table a frame begins where a picture of JPEG or JPEG 2000 does.
-fn starts_of_pictures<'a>(fragments: &[&'a [u8]], frames: usize) -> Rendered<Vec<Vec<&'a [u8]>>> {
+/// Groups fragments without an offset table: a frame starts at each JPEG or JPEG 2000 signature.
+fn group_by_image_signature<'a>(
+    fragments: &[&'a [u8]],
+    frames: usize,
+) -> RenderResult<Vec<Vec<&'a [u8]>>> {
     let begins = |fragment: &[u8]| {
         [&b"\xFF\xD8\xFF"[..], b"\xFF\x4F\xFF\x51", b"\0\0\0\x0CjP  "]
             .iter()
@@ -202,7 +207,7 @@ fn starts_of_pictures<'a>(fragments: &[&'a [u8]], frames: usize) -> Rendered<Vec
             Some(_) | None => sorted.push(vec![*fragment]),
         }
     }
-    let unclear = RenderError::Damaged("it is unclear where each frame begins");
+    let unclear = RenderError::Damaged("the frame boundaries cannot be determined");
     if sorted.len() == frames { Ok(sorted) } else { Err(unclear) }
 }
 
@@ -213,8 +218,8 @@ mod tests {
     use super::super::Photometric;
     use super::*;
 
-    fn form(columns: u32, bits_allocated: u32, frames: usize) -> PixelForm {
-        PixelForm {
+    fn form(columns: u32, bits_allocated: u32, frames: usize) -> PixelLayout {
+        PixelLayout {
             rows: 1,
             columns,
             samples: 1,
@@ -236,14 +241,14 @@ mod tests {
         let frames =
             StoredFrames::find(Elements::new(words, big), syntaxes::EXPLICIT_BIG, 2).unwrap();
         let form_of_bytes = form(3, 8, 2);
-        assert_eq!(frames.plain_frame(&form_of_bytes, 0).unwrap(), [1, 2, 3]);
-        assert_eq!(frames.plain_frame(&form_of_bytes, 1).unwrap(), [4, 5, 6]);
-        assert_eq!(frames.plain_frame(&form_of_bytes, 2), Err(RenderError::NoFrame));
+        assert_eq!(frames.native_frame(&form_of_bytes, 0).unwrap(), [1, 2, 3]);
+        assert_eq!(frames.native_frame(&form_of_bytes, 1).unwrap(), [4, 5, 6]);
+        assert_eq!(frames.native_frame(&form_of_bytes, 2), Err(RenderError::NoFrame));
         let bits = b"\xE0\x7F\x10\0OB\0\0\x02\0\0\0\xE5\x01";
         let bits = Elements::new(bits, Encoding::EXPLICIT);
         let frames = StoredFrames::find(bits, syntaxes::EXPLICIT_LITTLE, 2).unwrap();
-        assert_eq!(frames.plain_frame(&form(5, 1, 2), 1).unwrap()[0] & 0x1F, 0b1111);
-        let missing = frames.plain_frame(&form(5, 1, 4), 3);
+        assert_eq!(frames.native_frame(&form(5, 1, 2), 1).unwrap()[0] & 0x1F, 0b1111);
+        let missing = frames.native_frame(&form(5, 1, 4), 3);
         assert!(matches!(missing, Err(RenderError::Damaged(_))));
     }
 
@@ -263,7 +268,7 @@ mod tests {
         let frame = |bytes: &[u8], count, frame| {
             let elements = Elements::new(bytes, Encoding::EXPLICIT);
             StoredFrames::find(elements, "1.2.840.10008.1.2.4.50", count)?
-                .packed_frame(frame)
+                .encapsulated_frame(frame)
                 .unwrap()
         };
         let two = packed(&[b"", b"ab", b"cd"]);

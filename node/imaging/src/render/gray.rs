@@ -1,39 +1,40 @@
-//! From stored values to gray: the modality's own transform, then the window (PS3.3 C.11.1 and
-//! C.11.2). Of objects with many frames each may have its own.
+//! Converts stored values to gray levels by applying the modality transform and then the window
+//! (PS3.3 C.11.1 and C.11.2). In a multi-frame instance, each frame may have its own transform and
+//! window.
 
 use dicom_core::Tag;
 use dicom_dictionary_std::tags;
 use schema_dicom::{Attributes, Elements, little_endian};
 
-use super::form::{Photometric, PixelForm};
+use super::form::{Photometric, PixelLayout};
 use super::samples::Samples;
-use super::{RenderError, Rendered};
+use super::{RenderError, RenderResult};
 
-/// Which numbers are black, which white, and what lies between.
+/// A VOI window: the range of values that is mapped from black to white.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Window {
-    /// The middle.
+    /// The centre of the window.
     pub center: f64,
-    /// From black to white.
+    /// The distance between the black value and the white value.
     pub width: f64,
-    /// How gray grows.
+    /// The function that maps values to gray levels.
     pub shape: WindowShape,
 }
 
-/// How gray grows within a window (PS3.3 C.11.2.1.3).
+/// The VOI LUT function of a window (PS3.3 C.11.2.1.3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum WindowShape {
-    /// In steps of whole numbers.
+    /// Linear, for integer values.
     #[default]
     Linear,
-    /// As numbers do.
+    /// Linear, for continuous values.
     LinearExact,
-    /// Slowly at both ends.
+    /// An S-shaped curve that flattens at both ends.
     Sigmoid,
 }
 
 impl WindowShape {
-    /// The shape of a value of VOI LUT Function, in either spelling.
+    /// Parses a VOI LUT Function value, spelled with underscores or hyphens.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name.trim().to_ascii_uppercase().replace('-', "_").as_str() {
@@ -46,7 +47,7 @@ impl WindowShape {
 }
 
 impl Window {
-    /// How bright a number is, from 0 to 1.
+    /// Returns the brightness of a value, from 0 to 1.
     fn brightness(&self, number: f64) -> f64 {
         let Self { center, width, shape } = *self;
         match shape {
@@ -60,7 +61,7 @@ impl Window {
     }
 }
 
-/// A table that gives each number another one.
+/// A lookup table (LUT).
 pub(super) struct Table {
     first: i64,
     values: Vec<u16>,
@@ -68,15 +69,15 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// The table in an item of a sequence; `None` when it has none.
+    /// Reads the LUT in a sequence item. Returns `None` if there is none.
     fn of(item: Elements<'_>, is_signed: bool) -> Option<Self> {
         let described = item.clone().find(|element| element.tag == tags::LUT_DESCRIPTOR)?;
         let stated = item.clone().find(|element| element.tag == tags::LUT_DATA)?;
         Self::from_parts(&little_endian(&described), &little_endian(&stated), is_signed)
     }
 
-    /// From the descriptor, which is the number of entries, the first number and the bits of an
-    /// entry, and the entries. Those of eight bits may stand two in a word.
+    /// Builds a LUT from its descriptor (entry count, first mapped value and bits per entry) and
+    /// its data. 8-bit entries may be packed two per word.
     pub(super) fn from_parts(descriptor: &[u8], stated: &[u8], is_signed: bool) -> Option<Self> {
         let &[count, first, bits] = descriptor.as_chunks::<2>().0.first_chunk::<3>()?;
         let count = match usize::from(u16::from_le_bytes(count)) {
@@ -95,28 +96,28 @@ impl Table {
         (values.len() == count && (8..=16).contains(&bits)).then_some(Self { first, values, bits })
     }
 
-    /// The entry of a number; the first or last one for those outside.
+    /// Returns the entry for a value. Values outside the table map to the first or last entry.
     pub(super) fn entry(&self, number: f64) -> f64 {
-        #[expect(clippy::cast_possible_truncation, reason = "casts of numbers end at the bounds")]
+        #[expect(clippy::cast_possible_truncation, reason = "float-to-integer casts saturate")]
         let place = (number.round() as i64).saturating_sub(self.first);
         let last = self.values.len() - 1;
         let place = usize::try_from(place.max(0)).unwrap_or(last).min(last);
         f64::from(self.values[place])
     }
 
-    /// The highest entry.
-    pub(super) fn most(&self) -> f64 {
+    /// Returns the largest entry.
+    pub(super) fn largest_entry(&self) -> f64 {
         f64::from(self.values.iter().copied().max().unwrap_or(0))
     }
 
-    /// The highest value that an entry can have.
+    /// Returns the largest value that an entry can represent.
     pub(super) fn highest(&self) -> f64 {
         f64::from((1_u32 << self.bits) - 1)
     }
 }
 
-/// What an object says of the way from stored values to gray.
-pub(super) struct Shades {
+/// The attributes of an instance that define the conversion from stored values to gray levels.
+pub(super) struct GrayTransform {
     slope: f64,
     intercept: f64,
     modality: Option<Table>,
@@ -138,10 +139,10 @@ const WANTED: [Tag; 9] = [
     tags::PIXEL_REPRESENTATION,
 ];
 
-impl Shades {
-    pub(super) fn of(elements: &Elements<'_>, form: &PixelForm, frame: usize) -> Self {
+impl GrayTransform {
+    pub(super) fn of(elements: &Elements<'_>, form: &PixelLayout, frame: usize) -> Self {
         let mut attributes = Attributes::read(elements.clone(), |tag| WANTED.contains(&tag));
-        // What is said of a frame counts more than what is said of all.
+        // Per-frame attributes take precedence over shared ones.
         let shared = (tags::SHARED_FUNCTIONAL_GROUPS_SEQUENCE, 0);
         for (tag, item) in [shared, (tags::PER_FRAME_FUNCTIONAL_GROUPS_SEQUENCE, frame)] {
             let groups = elements.clone().find(|element| element.tag == tag);
@@ -189,21 +190,22 @@ impl Shades {
         }
     }
 
-    /// What a stored value stands for, for example Hounsfield units.
-    fn measured(&self, stored: f64) -> f64 {
+    /// Applies the modality transform to a stored value, which yields for example Hounsfield units.
+    fn apply_modality_transform(&self, stored: f64) -> f64 {
         match &self.modality {
             Some(table) => table.entry(stored),
             None => stored * self.slope + self.intercept,
         }
     }
 
-    /// Each pixel from black (0) to white (255). A window that is asked for counts more than the
-    /// object's own; without any the frame's own numbers go from black to white.
-    pub(super) fn gray(&self, samples: &Samples, asked: Option<Window>) -> Rendered<Vec<u8>> {
+    /// Returns the gray level of each pixel, from black (0) to white (255). A requested window
+    /// overrides that of the instance. Without any window, the frame's own value range is mapped
+    /// from black to white.
+    pub(super) fn gray(&self, samples: &Samples, asked: Option<Window>) -> RenderResult<Vec<u8>> {
         let shade = |brightness: f64| {
             let brightness = if self.is_inverse { 1.0 - brightness } else { brightness };
-            #[expect(clippy::cast_possible_truncation, reason = "it lies between 0 and 255")]
-            #[expect(clippy::cast_sign_loss, reason = "it lies between 0 and 255")]
+            #[expect(clippy::cast_possible_truncation, reason = "the value is between 0 and 255")]
+            #[expect(clippy::cast_sign_loss, reason = "the value is between 0 and 255")]
             let shade = (brightness.clamp(0.0, 1.0) * 255.0).round() as u8;
             shade
         };
@@ -211,7 +213,10 @@ impl Shades {
             let mut last = (None, 0);
             let shades = samples.values.iter().map(|value| {
                 if last.0 != Some(*value) {
-                    last = (Some(*value), shade(brightness(self.measured(samples.number(*value)))));
+                    last = (
+                        Some(*value),
+                        shade(brightness(self.apply_modality_transform(samples.number(*value)))),
+                    );
                 }
                 last.1
             });
@@ -227,13 +232,15 @@ impl Shades {
             self.padding.is_some_and(|(first, last)| (first..=last).contains(&number))
         };
         let numbers = samples.values.iter().map(|value| samples.number(*value));
-        let numbers = numbers.filter(|number| !is_padding(*number)).map(|one| self.measured(one));
+        let numbers = numbers
+            .filter(|number| !is_padding(*number))
+            .map(|one| self.apply_modality_transform(one));
         let (lowest, highest) = numbers
             .fold((f64::INFINITY, f64::NEG_INFINITY), |bounds, number| {
                 (bounds.0.min(number), bounds.1.max(number))
             });
         if !lowest.is_finite() || !highest.is_finite() {
-            return Err(RenderError::Damaged("all of them are padding"));
+            return Err(RenderError::Damaged("all pixels are padding"));
         }
         let range = (highest - lowest).max(f64::MIN_POSITIVE);
         all(&|number| (number - lowest) / range)

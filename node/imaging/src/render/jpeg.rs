@@ -1,20 +1,20 @@
-//! Writes baseline JPEG (ISO 10918-1): gray, or colours without subsampling, with the usual tables
-//! (annex K).
+//! Baseline JPEG encoder (ISO 10918-1): grayscale, or colour without subsampling, with the standard
+//! tables (annex K).
 
-use super::codecs::{ZIGZAG, waves};
+use super::codecs::{ZIGZAG, dct_basis};
 use super::scale::Pixels;
 
-/// How coarsely each frequency of brightness is kept at a quality of 50.
-const STEPS: [u16; 64] = [
+/// The luminance quantisation table for a quality of 50.
+const LUMINANCE_QUANTIZATION: [u16; 64] = [
     16, 11, 10, 16, 24, 40, 51, 61, 12, 12, 14, 19, 26, 58, 60, 55, 14, 13, 16, 24, 40, 57, 69, 56,
     14, 17, 22, 29, 51, 87, 80, 62, 18, 22, 37, 56, 68, 109, 103, 77, 24, 35, 55, 64, 81, 104, 113,
     92, 49, 64, 78, 87, 103, 121, 120, 101, 72, 92, 95, 98, 112, 100, 103, 99,
 ];
-/// Codes of the first frequency: how many there are of each length, and what they stand for.
-const FIRST: ([u8; 16], &[u8]) =
+/// The Huffman table for DC coefficients: the number of codes of each length, and their values.
+const DC_HUFFMAN_TABLE: ([u8; 16], &[u8]) =
     ([0, 1, 5, 1, 1, 1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0], &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
-/// Codes of all others.
-const OTHERS: ([u8; 16], &[u8]) = (
+/// The Huffman table for AC coefficients.
+const AC_HUFFMAN_TABLE: ([u8; 16], &[u8]) = (
     [0, 2, 1, 3, 3, 2, 4, 3, 5, 5, 4, 4, 0, 0, 1, 0x7D],
     b"\x01\x02\x03\x00\x04\x11\x05\x12\x21\x31\x41\x06\x13\x51\x61\x07\x22\x71\x14\x32\x81\x91\
       \xA1\x08\x23\x42\xB1\xC1\x15\x52\xD1\xF0\x24\x33\x62\x72\x82\x09\x0A\x16\x17\x18\x19\x1A\x25\
@@ -26,9 +26,9 @@ const OTHERS: ([u8; 16], &[u8]) = (
       \xF9\xFA",
 );
 
-/// A picture; `quality` is from 1 to 100.
+/// Encodes an image. `quality` is from 1 to 100.
 pub(super) fn jpeg(pixels: &Pixels, quality: u8) -> Vec<u8> {
-    let steps = steps(quality);
+    let steps = quantization_table(quality);
     let mut written = b"\xFF\xD8".to_vec();
     let mut segment = |kind: u8, content: &[u8]| {
         let length = u16::try_from(content.len() + 2).unwrap_or(u16::MAX);
@@ -46,33 +46,34 @@ pub(super) fn jpeg(pixels: &Pixels, quality: u8) -> Vec<u8> {
     let head =
         [&[8][..], &side(pixels.height), &side(pixels.width), &[count], &components].concat();
     segment(0xC0, &head);
-    for (table, (lengths, values)) in [(0x00, FIRST), (0x10, OTHERS)] {
+    for (table, (lengths, values)) in [(0x00, DC_HUFFMAN_TABLE), (0x10, AC_HUFFMAN_TABLE)] {
         segment(0xC4, &[&[table][..], &lengths, values].concat());
     }
     let tables = names().flat_map(|name| [name, 0]).collect::<Vec<u8>>();
     segment(0xDA, &[&[count][..], &tables, &[0, 63, 0]].concat());
     let mut writer = Writer::new(written);
-    let waves = waves();
+    let waves = dct_basis();
     let mut last = [0; 3];
     for top in (0..pixels.height).step_by(8) {
         for left in (0..pixels.width).step_by(8) {
             for (colour, last) in last.iter_mut().enumerate().take(pixels.colours) {
-                let block = block(pixels, (top, left), colour);
-                writer.block(&frequencies(&block, &waves, &steps), last);
+                let block = block(pixels, top, left, colour);
+                writer.block(&quantized_dct(&block, &waves, &steps), last);
             }
         }
     }
     writer.finish()
 }
 
-fn steps(quality: u8) -> [u16; 64] {
+fn quantization_table(quality: u8) -> [u16; 64] {
     let quality = u16::from(quality.clamp(1, 100));
     let percent = if quality < 50 { 5_000 / quality } else { 200 - 2 * quality };
-    STEPS.map(|step| ((step * percent + 50) / 100).clamp(1, 255))
+    LUMINANCE_QUANTIZATION.map(|step| ((step * percent + 50) / 100).clamp(1, 255))
 }
 
-/// A square of one colour, around zero. At the edges the last pixels are repeated.
-fn block(pixels: &Pixels, (top, left): (usize, usize), colour: usize) -> [f32; 64] {
+/// Extracts an 8x8 block of one component, centred on zero. The last pixels are repeated at the
+/// edges.
+fn block(pixels: &Pixels, top: usize, left: usize, colour: usize) -> [f32; 64] {
     let mut block = [0.0; 64];
     for (at, value) in block.iter_mut().enumerate() {
         let row = (top + at / 8).min(pixels.height - 1);
@@ -94,7 +95,7 @@ fn block(pixels: &Pixels, (top, left): (usize, usize), colour: usize) -> [f32; 6
     block
 }
 
-fn frequencies(block: &[f32; 64], waves: &[[f32; 8]; 8], steps: &[u16; 64]) -> [i32; 64] {
+fn quantized_dct(block: &[f32; 64], waves: &[[f32; 8]; 8], steps: &[u16; 64]) -> [i32; 64] {
     let sum = |wave: &[f32; 8], value: &dyn Fn(usize) -> f32| -> f32 {
         wave.iter().enumerate().map(|(at, wave)| wave * value(at)).sum()
     };
@@ -105,14 +106,14 @@ fn frequencies(block: &[f32; 64], waves: &[[f32; 8]; 8], steps: &[u16; 64]) -> [
     let mut found = [0; 64];
     for (place, value) in found.iter_mut().enumerate() {
         let whole = sum(&waves[place / 8], &|at| across[at * 8 + place % 8]);
-        #[expect(clippy::cast_possible_truncation, reason = "sums of 64 bytes are small")]
+        #[expect(clippy::cast_possible_truncation, reason = "sums of 64 byte values are small")]
         let rounded = (whole / f32::from(steps[place])).round() as i32;
         *value = rounded;
     }
     found
 }
 
-/// Writes codes bit by bit.
+/// A bit writer for Huffman codes.
 struct Writer {
     written: Vec<u8>,
     first: Codes,
@@ -121,7 +122,7 @@ struct Writer {
     count: u32,
 }
 
-/// Code and length of each value.
+/// The Huffman code and its length for each value.
 type Codes = Vec<(u32, u32)>;
 
 fn codes((lengths, values): ([u8; 16], &[u8])) -> Codes {
@@ -138,7 +139,13 @@ fn codes((lengths, values): ([u8; 16], &[u8])) -> Codes {
 
 impl Writer {
     fn new(written: Vec<u8>) -> Self {
-        Self { written, first: codes(FIRST), others: codes(OTHERS), held: 0, count: 0 }
+        Self {
+            written,
+            first: codes(DC_HUFFMAN_TABLE),
+            others: codes(AC_HUFFMAN_TABLE),
+            held: 0,
+            count: 0,
+        }
     }
 
     fn bits(&mut self, (bits, count): (u32, u32)) {
@@ -148,13 +155,13 @@ impl Writer {
             self.count -= 8;
             let [byte, ..] = (self.held >> self.count).to_le_bytes();
             self.written.push(byte);
-            // A full byte would look like a marker.
+            // Stuff a zero after 0xFF, which would otherwise be read as a marker.
             self.written.extend((byte == 0xFF).then_some(0));
             self.held &= (1 << self.count) - 1;
         }
     }
 
-    /// A number without its leading zeros; a negative one less one.
+    /// Writes the low `size` bits of a number. A negative number is decremented first.
     fn number(&mut self, number: i32, size: u32) {
         let bits = if number < 0 { number - 1 } else { number };
         self.bits((bits.cast_unsigned() & ((1 << size) - 1), size));
@@ -197,16 +204,16 @@ impl Writer {
 #[cfg(test)]
 mod tests {
     use super::super::codecs;
-    use super::super::form::{Photometric, PixelForm};
+    use super::super::form::{Photometric, PixelLayout};
     use super::*;
 
     #[test]
-    fn what_is_written_can_be_read() {
+    fn encoded_image_can_be_decoded() {
         for (width, height, colours) in [(20, 13, 1), (20, 13, 3), (8, 8, 3), (1, 1, 1)] {
             let shade = |at: usize| u8::try_from(at / colours / width * 7 % 256).unwrap();
             let shades: Vec<u8> = (0..width * height * colours).map(shade).collect();
             let pixels = Pixels { width, height, colours, shades };
-            let form = PixelForm {
+            let form = PixelLayout {
                 rows: u32::try_from(height).unwrap(),
                 columns: u32::try_from(width).unwrap(),
                 samples: colours,

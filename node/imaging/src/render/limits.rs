@@ -1,12 +1,13 @@
-//! Limits of what is decoded (LIM-1).
+//! Limits on decoding and rendering (LIM-1).
 
-/// Samples of one frame: 8,192 by 8,192 in gray. Each takes four bytes while it is decoded.
+/// Maximum number of samples in one frame, equal to 8,192 by 8,192 in grayscale. Each sample uses
+/// four bytes during decoding.
 pub const FRAME_SAMPLES_MAX: usize = 1 << 26;
-/// Frames of one object.
+/// Maximum number of frames in one instance.
 pub const FRAMES_MAX: usize = 1 << 20;
-/// Pixels on one side of a picture.
+/// Maximum width or height of a rendered image, in pixels.
 pub const PICTURE_SIDE_MAX: u32 = 8_192;
-/// Pixels on one side of a thumbnail that names no size.
+/// Default width and height of a thumbnail, in pixels.
 pub const THUMBNAIL_SIDE: u32 = 200;
-/// Quality of a JPEG that names none, in percent.
+/// Default JPEG quality, in percent.
 pub const JPEG_QUALITY: u8 = 90;

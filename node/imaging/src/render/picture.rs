@@ -1,66 +1,67 @@
-//! A frame as a picture that every browser shows.
+//! Renders a frame as an image that any browser can display.
 
 use schema_dicom::DicomFile;
 
 use super::colours::colours;
-use super::form::PixelForm;
+use super::form::PixelLayout;
 use super::frames::StoredFrames;
-use super::gray::{Shades, Window};
+use super::gray::{GrayTransform, Window};
 use super::jpeg::jpeg;
 use super::limits::{JPEG_QUALITY, PICTURE_SIDE_MAX};
 use super::png::png;
 use super::samples::decode;
 use super::scale::Pixels;
-use super::{RenderError, Rendered};
+use super::{RenderError, RenderResult};
 
-/// What kind of picture is wanted.
+/// Rendering options.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct PictureRequest {
-    /// The frame; the first is 0.
+pub struct RenderRequest {
+    /// The frame index, counted from 0.
     pub frame: usize,
-    /// Another window than the object's own.
+    /// A window that overrides that of the instance.
     pub window: Option<Window>,
-    /// The most pixels across and down; `None`: as many as there are.
+    /// Maximum width and height in pixels, or `None` for the original size.
     pub within: Option<(u32, u32)>,
-    /// `None`: PNG; else JPEG with this quality in percent.
+    /// The JPEG quality in percent, or `None` for PNG.
     pub quality: Option<u8>,
 }
 
-impl Default for PictureRequest {
+impl Default for RenderRequest {
     fn default() -> Self {
         Self { frame: 0, window: None, within: None, quality: Some(JPEG_QUALITY) }
     }
 }
 
-/// A picture.
+/// A rendered image.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Picture {
-    /// The whole file.
+pub struct RenderedImage {
+    /// The encoded image file.
     pub bytes: Vec<u8>,
-    /// Its media type.
+    /// The media type of the file.
     pub media_type: &'static str,
 }
 
-impl std::fmt::Debug for Picture {
+impl std::fmt::Debug for RenderedImage {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "Picture {{ {}, {} bytes }}", self.media_type, self.bytes.len())
+        write!(formatter, "RenderedImage {{ {}, {} bytes }}", self.media_type, self.bytes.len())
     }
 }
 
-/// Shows a frame of an object.
+/// Renders a frame of an instance.
 ///
 /// # Errors
-/// [`RenderError`] unless the picture is certain to be right.
-pub fn picture(file: &DicomFile<'_>, asked: &PictureRequest) -> Rendered<Picture> {
+/// Returns [`RenderError`] if the frame cannot be rendered, or if the rendered image might be
+/// incorrect.
+pub fn render_image(file: &DicomFile<'_>, asked: &RenderRequest) -> RenderResult<RenderedImage> {
     let elements = file.elements();
-    let form = PixelForm::of(elements.clone())?;
+    let form = PixelLayout::of(elements.clone())?;
     if asked.frame >= form.frames {
         return Err(RenderError::NoFrame);
     }
     let frames = StoredFrames::find(elements.clone(), &file.syntax, form.frames)?;
-    let samples = decode(&frames, (&form, &file.syntax), asked.frame)?;
+    let samples = decode(&frames, &form, &file.syntax, asked.frame)?;
     let shades = if form.is_gray() {
-        Shades::of(&elements, &form, asked.frame).gray(&samples, asked.window)?
+        GrayTransform::of(&elements, &form, asked.frame).gray(&samples, asked.window)?
     } else {
         colours(&elements, &form, &samples)?
     };
@@ -73,13 +74,14 @@ pub fn picture(file: &DicomFile<'_>, asked: &PictureRequest) -> Rendered<Picture
         pixels = pixels.scaled(side(width), side(height));
     }
     Ok(match asked.quality {
-        None => Picture { bytes: png(&pixels), media_type: "image/png" },
-        Some(quality) => Picture { bytes: jpeg(&pixels, quality), media_type: "image/jpeg" },
+        None => RenderedImage { bytes: png(&pixels), media_type: "image/png" },
+        Some(quality) => RenderedImage { bytes: jpeg(&pixels, quality), media_type: "image/jpeg" },
     })
 }
 
-/// Pixels across and down: as the person was built, whatever form the pixels have.
-fn size(form: &PixelForm, within: Option<(u32, u32)>) -> (u32, u32) {
+/// Returns the output width and height, corrected for the pixel aspect ratio so that anatomical
+/// proportions are preserved.
+fn size(form: &PixelLayout, within: Option<(u32, u32)>) -> (u32, u32) {
     let (across, down) = (f64::from(form.columns), f64::from(form.rows));
     let (across, down) = match form.aspect {
         aspect if aspect >= 1.0 => (across, down * aspect),
@@ -91,8 +93,8 @@ fn size(form: &PixelForm, within: Option<(u32, u32)>) -> (u32, u32) {
         None => (across.min(side_max), down.min(side_max)),
     };
     let factor = (most_across / across).min(most_down / down);
-    #[expect(clippy::cast_possible_truncation, reason = "it is within the limit")]
-    #[expect(clippy::cast_sign_loss, reason = "it is at least 1")]
+    #[expect(clippy::cast_possible_truncation, reason = "the value is within the limit")]
+    #[expect(clippy::cast_sign_loss, reason = "the value is at least 1")]
     let side = |pixels: f64| (pixels * factor).round().clamp(1.0, side_max) as u32;
     (side(across), side(down))
 }

@@ -1,4 +1,4 @@
-//! Writes PNG (ISO 15948): eight bits, gray or colours.
+//! PNG encoder (ISO 15948) for 8-bit grayscale and colour images.
 
 use std::io::Write as _;
 
@@ -8,7 +8,7 @@ use flate2::{Compression, Crc};
 use super::scale::Pixels;
 
 const SIGNATURE: &[u8; 8] = b"\x89PNG\r\n\x1A\n";
-/// Each byte of a line less the one above.
+/// The PNG "Up" filter, which subtracts the byte above from each byte of a line.
 const FILTER_UP: u8 = 2;
 
 pub(super) fn png(pixels: &Pixels) -> Vec<u8> {

@@ -1,15 +1,15 @@
-//! Decodes a frame to numbers, one for each sample, colours of a pixel side by side.
+//! Decodes a frame to one integer per sample, with the colour components of each pixel interleaved.
 
 use schema_dicom::syntaxes;
 
-use super::codecs::{self, Coded};
-use super::form::{Photometric, PixelForm};
+use super::codecs::{self, CodecOutput};
+use super::form::{Photometric, PixelLayout};
 use super::frames::StoredFrames;
-use super::{RenderError, Rendered};
+use super::{RenderError, RenderResult};
 
 const RLE: &str = "1.2.840.10008.1.2.5";
 const ENCAPSULATED_UNCOMPRESSED: &str = "1.2.840.10008.1.2.1.98";
-/// Baseline, extended, and both lossless ones.
+/// The JPEG transfer syntaxes: baseline, extended, and the two lossless ones.
 const JPEG: [&str; 4] = [
     "1.2.840.10008.1.2.4.50",
     "1.2.840.10008.1.2.4.51",
@@ -22,11 +22,11 @@ const JPEG_2000: [&str; 2] = ["1.2.840.10008.1.2.4.90", "1.2.840.10008.1.2.4.91"
 /// The samples of one frame.
 #[derive(Clone, PartialEq)]
 pub struct Samples {
-    /// One for each sample. Those of 32 bits without a sign stand in the same bits.
+    /// One value per sample. Unsigned 32-bit samples are stored with their bit pattern unchanged.
     pub values: Vec<i32>,
-    /// What they mean after decoding: gray, colours of a palette, RGB or full YBR.
+    /// The colour space after decoding: monochrome, palette colour, RGB or full YBR.
     pub photometric: Photometric,
-    /// Whether all bits count and none is a sign.
+    /// Whether the samples are unsigned and use all 32 bits.
     is_wide: bool,
 }
 
@@ -37,13 +37,13 @@ impl std::fmt::Debug for Samples {
 }
 
 impl Samples {
-    /// A sample as a number.
+    /// Returns the numeric value of a sample.
     #[must_use]
     pub fn number(&self, value: i32) -> f64 {
         if self.is_wide { f64::from(value.cast_unsigned()) } else { f64::from(value) }
     }
 
-    /// The samples as bytes, little endian, as a data set without compression has them.
+    /// Returns the samples as little-endian bytes, as in an uncompressed data set.
     #[must_use]
     pub fn to_little_endian(&self, bits_allocated: u32) -> Vec<u8> {
         let bytes = match bits_allocated {
@@ -59,45 +59,47 @@ impl Samples {
     }
 }
 
-/// Decodes a frame; the first is 0.
+/// Decodes a frame, counted from 0.
 ///
 /// # Errors
-/// [`RenderError`] unless every sample is as it was stored, or as the compression left it.
+/// Returns [`RenderError`] unless every sample can be decoded exactly, apart from any loss caused
+/// by compression.
 pub fn decode(
     frames: &StoredFrames<'_>,
-    (form, syntax): (&PixelForm, &str),
+    form: &PixelLayout,
+    syntax: &str,
     frame: usize,
-) -> Rendered<Samples> {
+) -> RenderResult<Samples> {
     let is_wide = form.bits_stored == 32 && !form.is_signed;
-    let Some(packed) = frames.packed_frame(frame) else {
-        let bytes = frames.plain_frame(form, frame)?;
-        return plain(form, &bytes).map(|samples| Samples { is_wide, ..samples });
+    let Some(packed) = frames.encapsulated_frame(frame) else {
+        let bytes = frames.native_frame(form, frame)?;
+        return decode_uncompressed(form, &bytes).map(|samples| Samples { is_wide, ..samples });
     };
     let packed = packed?;
     if syntax == ENCAPSULATED_UNCOMPRESSED || syntax == syntaxes::EXPLICIT_LITTLE {
-        return plain(form, &packed).map(|samples| Samples { is_wide, ..samples });
+        return decode_uncompressed(form, &packed).map(|samples| Samples { is_wide, ..samples });
     }
     if syntax == RLE {
         let bytes = codecs::rle(form, &packed)?;
-        // Its planes were put side by side.
-        let form = PixelForm { is_planar: false, ..*form };
-        return plain(&form, &bytes).map(|samples| Samples { is_wide, ..samples });
+        // The RLE decoder has already interleaved the planes.
+        let form = PixelLayout { is_planar: false, ..*form };
+        return decode_uncompressed(&form, &bytes).map(|samples| Samples { is_wide, ..samples });
     }
     let coded = match syntax {
         _ if JPEG.contains(&syntax) => codecs::jpeg(form, &packed)?,
         _ if JPEG_LS.contains(&syntax) => codecs::jpeg_ls(form, &packed)?,
         _ if JPEG_2000.contains(&syntax) => codecs::jpeg_2000(form, &packed)?,
-        _ => return Err(RenderError::Unsupported("their compression")),
+        _ => return Err(RenderError::Unsupported("this compression")),
     };
-    fitted(form, coded)
+    to_checked_samples(form, coded)
 }
 
-/// Samples without compression.
-fn plain(form: &PixelForm, bytes: &[u8]) -> Rendered<Samples> {
+/// Decodes uncompressed samples.
+fn decode_uncompressed(form: &PixelLayout, bytes: &[u8]) -> RenderResult<Samples> {
     let count = form.frame_samples().ok_or(RenderError::NoPixels)?;
-    let too_short = RenderError::Damaged("there are fewer than the object says");
+    let too_short = RenderError::Damaged("the pixel data is shorter than the attributes specify");
     if form.photometric == Photometric::YbrFull422 {
-        return pairs(form, bytes).ok_or(too_short);
+        return expand_ybr_422(form, bytes).ok_or(too_short);
     }
     let stored = |raw: u32| stored_value(form, raw);
     let mut values: Vec<i32> = match form.bits_allocated {
@@ -126,16 +128,16 @@ fn plain(form: &PixelForm, bytes: &[u8]) -> Rendered<Samples> {
     Ok(Samples { values, photometric: form.photometric, is_wide: false })
 }
 
-/// The bits that count, with their sign.
-fn stored_value(form: &PixelForm, raw: u32) -> i32 {
+/// Extracts the stored bits of a sample, with sign extension.
+fn stored_value(form: &PixelLayout, raw: u32) -> i32 {
     let below = form.high_bit + 1 - form.bits_stored;
     let unused = 32 - form.bits_stored;
     let upper = (raw >> below) << unused;
     if form.is_signed { upper.cast_signed() >> unused } else { (upper >> unused).cast_signed() }
 }
 
-/// Two pixels share one pair of colour differences: `Y Y B R`.
-fn pairs(form: &PixelForm, bytes: &[u8]) -> Option<Samples> {
+/// Expands 4:2:2 data, in which two pixels share one chrominance pair: `Y Y B R`.
+fn expand_ybr_422(form: &PixelLayout, bytes: &[u8]) -> Option<Samples> {
     let pixels = form.frame_samples()? / 3;
     if form.bits_allocated != 8 || form.columns % 2 == 1 || bytes.len() < pixels * 2 {
         return None;
@@ -148,20 +150,20 @@ fn pairs(form: &PixelForm, bytes: &[u8]) -> Option<Samples> {
     Some(Samples { values: pixels.collect(), photometric, is_wide: false })
 }
 
-/// Checks that a picture in a picture is the one that the object tells of.
-fn fitted(form: &PixelForm, coded: Coded) -> Rendered<Samples> {
+/// Checks that a decoded image matches the DICOM attributes, and converts it to samples.
+fn to_checked_samples(form: &PixelLayout, coded: CodecOutput) -> RenderResult<Samples> {
     let is_same = (coded.rows, coded.columns, coded.samples)
         == (form.rows, form.columns, form.samples)
         && Some(coded.values.len()) == form.frame_samples();
     if !is_same {
-        return Err(RenderError::Damaged("the picture has another size than the object says"));
+        return Err(RenderError::Damaged("the image size differs from the DICOM attributes"));
     }
     if coded.precision > form.bits_allocated {
-        return Err(RenderError::Damaged("samples have more bits than the object says"));
+        return Err(RenderError::Damaged("the samples have more bits than Bits Allocated"));
     }
     let mut values = coded.values;
     if form.is_signed && !coded.is_signed {
-        // Codecs without signs keep the bits.
+        // Unsigned codecs preserve the bit pattern, so sign-extend it here.
         let unused = 32 - form.bits_stored.max(coded.precision);
         values.iter_mut().for_each(|value| *value = (*value << unused) >> unused);
     }

@@ -1,24 +1,23 @@
-//! Pictures in another size: each pixel is the mean of what it covers, or lies between its
-//! neighbours.
+//! Image scaling: area averaging to reduce an image, and linear interpolation to enlarge it.
 
-/// Eight-bit pixels, colours side by side.
+/// An 8-bit image with interleaved colour components.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Pixels {
     pub(super) width: usize,
     pub(super) height: usize,
-    /// 1 for gray, 3 for colours.
+    /// 1 for grayscale, 3 for colour.
     pub(super) colours: usize,
     pub(super) shades: Vec<u8>,
 }
 
-/// What of which old pixels makes a new one.
-type Shares = Vec<Vec<(usize, f32)>>;
+/// For each output pixel, the indexes and weights of the source pixels.
+type SourceWeights = Vec<Vec<(usize, f32)>>;
 
 impl Pixels {
     pub(super) fn scaled(&self, width: usize, height: usize) -> Self {
         let Self { colours, .. } = *self;
-        let across = shares(self.width, width);
-        let down = shares(self.height, height);
+        let across = source_weights(self.width, width);
+        let down = source_weights(self.height, height);
         let mut narrow = vec![0.0_f32; width * self.height * colours];
         let lines = self.shades.chunks_exact(self.width * colours);
         for (line, into) in lines.zip(narrow.chunks_exact_mut(width * colours)) {
@@ -36,8 +35,8 @@ impl Pixels {
             for place in 0..line {
                 let part = |(at, share): &(usize, f32)| narrow[at * line + place] * share;
                 let shade: f32 = shares.iter().map(part).sum();
-                #[expect(clippy::cast_possible_truncation, reason = "it is clamped")]
-                #[expect(clippy::cast_sign_loss, reason = "it is clamped")]
+                #[expect(clippy::cast_possible_truncation, reason = "the value is clamped")]
+                #[expect(clippy::cast_sign_loss, reason = "the value is clamped")]
                 shades.push(shade.round().clamp(0.0, 255.0) as u8);
             }
         }
@@ -45,10 +44,10 @@ impl Pixels {
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "sides of pictures are short")]
-#[expect(clippy::cast_possible_truncation, reason = "sides of pictures are short")]
-#[expect(clippy::cast_sign_loss, reason = "places in a picture are positive")]
-fn shares(from: usize, to: usize) -> Shares {
+#[expect(clippy::cast_precision_loss, reason = "image dimensions are small")]
+#[expect(clippy::cast_possible_truncation, reason = "image dimensions are small")]
+#[expect(clippy::cast_sign_loss, reason = "pixel positions are not negative")]
+fn source_weights(from: usize, to: usize) -> SourceWeights {
     let step = from as f32 / to as f32;
     let last = from.saturating_sub(1);
     let of_pixel = |at: usize| {
@@ -73,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_smaller_picture_has_the_means() {
+    fn downscaling_averages_pixels() {
         let pixels = Pixels {
             width: 4,
             height: 2,

@@ -1,35 +1,35 @@
-//! What a client can take: `Accept`, or the parameter `accept` where a client cannot set headers
-//! (PS3.18 8.3.3.1).
+//! Content negotiation: parses the `Accept` header, or the `accept` query parameter for clients
+//! that cannot set headers (PS3.18 8.3.3.1).
 
-use node_ingest::error::ApiError;
-use node_ingest::http::RequestHead;
+use node_gateway::error::ApiError;
+use node_rest::RequestHead;
 use schema_types::error_code::ErrorCode;
 
-use super::limits::WANTED_MAX;
+use super::limits::MEDIA_RANGES_MAX;
 
-/// A media type that a client takes.
+/// A media range that a client accepts.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Wanted {
-    /// Of the whole, or of each part of it; may have stars.
+pub(super) struct MediaRange {
+    /// The media type of the body, or of each part of a multipart body. May contain wildcards.
     pub(super) kind: String,
-    /// Whether it comes in parts; `None`: either way.
+    /// Whether the response must be multipart, or `None` if either form is accepted.
     pub(super) in_parts: Option<bool>,
-    /// The transfer syntax, or a star.
+    /// The transfer syntax, or `*`.
     pub(super) syntax: Option<String>,
     weight: f32,
 }
 
-impl Wanted {
-    /// Whether a media type is one of those.
-    pub(super) fn takes(&self, media_type: &str) -> bool {
+impl MediaRange {
+    /// Returns whether a media type matches this range.
+    pub(super) fn accepts_type(&self, media_type: &str) -> bool {
         let (kind, _) = media_type.split_once('/').unwrap_or((media_type, ""));
         let all = self.kind.strip_suffix("/*");
         self.kind == media_type || all.is_some_and(|wanted| wanted == "*" || wanted == kind)
     }
 }
 
-/// Everything that a client takes, what it likes best first.
-pub(super) fn wanted(asked: &RequestHead) -> Vec<Wanted> {
+/// Returns the media ranges that a client accepts, most preferred first.
+pub(super) fn accepted_ranges(asked: &RequestHead) -> Vec<MediaRange> {
     let stated = asked.pairs.iter().find(|(name, _)| name == "accept").map(|(_, value)| value);
     let headers = asked.headers.get_all("accept").iter().filter_map(|value| value.to_str().ok());
     let texts: Vec<&str> = match stated {
@@ -39,10 +39,10 @@ pub(super) fn wanted(asked: &RequestHead) -> Vec<Wanted> {
     ranges(&texts)
 }
 
-/// The media types in texts of `Accept`.
-pub(super) fn ranges(texts: &[&str]) -> Vec<Wanted> {
-    let ranges = texts.iter().flat_map(|text| split(text, ',')).take(WANTED_MAX);
-    let mut wanted: Vec<Wanted> = ranges.filter_map(range).collect();
+/// Parses the media ranges in `Accept` values.
+pub(super) fn ranges(texts: &[&str]) -> Vec<MediaRange> {
+    let ranges = texts.iter().flat_map(|text| split(text, ',')).take(MEDIA_RANGES_MAX);
+    let mut wanted: Vec<MediaRange> = ranges.filter_map(range).collect();
     if wanted.is_empty() {
         wanted.extend(range("*/*"));
     }
@@ -50,7 +50,7 @@ pub(super) fn ranges(texts: &[&str]) -> Vec<Wanted> {
     wanted
 }
 
-fn range(text: &str) -> Option<Wanted> {
+fn range(text: &str) -> Option<MediaRange> {
     let mut parts = split(text, ';').into_iter();
     let mut kind = parts.next()?.trim().to_ascii_lowercase();
     let (mut syntax, mut weight, mut inner) = (None, 1.0, None);
@@ -73,10 +73,10 @@ fn range(text: &str) -> Option<Wanted> {
     if in_parts == Some(true) || kind == "multipart/*" {
         kind = inner.unwrap_or_else(|| "*/*".to_owned());
     }
-    (weight > 0.0).then_some(Wanted { kind, in_parts, syntax, weight })
+    (weight > 0.0).then_some(MediaRange { kind, in_parts, syntax, weight })
 }
 
-/// Splits a text, but not within quotes.
+/// Splits a string at a separator, except within quotes.
 pub(super) fn split(text: &str, at: char) -> Vec<&str> {
     let mut is_quoted = false;
     let is_end = |letter: char| {
@@ -86,18 +86,19 @@ pub(super) fn split(text: &str, at: char) -> Vec<&str> {
     text.split(is_end).filter(|part| !part.trim().is_empty()).collect()
 }
 
-/// Refuses clients who take no JSON.
+/// Rejects a request that does not accept JSON.
 pub(super) fn check_json(asked: &RequestHead) -> Result<(), ApiError> {
-    let takes = |wanted: &Wanted| {
-        wanted.takes("application/dicom+json") || wanted.takes("application/json")
+    let takes = |wanted: &MediaRange| {
+        wanted.accepts_type("application/dicom+json") || wanted.accepts_type("application/json")
     };
-    if wanted(asked).iter().any(takes) {
+    if accepted_ranges(asked).iter().any(takes) {
         return Ok(());
     }
-    Err(not_acceptable("this is told in application/dicom+json"))
+    Err(not_acceptable("this resource is only available as application/dicom+json"))
 }
 
-/// Nothing here has the form that the client takes.
+/// Returns the 406 error for a resource that is not available in any format that the client
+/// accepts.
 pub(super) fn not_acceptable(reason: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::FhirMediaType, reason).with_status(406)
 }
@@ -107,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_ranges_of_viewers_are_understood() {
+    fn media_ranges_sent_by_viewers_are_parsed() {
         let one = |text: &str| range(text).map(|one| (one.kind, one.in_parts, one.syntax));
         let (octets, any) = ("application/octet-stream".to_owned(), "*/*".to_owned());
         let cases = [
@@ -128,7 +129,7 @@ mod tests {
             assert_eq!(one(text), expected, "{text}");
         }
         assert_eq!(split("a;t=\"b,c\",d", ','), ["a;t=\"b,c\"", "d"]);
-        assert!(range("image/*").unwrap().takes("image/png"));
-        assert!(!range("image/*").unwrap().takes("video/mp4"));
+        assert!(range("image/*").unwrap().accepts_type("image/png"));
+        assert!(!range("image/*").unwrap().accepts_type("video/mp4"));
     }
 }

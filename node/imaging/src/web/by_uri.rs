@@ -1,21 +1,21 @@
-//! WADO-URI (PS3.18 chapter 9): one object by parameters, as older programs ask.
+//! WADO-URI (PS3.18 chapter 9): retrieves one instance by query parameters, for older clients.
 
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use node_ingest::error::ApiError;
-use node_ingest::http::RequestHead;
+use node_gateway::error::ApiError;
+use node_rest::RequestHead;
 
 use super::Web;
-use super::accept::{not_acceptable, ranges, wanted};
-use super::answer::{Answer, finish};
-use super::pictures::shown;
-use super::retrieve::{Place, missing, object_in};
+use super::accept::{accepted_ranges, not_acceptable, ranges};
+use super::pictures::render_instance;
+use super::responses::{WebResult, finish};
+use super::retrieve::{PathUids, missing, object_in};
 use crate::render::limits::{JPEG_QUALITY, PICTURE_SIDE_MAX};
-use crate::render::{PictureRequest, Window, WindowShape};
+use crate::render::{RenderRequest, Window, WindowShape};
 
-const KNOWN: [&str; 13] = [
+const WADO_PARAMETERS: [&str; 13] = [
     "requestType",
     "studyUID",
     "seriesUID",
@@ -32,19 +32,19 @@ const KNOWN: [&str; 13] = [
 ];
 
 pub(super) async fn by_uri(State(web): State<Arc<Web>>, asked: RequestHead) -> Response {
-    finish(Box::pin(given(&web, &asked)).await)
+    finish(Box::pin(retrieve_by_uri(&web, &asked)).await)
 }
 
-async fn given(web: &Web, asked: &RequestHead) -> Answer {
-    asked.only(&KNOWN)?;
+async fn retrieve_by_uri(web: &Web, asked: &RequestHead) -> WebResult {
+    asked.only(&WADO_PARAMETERS)?;
     let one = |name: &str| {
         let found = asked.pairs.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| value.as_str()).filter(|value| !value.is_empty())
     };
     if one("requestType") != Some("WADO") {
-        return Err(ApiError::bad_request("requestType is WADO"));
+        return Err(ApiError::bad_request("requestType must be WADO"));
     }
-    let mut place = Place::new();
+    let mut place = PathUids::new();
     for (name, parameter) in
         [("study", "studyUID"), ("series", "seriesUID"), ("instance", "objectUID")]
     {
@@ -54,7 +54,8 @@ async fn given(web: &Web, asked: &RequestHead) -> Answer {
     }
     let instance = web.one_at(asked, &place).await?;
     let stated = one("contentType").unwrap_or_default();
-    // Who names nothing gets a picture, where the object is one (PS3.18 9.1.2.2.1).
+    // Without a `contentType`, an image instance is returned as a rendered image (PS3.18
+    // 9.1.2.2.1).
     let is_image = !instance.attributes.first(dicom_dictionary_std::tags::ROWS).is_empty();
     let known = ["application/dicom", "image/jpeg", "image/png"];
     let kind = match stated {
@@ -63,20 +64,20 @@ async fn given(web: &Web, asked: &RequestHead) -> Answer {
         stated => {
             let listed = ranges(&[stated]);
             let taken =
-                listed.iter().find_map(|one| known.into_iter().find(|kind| one.takes(kind)));
+                listed.iter().find_map(|one| known.into_iter().find(|kind| one.accepts_type(kind)));
             taken.ok_or_else(|| {
-                not_acceptable(format!("contentType is one of {}", known.join(", ")))
+                not_acceptable(format!("contentType must be one of {}", known.join(", ")))
             })?
         }
     };
-    if !wanted(asked).iter().any(|one| one.takes(kind)) {
-        return Err(not_acceptable(format!("the answer is {kind}")));
+    if !accepted_ranges(asked).iter().any(|one| one.accepts_type(kind)) {
+        return Err(not_acceptable(format!("the response is {kind}, which Accept does not allow")));
     }
     if kind == "application/dicom" {
         return object_in(web, &instance, one("transferSyntax")).await;
     }
     let number = |name: &str| {
-        let wrong = || ApiError::bad_request(format!("{name} is no number that fits"));
+        let wrong = || ApiError::bad_request(format!("{name} must be an unsigned 32-bit integer"));
         one(name).map(|text| text.parse::<u32>().map_err(|_| wrong())).transpose()
     };
     let decimal = |name: &str| one(name).and_then(|text| text.parse::<f64>().ok());
@@ -86,18 +87,22 @@ async fn given(web: &Web, asked: &RequestHead) -> Answer {
             (Some(center), Some(width)) if center.is_finite() && width > 0.0 => {
                 Some(Window { center, width, shape: WindowShape::Linear })
             }
-            _ => return Err(ApiError::bad_request("a window has its center and its width")),
+            _ => {
+                return Err(ApiError::bad_request(
+                    "a window requires a numeric windowCenter and a positive windowWidth",
+                ));
+            }
         },
     };
     let frame = number("frameNumber")?.unwrap_or(1).checked_sub(1).ok_or_else(missing)?;
     let (columns, rows) = (number("columns")?, number("rows")?);
     let side = |pixels: Option<u32>| pixels.unwrap_or(PICTURE_SIDE_MAX).clamp(1, PICTURE_SIDE_MAX);
     let quality = number("imageQuality")?.and_then(|quality| u8::try_from(quality).ok());
-    let picture = PictureRequest {
+    let picture = RenderRequest {
         frame: usize::try_from(frame).unwrap_or(usize::MAX),
         window,
         within: columns.or(rows).map(|_| (side(columns), side(rows))),
         quality: (kind == "image/jpeg").then_some(quality.unwrap_or(JPEG_QUALITY).clamp(1, 100)),
     };
-    shown(web, &instance, picture).await
+    render_instance(web, &instance, picture).await
 }

@@ -1,14 +1,14 @@
-//! Files that were just read: a viewer asks for their frames one by one.
+//! A cache of recently read files, because viewers request frames one at a time.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::Web;
-use super::answer::Answer;
 use super::limits::{OPEN_FILE_MS_MAX, OPEN_FILES_BYTES_MAX};
+use super::responses::WebResult;
 use crate::archive::{ContentKey, ImageBytes, Instance};
 
-/// The bytes of a file, shared by all who look into it.
+/// The bytes of a file, shared by all its readers.
 pub(super) type SharedFile = Arc<ImageBytes>;
 
 struct OpenFile {
@@ -17,13 +17,13 @@ struct OpenFile {
     since_ms: u64,
 }
 
-/// The newest files, up to a number of bytes.
+/// The most recently read files, up to a total size limit.
 #[derive(Default)]
 pub(super) struct OpenFiles(Mutex<VecDeque<OpenFile>>);
 
 impl Web {
-    /// The file of an object that the caller may read.
-    pub(super) async fn file(&self, instance: &Instance) -> Answer<SharedFile> {
+    /// Returns the file of an instance that the caller is authorised to read.
+    pub(super) async fn file(&self, instance: &Instance) -> WebResult<SharedFile> {
         let now_ms = self.archive.gateway().runtime.monotonic_micros() / 1_000;
         let key = instance.content_key();
         if let Some(bytes) = self.files.get(&key, now_ms) {

@@ -1,4 +1,4 @@
-//! Frames (PS3.18 10.4.1.1.6) and long values, as they are stored or decoded.
+//! Retrieves frames (PS3.18 10.4.1.1.6) and bulk data, either as stored or decoded.
 
 use std::sync::Arc;
 
@@ -7,23 +7,23 @@ use axum::response::Response;
 use bytes::Bytes;
 use dicom_dictionary_std::tags;
 use futures::stream::{self, StreamExt};
-use node_ingest::error::ApiError;
-use node_ingest::http::RequestHead;
+use node_gateway::error::ApiError;
+use node_rest::RequestHead;
 use schema_dicom::json::at_path;
 use schema_dicom::{DicomFile, little_endian, syntaxes};
 
 use super::Web;
-use super::accept::{Wanted, not_acceptable, wanted};
-use super::answer::{Answer, AnswerPart, finish, in_parts, whole};
+use super::accept::{MediaRange, accepted_ranges, not_acceptable};
+use super::decode_pool::DecodePool;
 use super::files::SharedFile;
-use super::limits::FRAMES_ASKED_MAX;
-use super::retrieve::{Place, missing};
-use super::turns::Turns;
-use crate::render::{Photometric, PixelForm, RenderError, StoredFrames, decode, is_packed};
+use super::limits::FRAMES_REQUESTED_MAX;
+use super::responses::{ResponsePart, WebResult, finish, multipart_response, single_part_response};
+use super::retrieve::{PathUids, missing};
+use crate::render::{Photometric, PixelLayout, RenderError, StoredFrames, decode, is_packed};
 
 const OCTETS: &str = "application/octet-stream";
 
-/// The media type of packed pixels (PS3.18 table 8.7.3-5).
+/// Returns the media type of encapsulated pixel data (PS3.18 table 8.7.3-5).
 fn media_type(syntax: &str) -> &'static str {
     let Some(rest) = syntax.strip_prefix("1.2.840.10008.1.2.") else { return OCTETS };
     match rest {
@@ -41,41 +41,42 @@ fn media_type(syntax: &str) -> &'static str {
     }
 }
 
-/// In which form frames are given.
-struct FrameForm {
+/// The format in which frames are returned.
+struct FrameFormat {
     media_type: String,
     is_decoded: bool,
     in_parts: bool,
 }
 
-/// The first form of frames that a client takes and that is to be had.
-fn frame_form(stored: &str, wanted: &[Wanted]) -> Answer<FrameForm> {
+/// Selects the first frame format that the client accepts and that is available.
+fn negotiate_frame_format(stored: &str, wanted: &[MediaRange]) -> WebResult<FrameFormat> {
     let (own, is_packed) = (media_type(stored), is_packed(stored));
     let plain = syntaxes::EXPLICIT_LITTLE;
-    let form = |one: &Wanted| {
+    let form = |one: &MediaRange| {
         let is_stored = match one.syntax.as_deref() {
             Some(syntax) => syntax == "*" || syntax == stored,
-            // Octets without a name of their encoding are plain numbers.
+            // An octet stream without a transfer syntax means uncompressed samples.
             None => one.kind != OCTETS || !is_packed,
         };
         let in_parts = one.in_parts != Some(false);
-        if is_packed && is_stored && (one.takes(own) || one.takes(OCTETS)) {
-            let kind = if one.takes(own) { own } else { OCTETS };
+        if is_packed && is_stored && (one.accepts_type(own) || one.accepts_type(OCTETS)) {
+            let kind = if one.accepts_type(own) { own } else { OCTETS };
             let media_type = format!("{kind}; transfer-syntax={stored}");
-            return Some(FrameForm { media_type, is_decoded: false, in_parts });
+            return Some(FrameFormat { media_type, is_decoded: false, in_parts });
         }
         let is_plain = one.syntax.as_deref().is_none_or(|syntax| syntax == "*" || syntax == plain);
-        let is_decoded = one.takes(OCTETS) && (is_plain || (!is_packed && is_stored));
+        let is_decoded = one.accepts_type(OCTETS) && (is_plain || (!is_packed && is_stored));
         let media_type = format!("{OCTETS}; transfer-syntax={plain}");
-        is_decoded.then_some(FrameForm { media_type, is_decoded: is_packed, in_parts })
+        is_decoded.then_some(FrameFormat { media_type, is_decoded: is_packed, in_parts })
     };
     wanted.iter().find_map(form).ok_or_else(|| {
         not_acceptable(format!("frames are stored as {own} with transfer-syntax={stored}"))
     })
 }
 
-/// A refusal in the words of the interface: 404 for what is missing, 406 for what cannot be shown.
-pub(super) fn refusal(error: RenderError) -> ApiError {
+/// Converts a rendering error to an API error: 404 for a missing frame, 406 for data that cannot be
+/// rendered.
+pub(super) fn render_error_to_api(error: RenderError) -> ApiError {
     match error {
         RenderError::NoFrame => missing(),
         RenderError::NoPixels | RenderError::Unsupported(_) | RenderError::Damaged(_) => {
@@ -84,134 +85,141 @@ pub(super) fn refusal(error: RenderError) -> ApiError {
     }
 }
 
-/// The numbers of frames in a path; the first frame is 1.
-pub(super) fn frame_numbers(place: &Place) -> Answer<Vec<usize>> {
+/// Parses the frame numbers in a path, where the first frame is 1.
+pub(super) fn frame_numbers(place: &PathUids) -> WebResult<Vec<usize>> {
     let text = place.get("frames").map(String::as_str).unwrap_or_default();
     let number = |text: &str| text.trim().parse::<usize>().ok()?.checked_sub(1);
     let numbers: Option<Vec<usize>> = text.split(',').map(number).collect();
-    numbers.filter(|numbers| numbers.len() <= FRAMES_ASKED_MAX).ok_or_else(|| {
-        let reason = format!("frames are numbers from 1 on, at most {FRAMES_ASKED_MAX} of them");
+    numbers.filter(|numbers| numbers.len() <= FRAMES_REQUESTED_MAX).ok_or_else(|| {
+        let reason = format!(
+            "frames must be a list of at most {FRAMES_REQUESTED_MAX} numbers, starting at 1"
+        );
         ApiError::bad_request(reason)
     })
 }
 
-pub(super) fn opened(file: &SharedFile) -> Answer<DicomFile<'_>> {
-    let unreadable = |refusal: schema_drafts::Refusal| ApiError::new(refusal.code, refusal.reason);
+pub(super) fn open_dicom_file(file: &SharedFile) -> WebResult<DicomFile<'_>> {
+    let unreadable =
+        |refusal: schema_conversion::Refusal| ApiError::new(refusal.code, refusal.reason);
     DicomFile::open(file.expose()).map_err(unreadable)
 }
 
 pub(super) async fn frames(
     State(web): State<Arc<Web>>,
-    Path(place): Path<Place>,
+    Path(place): Path<PathUids>,
     asked: RequestHead,
 ) -> Response {
-    finish(Box::pin(framed(&web, &place, &asked)).await)
+    finish(Box::pin(retrieve_frames(&web, &place, &asked)).await)
 }
 
-async fn framed(web: &Web, place: &Place, asked: &RequestHead) -> Answer {
+async fn retrieve_frames(web: &Web, place: &PathUids, asked: &RequestHead) -> WebResult {
     asked.only(&["accept"])?;
     let numbers = frame_numbers(place)?;
     let instance = web.one_at(asked, place).await?;
-    let form = frame_form(&instance.syntax, &wanted(asked))?;
+    let form = negotiate_frame_format(&instance.syntax, &accepted_ranges(asked))?;
     let file = web.file(&instance).await?;
     let last = numbers.iter().copied().max().unwrap_or(0);
     let pixels = {
-        let opened = opened(&file)?;
-        PixelForm::of(opened.elements()).map_err(refusal)?
+        let opened = open_dicom_file(&file)?;
+        PixelLayout::of(opened.elements()).map_err(render_error_to_api)?
     };
     if last >= pixels.frames {
         return Err(missing());
     }
     if let ([frame], false) = (numbers.as_slice(), form.in_parts) {
-        let bytes = frame_bytes(&web.turns, &file, (*frame, form.is_decoded)).await?;
-        return Ok(whole(&form.media_type, bytes));
+        let bytes = frame_bytes(&web.turns, &file, *frame, form.is_decoded).await?;
+        return Ok(single_part_response(&form.media_type, bytes));
     }
     if !form.in_parts {
-        return Err(not_acceptable("several frames are given as multipart/related"));
+        return Err(not_acceptable("several frames are only available as multipart/related"));
     }
-    // The first one tells whether they can be had, before anything is sent.
-    let first = frame_bytes(&web.turns, &file, (numbers[0], form.is_decoded)).await?;
+    // Read the first frame before sending anything, to check that the frames are available.
+    let first = frame_bytes(&web.turns, &file, numbers[0], form.is_decoded).await?;
     let kind = form.media_type.split(';').next().unwrap_or_default().to_owned();
     let turns = web.turns.clone();
     let rest = stream::iter(numbers.into_iter().skip(1)).then(move |frame| {
         let (file, turns) = (Arc::clone(&file), turns.clone());
-        async move { frame_bytes(&turns, &file, (frame, form.is_decoded)).await }
+        async move { frame_bytes(&turns, &file, frame, form.is_decoded).await }
     });
     let parts = stream::once(async { Ok(first) }).chain(rest);
     let media_type = form.media_type;
     let parts =
-        parts.map(move |bytes| Ok(AnswerPart { media_type: media_type.clone(), bytes: bytes? }));
-    Ok(in_parts((&kind, web.boundary()), parts))
+        parts.map(move |bytes| Ok(ResponsePart { media_type: media_type.clone(), bytes: bytes? }));
+    Ok(multipart_response(&kind, web.boundary(), parts))
 }
 
-/// A frame, as it is stored or decoded, which may take a while.
+/// Returns a frame, either as stored or decoded. Decoding can be slow.
 async fn frame_bytes(
-    turns: &Turns,
+    turns: &DecodePool,
     file: &SharedFile,
-    (frame, is_decoded): (usize, bool),
-) -> Answer<Bytes> {
+    frame: usize,
+    is_decoded: bool,
+) -> WebResult<Bytes> {
     let file = Arc::clone(file);
     let work = move || {
-        let opened = opened(&file)?;
+        let opened = open_dicom_file(&file)?;
         let elements = opened.elements();
-        let form = PixelForm::of(elements.clone()).map_err(refusal)?;
-        let frames = StoredFrames::find(elements, &opened.syntax, form.frames).map_err(refusal)?;
-        let bytes = match frames.packed_frame(frame) {
+        let form = PixelLayout::of(elements.clone()).map_err(render_error_to_api)?;
+        let frames = StoredFrames::find(elements, &opened.syntax, form.frames)
+            .map_err(render_error_to_api)?;
+        let bytes = match frames.encapsulated_frame(frame) {
             Some(packed) if !is_decoded => packed,
-            None => frames.plain_frame(&form, frame),
-            Some(_) => decode(&frames, (&form, &opened.syntax), frame).and_then(|samples| {
-                // Whoever reads them goes by what the object says of its colours.
+            None => frames.native_frame(&form, frame),
+            Some(_) => decode(&frames, &form, &opened.syntax, frame).and_then(|samples| {
+                // Clients interpret the samples by the instance's photometric interpretation, so
+                // the decoded samples must match it.
                 let is_told = samples.photometric == form.photometric
                     || matches!(form.photometric, Photometric::YbrRct | Photometric::YbrIct);
-                let other = RenderError::Unsupported("these colours without their compression");
+                let other = RenderError::Unsupported("decompressing this colour space");
                 if is_told { Ok(samples.to_little_endian(form.bits_allocated)) } else { Err(other) }
             }),
         };
-        bytes.map(Bytes::from).map_err(refusal)
+        bytes.map(Bytes::from).map_err(render_error_to_api)
     };
     turns.take(work).await
 }
 
 pub(super) async fn bulk_data(
     State(web): State<Arc<Web>>,
-    Path(place): Path<Place>,
+    Path(place): Path<PathUids>,
     asked: RequestHead,
 ) -> Response {
     finish(Box::pin(bulk(&web, place, &asked)).await)
 }
 
-async fn bulk(web: &Web, mut place: Place, asked: &RequestHead) -> Answer {
+async fn bulk(web: &Web, mut place: PathUids, asked: &RequestHead) -> WebResult {
     asked.only(&["accept"])?;
     let path = place.remove("path").unwrap_or_default();
     let instance = web.one_at(asked, &place).await?;
     let file = web.file(&instance).await?;
     let packed_frames = {
-        let opened = opened(&file)?;
+        let opened = open_dicom_file(&file)?;
         let is_pixels = path == schema_dicom::json::tag_text(tags::PIXEL_DATA);
-        let form = PixelForm::of(opened.elements()).ok().filter(|_| is_pixels);
+        let form = PixelLayout::of(opened.elements()).ok().filter(|_| is_pixels);
         form.filter(|_| is_packed(&opened.syntax)).map(|form| form.frames)
     };
     if let Some(frames) = packed_frames {
-        // Packed pixels are their frames.
+        // Encapsulated pixel data is returned as its frames.
         let numbers: Vec<String> =
-            (1..=frames.min(FRAMES_ASKED_MAX)).map(|one| one.to_string()).collect();
+            (1..=frames.min(FRAMES_REQUESTED_MAX)).map(|one| one.to_string()).collect();
         place.insert("frames".to_owned(), numbers.join(","));
-        return framed(web, &place, asked).await;
+        return retrieve_frames(web, &place, asked).await;
     }
-    let wanted = wanted(asked);
-    let wanted = wanted.iter().find(|one| one.takes(OCTETS));
-    let wanted = wanted.ok_or_else(|| not_acceptable("long values are given as octets"))?;
+    let wanted = accepted_ranges(asked);
+    let wanted = wanted.iter().find(|one| one.accepts_type(OCTETS));
+    let wanted = wanted
+        .ok_or_else(|| not_acceptable("bulk data is only available as application/octet-stream"))?;
     let bytes = {
-        let opened = opened(&file)?;
+        let opened = open_dicom_file(&file)?;
         let element = at_path(opened.elements(), &path).ok_or_else(missing)?;
         Bytes::from(little_endian(&element))
     };
     if wanted.in_parts != Some(true) {
-        return Ok(whole(OCTETS, bytes));
+        return Ok(single_part_response(OCTETS, bytes));
     }
     let media_type = format!("{OCTETS}; transfer-syntax={}", syntaxes::EXPLICIT_LITTLE);
-    let part = stream::once(async { Ok(AnswerPart { media_type, bytes }) });
-    Ok(in_parts((OCTETS, web.boundary()), part))
+    let part = stream::once(async { Ok(ResponsePart { media_type, bytes }) });
+    Ok(multipart_response(OCTETS, web.boundary(), part))
 }
 
 #[cfg(test)]
@@ -220,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_get_frames_in_a_form_that_they_know() {
+    fn frames_are_returned_in_a_format_the_client_accepts() {
         const JPEG: &str = "1.2.840.10008.1.2.4.50";
         const PLAIN: &str = "application/octet-stream; transfer-syntax=1.2.840.10008.1.2.1";
         let octets = "multipart/related; type=\"application/octet-stream\"";
@@ -239,7 +247,7 @@ mod tests {
             (syntaxes::IMPLICIT_LITTLE, "image/jpeg", None),
         ];
         for (stored, accept, expected) in cases {
-            let form = frame_form(stored, &ranges(&[accept]));
+            let form = negotiate_frame_format(stored, &ranges(&[accept]));
             assert_eq!(
                 form.ok().map(|form| form.media_type).as_deref(),
                 expected,

@@ -1,45 +1,47 @@
 //! Limits of DICOMweb (LIM-1).
 
-/// Bytes of objects that are on their way in at once, over all requests.
+/// Maximum total size of the instances being uploaded across all requests, in bytes.
 pub const STORED_BYTES_IN_FLIGHT_MAX: usize = 1024 * 1024 * 1024;
-/// Bytes that one permit for them stands for.
+/// Number of bytes that one permit of the upload budget represents.
 pub const BUDGET_UNIT_BYTES: usize = 4 * 1024;
-/// Bytes of one part of a request.
+/// Maximum size of one part of a request, in bytes.
 pub const PART_BYTES_MAX: usize = 512 * 1024 * 1024;
-/// Bytes of the headers of a part.
+/// Maximum size of the headers of a part, in bytes.
 pub const PART_HEAD_BYTES_MAX: usize = 16 * 1024;
-/// Parts of a request that describes objects in JSON.
+/// Maximum number of parts in a request that describes instances with JSON metadata.
 pub const DESCRIBED_PARTS_MAX: usize = 10_000;
-/// Ratio of the bulk data that such descriptions reference to the size of their request.
+/// Maximum total size of the bulk data that JSON metadata references, as a multiple of the size of
+/// the request. Bulk data counts once for each reference.
 pub const BULK_USES_MAX: usize = 4;
-/// Milliseconds without anything of a request that is not yet whole.
-pub const BODY_PAUSE_MS_MAX: u64 = 30_000;
-/// Objects of one request that are stored side by side.
+/// Idle timeout while reading a request body, in milliseconds.
+pub const BODY_IDLE_MS_MAX: u64 = 30_000;
+/// Maximum number of instances of one request that are stored concurrently.
 pub const STORED_AT_ONCE_MAX: usize = 8;
-/// Matches of one question.
+/// Maximum number of matches for one query.
 pub const MATCHES_MAX: usize = 5_000;
-/// Frames that one request may name.
-pub const FRAMES_ASKED_MAX: usize = 10_000;
-/// Bytes of a file that are read to tell what it says.
+/// Maximum number of frames in one request.
+pub const FRAMES_REQUESTED_MAX: usize = 10_000;
+/// Number of bytes of a file that are initially read to obtain its metadata.
 pub const HEAD_BYTES: u64 = 128 * 1024;
-/// Bytes of a retrieval up to which all of its files are verified before the response starts. Of a
-/// larger one only the end of each file is.
+/// Maximum size, in bytes, of a retrieval whose files are fully verified before the response
+/// starts. For a larger retrieval, only the end of each file is verified.
 pub const VERIFIED_AHEAD_BYTES_MAX: u64 = 256 * 1024 * 1024;
-/// Files that are read side by side for one answer.
+/// Maximum number of files that are read concurrently for one response.
 pub const READ_AT_ONCE_MAX: usize = 8;
-/// Bytes of a value that is told with the others; a longer one is fetched apart.
+/// Maximum size of a value that is inlined in metadata, in bytes. A longer value is fetched
+/// separately as bulk data.
 pub const INLINE_BYTES_MAX: usize = 2 * 1024;
-/// Bytes of files that are kept open, because viewers ask frame by frame.
+/// Maximum total size of cached files, in bytes. Files are cached because viewers request one frame
+/// at a time.
 pub const OPEN_FILES_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// Milliseconds that a file is kept open.
+/// Time for which a file is cached, in milliseconds.
 pub const OPEN_FILE_MS_MAX: u64 = 60_000;
-/// Studies that are open in viewers at once; looks into further ones are recorded one by one.
+/// Maximum number of studies tracked as open in viewers. Beyond this limit, each request for an
+/// untracked study gets its own audit record.
 pub const OPEN_STUDIES_MAX: usize = 10_000;
-/// Milliseconds after which a look into an open study is another access.
+/// Time after which a request for an open study is audited as a new access, in milliseconds.
 pub const OPEN_STUDY_MS_MAX: u64 = 600_000;
-/// Frames that are decoded at once.
+/// Maximum number of frames that are decoded concurrently.
 pub const DECODED_AT_ONCE_MAX: usize = 4;
-/// Letters of a UID (PS3.5, 9.1).
-pub const UID_LENGTH_MAX: usize = 64;
-/// Media types that a client may name.
-pub const WANTED_MAX: usize = 64;
+/// Maximum number of media ranges that a client may specify.
+pub const MEDIA_RANGES_MAX: usize = 64;

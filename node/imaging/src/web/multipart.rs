@@ -1,42 +1,43 @@
-//! Reads requests in parts (RFC 2046, RFC 2387) while they arrive: only one part is held at a time.
+//! Streaming parser for multipart requests (RFC 2046, RFC 2387). Only one part is buffered at a
+//! time.
 
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::stream::{Stream, StreamExt};
-use node_ingest::error::ApiError;
+use node_gateway::error::ApiError;
 use schema_types::error_code::ErrorCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::accept::split;
-use super::answer::Answer;
-use super::limits::{BODY_PAUSE_MS_MAX, BUDGET_UNIT_BYTES, PART_BYTES_MAX, PART_HEAD_BYTES_MAX};
+use super::limits::{BODY_IDLE_MS_MAX, BUDGET_UNIT_BYTES, PART_BYTES_MAX, PART_HEAD_BYTES_MAX};
+use super::responses::WebResult;
 
-/// Milliseconds after which somebody may try again.
+/// Retry delay that is suggested to the client, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
 
 /// A part of a request.
 pub(super) struct SentPart {
-    /// Its media type without parameters; may be empty.
+    /// The media type without parameters. May be empty.
     pub(super) media_type: String,
-    /// Its transfer syntax, where the media type names one.
+    /// The transfer syntax, if the media type specifies one.
     pub(super) syntax: Option<String>,
-    /// Where others say that it is.
+    /// The `Content-Location` by which other parts refer to this part.
     pub(super) location: Option<String>,
     pub(super) bytes: Vec<u8>,
-    /// Its share of the memory for all requests.
+    /// This part's share of the memory budget for all requests.
     _room: Vec<OwnedSemaphorePermit>,
 }
 
 impl SentPart {
-    /// A file that was made of other parts.
+    /// Creates a part for a file that was assembled from other parts.
     pub(super) fn of_file(bytes: Vec<u8>) -> Self {
         let (media_type, _room) = ("application/dicom".to_owned(), Vec::new());
         Self { media_type, syntax: None, location: None, bytes, _room }
     }
 }
 
-/// A parameter of a media type.
+/// Returns a parameter of a media type.
 pub(super) fn parameter<'a>(media_type: &'a str, name: &str) -> Option<&'a str> {
     let parameters = split(media_type, ';').into_iter().skip(1);
     parameters.filter_map(|one| one.split_once('=')).find_map(|(known, value)| {
@@ -45,21 +46,21 @@ pub(super) fn parameter<'a>(media_type: &'a str, name: &str) -> Option<&'a str> 
     })
 }
 
-/// The parts of a body.
+/// A reader of the parts of a request body.
 pub(super) struct SentParts<S> {
     body: S,
     room: std::sync::Arc<Semaphore>,
-    /// What came and was not given out.
+    /// Bytes that were received but not yet consumed.
     held: BytesMut,
     held_room: Vec<OwnedSemaphorePermit>,
-    /// What stands between parts. The first one lacks its line break.
+    /// The delimiter between parts. The first delimiter in a body lacks the leading line break.
     delimiter: Vec<u8>,
     has_begun: bool,
     is_over: bool,
 }
 
 fn malformed(reason: &str) -> ApiError {
-    ApiError::bad_request(format!("the parts of the request: {reason}"))
+    ApiError::bad_request(format!("invalid multipart request: {reason}"))
 }
 
 impl<S, E> SentParts<S>
@@ -80,16 +81,17 @@ where
         }
     }
 
-    /// Waits for more; an error at the end, because the last part is not closed.
-    async fn more(&mut self) -> Answer<()> {
-        let pause = Duration::from_millis(BODY_PAUSE_MS_MAX);
+    /// Reads more data. The end of the body is an error here, because the last part has not been
+    /// closed.
+    async fn more(&mut self) -> WebResult<()> {
+        let pause = Duration::from_millis(BODY_IDLE_MS_MAX);
         let Ok(next) = tokio::time::timeout(pause, self.body.next()).await else {
-            return Err(malformed("the rest did not come in time").with_status(408));
+            return Err(malformed("timed out waiting for the rest of the body").with_status(408));
         };
         let chunk = match next {
             Some(Ok(chunk)) => chunk,
-            Some(Err(_)) => return Err(malformed("they were cut off")),
-            None => return Err(malformed("the last one has no end")),
+            Some(Err(_)) => return Err(malformed("the body is truncated")),
+            None => return Err(malformed("the last part has no closing boundary")),
         };
         let units = u32::try_from(chunk.len().div_ceil(BUDGET_UNIT_BYTES)).unwrap_or(u32::MAX);
         let share = std::sync::Arc::clone(&self.room).try_acquire_many_owned(units);
@@ -99,8 +101,8 @@ where
         Ok(())
     }
 
-    /// Takes everything before a mark, and the mark.
-    async fn until(&mut self, mark: &[u8], bytes_max: usize) -> Answer<BytesMut> {
+    /// Consumes the data up to and including `mark`, and returns the data before it.
+    async fn until(&mut self, mark: &[u8], bytes_max: usize) -> WebResult<BytesMut> {
         let mut looked_at = 0;
         loop {
             if let Some(at) = find(&self.held, mark, looked_at) {
@@ -117,16 +119,17 @@ where
         }
     }
 
-    /// The next part; `None` after the last one.
+    /// Returns the next part, or `None` after the last one.
     ///
     /// # Errors
-    /// When the body is malformed, too large or cut off, or there is no room for it.
-    pub(super) async fn next(&mut self) -> Answer<Option<SentPart>> {
+    /// Fails if the body is malformed, too large or truncated, or if the memory budget is
+    /// exhausted.
+    pub(super) async fn next(&mut self) -> WebResult<Option<SentPart>> {
         if self.is_over {
             return Ok(None);
         }
         if !std::mem::replace(&mut self.has_begun, true) {
-            // What stands before the first part is nothing.
+            // Discard the preamble before the first part.
             let delimiter = self.delimiter.clone();
             self.until(&delimiter, PART_HEAD_BYTES_MAX).await?;
         }
@@ -137,7 +140,7 @@ where
             self.is_over = true;
             return Ok(None);
         }
-        // Blanks may follow the boundary.
+        // Whitespace may follow the boundary.
         self.until(b"\r\n", PART_HEAD_BYTES_MAX).await?;
         let mut head = Vec::new();
         loop {
@@ -147,7 +150,7 @@ where
             }
             head.push(String::from_utf8_lossy(&line).into_owned());
             if head.iter().map(String::len).sum::<usize>() > PART_HEAD_BYTES_MAX {
-                return Err(malformed("one has too many headers"));
+                return Err(malformed("the headers of a part are too large"));
             }
         }
         let header = |name: &str| {
@@ -166,7 +169,7 @@ where
     }
 }
 
-/// Where a mark that begins with a line break stands, from some place on.
+/// Returns the position of `mark`, which starts with a line break, searching from offset `from`.
 fn find(held: &[u8], mark: &[u8], from: usize) -> Option<usize> {
     let (first, mut at) = (*mark.first()?, from);
     loop {
@@ -186,7 +189,7 @@ mod tests {
 
     use super::*;
 
-    async fn read(body: &[u8], chunk: usize) -> Answer<Vec<(String, Option<String>, Vec<u8>)>> {
+    async fn read(body: &[u8], chunk: usize) -> WebResult<Vec<(String, Option<String>, Vec<u8>)>> {
         let chunks = body.chunks(chunk).map(Bytes::copy_from_slice).map(Ok::<_, ()>);
         let chunks = stream::iter(chunks.collect::<Vec<_>>());
         let mut parts = SentParts::new(chunks, "b", Arc::new(Semaphore::new(1_000)));
@@ -198,7 +201,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn parts_are_read_however_they_arrive() {
+    async fn parts_are_parsed_regardless_of_chunk_size() {
         let body =
             b"before\r\n--b \r\nContent-Type: Application/DICOM; a=b\r\n\r\n\r\n--\r\r\n-\r\n\
             --b\r\nContent-Location: x\r\n\r\n\r\n--b\r\n\r\nlast\r\n--b--\r\nafter";

@@ -1,24 +1,25 @@
-//! Responses for several instances of which some are lost. The status is sent before the files, so
-//! they are checked first; a response without all of them is 206 with a Warning (LOSS-1).
+//! Partial responses, for retrievals in which some files are lost. The status is sent before the
+//! files, so the files are checked first. A response that omits any of them has status 206 and a
+//! Warning header (LOSS-1).
 
 use std::ops::Range;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use futures::stream::{self, StreamExt as _};
-use node_ingest::error::ApiError;
+use node_gateway::error::ApiError;
 use schema_types::error_code::ErrorCode;
 
 use super::Web;
-use super::answer::Answer;
 use super::limits::READ_AT_ONCE_MAX;
+use super::responses::WebResult;
 use crate::archive::Instance;
 
 /// The number of instances that a response omits.
 pub(super) struct Omitted(usize);
 
 impl Omitted {
-    /// Marks a response as partial, if it is.
+    /// Marks a response as partial if any instances were omitted.
     pub(super) fn mark(&self, mut response: Response) -> Response {
         if self.0 == 0 {
             return response;
@@ -34,13 +35,13 @@ impl Omitted {
 }
 
 impl Web {
-    /// The instances whose file is intact in a range that depends on its length. It is an error if
-    /// there are none.
+    /// Returns the instances whose file is intact in the byte range that `range` computes from the
+    /// file length. Fails if no file is intact.
     pub(super) async fn intact(
         &self,
         instances: Vec<Instance>,
         range: fn(u64) -> Range<u64>,
-    ) -> Answer<(Vec<Instance>, Omitted)> {
+    ) -> WebResult<(Vec<Instance>, Omitted)> {
         let (mut intact, count) = (Vec::new(), instances.len());
         let checks = stream::iter(instances).map(|instance| {
             let archive = self.archive.clone();

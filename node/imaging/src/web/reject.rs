@@ -7,17 +7,17 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use chrono::{DateTime, SecondsFormat};
-use node_ingest::http::RequestHead;
+use node_rest::RequestHead;
 use serde_json::{Value, json};
 
 use super::Web;
-use super::answer::{finish, whole};
-use super::retrieve::{Place, selection};
+use super::responses::{finish, single_part_response};
+use super::retrieve::{PathUids, selection};
 use crate::archive::RejectedInstance;
 
 pub(super) async fn delete(
     State(web): State<Arc<Web>>,
-    Path(place): Path<Place>,
+    Path(place): Path<PathUids>,
     asked: RequestHead,
 ) -> Response {
     let deleted = async {
@@ -30,7 +30,7 @@ pub(super) async fn delete(
 
 pub(super) async fn restore(
     State(web): State<Arc<Web>>,
-    Path(place): Path<Place>,
+    Path(place): Path<PathUids>,
     asked: RequestHead,
 ) -> Response {
     let restored = async {
@@ -40,21 +40,21 @@ pub(super) async fn restore(
             Some((_, note)) => web.archive.restore_rejected(caller, &selection, note).await?,
             None => web.archive.restore(caller, &selection).await?,
         };
-        Ok(whole("application/json", json!({ "restored": count }).to_string()))
+        Ok(single_part_response("application/json", json!({ "restored": count }).to_string()))
     };
     finish(Box::pin(restored).await)
 }
 
 pub(super) async fn rejected(
     State(web): State<Arc<Web>>,
-    Path(place): Path<Place>,
+    Path(place): Path<PathUids>,
     asked: RequestHead,
 ) -> Response {
     let listed = async {
         asked.only(&[])?;
         let rejected = web.archive.rejected(&asked.caller, &selection(&place)).await?;
         let items: Vec<Value> = rejected.iter().map(to_json).collect();
-        Ok(whole("application/json", Value::from(items).to_string()))
+        Ok(single_part_response("application/json", Value::from(items).to_string()))
     };
     finish(Box::pin(listed).await)
 }

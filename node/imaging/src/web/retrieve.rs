@@ -1,4 +1,4 @@
-//! WADO-RS (PS3.18 10.4): objects of a study, a series or a single one, and what they say.
+//! WADO-RS (PS3.18 10.4): retrieves a study, a series or a single instance, or their metadata.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -9,27 +9,27 @@ use axum::response::Response;
 use bytes::Bytes;
 use dicom_dictionary_std::tags;
 use futures::stream::{self, StreamExt};
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Caller;
-use node_ingest::http::RequestHead;
-use schema_dicom::json::{BulkPlace, to_json_text};
+use node_gateway::context::Caller;
+use node_gateway::error::ApiError;
+use node_rest::RequestHead;
+use schema_dicom::json::{BulkDataLocation, to_json_text};
 use schema_dicom::{DicomFile, Elements, encode_file_head, recode, syntaxes};
 use schema_types::error_code::ErrorCode;
 
 use super::Web;
-use super::accept::{Wanted, check_json, not_acceptable, wanted};
-use super::answer::{Answer, AnswerPart, finish, in_parts, whole};
+use super::accept::{MediaRange, accepted_ranges, check_json, not_acceptable};
 use super::limits::{HEAD_BYTES, INLINE_BYTES_MAX, READ_AT_ONCE_MAX, VERIFIED_AHEAD_BYTES_MAX};
+use super::responses::{ResponsePart, WebResult, finish, multipart_response, single_part_response};
 use crate::archive::{Instance, Selection, not_rewritable};
 use crate::render::is_packed;
 
 const DICOM: &str = "application/dicom";
 
 /// The UIDs in a path.
-pub(super) type Place = BTreeMap<String, String>;
+pub(super) type PathUids = BTreeMap<String, String>;
 
-/// The instances that a path selects.
-pub(super) fn selection(place: &Place) -> Selection {
+/// Returns the selection of instances that a path specifies.
+pub(super) fn selection(place: &PathUids) -> Selection {
     Selection {
         study: place.get("study").cloned().unwrap_or_default(),
         series: place.get("series").cloned(),
@@ -38,8 +38,9 @@ pub(super) fn selection(place: &Place) -> Selection {
 }
 
 impl Web {
-    /// The objects at a place that somebody may read, in the order of their numbers.
-    pub(super) async fn at(&self, caller: &Caller, place: &Place) -> Answer<Vec<Instance>> {
+    /// Returns the instances at a path that the caller may read, ordered by series and instance
+    /// number.
+    pub(super) async fn at(&self, caller: &Caller, place: &PathUids) -> WebResult<Vec<Instance>> {
         let mut found = self.archive.instances(caller, &[selection(place)]).await?;
         if found.is_empty() {
             return Err(missing());
@@ -52,52 +53,57 @@ impl Web {
         Ok(found)
     }
 
-    /// The single object at a place.
-    pub(super) async fn one_at(&self, asked: &RequestHead, place: &Place) -> Answer<Instance> {
+    /// Returns the single instance at a path.
+    pub(super) async fn one_at(
+        &self,
+        asked: &RequestHead,
+        place: &PathUids,
+    ) -> WebResult<Instance> {
         let study = place.get("study").map(String::as_str).unwrap_or_default();
         let found = self.at(&self.viewer(asked, study), place).await?;
         found.into_iter().next().ok_or_else(missing)
     }
 
-    /// What separates the parts of an answer.
+    /// Generates a boundary for a multipart response.
     pub(super) fn boundary(&self) -> String {
         format!("part-{}", self.archive.gateway().fresh_id())
     }
 }
 
-/// Nothing is there, or nothing that the caller may know of.
+/// Returns the error for images that do not exist or that are hidden from the caller.
 pub(super) fn missing() -> ApiError {
     ApiError::new(ErrorCode::FhirNotFound, "there are no such images")
 }
 
 pub(super) async fn objects(
     State(web): State<Arc<Web>>,
-    Path(place): Path<Place>,
+    Path(place): Path<PathUids>,
     asked: RequestHead,
 ) -> Response {
-    finish(Box::pin(retrieved(&web, &place, &asked)).await)
+    finish(Box::pin(retrieve_instances(&web, &place, &asked)).await)
 }
 
-async fn retrieved(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer {
+async fn retrieve_instances(web: &Arc<Web>, place: &PathUids, asked: &RequestHead) -> WebResult {
     asked.only(&["accept"])?;
-    let wanted: Vec<Wanted> = wanted(asked).into_iter().filter(|one| one.takes(DICOM)).collect();
+    let wanted: Vec<MediaRange> =
+        accepted_ranges(asked).into_iter().filter(|one| one.accepts_type(DICOM)).collect();
     let Some(best) = wanted.first() else {
-        return Err(not_acceptable("objects are given as application/dicom"));
+        return Err(not_acceptable("instances are only available as application/dicom"));
     };
     let is_single = place.contains_key("instance") && best.in_parts != Some(true);
     if !is_single && best.in_parts == Some(false) {
-        return Err(not_acceptable("several objects are given as multipart/related"));
+        return Err(not_acceptable("several instances are only available as multipart/related"));
     }
     let study = place.get("study").map(String::as_str).unwrap_or_default();
     let found = web.at(&web.viewer(asked, study), place).await?;
     let syntaxes: Vec<Option<String>> = wanted.into_iter().map(|one| one.syntax).collect();
     for instance in &found {
-        form(instance, &syntaxes)?;
+        negotiate_encoding(instance, &syntaxes)?;
     }
     if let [instance] = found.as_slice()
         && is_single
     {
-        return Ok(whole(DICOM, object(web, instance, &syntaxes).await?));
+        return Ok(single_part_response(DICOM, object(web, instance, &syntaxes).await?));
     }
     let is_small = found.iter().map(|one| one.length).sum::<u64>() <= VERIFIED_AHEAD_BYTES_MAX;
     let checked: fn(u64) -> Range<u64> =
@@ -109,55 +115,60 @@ async fn retrieved(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer
             let (web, syntaxes) = (Arc::clone(&web), Arc::clone(&syntaxes));
             async move {
                 let bytes = object(&web, &instance, &syntaxes).await?;
-                Ok(AnswerPart { media_type: DICOM.to_owned(), bytes })
+                Ok(ResponsePart { media_type: DICOM.to_owned(), bytes })
             }
         }
     });
-    Ok(omitted.mark(in_parts((DICOM, web.boundary()), parts.buffered(2))))
+    Ok(omitted.mark(multipart_response(DICOM, web.boundary(), parts.buffered(2))))
 }
 
-/// How an object is given.
+/// The encoding in which an instance is returned.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Form {
+enum OutputEncoding {
     Stored,
     ExplicitLittle,
 }
 
-/// In the first encoding that a client takes. Who names none gets it as it is stored: whatever else
-/// would cost time and could lose something.
-fn form(instance: &Instance, syntaxes: &[Option<String>]) -> Answer<Form> {
+/// Selects the first available transfer syntax that the client accepts. If none is requested, the
+/// instance is returned as stored, because transcoding takes time and may lose data.
+fn negotiate_encoding(
+    instance: &Instance,
+    syntaxes: &[Option<String>],
+) -> WebResult<OutputEncoding> {
     let one = |wanted: &Option<String>| match wanted.as_deref() {
-        None | Some("*") => Some(Form::Stored),
-        Some(wanted) if wanted == instance.syntax => Some(Form::Stored),
+        None | Some("*") => Some(OutputEncoding::Stored),
+        Some(wanted) if wanted == instance.syntax => Some(OutputEncoding::Stored),
         Some(syntaxes::EXPLICIT_LITTLE) if !is_packed(&instance.syntax) => {
-            Some(Form::ExplicitLittle)
+            Some(OutputEncoding::ExplicitLittle)
         }
         Some(_) => None,
     };
     syntaxes.iter().find_map(one).ok_or_else(|| {
         let stored = &instance.syntax;
-        not_acceptable(format!("an object is stored as {stored} and cannot be given otherwise"))
+        not_acceptable(format!(
+            "an instance is stored as {stored} and cannot be transcoded as requested"
+        ))
     })
 }
 
-async fn object(web: &Web, instance: &Instance, syntaxes: &[Option<String>]) -> Answer<Bytes> {
+async fn object(web: &Web, instance: &Instance, syntaxes: &[Option<String>]) -> WebResult<Bytes> {
     let bytes = web.archive.retrieve(instance).await?;
-    let form = form(instance, syntaxes)?;
+    let form = negotiate_encoding(instance, syntaxes)?;
     let file = DicomFile::open(bytes.expose())
         .map_err(|refusal| ApiError::new(refusal.code, refusal.reason))?;
-    if form == Form::Stored && file.has_head && !file.sop_instance.is_empty() {
+    if form == OutputEncoding::Stored && file.has_head && !file.sop_instance.is_empty() {
         return Ok(bytes.expose().clone());
     }
-    // Some senders leave out the head; no client could read the file.
+    // Some senders omit the file meta information, without which clients cannot read the file.
     let (syntax, data_set) = match form {
-        Form::Stored => {
+        OutputEncoding::Stored => {
             let body = bytes.expose().get(file.data_set_at..).unwrap_or_default();
             (instance.syntax.as_str(), body.to_vec())
         }
-        Form::ExplicitLittle => {
+        OutputEncoding::ExplicitLittle => {
             let recoded = recode(&file, syntaxes::EXPLICIT_LITTLE);
             let damaged =
-                || not_acceptable("the object is damaged: it is only given as it is stored");
+                || not_acceptable("the instance is corrupt and can only be returned as stored");
             (syntaxes::EXPLICIT_LITTLE, recoded.ok_or_else(damaged)?)
         }
     };
@@ -166,22 +177,22 @@ async fn object(web: &Web, instance: &Instance, syntaxes: &[Option<String>]) -> 
     Ok(Bytes::from(written))
 }
 
-/// A single object in an encoding; `None`: as it is stored.
-pub(super) async fn object_in(web: &Web, instance: &Instance, syntax: Option<&str>) -> Answer {
+/// Returns a single instance in a transfer syntax, or as stored if `syntax` is `None`.
+pub(super) async fn object_in(web: &Web, instance: &Instance, syntax: Option<&str>) -> WebResult {
     let syntaxes = [syntax.map(str::to_owned)];
-    Ok(whole(DICOM, object(web, instance, &syntaxes).await?))
+    Ok(single_part_response(DICOM, object(web, instance, &syntaxes).await?))
 }
 
 pub(super) async fn metadata(
     State(web): State<Arc<Web>>,
-    Path(place): Path<Place>,
+    Path(place): Path<PathUids>,
     asked: RequestHead,
 ) -> Response {
-    finish(Box::pin(described(&web, &place, &asked)).await)
+    finish(Box::pin(retrieve_metadata(&web, &place, &asked)).await)
 }
 
-/// Everything but long values: JSON that is made while it is sent.
-async fn described(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer {
+/// Streams the metadata as JSON: all attributes except bulk data.
+async fn retrieve_metadata(web: &Arc<Web>, place: &PathUids, asked: &RequestHead) -> WebResult {
     asked.only(&["accept"])?;
     check_json(asked)?;
     let study = place.get("study").map(String::as_str).unwrap_or_default();
@@ -200,13 +211,14 @@ async fn described(web: &Arc<Web>, place: &Place, asked: &RequestHead) -> Answer
         Ok::<_, std::io::Error>(Bytes::from(format!("{lead}{one}")))
     });
     let told = told.chain(stream::once(async { Ok(Bytes::from_static(b"]")) }));
-    Ok(omitted.mark(whole("application/dicom+json", axum::body::Body::from_stream(told))))
+    Ok(omitted
+        .mark(single_part_response("application/dicom+json", axum::body::Body::from_stream(told))))
 }
 
-async fn description(web: &Web, instance: &Instance, base: &str) -> Answer<String> {
+async fn description(web: &Web, instance: &Instance, base: &str) -> WebResult<String> {
     let Instance { study, series, instance: uid, length, .. } = instance;
     let url = format!("{base}/dicom-web/studies/{study}/series/{series}/instances/{uid}/bulkdata");
-    let bulk = BulkPlace { url: &url, inline_bytes_max: INLINE_BYTES_MAX };
+    let bulk = BulkDataLocation { url: &url, inline_bytes_max: INLINE_BYTES_MAX };
     let mut wanted = HEAD_BYTES.min(*length);
     if instance.syntax == syntaxes::DEFLATED {
         wanted = *length;
@@ -215,8 +227,8 @@ async fn description(web: &Web, instance: &Instance, base: &str) -> Answer<Strin
         let bytes = web.archive.read_range(instance, 0..wanted).await?;
         let file = DicomFile::open(bytes.expose())
             .map_err(|refusal| ApiError::new(refusal.code, refusal.reason))?;
-        // Pixels stand at the end, and are not told.
-        let is_enough = file.cut_in().is_none_or(|tag| tag >= tags::FLOAT_PIXEL_DATA);
+        // The pixel data is at the end of the file and is not part of the metadata.
+        let is_enough = file.truncated_in().is_none_or(|tag| tag >= tags::FLOAT_PIXEL_DATA);
         if wanted >= *length || (is_enough && file.elements().any(|one| one.is_cut)) {
             return header_json(web, instance, &file, bulk);
         }
@@ -224,13 +236,14 @@ async fn description(web: &Web, instance: &Instance, base: &str) -> Answer<Strin
     }
 }
 
-/// The attributes of a file with the patient's current identity: all of them, or an error.
+/// Returns all attributes of a file as JSON, with the patient's current identity. Fails instead of
+/// returning only some of them.
 fn header_json(
     web: &Web,
     instance: &Instance,
     file: &DicomFile<'_>,
-    bulk: BulkPlace<'_>,
-) -> Answer<String> {
+    bulk: BulkDataLocation<'_>,
+) -> WebResult<String> {
     let incomplete = || not_acceptable("the header is too large or too deep: retrieve the file");
     if !file.is_complete() && file.elements().all(|one| one.tag < tags::FLOAT_PIXEL_DATA) {
         return Err(incomplete());

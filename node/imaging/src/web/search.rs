@@ -1,4 +1,4 @@
-//! QIDO-RS (PS3.18 10.6): finds studies, series and objects.
+//! QIDO-RS (PS3.18 10.6): searches for studies, series and instances.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use axum::response::Response;
 use dicom_core::dictionary::{DataDictionary as _, DataDictionaryEntry as _};
 use dicom_core::{Tag, VR};
 use dicom_dictionary_std::{StandardDataDictionary, tags};
-use node_ingest::error::ApiError;
-use node_ingest::http::RequestHead;
+use node_gateway::error::ApiError;
+use node_rest::RequestHead;
 use schema_dicom::json::{tag_of, tag_text, to_json};
 use schema_dicom::{
     AttributeValue, Attributes, Elements, Encoding, Level, Query, attribute_level, encode_data_set,
@@ -20,11 +20,11 @@ use serde_json::{Value, json};
 
 use super::Web;
 use super::accept::check_json;
-use super::answer::{Answer, finish, json as answer_json};
 use super::limits::MATCHES_MAX;
+use super::responses::{WebResult, finish, json as answer_json};
 use crate::archive::Page;
 
-/// What every match tells (PS3.18 10.6.3.3), whether it is known or not.
+/// Attributes that are returned for every match, even if they have no value (PS3.18 10.6.3.3).
 const OF_STUDY: [Tag; 13] = [
     tags::STUDY_DATE,
     tags::STUDY_TIME,
@@ -68,7 +68,7 @@ pub(super) async fn studies(
     place: Place,
     asked: RequestHead,
 ) -> Response {
-    finish(Box::pin(found(&web, Level::Study, place, &asked)).await)
+    finish(Box::pin(run_search(&web, Level::Study, place, &asked)).await)
 }
 
 pub(super) async fn series(
@@ -76,7 +76,7 @@ pub(super) async fn series(
     place: Place,
     asked: RequestHead,
 ) -> Response {
-    finish(Box::pin(found(&web, Level::Series, place, &asked)).await)
+    finish(Box::pin(run_search(&web, Level::Series, place, &asked)).await)
 }
 
 pub(super) async fn instances(
@@ -84,40 +84,40 @@ pub(super) async fn instances(
     place: Place,
     asked: RequestHead,
 ) -> Response {
-    finish(Box::pin(found(&web, Level::Instance, place, &asked)).await)
+    finish(Box::pin(run_search(&web, Level::Instance, place, &asked)).await)
 }
 
-/// What is asked for.
-struct Question {
+/// A parsed search request.
+struct SearchRequest {
     query: Query,
     page: Page,
-    /// Attributes that are told beside the usual ones; `None`: all that are known.
+    /// Attributes to return in addition to the default ones, or `None` for all stored attributes.
     more: Option<Vec<Tag>>,
 }
 
-async fn found(web: &Web, level: Level, Path(place): Place, asked: &RequestHead) -> Answer {
+async fn run_search(web: &Web, level: Level, Path(place): Place, asked: &RequestHead) -> WebResult {
     check_json(asked)?;
-    let mut question = question(level, asked)?;
+    let mut question = parse_search_request(level, asked)?;
     for (name, tag) in [("study", tags::STUDY_INSTANCE_UID), ("series", tags::SERIES_INSTANCE_UID)]
     {
         if let Some(uid) = place.get(name) {
             question.query.keys.set(tag, uid.as_str());
         }
     }
-    // A look into a study that is open is none of its own.
+    // A search within a study that the caller has open is not audited as a separate access.
     let caller = match place.get("study") {
         Some(study) => web.viewer(asked, study),
         None => asked.caller.clone(),
     };
     let found = web.archive.find(&caller, &question.query, question.page).await?;
     let base = (web.own_url)(asked);
-    // What the path says of all matches need not be said of each.
+    // Attributes of the levels that the path already identifies are not repeated in each match.
     let above = match (place.contains_key("study"), place.contains_key("series")) {
         (_, true) => Level::Instance,
         (true, false) => Level::Series,
         (false, false) => Level::Study,
     };
-    let told = found.matches.iter().map(|one| told(one, (level, above), &question, &base));
+    let told = found.matches.iter().map(|one| match_to_json(one, level, above, &question, &base));
     let mut response = answer_json(&Value::from(told.collect::<Vec<_>>()));
     if found.has_more {
         let more = HeaderValue::from_static("299 dicom-web \"There are more results\"");
@@ -126,12 +126,13 @@ async fn found(web: &Web, level: Level, Path(place): Place, asked: &RequestHead)
     Ok(response)
 }
 
-fn question(level: Level, asked: &RequestHead) -> Answer<Question> {
+fn parse_search_request(level: Level, asked: &RequestHead) -> WebResult<SearchRequest> {
     let mut keys = Attributes::default();
     let (mut more, mut page) = (Some(Vec::new()), Page { offset: 0, limit: MATCHES_MAX });
     let mut fuzzy = None;
     let number = |name: &str, text: &str| {
-        text.parse::<usize>().map_err(|_| ApiError::bad_request(format!("{name} is no number")))
+        text.parse::<usize>()
+            .map_err(|_| ApiError::bad_request(format!("{name} must be a non-negative integer")))
     };
     for (name, value) in &asked.pairs {
         match name.as_str() {
@@ -141,47 +142,49 @@ fn question(level: Level, asked: &RequestHead) -> Answer<Question> {
             "fuzzymatching" => match value.as_str() {
                 "true" => fuzzy = Some(true),
                 "false" => fuzzy = Some(false),
-                _ => return Err(ApiError::bad_request("fuzzymatching is true or false")),
+                _ => return Err(ApiError::bad_request("fuzzymatching must be true or false")),
             },
             "includefield" if value == "all" => more = None,
             "includefield" => {
                 for name in value.split(',') {
-                    let tag = tag_named(name).ok_or_else(|| unknown("includefield"))?;
+                    let tag = tag_named(name).ok_or_else(|| unknown_attribute("includefield"))?;
                     more.iter_mut().for_each(|more| more.push(tag));
                 }
             }
             name => key(&mut keys, level, name, value)?,
         }
     }
-    // People type names without the marks between their parts, and expect to be understood.
+    // Users type names without component delimiters and expect them to match, so such names default
+    // to fuzzy matching.
     let name = keys.text(tags::PATIENT_NAME);
     let is_plain = !name.contains(['^', '=', '*', '?']);
     let is_fuzzy = fuzzy.unwrap_or(is_plain && !name.is_empty());
-    Ok(Question { query: Query { level, keys, is_fuzzy }, page, more })
+    Ok(SearchRequest { query: Query { level, keys, is_fuzzy }, page, more })
 }
 
-fn unknown(what: &str) -> ApiError {
-    ApiError::bad_request(format!("{what}: there is no such attribute to ask for"))
+fn unknown_attribute(what: &str) -> ApiError {
+    ApiError::bad_request(format!("{what}: unknown attribute"))
 }
 
-/// An attribute by its tag or its keyword.
+/// Resolves an attribute from its tag or its keyword.
 fn tag_named(name: &str) -> Option<Tag> {
     let name = name.trim();
     tag_of(name).or_else(|| StandardDataDictionary.by_name(name).map(|entry| entry.tag()))
 }
 
-/// Adds what must hold of an attribute, which may stand in a sequence: `00400275.00400009`.
-fn key(keys: &mut Attributes, level: Level, name: &str, value: &str) -> Answer<()> {
+/// Adds a matching key. The attribute may be nested in a sequence, as in `00400275.00400009`.
+fn key(keys: &mut Attributes, level: Level, name: &str, value: &str) -> WebResult<()> {
     let path: Option<Vec<Tag>> = name.split('.').map(tag_named).collect();
-    let path = path.ok_or_else(|| unknown("a query parameter"))?;
+    let path = path.ok_or_else(|| unknown_attribute("a query parameter"))?;
     let (Some(first), Some(last)) = (path.first(), path.last()) else {
-        return Err(unknown("a query parameter"));
+        return Err(unknown_attribute("a query parameter"));
     };
     if attribute_level(*first).is_none_or(|of| of > level) || path.len() > 2 {
-        let reason = format!("nothing is found by {} here", tag_text(*first));
+        let reason = format!("searching by {} is not supported at this level", tag_text(*first));
         return Err(ApiError::bad_request(reason));
     }
-    // UIDs and codes may be a list, in either form: they have no commas themselves.
+    // UIDs and codes never contain commas, so a list of them may be separated by commas or
+    // backslashes.
     let is_list = matches!(vr_of(*last), VR::UI | VR::CS);
     let value = if is_list { value.replace(',', "\\") } else { value.to_owned() };
     if path.len() == 1 {
@@ -194,11 +197,12 @@ fn key(keys: &mut Attributes, level: Level, name: &str, value: &str) -> Answer<(
     Ok(())
 }
 
-/// A match in JSON.
-fn told(
+/// Converts a match to DICOM JSON.
+fn match_to_json(
     found: &Attributes,
-    (level, above): (Level, Level),
-    question: &Question,
+    level: Level,
+    above: Level,
+    question: &SearchRequest,
     base: &str,
 ) -> Value {
     let usual: [(Level, &[Tag]); 3] =
@@ -215,7 +219,7 @@ fn told(
     let encoded = encode_data_set(&found.only(is_asked), true);
     let mut told = to_json(Elements::new(&encoded, Encoding::EXPLICIT), None);
     let Some(told) = told.as_object_mut() else { return told };
-    // Of images only the sizes are always known.
+    // The image size attributes are always returned for images, but not for other instances.
     let is_image = !found.first(tags::ROWS).is_empty();
     let of_images = [tags::ROWS, tags::COLUMNS, tags::BITS_ALLOCATED, tags::NUMBER_OF_FRAMES];
     for tag in usual.into_iter().filter(|tag| is_image || !of_images.contains(tag)) {

@@ -1,5 +1,5 @@
-//! STOW-RS (PS3.18 10.5): takes objects as files, or as descriptions in JSON with their bulk data.
-//! Each has its own result.
+//! STOW-RS (PS3.18 10.5): stores instances that are sent as DICOM files or as JSON metadata with
+//! bulk data. Each instance has its own result.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use dicom_dictionary_std::tags;
 use futures::stream::{self, BoxStream, StreamExt};
-use node_ingest::error::{ApiError, QUARANTINE_HEADER};
-use node_ingest::http::RequestHead;
+use node_gateway::error::{ApiError, QUARANTINE_HEADER};
+use node_rest::RequestHead;
 use schema_budget::json::{ParseError, parse};
 use schema_dicom::json::{BulkData, from_json};
 use schema_dicom::{Attributes, DicomFile, Elements, Encoding, encode_file_head, syntaxes};
@@ -22,51 +22,51 @@ use serde_json::{Value, json};
 
 use super::Web;
 use super::accept::check_json;
-use super::answer::{Answer, finish, json as answer_json};
 use super::limits::{BULK_USES_MAX, DESCRIBED_PARTS_MAX, PART_BYTES_MAX, STORED_AT_ONCE_MAX};
 use super::multipart::{SentPart, SentParts, parameter};
-use super::retrieve::Place;
+use super::responses::{WebResult, finish, json as answer_json};
+use super::retrieve::PathUids;
 use crate::archive::{SentInstance, StoredInstance};
 
-/// Reasons why an object is not stored (PS3.18 I.2.2).
+/// Failure reasons for an instance (PS3.18 I.2.2).
 mod reasons {
     pub(super) const OUT_OF_RESOURCES: u16 = 0xA700;
     pub(super) const OTHER_STUDY: u16 = 0xA900;
     pub(super) const NOT_UNDERSTOOD: u16 = 0xC000;
     pub(super) const PROCESSING: u16 = 0x0110;
-    /// A warning: the object is stored, but not whole.
+    /// A warning: the instance is stored but incomplete.
     pub(super) const NOT_OF_ITS_CLASS: u16 = 0xB007;
 }
 
-/// A body as it arrives.
+/// A streamed request body.
 type Chunks = BoxStream<'static, Result<Bytes, axum::Error>>;
 
-/// What became of one object.
+/// The result of storing one instance.
 struct Outcome {
     class: String,
     instance: String,
     result: Result<StoredInstance, ApiError>,
 }
 
-/// A request to store.
-struct Storing {
+/// A STOW-RS request.
+struct StoreRequest {
     web: Arc<Web>,
     asked: RequestHead,
-    /// The only study that may come; `None`: any.
+    /// The study to which all instances must belong, or `None` to accept any study.
     study: Option<String>,
 }
 
 pub(super) async fn store(
     State(web): State<Arc<Web>>,
-    Path(mut place): Path<Place>,
+    Path(mut place): Path<PathUids>,
     asked: RequestHead,
     body: Body,
 ) -> Response {
-    let storing = Arc::new(Storing { web, asked, study: place.remove("study") });
-    finish(Box::pin(stored(storing, body)).await)
+    let storing = Arc::new(StoreRequest { web, asked, study: place.remove("study") });
+    finish(Box::pin(store_instances(storing, body)).await)
 }
 
-async fn stored(storing: Arc<Storing>, body: Body) -> Answer {
+async fn store_instances(storing: Arc<StoreRequest>, body: Body) -> WebResult {
     let asked = &storing.asked;
     asked.only(&["accept"])?;
     check_json(asked)?;
@@ -80,9 +80,10 @@ async fn stored(storing: Arc<Storing>, body: Body) -> Answer {
             let reason = "multipart/related needs a boundary";
             (chunks.boxed(), boundary.ok_or_else(|| ApiError::bad_request(reason))?.to_owned())
         }
-        // A single object is a request of one part.
+        // Treat a single instance as a request with one part.
         "application/dicom" => {
-            // A fixed boundary could occur in the file, and end it there.
+            // Generate the boundary, because a fixed one could occur inside the file and truncate
+            // it.
             let boundary = storing.web.boundary();
             let line = |text: String| stream::once(async move { Ok(text.into()) });
             let head = line(format!("--{boundary}\r\nContent-Type: application/dicom\r\n\r\n"));
@@ -94,34 +95,34 @@ async fn stored(storing: Arc<Storing>, body: Body) -> Answer {
     let inner = parameter(stated, "type").unwrap_or("application/dicom").to_ascii_lowercase();
     let outcomes = match inner.as_str() {
         "application/dicom" => {
-            kept_side_by_side(&storing, parts).collect::<Vec<Answer<Outcome>>>().await
+            store_concurrently(&storing, parts).collect::<Vec<WebResult<Outcome>>>().await
         }
         "application/dicom+json" => {
             let mut kept = Vec::new();
-            for file in described(&mut parts).await? {
-                kept.push(Ok(keep(&storing, file).await));
+            for file in files_from_metadata(&mut parts).await? {
+                kept.push(Ok(store_part(&storing, file).await));
             }
             kept
         }
         _ => return Err(unsupported()),
     };
-    answer(&storing, outcomes)
+    store_response(&storing, outcomes)
 }
 
-/// What became of each file, in their order.
-fn kept_side_by_side(
-    storing: &Arc<Storing>,
+/// Stores the files concurrently and yields the results in request order.
+fn store_concurrently(
+    storing: &Arc<StoreRequest>,
     parts: SentParts<Chunks>,
-) -> BoxStream<'static, Answer<Outcome>> {
+) -> BoxStream<'static, WebResult<Outcome>> {
     let storing = Arc::clone(storing);
     let files = stream::unfold(Some(parts), next_file);
-    let kept = files.map(move |file| keep_file(Arc::clone(&storing), file));
+    let kept = files.map(move |file| store_received_part(Arc::clone(&storing), file));
     kept.buffered(STORED_AT_ONCE_MAX).boxed()
 }
 
 async fn next_file(
     parts: Option<SentParts<Chunks>>,
-) -> Option<(Answer<SentPart>, Option<SentParts<Chunks>>)> {
+) -> Option<(WebResult<SentPart>, Option<SentParts<Chunks>>)> {
     let mut parts = parts?;
     match parts.next().await {
         Ok(None) => None,
@@ -130,17 +131,21 @@ async fn next_file(
     }
 }
 
-async fn keep_file(storing: Arc<Storing>, file: Answer<SentPart>) -> Answer<Outcome> {
-    Ok(keep(&storing, file?).await)
+async fn store_received_part(
+    storing: Arc<StoreRequest>,
+    file: WebResult<SentPart>,
+) -> WebResult<Outcome> {
+    Ok(store_part(&storing, file?).await)
 }
 
 fn unsupported() -> ApiError {
-    let reason = "objects come as multipart/related of application/dicom or application/dicom+json";
+    let reason = "instances must be sent as multipart/related of application/dicom or \
+        application/dicom+json";
     ApiError::new(ErrorCode::FhirMediaType, reason)
 }
 
-async fn keep(storing: &Storing, part: SentPart) -> Outcome {
-    let Storing { web, asked, study } = storing;
+async fn store_part(storing: &StoreRequest, part: SentPart) -> Outcome {
+    let StoreRequest { web, asked, study } = storing;
     let wanted = [tags::SOP_CLASS_UID, tags::SOP_INSTANCE_UID, tags::STUDY_INSTANCE_UID];
     let said = DicomFile::open_received(&part.bytes);
     let said = said.map(|file| Attributes::read(file.elements(), |tag| wanted.contains(&tag)));
@@ -158,7 +163,7 @@ async fn keep(storing: &Storing, part: SentPart) -> Outcome {
         let sent = SentInstance { source, issuer: String::new(), file: part.bytes };
         web.archive.store(&asked.caller, sent).await
     } else {
-        Err(ApiError::new(ErrorCode::FileKind, "the object is of another study"))
+        Err(ApiError::new(ErrorCode::FileKind, "the instance belongs to another study"))
     };
     Outcome { class, instance, result }
 }
@@ -176,8 +181,8 @@ fn reason(error: &ApiError) -> u16 {
     }
 }
 
-/// What became of all objects (PS3.18 10.5.3): 200 when all are stored, 409 when none is.
-fn answer(storing: &Storing, outcomes: Vec<Answer<Outcome>>) -> Answer {
+/// Builds the response for all instances (PS3.18 10.5.3): 200 if all are stored, 409 if none is.
+fn store_response(storing: &StoreRequest, outcomes: Vec<WebResult<Outcome>>) -> WebResult {
     let base = (storing.web.own_url)(&storing.asked);
     let url = |path: String| json!({ "vr": "UR", "Value": [format!("{base}/dicom-web/{path}")] });
     let uid = |uid: &str| match uid {
@@ -202,7 +207,7 @@ fn answer(storing: &Storing, outcomes: Vec<Answer<Outcome>>) -> Answer {
                 studies.push(study);
                 kept.push(item);
             }
-            // No other object would fare better.
+            // An authentication or authorisation failure applies to all instances.
             Err(error) if matches!(error.status, 401 | 403) => return Err(error),
             Err(error) => {
                 quarantined.extend(error.quarantine.map(|id| id.to_string()));
@@ -217,7 +222,7 @@ fn answer(storing: &Storing, outcomes: Vec<Answer<Outcome>>) -> Answer {
         }
     }
     if kept.is_empty() && failed.is_empty() && others.is_empty() {
-        return Err(ApiError::bad_request("the request has no object"));
+        return Err(ApiError::bad_request("the request contains no instance"));
     }
     studies.dedup();
     let has_failure = !failed.is_empty() || !others.is_empty();
@@ -246,13 +251,14 @@ fn answer(storing: &Storing, outcomes: Vec<Answer<Outcome>>) -> Answer {
     Ok(response)
 }
 
-/// Objects that are described in JSON, with what it refers to in the parts after it (PS3.18 8.7.3).
-async fn described(parts: &mut SentParts<Chunks>) -> Answer<Vec<SentPart>> {
+/// Builds files from JSON metadata and the bulk data that it references in the following parts
+/// (PS3.18 8.7.3).
+async fn files_from_metadata(parts: &mut SentParts<Chunks>) -> WebResult<Vec<SentPart>> {
     let (mut descriptions, mut bulk, mut bytes) = (Vec::new(), Vec::new(), 0_usize);
     while let Some(part) = parts.next().await? {
         bytes = bytes.saturating_add(part.bytes.len());
         if bulk.len() >= DESCRIBED_PARTS_MAX || bytes > PART_BYTES_MAX {
-            let reason = "a request with descriptions in JSON has too many parts or bytes";
+            let reason = "a request with JSON metadata has too many parts or is too large";
             return Err(ApiError::new(ErrorCode::FileTooLarge, reason));
         }
         let is_json =
@@ -265,7 +271,7 @@ async fn described(parts: &mut SentParts<Chunks>) -> Answer<Vec<SentPart>> {
             ParseError::OverBudget(over) => {
                 ApiError::new(ErrorCode::FileTooLarge, over.to_string())
             }
-            ParseError::Syntax(_) => ApiError::bad_request("a description is no JSON"),
+            ParseError::Syntax(_) => ApiError::bad_request("a metadata part is not valid JSON"),
         })?;
         for object in parsed.as_array().map_or(std::slice::from_ref(&parsed), Vec::as_slice) {
             files.push(file(object, &bulk, &bulk_bytes_left)?);
@@ -274,12 +280,13 @@ async fn described(parts: &mut SentParts<Chunks>) -> Answer<Vec<SentPart>> {
     Ok(files)
 }
 
-/// The file of a described object.
-fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> Answer<SentPart> {
+/// Builds the file of one instance from its JSON metadata.
+fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> WebResult<SentPart> {
     let at = |url: &str| {
         let is_it = |part: &&SentPart| part.location.as_deref() == Some(url);
         let found: Vec<&SentPart> = bulk.iter().filter(is_it).collect();
-        // Past the limit the reference does not resolve, and the request is rejected.
+        // Once the bulk data limit (`BULK_USES_MAX`) is exceeded, the reference does not resolve,
+        // so the request is rejected.
         let bytes = found.iter().map(|part| part.bytes.len()).sum();
         bulk_bytes_left.set(bulk_bytes_left.get().checked_sub(bytes)?);
         let is_packed = found.iter().any(|part| is_packed(part));
@@ -297,7 +304,9 @@ fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> Ans
     let pixels = bulk.iter().find(|part| part.location.as_deref() == url && url.is_some());
     let syntax = match pixels {
         Some(pixels) if is_packed(pixels) => pixels.syntax.as_deref().ok_or_else(|| {
-            ApiError::bad_request("packed pixels need a transfer-syntax in their media type")
+            ApiError::bad_request(
+                "compressed pixel data requires a transfer-syntax in its media type",
+            )
         })?,
         Some(_) | None => syntaxes::EXPLICIT_LITTLE,
     };

@@ -1,5 +1,5 @@
-//! The archive without a network: what is stored is found, given back, told as one ImagingStudy,
-//! and on record.
+//! Tests of the archive without a network: stored instances can be queried and retrieved, are
+//! published as one ImagingStudy, and are audited.
 
 use dicom_dictionary_std::tags;
 use node_imaging::{Page, Selection};
@@ -22,7 +22,7 @@ pub(crate) fn study(uid: &str) -> Selection {
 }
 
 #[tokio::test]
-async fn what_is_stored_comes_back_byte_by_byte() {
+async fn stored_file_is_retrieved_unchanged() {
     let world = World::new().await;
     let file = image("1.2.3.1.1", &[]);
     let stored = world.store(file.clone()).await;
@@ -56,7 +56,7 @@ pub(crate) fn walk(folder: &std::path::Path) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test]
-async fn a_study_is_one_resource_that_grows() {
+async fn new_instances_update_one_imaging_study() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
     let patients = world.fhir("Patient?identifier=4711").await;
@@ -65,7 +65,7 @@ async fn a_study_is_one_resource_that_grows() {
     let mr = [(tags::SERIES_INSTANCE_UID, "1.2.3.2"), (tags::MODALITY, "MR")];
     world.store(image("1.2.3.2.1", &mr)).await;
     world.store(image("1.2.3.1.2", &[(tags::INSTANCE_NUMBER, "2")])).await;
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     let studies = world.fhir("ImagingStudy?patient.identifier=4711").await;
     let [study] = &studies[..] else { panic!("one study: {studies:?}") };
     assert_eq!(
@@ -76,13 +76,13 @@ async fn a_study_is_one_resource_that_grows() {
     assert_eq!(study["identifier"][0]["value"], "urn:oid:1.2.3");
     let version = study["meta"]["versionId"].clone();
     world.store(image("1.2.3.1.2", &[(tags::INSTANCE_NUMBER, "2")])).await;
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     let studies = world.fhir("ImagingStudy?patient.identifier=4711").await;
     assert_eq!(studies[0]["meta"]["versionId"], version, "repeats change nothing");
 }
 
 #[tokio::test]
-async fn objects_are_found_on_every_level() {
+async fn queries_match_at_every_level() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
     world.store(image("1.2.3.1.2", &[])).await;
@@ -115,7 +115,7 @@ async fn objects_are_found_on_every_level() {
     assert_eq!(series[0].text(tags::NUMBER_OF_SERIES_RELATED_INSTANCES), "2");
     let one = find(Level::Instance, &[(tags::SOP_INSTANCE_UID, "1.2.4.1.1")]).await;
     assert_eq!(one[0].text(tags::STUDY_INSTANCE_UID), "1.2.4");
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     assert_eq!(find(Level::Study, &[(tags::MODALITIES_IN_STUDY, "CT\\MR")]).await.len(), 2);
     let page = Page { offset: 1, limit: 1 };
     let found = world.archive.find(&doctor(), &query(Level::Instance, &[]), page).await.unwrap();
@@ -123,10 +123,10 @@ async fn objects_are_found_on_every_level() {
 }
 
 #[tokio::test]
-async fn the_wrong_person_gets_nothing() {
+async fn instances_with_mismatched_patient_are_rejected() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
-    // The number of somebody else: another name and another birth date.
+    // Another person uses the same patient ID: the name and birth date differ.
     let stranger = [
         (tags::STUDY_INSTANCE_UID, "1.2.5"),
         (tags::PATIENT_NAME, "Wren^Otto"),
@@ -136,7 +136,7 @@ async fn the_wrong_person_gets_nothing() {
     assert_eq!(refused.code, ErrorCode::FilePerson);
     let waiting = world.quarantined().await;
     assert_eq!((waiting.len(), waiting[0].code), (1, ErrorCode::FilePerson));
-    // An object of a known study about somebody else.
+    // An instance of an existing study, but with a different patient.
     let mixed = [(tags::PATIENT_ID, "4712")];
     let refused = world.try_to_store(image("1.2.3.1.9", &mixed)).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::FilePerson);
@@ -148,7 +148,7 @@ async fn the_wrong_person_gets_nothing() {
 }
 
 #[tokio::test]
-async fn a_corrected_object_takes_the_place_of_the_former() {
+async fn corrected_instance_replaces_previous_version() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
     let corrected = image("1.2.3.1.1", &[(tags::CONTENT_DESCRIPTION, "turned")]);
@@ -164,7 +164,7 @@ async fn a_corrected_object_takes_the_place_of_the_former() {
 }
 
 #[tokio::test]
-async fn bytes_that_changed_are_never_given_out() {
+async fn corrupt_file_is_never_returned() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
     let found = world.archive.instances(&doctor(), &[study("1.2.3")]).await.unwrap();
@@ -180,10 +180,10 @@ async fn bytes_that_changed_are_never_given_out() {
 }
 
 #[tokio::test]
-async fn without_a_purpose_nobody_sees_images() {
+async fn images_require_a_purpose_of_use() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
-    let caller = node_ingest::gateway::Caller::unproven("doctor", "CURIOSITY");
+    let caller = node_gateway::context::Caller::unproven("doctor", "CURIOSITY");
     let found = world.archive.find(&caller, &query(Level::Study, &[]), Page::default()).await;
     assert_eq!(found.unwrap_err().code, ErrorCode::PurposeRefused);
     let found = world.archive.instances(&caller, &[study("1.2.3")]).await;

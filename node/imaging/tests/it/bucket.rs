@@ -1,11 +1,11 @@
-//! The archive over an object store instead of a folder.
+//! Tests of the archive with an object store instead of a folder.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use node_bucket::Bucket;
-use node_imaging::objects::{InBucket, ObjectError, ObjectFuture, ObjectName, Objects};
+use node_imaging::objects::{BucketObjects, ObjectError, ObjectFuture, ObjectName, Objects};
 use node_imaging::{Archive, Selection, SentInstance};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::SourceId;
@@ -17,10 +17,10 @@ fn sent(file: Vec<u8>) -> SentInstance {
 }
 
 #[tokio::test]
-async fn images_are_kept_in_a_bucket_as_in_a_folder() {
+async fn images_are_stored_in_a_bucket_as_in_a_folder() {
     let (world, place) = (World::new().await, "s3://images/north".parse().unwrap());
     let bucket = Bucket::in_memory(&place);
-    let objects = Arc::new(InBucket::new(bucket.clone()));
+    let objects = Arc::new(BucketObjects::new(bucket.clone()));
     let archive = Archive::new(world.gateway.clone(), objects);
     let file = image("1.2.3.1.1", &[]);
     archive.store(&doctor(), sent(file.clone())).await.unwrap();
@@ -38,7 +38,7 @@ async fn images_are_kept_in_a_bucket_as_in_a_folder() {
     assert_eq!(archive.read(&found[0]).await.unwrap_err().code, ErrorCode::DataDamaged);
 }
 
-/// A place that takes nothing now.
+/// A storage backend that rejects every write.
 struct Away;
 
 impl Objects for Away {

@@ -1,4 +1,4 @@
-//! Every file of the corpus, into the archive.
+//! Stores every file of the corpus in the archive.
 
 use std::path::{Path, PathBuf};
 
@@ -6,7 +6,7 @@ use schema_types::error_code::ErrorCode;
 
 use super::world::World;
 
-/// Why files are refused; all others are stored.
+/// The files that are rejected, with their error codes. All others are stored.
 const REFUSED: [(&str, ErrorCode); 14] = [
     ("DICOMDIR", ErrorCode::FileKind),
     ("JPEGLSNearLossless_08.dcm", ErrorCode::FileMissing),
@@ -40,7 +40,7 @@ fn corpus() -> Option<PathBuf> {
 }
 
 #[tokio::test]
-async fn every_file_is_stored_or_refused_for_its_reason() {
+async fn every_file_is_stored_or_rejected_with_expected_code() {
     let Some(corpus) = corpus() else { return };
     let (world, mut found) = (World::new().await, Vec::new());
     files(&corpus.join("files"), &mut found);

@@ -1,4 +1,4 @@
-//! No acknowledged image is lost without notice (LOSS-1).
+//! Tests that no acknowledged image is lost silently (LOSS-1).
 
 use std::io::Write as _;
 
@@ -6,10 +6,10 @@ use dicom_dictionary_std::tags;
 use flate2::Compression;
 use flate2::write::DeflateEncoder;
 use node_bucket::Bucket;
+use node_gateway::quarantine;
 use node_imaging::backup::{Mirror, copy_images};
-use node_imaging::objects::{Folder, InBucket, Objects as _};
+use node_imaging::objects::{BucketObjects, Folder, Objects as _};
 use node_imaging::verify::DifferenceKind;
-use node_ingest::quarantine;
 use schema_dicom::{DicomFile, encode_file_head, recode, syntaxes};
 use schema_types::error_code::ErrorCode;
 use serde_json::json;
@@ -37,7 +37,7 @@ async fn current(world: &World) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn another_encoding_is_a_repeat_only_with_the_same_content() {
+async fn other_encoding_is_a_duplicate_only_with_the_same_content() {
     let world = World::new().await;
     let left = image("1.2.3.1.1", &[(tags::LATERALITY, "L")]);
     world.store(left.clone()).await;
@@ -50,7 +50,7 @@ async fn another_encoding_is_a_repeat_only_with_the_same_content() {
     assert_eq!(current(&world).await, other_pixels);
     let right = [(tags::LATERALITY, "R"), (tags::SERIES_INSTANCE_UID, "1.2.3.2")];
     world.store(image("1.2.3.1.1", &right[..1])).await;
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     assert_eq!(world.fhir("ImagingStudy").await[0]["series"][0]["laterality"]["display"], "Right");
     world.store(image("1.2.3.1.1", &right)).await;
     assert_eq!(current(&world).await, image("1.2.3.1.1", &right), "it changed its series");
@@ -67,11 +67,11 @@ async fn a_lost_file_is_reported_not_committed_and_stored_again() {
             true => std::fs::write(&path, vec![7; 2 * file.len()]).unwrap(),
             false => std::fs::remove_dir_all(path.parent().unwrap()).unwrap(),
         }
-        assert!(world.archive.kept(&doctor(), &uid).await.unwrap().is_empty());
+        assert!(world.archive.committed_instances(&doctor(), &uid).await.unwrap().is_empty());
         assert_eq!(world.differences(true).await, [(kind, false)]);
         assert!(!world.store(file.clone()).await.is_repeat);
         assert_eq!(current(&world).await, file);
-        assert_eq!(world.archive.kept(&doctor(), &uid).await.unwrap().len(), 1);
+        assert_eq!(world.archive.committed_instances(&doctor(), &uid).await.unwrap().len(), 1);
         assert_eq!(world.differences(false).await, []);
     }
 }
@@ -80,7 +80,7 @@ async fn a_lost_file_is_reported_not_committed_and_stored_again() {
 async fn reconciliation_repairs_an_imaging_study() {
     let world = World::new().await;
     let path = world.store(image("1.2.3.1.1", &[])).await.resource;
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     let mut resource = world.fhir("ImagingStudy").await.remove(0);
     resource["numberOfInstances"] = json!(7);
     resource["note"] = json!([{ "text": "Added by a user" }]);
@@ -110,16 +110,16 @@ async fn a_single_part_request_may_contain_any_bytes() {
     let mut file = image("1.2.3.1.1", &[]);
     file.extend_from_slice(b"\xFC\xFF\xFC\xFFOB\0\0\x0A\0\0\0\r\n--one--\0");
     let (client, single) = (Client::new(&world), ("content-type", "application/dicom"));
-    client.send(("POST", "/dicom-web/studies"), &[single], file.clone()).await.expect(200);
+    client.send("POST", "/dicom-web/studies", &[single], file.clone()).await.expect(200);
     assert_eq!(current(&world).await, file);
 }
 
 #[tokio::test]
 async fn files_are_copied_to_a_bucket_verified_and_followed() {
     let world = World::new().await;
-    let disk = std::sync::Arc::new(node_env::real::RealDisk);
-    let folder = Folder::new(disk, world.folder.path(), node_env::Offload::Pool);
-    let bucket = InBucket::new(Bucket::in_memory(&"s3://backup/images".parse().unwrap()));
+    let disk = std::sync::Arc::new(schema_env::real::RealDisk);
+    let folder = Folder::new(disk, world.folder.path(), schema_env::Offload::Pool);
+    let bucket = BucketObjects::new(Bucket::in_memory(&"s3://backup/images".parse().unwrap()));
     let copy = async || {
         let snapshot = world.gateway.runtime.snapshot().await.unwrap();
         let copied = copy_images(&*snapshot, &folder, &bucket).await.unwrap();
@@ -140,7 +140,12 @@ async fn files_are_copied_to_a_bucket_verified_and_followed() {
 }
 
 async fn is_committed(world: &World) -> bool {
-    !world.archive.kept(&doctor(), &["1.2.3.1.1".to_owned()]).await.unwrap().is_empty()
+    !world
+        .archive
+        .committed_instances(&doctor(), &["1.2.3.1.1".to_owned()])
+        .await
+        .unwrap()
+        .is_empty()
 }
 
 #[tokio::test]
@@ -227,7 +232,7 @@ async fn a_uid_is_not_committed_while_it_is_hidden_in_any_study() {
 }
 
 async fn retract(world: &World, uid: &str) {
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     let mut resource =
         world.fhir(&format!("ImagingStudy?identifier=urn:oid:{uid}")).await.remove(0);
     resource["status"] = json!("entered-in-error");
@@ -240,7 +245,7 @@ async fn a_lost_file_of_a_retracted_study_does_not_fail_a_backup() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
     retract(&world, "1.2.3").await;
-    let empty = InBucket::new(Bucket::in_memory(&"s3://backup/images".parse().unwrap()));
+    let empty = BucketObjects::new(Bucket::in_memory(&"s3://backup/images".parse().unwrap()));
     let snapshot = world.gateway.runtime.snapshot().await.unwrap();
     let copied = copy_images(&*snapshot, &empty, &empty).await.unwrap();
     assert_eq!((copied.missing, copied.missing_inactive), (0, 1));

@@ -1,13 +1,14 @@
-//! Images and the patient record: every instance is identified (ID-1), and queries and headers
-//! follow merges, corrections and moves.
+//! Tests of patient identity: the patient of every instance is identified (ID-1), and queries and
+//! headers reflect merges, corrections and moves.
 
 use std::time::Duration;
 
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
+use node_files::images::ImageSink as _;
+use node_files::import::person;
+use node_hl7::message::{self, Disposition};
 use node_imaging::Page;
-use node_ingest::foreign::{KeepsImages as _, person};
-use node_ingest::hl7::{self, Disposition};
 use schema_dicom::{AttributeValue, Attributes, DicomFile, Level, syntaxes};
 use schema_types::error_code::ErrorCode;
 use serde_json::json;
@@ -20,13 +21,13 @@ use super::world::{World, doctor, image};
 const NORTH: (Tag, &str) = (tags::ISSUER_OF_PATIENT_ID, "NORTH");
 const GET: &str = uids::PATIENT_ROOT_QUERY_RETRIEVE_INFORMATION_MODEL_GET;
 
-/// Sends an ADT message; later ones need a higher `minute`.
+/// Sends an ADT message. Later messages need a higher `minute`.
 pub(crate) async fn adt(world: &World, (event, minute): (&str, u8), segments: &str) {
     let message = format!(
         "MSH|^~\\&|ADT|NORTH|||2026112300{minute:02}+0000||ADT^{event}|{event}{minute}|P|2.5.1\r\
          {segments}\r"
     );
-    let received = hl7::receive(&world.gateway, &doctor(), message.as_bytes(), "mllp").await;
+    let received = message::receive(&world.gateway, &doctor(), message.as_bytes(), "mllp").await;
     let reply = String::from_utf8_lossy(&received.reply).into_owned();
     assert_eq!(received.disposition, Disposition::Accepted, "{reply}");
 }
@@ -36,7 +37,8 @@ pub(crate) async fn studies(world: &World, keys: &[(Tag, &str)]) -> Vec<Attribut
     found.unwrap().matches
 }
 
-/// The retired record learns of a merge by a notice, shortly after the acknowledgement.
+/// Polls until the patient has the expected number of studies. Polling is needed because a merge
+/// reaches the retired patient record shortly after the ACK.
 async fn expect_studies(world: &World, patient_id: &str, count: usize) {
     let poll = async {
         while studies(world, &[(tags::PATIENT_ID, patient_id)]).await.len() != count {
@@ -118,7 +120,7 @@ async fn a_corrected_name_and_a_new_number_find_the_study() {
 async fn every_instance_of_a_study_is_identified() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[NORTH])).await;
-    // The same ID and name as the study has, from another issuer.
+    // The same patient ID and name as in the study, but from another issuer.
     let namesake = [(tags::ISSUER_OF_PATIENT_ID, "SOUTH"), (tags::PATIENT_BIRTH_DATE, "19990101")];
     let refused = world.try_to_store(image("1.2.3.1.2", &namesake)).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::FilePerson);
@@ -212,7 +214,7 @@ async fn the_archive_follows_a_moved_and_a_retracted_imaging_study() {
     assert!(world.store(file.clone()).await.is_repeat);
     let refused = world.try_to_store(image("1.2.3.1.3", &[NORTH])).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::FilePerson, "it names the former patient");
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     let now = world.fhir("ImagingStudy").await.remove(0);
     assert_eq!((&now["subject"], &now["numberOfInstances"]), (&moved["subject"], &json!(2)));
     moved["status"] = json!("entered-in-error");
@@ -227,20 +229,20 @@ async fn the_archive_follows_a_moved_and_a_retracted_imaging_study() {
 }
 
 #[tokio::test]
-async fn a_study_without_an_issuer_never_joins_a_stranger_with_its_number() {
+async fn study_without_issuer_is_not_linked_to_another_person_with_its_id() {
     const STRANGER: &str = "PID|1||4711^^^NORTH^MR||Wren^Otto||19990101|M";
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
     adt(&world, ("A28", 1), STRANGER).await;
     world.store(image("1.2.3.1.2", &[])).await;
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     assert_eq!(world.fhir("ImagingStudy?patient.family=Canary").await[0]["numberOfInstances"], 2);
     assert!(studies(&world, &[(tags::PATIENT_ID, "4711"), NORTH]).await.is_empty());
     assert_eq!(retrieved(&world).await, image("1.2.3.1.1", &[]));
 
     let world = World::new().await;
     adt(&world, ("A28", 1), STRANGER).await;
-    // It is either quarantined or filed under a record of its own.
+    // The instance is either quarantined or filed under a new patient record.
     let is_stored = world.try_to_store(image("1.2.3.1.1", &[])).await.is_ok();
     assert_eq!(world.quarantined().await.len(), usize::from(!is_stored));
     assert_eq!(world.fhir("Patient?family=Wren").await.len(), 1);

@@ -1,13 +1,13 @@
-//! The samples of every file of the corpus are those that pydicom 3.0.2 reads with the codecs of
-//! pylibjpeg.
+//! Checks that the decoded samples of every corpus file equal those that pydicom 3.0.2 reads with
+//! the pylibjpeg codecs.
 
 use std::path::Path;
 
-use node_imaging::render::{PixelForm, StoredFrames, decode};
+use node_imaging::render::{PixelLayout, StoredFrames, decode};
 use schema_dicom::DicomFile;
 
-/// The file, whether its compression loses something, the sum of all samples, and their sum with
-/// each multiplied by its place, counted from 1 to 8191 again and again.
+/// For each file: its name, whether its compression is lossy, the sum of all samples, and the sum
+/// weighted by sample position, with weights that cycle from 1 to 8191.
 const EXPECTED: [(&str, bool, i64, i64); 37] = [
     ("JPEGLSNearLossless_08.dcm", false, 25_000, 1_787_500),
     ("JPEGLSNearLossless_16.dcm", false, 6_007_250, 362_509_875),
@@ -49,7 +49,7 @@ const EXPECTED: [(&str, bool, i64, i64); 37] = [
 ];
 
 #[test]
-fn samples_are_those_that_others_read() {
+fn samples_match_the_reference_decoder() {
     let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
         eprintln!("skipped: MEDULLA_CORPUS is not set");
         return;
@@ -58,17 +58,17 @@ fn samples_are_those_that_others_read() {
     for (name, is_lossy, sum, weighted) in EXPECTED {
         let bytes = std::fs::read(Path::new(&corpus).join("dicom/files").join(name)).unwrap();
         let file = DicomFile::open(&bytes).unwrap();
-        let form = PixelForm::of(file.elements()).unwrap();
+        let form = PixelLayout::of(file.elements()).unwrap();
         let frames = StoredFrames::find(file.elements(), &file.syntax, form.frames).unwrap();
         let (mut count, mut read, mut read_weighted) = (0_i64, 0_i64, 0_i64);
         for frame in 0..form.frames {
-            for value in decode(&frames, (&form, &file.syntax), frame).unwrap().values {
+            for value in decode(&frames, &form, &file.syntax, frame).unwrap().values {
                 read += i64::from(value);
                 read_weighted += i64::from(value) * (count % 8_191 + 1);
                 count += 1;
             }
         }
-        // Decoders of what is lossy may differ by one in each sample.
+        // Lossy decoders may differ by one in each sample.
         let apart = if is_lossy { count } else { 0 };
         if (read - sum).abs() > apart || (read_weighted - weighted).abs() > apart * 8_191 {
             wrong.push(format!("{name}: {read} {read_weighted} of {count}"));

@@ -3,8 +3,8 @@
 use axum::body::Body;
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
+use node_gateway::context::Caller;
 use node_imaging::{ArchiveOptions, Page};
-use node_ingest::gateway::Caller;
 use schema_dicom::{AttributeValue, Attributes, DicomFile, Level, encode_data_set};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
@@ -17,7 +17,7 @@ use super::world::{World, doctor, image};
 
 const NOTE: &str = "1.2.3.9.1";
 
-/// A rejection note for instances of a study.
+/// Builds a rejection note for instances of a study.
 fn note(title: &str, (study, instances): (&str, &[String]), changes: &[(Tag, &str)]) -> Vec<u8> {
     let own = [
         (tags::SOP_CLASS_UID, uids::KEY_OBJECT_SELECTION_DOCUMENT_STORAGE),
@@ -49,7 +49,8 @@ async fn available(world: &World) -> Vec<String> {
 
 #[tokio::test]
 async fn each_title_has_the_behaviour_that_iocm_specifies() {
-    // Title, whether the note stays available, whether the instance may be stored again.
+    // The title code, whether the note remains available, and whether the instance may be stored
+    // again.
     let titles = [
         ("113001", true, false),
         ("113037", false, false),
@@ -65,7 +66,7 @@ async fn each_title_has_the_behaviour_that_iocm_specifies() {
         assert_eq!(available(&world).await, expected, "{title}");
         assert_eq!(world.fhir("ImagingStudy").await[0]["numberOfInstances"], expected.len());
         let asked = ["1.2.3.1.1".to_owned(), NOTE.to_owned()];
-        let committed = world.archive.kept(&doctor(), &asked).await.unwrap();
+        let committed = world.archive.committed_instances(&doctor(), &asked).await.unwrap();
         assert_eq!(committed.into_keys().collect::<Vec<_>>(), [NOTE]);
         let resent = world.try_to_store(image("1.2.3.1.1", &[])).await;
         let refusal = (!accepts_resend).then_some(ErrorCode::DicomRejected);
@@ -86,7 +87,7 @@ async fn a_site_can_keep_showing_instances_that_were_rejected_for_quality() {
 }
 
 #[tokio::test]
-async fn a_long_note_may_precede_its_instances_and_is_reverted_for_good() {
+async fn long_note_may_precede_its_instances_and_is_reverted_permanently() {
     let world = World::new().await;
     let instances: Vec<String> = (1..=300).map(|number| format!("1.2.3.1.{number}")).collect();
     let note = note("113037", ("1.2.3", &instances), &[]);
@@ -99,7 +100,7 @@ async fn a_long_note_may_precede_its_instances_and_is_reverted_for_good() {
     assert_eq!(restored.unwrap(), 300);
     world.store(late).await;
     assert!(world.store(note).await.is_repeat);
-    world.archive.settle().await;
+    world.archive.flush_study_updates().await;
     assert_eq!(available(&world).await, ["1.2.3.1.300"]);
     assert_eq!(world.fhir("ImagingStudy").await[0]["status"], "available");
 }
@@ -122,7 +123,7 @@ async fn a_note_rejects_nothing_of_another_patient() {
 async fn delete_is_audited_and_reversible_at_each_level() {
     let world = World::new().await;
     let client = Client::new(&world);
-    let send = async |method, path: &str| client.send((method, path), &[], Body::empty()).await;
+    let send = async |method, path: &str| client.send(method, path, &[], Body::empty()).await;
     world.store(image("1.2.3.1.1", &[])).await;
     world.store(image("1.2.3.1.2", &[])).await;
     world.store(image("1.2.3.2.1", &[(tags::SERIES_INSTANCE_UID, "1.2.3.2")])).await;
@@ -186,7 +187,7 @@ async fn a_misfiled_instance_does_not_return_to_its_patient_in_another_study() {
 async fn restoring_a_study_reverts_a_rejection_only_if_its_note_is_named() {
     let world = World::new().await;
     let client = Client::new(&world);
-    let send = async |method, path: &str| client.send((method, path), &[], Body::empty()).await;
+    let send = async |method, path: &str| client.send(method, path, &[], Body::empty()).await;
     world.store(image("1.2.3.1.1", &[])).await;
     world.store(image("1.2.3.1.2", &[])).await;
     world.store(note_for_first("113037")).await;
@@ -201,12 +202,12 @@ async fn restoring_a_study_reverts_a_rejection_only_if_its_note_is_named() {
 
 #[tokio::test]
 async fn an_instance_is_hidden_until_every_rejection_is_reverted() {
-    // An empty title is a DELETE.
+    // An empty title represents a DELETE.
     let pairs = [["113037", "113038"], ["113039", "113001"], ["", "113037"], ["113037", ""]];
     for (titles, order) in pairs.into_iter().flat_map(|pair| [(pair, [0, 1]), (pair, [1, 0])]) {
         let world = World::new().await;
         let client = Client::new(&world);
-        let send = async |method, path: &str| client.send((method, path), &[], Body::empty()).await;
+        let send = async |method, path: &str| client.send(method, path, &[], Body::empty()).await;
         world.store(image("1.2.3.1.1", &[])).await;
         let mut reverts = Vec::new();
         for (title, uid) in titles.into_iter().zip([NOTE, "1.2.3.9.2"]) {
@@ -239,7 +240,7 @@ async fn a_study_and_its_series_are_described_by_visible_instances() {
             assert_eq!(found.matches[0].text(tags::LATERALITY), laterality);
             assert_eq!(found.matches[0].text(tags::STUDY_DESCRIPTION), description.unwrap_or(""));
             assert!(studies(&world, &[(tags::ACCESSION_NUMBER, other)]).await.is_empty());
-            world.archive.settle().await;
+            world.archive.flush_study_updates().await;
             let resource = world.fhir("ImagingStudy").await.remove(0);
             assert_eq!(resource["description"].as_str(), description);
             assert_eq!(resource["identifier"][1]["value"], accession);
@@ -252,7 +253,7 @@ async fn a_study_and_its_series_are_described_by_visible_instances() {
         world.archive.delete(&doctor(), &study("1.2.3")).await.unwrap();
         world.archive.restore_rejected(&doctor(), &study("1.2.3"), NOTE).await.unwrap();
         let restore = format!("{IMAGE}/restore");
-        Client::new(&world).send(("POST", &restore), &[], Body::empty()).await.expect(200);
+        Client::new(&world).send("POST", &restore, &[], Body::empty()).await.expect(200);
         expect(("A77", "A78"), "L", Some("Left knee")).await;
     }
 }

@@ -1,8 +1,9 @@
-//! A purpose of use that hides identities: no service shows or matches them.
+//! Tests that no service returns or matches patient identities under a purpose of use that hides
+//! them.
 
 use dicom_dictionary_std::tags;
+use node_gateway::context::Caller;
 use node_imaging::Page;
-use node_ingest::gateway::Caller;
 use schema_dicom::Level;
 
 use super::archive::{query, study};
@@ -21,17 +22,18 @@ async fn names_and_birth_dates_are_hidden_for_research() {
         "/dicom-web/studies/1.2.3/metadata".to_owned(),
         format!("{IMAGE}/bulkdata/00100010"),
     ];
-    // Treatment comes first and last: the two must not share cached files.
+    // Request with the treatment purpose both before and after the research purpose, to check that
+    // the two purposes do not share cached files.
     for (purpose, is_named) in [("TREAT", true), ("HRESCH", false), ("TREAT", true)] {
         for path in &paths {
             let headers = [("x-medulla-purpose", purpose), ("accept", "*/*")];
-            let answer = client.send(("GET", path), &headers, "").await.expect(200);
+            let answer = client.send("GET", path, &headers, "").await.expect(200);
             let text = String::from_utf8_lossy(&answer.bytes);
             assert_eq!(text.contains("Canary"), is_named, "{purpose} {path}");
             assert!(is_named || !text.contains("19610504"), "{path}");
         }
     }
-    // C-FIND, C-GET and C-MOVE use these.
+    // C-FIND, C-GET and C-MOVE use these archive methods.
     let analyst = Caller::unproven("analyst", "HRESCH");
     for (key, count) in [
         ((tags::STUDY_DATE, "20261120"), 1),

@@ -1,4 +1,4 @@
-//! The other side of an association, by `dicom-ul`.
+//! A DICOM service class user (SCU) for tests, built on `dicom-ul`.
 
 use std::net::{SocketAddr, TcpStream};
 
@@ -10,7 +10,7 @@ use schema_dicom::{Attributes, DicomFile, Elements, Encoding, encode_data_set, r
 
 const NO_DATA: &str = "257";
 
-/// An answer or request with its data set.
+/// A response or request with its data set.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) command: Attributes,
@@ -26,7 +26,7 @@ pub(crate) struct Scu {
     last_id: u16,
 }
 
-/// Blocking work beside the test.
+/// Runs blocking work on a separate thread.
 pub(crate) async fn in_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     tokio::task::spawn_blocking(work).await.unwrap()
 }
@@ -45,7 +45,7 @@ impl Scu {
         Self { association, contexts: contexts.collect(), last_id: 0 }
     }
 
-    /// Whether a node does not let this client in.
+    /// Returns whether the node rejects an association from this client.
     pub(crate) fn is_refused(address: SocketAddr) -> bool {
         let options = ClientAssociationOptions::new().calling_ae_title("SCU");
         let verification = dicom_dictionary_std::uids::VERIFICATION;
@@ -66,7 +66,7 @@ impl Scu {
         bytes.extend_from_slice(&content);
         self.fragment(context, PDataValueType::Command, true, &bytes);
         let Some(data) = data else { return };
-        // In several parts.
+        // Send the data set in several fragments.
         let (first, second) = data.split_at(data.len() / 2);
         self.fragment(context, PDataValueType::Data, false, first);
         self.fragment(context, PDataValueType::Data, true, second);
@@ -114,7 +114,7 @@ impl Scu {
         let status = command.text(tags::STATUS).parse().unwrap_or(u16::MAX);
         let data = raw.as_ref().map(|raw| {
             let file = DicomFile::of_data_set(raw, "");
-            Attributes::read_whole(file.elements())
+            Attributes::read_unlimited(file.elements())
         });
         Answer { command, status, data, raw: raw.unwrap_or_default() }
     }
@@ -135,12 +135,12 @@ impl Scu {
         self.receive().1.status
     }
 
-    /// Sends a file in the encoding of its context.
+    /// Sends a file in the transfer syntax of its presentation context, and returns the status.
     pub(crate) fn store(&mut self, file: &[u8]) -> u16 {
         self.store_answer(file).status
     }
 
-    /// The same, with the whole response.
+    /// Like `store`, but returns the complete response.
     pub(crate) fn store_answer(&mut self, file: &[u8]) -> Answer {
         let file = DicomFile::open(file).unwrap();
         let (context, syntax) = self.context(&file.sop_class);
@@ -151,7 +151,7 @@ impl Scu {
         self.receive().1
     }
 
-    /// Asks a question; gives all answers.
+    /// Sends a request and returns all responses.
     pub(crate) fn ask(
         &mut self,
         class: &str,
@@ -179,7 +179,7 @@ impl Scu {
         self.send(context, &command, Some(&data));
     }
 
-    /// Gets objects on this association; gives the answers and the data sets.
+    /// Retrieves instances with C-GET. Returns the responses and the data sets.
     pub(crate) fn get(&mut self, class: &str, keys: &Attributes) -> (Vec<Answer>, Vec<Vec<u8>>) {
         self.begin(class, 0x10, keys, &[]);
         let (mut answers, mut objects) = (Vec::new(), Vec::new());
@@ -207,7 +207,7 @@ impl Scu {
         self.send(context, &answer, None);
     }
 
-    /// The next request of the other side, confirmed.
+    /// Receives the peer's next request and confirms it.
     pub(crate) fn next_request(&mut self) -> Answer {
         let (context, request) = self.receive();
         self.confirm(context, &request.command);

@@ -1,4 +1,4 @@
-//! The services over real sockets, with `dicom-ul` as the other side.
+//! Tests of the DIMSE services over real sockets, with `dicom-ul` as the peer.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -6,10 +6,10 @@ use std::sync::Arc;
 use dicom_dictionary_std::{tags, uids};
 use node_auth::Directory;
 use node_auth::directory::{CertificateHolder, Rights};
-use node_env::Network;
-use node_env::real::TcpNetwork;
 use node_imaging::dimse::{self, Peer, Peers, Services};
 use schema_dicom::{AttributeValue, Attributes, StoredFile, recode, syntaxes};
+use schema_env::Network;
+use schema_env::real::TcpNetwork;
 use serde_json::json;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -117,14 +117,14 @@ async fn objects_are_stored_found_and_sent_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_cannot_be_taken_is_refused_with_its_reason() {
+async fn invalid_requests_are_rejected_with_a_reason() {
     let node = Node::new(Vec::new()).await;
     let contexts: &'static [_] = &[(CT, EXPLICIT), (FIND, EXPLICIT), (MOVE, EXPLICIT)];
     node.ask(contexts, |mut scu| {
         assert_eq!(scu.store(&image("1.2.3.1.1", &[])), 0);
         assert_eq!(scu.store(&image("1.2.3.1.2", &[(tags::PATIENT_ID, "4712")])), 0xC000);
         assert_eq!(scu.store(&image("1.2.3.1.3", &[(tags::SERIES_INSTANCE_UID, "")])), 0xC000);
-        // The study root has no persons.
+        // The study root model has no patient level.
         let question = keys(&[(tags::QUERY_RETRIEVE_LEVEL, "PATIENT")]);
         assert_eq!(statuses(&scu.ask(FIND, 0x20, &question, &[])), [0xA900]);
         let question =
@@ -169,7 +169,7 @@ async fn objects_are_moved_to_another_system() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_kept_for_good_is_reported() {
+async fn storage_commitment_reports_durable_instances() {
     let node = Node::new(Vec::new()).await;
     let contexts: &'static [_] =
         &[(CT, syntaxes::EXPLICIT_LITTLE), (COMMITMENT, syntaxes::EXPLICIT_LITTLE)];
@@ -179,7 +179,7 @@ async fn what_is_kept_for_good_is_reported() {
             keys(&[(tags::REFERENCED_SOP_CLASS_UID, CT), (tags::REFERENCED_SOP_INSTANCE_UID, uid)])
         };
         let mut asked = keys(&[(tags::TRANSACTION_UID, "1.2.9")]);
-        // More than one look at a list may take.
+        // Reference more instances than the node can read from a list in one call.
         let missing: Vec<String> = (2..=200).map(|number| format!("1.2.3.9.{number}")).collect();
         let objects = missing.iter().map(|uid| object(uid.as_str()));
         let objects = [object("1.2.3.1.1")].into_iter().chain(objects).collect();
@@ -201,7 +201,7 @@ async fn what_is_kept_for_good_is_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn orders_are_the_worklist_of_devices() {
+async fn orders_appear_on_the_modality_worklist() {
     let node = Node::new(Vec::new()).await;
     let put = async |path: &str, resource: serde_json::Value| {
         assert!(node.world.put(path, &resource).await < 300, "{path}");
@@ -249,7 +249,7 @@ async fn orders_are_the_worklist_of_devices() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nonsense_ends_only_its_own_connection() {
+async fn protocol_violation_closes_only_its_own_connection() {
     use std::io::{Read, Write};
 
     let node = Node::new(Vec::new()).await;
@@ -273,7 +273,7 @@ async fn nonsense_ends_only_its_own_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_device_stores_in_the_name_of_its_account_and_reads_nothing_back() {
+async fn device_stores_under_its_account_and_cannot_read() {
     let rights = Rights { roles: vec!["system".to_owned()], ..Rights::default() };
     let certificate = vec![CertificateHolder { name: "ct1".to_owned(), rights }];
     let directory = Directory { certificate, ..Directory::default() };

@@ -1,4 +1,5 @@
-//! Performed steps: a device begins what is on its worklist, goes on and ends it.
+//! Tests of Modality Performed Procedure Step (MPPS): a device starts, updates and ends a step from
+//! its worklist.
 
 use dicom_core::Tag;
 use dicom_dictionary_std::{tags, uids};
@@ -13,7 +14,7 @@ const WORKLIST: &str = uids::MODALITY_WORKLIST_INFORMATION_MODEL_FIND;
 const CONTEXTS: &[(&str, &str)] =
     &[(STEP, syntaxes::EXPLICIT_LITTLE), (WORKLIST, syntaxes::EXPLICIT_LITTLE)];
 
-/// A node with a patient and an order of a CT.
+/// Starts a node with a patient and a CT order.
 async fn ordered() -> Node {
     let node = Node::new(Vec::new()).await;
     let patient = json!({
@@ -33,7 +34,7 @@ async fn ordered() -> Node {
     node
 }
 
-/// What a worklist says of the state of each step.
+/// Returns the status and attributes of each step on the worklist.
 fn planned(scu: &mut Scu) -> Vec<(String, Attributes)> {
     let mut asked = keys(&[
         (tags::ACCESSION_NUMBER, ""),
@@ -52,7 +53,7 @@ fn planned(scu: &mut Scu) -> Vec<(String, Attributes)> {
     found.collect()
 }
 
-/// What a device tells when it begins a step of its worklist.
+/// Builds the attributes that a device sends when it starts a step from its worklist.
 fn begun(entry: &Attributes) -> Attributes {
     let mut told = keys(&[
         (tags::PERFORMED_PROCEDURE_STEP_STATUS, "IN PROGRESS"),
@@ -85,7 +86,7 @@ async fn only(node: &Node, question: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_step_that_is_completed_completes_its_order_and_changes_no_more() {
+async fn completed_step_completes_its_order_and_is_final() {
     let node = ordered().await;
     node.ask(CONTEXTS, |mut scu| {
         let (state, entry) = planned(&mut scu).remove(0);
@@ -123,7 +124,7 @@ async fn a_step_that_is_completed_completes_its_order_and_changes_no_more() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_step_that_is_given_up_leaves_its_order_to_be_done() {
+async fn discontinued_step_leaves_its_order_active() {
     let node = ordered().await;
     node.ask(CONTEXTS, |mut scu| {
         let entry = planned(&mut scu).remove(0).1;
@@ -141,7 +142,7 @@ async fn a_step_that_is_given_up_leaves_its_order_to_be_done() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_makes_no_sense_is_refused_and_changes_nothing() {
+async fn invalid_step_is_rejected_and_changes_nothing() {
     let node = ordered().await;
     node.ask(CONTEXTS, |mut scu| {
         let entry = planned(&mut scu).remove(0).1;
@@ -160,7 +161,7 @@ async fn what_makes_no_sense_is_refused_and_changes_nothing() {
     })
     .await;
     assert!(node.world.fhir("Procedure?subject=Patient/ada").await.is_empty());
-    // In an emergency nobody ordered anything, and nobody knows the patient.
+    // In an emergency there is no order, and the patient is unknown.
     node.ask(CONTEXTS, |mut scu| {
         let stranger = [(tags::PATIENT_ID, "E1"), (tags::PATIENT_NAME, "Wren^Otto")];
         let told = begun(&keys(&stranger));

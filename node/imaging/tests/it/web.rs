@@ -1,5 +1,5 @@
-//! DICOMweb as its clients use it: objects go in, are found, and come out as files, frames and
-//! pictures.
+//! Tests of DICOMweb as clients use it: instances are stored, searched, and retrieved as files,
+//! frames and rendered images.
 
 use std::path::Path;
 
@@ -8,9 +8,9 @@ use axum::body::Body;
 use axum::http::{HeaderMap, Request};
 use dicom_dictionary_std::tags;
 use http_body_util::BodyExt;
+use node_http::server::router;
 use node_imaging::{Selection, web};
-use node_ingest::http::NodeStatus;
-use node_ingest::server::router;
+use node_rest::NodeStatus;
 use schema_dicom::DicomFile;
 use schema_types::audit::AuditOutcome;
 use serde_json::{Value, json};
@@ -44,7 +44,7 @@ impl Answer {
         self
     }
 
-    /// The parts of an answer: their media types and bytes.
+    /// Returns the media type and bytes of each part of a multipart response.
     pub(crate) fn parts(&self) -> Vec<(String, Vec<u8>)> {
         let media_type = self.header("content-type");
         let (_, boundary) = media_type.split_once("boundary=").expect("an answer in parts");
@@ -75,7 +75,8 @@ impl Client {
 
     pub(crate) async fn send(
         &self,
-        (method, path): (&str, &str),
+        method: &str,
+        path: &str,
         headers: &[(&str, &str)],
         body: impl Into<Body>,
     ) -> Answer {
@@ -90,11 +91,11 @@ impl Client {
     }
 
     pub(crate) async fn get(&self, path: &str, accept: &str) -> Answer {
-        self.send(("GET", path), &[("accept", accept)], Body::empty()).await
+        self.send("GET", path, &[("accept", accept)], Body::empty()).await
     }
 
     async fn store(&self, files: &[Vec<u8>]) -> Answer {
-        self.send(("POST", "/dicom-web/studies"), &[PARTS], in_parts(files)).await
+        self.send("POST", "/dicom-web/studies", &[PARTS], in_parts(files)).await
     }
 }
 
@@ -109,7 +110,7 @@ fn in_parts(files: &[Vec<u8>]) -> Vec<u8> {
     body
 }
 
-/// An image of two by two pixels that `image` only begins.
+/// Extends `image` with the attributes that are needed to decode its pixels.
 fn whole_image(uid: &str, changes: &[(dicom_core::Tag, &str)]) -> Vec<u8> {
     let usual = [
         (tags::SERIES_NUMBER, "1"),
@@ -127,7 +128,7 @@ fn whole_image(uid: &str, changes: &[(dicom_core::Tag, &str)]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn what_is_stored_is_found_and_given_back() {
+async fn stored_instances_can_be_searched_and_retrieved() {
     let world = World::new().await;
     let client = Client::new(&world);
     let files =
@@ -183,7 +184,7 @@ async fn what_is_stored_is_found_and_given_back() {
 }
 
 #[tokio::test]
-async fn frames_and_pictures_have_the_form_that_is_asked_for() {
+async fn frames_and_rendered_images_have_the_requested_format() {
     let world = World::new().await;
     let client = Client::new(&world);
     client.store(&[whole_image("1.2.3.1.1", &[])]).await.expect(200);
@@ -240,10 +241,10 @@ async fn a_study_open_in_a_viewer_is_one_access() {
     }
     assert_eq!(world.trail(&patient).await.len(), before + 1);
     let other = [("x-medulla-principal", "nurse")];
-    client.send(("GET", IMAGE), &other, Body::empty()).await.expect(200);
+    client.send("GET", IMAGE, &other, Body::empty()).await.expect(200);
     assert_eq!(world.trail(&patient).await.len(), before + 2);
     let without = [("x-medulla-purpose", "")];
-    client.send(("GET", IMAGE), &without, Body::empty()).await.expect(403);
+    client.send("GET", IMAGE, &without, Body::empty()).await.expect(403);
     let denied = |outcome: &AuditOutcome| matches!(outcome, AuditOutcome::Denied(_));
     let place = world.gateway.directory("ImagingStudy");
     let trail = world.trail(&place).await;
@@ -251,14 +252,14 @@ async fn a_study_open_in_a_viewer_is_one_access() {
 }
 
 #[tokio::test]
-async fn browsers_are_told_which_apps_may_ask() {
+async fn cors_allows_only_configured_origins() {
     let world = World::new().await;
     let client = Client::new(&world);
     let asked = [("origin", "https://viewer.example"), ("access-control-request-method", "GET")];
-    let allowed = client.send(("OPTIONS", "/dicom-web/studies"), &asked, Body::empty()).await;
+    let allowed = client.send("OPTIONS", "/dicom-web/studies", &asked, Body::empty()).await;
     assert_eq!(allowed.expect(204).header("access-control-allow-origin"), "https://viewer.example");
     let other = [("origin", "https://other.example"), ("access-control-request-method", "GET")];
-    client.send(("OPTIONS", "/dicom-web/studies"), &other, Body::empty()).await.expect(403);
+    client.send("OPTIONS", "/dicom-web/studies", &other, Body::empty()).await.expect(403);
 }
 
 #[tokio::test]
@@ -268,22 +269,33 @@ async fn each_object_has_its_own_result() {
     let good = whole_image("1.2.3.1.1", &[]);
     let other = whole_image("1.9.1.1", &[(tags::STUDY_INSTANCE_UID, "1.9")]);
     let files = [good.clone(), b"MSH|^~\\&|".to_vec(), other.clone()];
-    let into = ("POST", "/dicom-web/studies/1.2.3");
-    let stored = client.send(into, &[PARTS], in_parts(&files)).await.expect(202).json();
+    let stored = client
+        .send("POST", "/dicom-web/studies/1.2.3", &[PARTS], in_parts(&files))
+        .await
+        .expect(202)
+        .json();
     assert_eq!(stored["00081199"]["Value"].as_array().unwrap().len(), 1);
     let failed = &stored["00081198"]["Value"][0];
     assert_eq!(failed["00081155"]["Value"][0], "1.9.1.1");
     assert_eq!(failed["00081197"]["Value"][0], 0xA900);
     assert_eq!(stored["0008119A"]["Value"][0]["00081197"]["Value"][0], 0xC000);
-    client.send(into, &[PARTS], in_parts(&[other])).await.expect(409);
-    client.send(into, &[PARTS], in_parts(&[])).await.expect(400);
+    client.send("POST", "/dicom-web/studies/1.2.3", &[PARTS], in_parts(&[other])).await.expect(409);
+    client.send("POST", "/dicom-web/studies/1.2.3", &[PARTS], in_parts(&[])).await.expect(400);
     client
-        .send(into, &[PARTS], in_parts(std::slice::from_ref(&good))[..200].to_vec())
+        .send(
+            "POST",
+            "/dicom-web/studies/1.2.3",
+            &[PARTS],
+            in_parts(std::slice::from_ref(&good))[..200].to_vec(),
+        )
         .await
         .expect(400);
     let single = [("content-type", "application/dicom")];
-    client.send(into, &single, good.clone()).await.expect(200);
-    client.send(into, &[("content-type", "application/json")], "{}").await.expect(415);
+    client.send("POST", "/dicom-web/studies/1.2.3", &single, good.clone()).await.expect(200);
+    client
+        .send("POST", "/dicom-web/studies/1.2.3", &[("content-type", "application/json")], "{}")
+        .await
+        .expect(415);
 }
 
 #[tokio::test]
@@ -292,19 +304,20 @@ async fn an_object_may_be_described_in_json() {
     let client = Client::new(&world);
     let file = whole_image("1.2.3.1.1", &[]);
     let file = DicomFile::open(&file).unwrap();
-    let bulk = schema_dicom::json::BulkPlace { url: "bulk", inline_bytes_max: 1_000 };
+    let bulk = schema_dicom::json::BulkDataLocation { url: "bulk", inline_bytes_max: 1_000 };
     let described = schema_dicom::json::to_json(file.elements(), Some(bulk));
     let body = format!(
         "--b\r\nContent-Type: application/dicom+json\r\n\r\n[{described}]\r\n--b\r\nContent-Type: \
          application/octet-stream\r\nContent-Location: bulk/7FE00010\r\n\r\nabcd\r\n--b--"
     );
     let kind = ("content-type", "multipart/related; type=\"application/dicom+json\"; boundary=b");
-    client.send(("POST", "/dicom-web/studies"), &[kind], body).await.expect(200);
+    client.send("POST", "/dicom-web/studies", &[kind], body).await.expect(200);
     let frame = client.get(&format!("{IMAGE}/frames/1"), "application/octet-stream").await;
     assert_eq!(frame.expect(200).bytes, b"abcd");
 }
 
-/// Files that are refused because nobody knows of whom they are, or what; all others are stored.
+/// Files that are rejected because their patient or instance cannot be identified. All others are
+/// stored.
 const REFUSED: [&str; 14] = [
     "DICOMDIR",
     "JPEGLSNearLossless_08.dcm",
@@ -330,7 +343,7 @@ fn files(folder: &Path, found: &mut Vec<std::path::PathBuf>) {
 }
 
 #[tokio::test]
-async fn every_file_of_the_corpus_goes_in_and_comes_out() {
+async fn every_corpus_file_is_stored_and_retrieved() {
     let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
         eprintln!("skipped: MEDULLA_CORPUS is not set");
         return;
@@ -346,7 +359,7 @@ async fn every_file_of_the_corpus_goes_in_and_comes_out() {
         let stored = client.store(std::slice::from_ref(&file)).await;
         let expected = match name {
             _ if REFUSED.contains(&name) => 409,
-            // It is kept, with a warning.
+            // The file is stored with a warning.
             "MR_truncated.dcm" => 202,
             _ => 200,
         };
@@ -361,8 +374,8 @@ async fn every_file_of_the_corpus_goes_in_and_comes_out() {
         if told.json()[0]["00080018"]["Value"][0].as_str() != url.rsplit('/').next() {
             wrong.push(format!("{name}: its metadata are another's"));
         }
-        // Of what has no pixels there is no picture. The cut file has the number of a sound one,
-        // which stays.
+        // An instance without pixel data cannot be rendered. The truncated file can be, because it
+        // has the same UID as an intact file and the archive retains the intact one.
         let has_pixels = told.json()[0].get("7FE00010").is_some();
         let expected = if has_pixels { 200 } else { 406 };
         let shown = client.get(&format!("{url}/rendered"), "image/png").await;

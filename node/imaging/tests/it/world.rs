@@ -1,4 +1,5 @@
-//! A node on the in-memory store with an archive in a folder. Every person is invented.
+//! Test fixture: a node on the in-memory store with an archive in a folder. All patients are
+//! fictitious.
 
 use std::sync::Arc;
 
@@ -13,19 +14,19 @@ use dicom_dictionary_std::{tags, uids};
 use http_body_util::BodyExt;
 use node_auth::security::Site;
 use node_auth::{DEFAULT_POLICIES, Directory, Policies, Security};
-use node_env::fake::{ManualClock, SeededRng};
-use node_env::real::RealDisk;
-use node_env::{Clock, Offload, Rng};
+use node_gateway::config::IngestLimits;
+use node_gateway::context::{Caller, Gateway};
+use node_gateway::error::ApiError;
+use node_gateway::quarantine;
+use node_http::server::router;
 use node_imaging::objects::Folder;
 use node_imaging::verify::{Difference, DifferenceKind};
 use node_imaging::{Archive, SentInstance, StoredInstance};
-use node_ingest::error::ApiError;
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::http::NodeStatus;
-use node_ingest::limits::IngestLimits;
-use node_ingest::quarantine;
-use node_ingest::server::router;
+use node_rest::NodeStatus;
 use schema_dicom::{Attributes, encode_data_set, encode_file_head, syntaxes};
+use schema_env::fake::{ManualClock, SeededRng};
+use schema_env::real::RealDisk;
+use schema_env::{Clock, Offload, Rng};
 use schema_types::ids::{EntityId, SourceId, TenantId};
 use schema_wire::journal::QuarantineRecord;
 use serde_json::Value;
@@ -46,7 +47,7 @@ pub(crate) fn doctor() -> Caller {
     Caller::unproven("doctor", "TREAT")
 }
 
-/// A small image of a study, with whatever differs from the usual.
+/// Builds a small image file, with `changes` applied to the default attributes.
 pub(crate) fn image(uid: &str, changes: &[(dicom_core::Tag, &str)]) -> Vec<u8> {
     let mut attributes = Attributes::default();
     let usual = [
@@ -78,7 +79,7 @@ impl World {
         Self::with(None).await
     }
 
-    /// A node that asks who somebody is.
+    /// Creates a node. If a user `Directory` is given, the node requires authentication.
     pub(crate) async fn with(directory: Option<Directory>) -> Self {
         let clock = Arc::new(ManualClock::new(NOW_MICROS));
         let parts = RuntimeParts {
@@ -100,11 +101,11 @@ impl World {
             rng: Arc::new(SeededRng::new(1)),
             offload: Offload::Pool,
             security,
-            registry: Arc::default(),
+            shared: Arc::default(),
         };
         if gateway.security.is_some() {
             let policies = Policies::new(DEFAULT_POLICIES).unwrap();
-            gateway.runtime.judge_by(Arc::new(policies));
+            gateway.runtime.set_policy_evaluator(Arc::new(policies));
         }
         let folder = tempfile::tempdir().unwrap();
         let objects = Folder::new(Arc::new(RealDisk), folder.path(), Offload::Pool);
@@ -133,7 +134,7 @@ impl World {
         quarantine::list(&*snapshot, None, 1_000).await.unwrap().0
     }
 
-    /// What reconciliation finds, and whether it is repaired.
+    /// Runs reconciliation and returns each difference and whether it was repaired.
     pub(crate) async fn differences(&self, repair: bool) -> Vec<(DifferenceKind, bool)> {
         let mut found = Vec::new();
         let mut report = |one: Difference| found.push((one.kind, one.is_repaired));
@@ -141,7 +142,7 @@ impl World {
         found
     }
 
-    /// Stores a resource; gives the status.
+    /// Stores a resource and returns the HTTP status.
     pub(crate) async fn put(&self, path: &str, resource: &Value) -> u16 {
         let request = Request::put(format!("/fhir/{path}"))
             .header("x-medulla-principal", "doctor")
@@ -151,7 +152,7 @@ impl World {
         self.router.clone().oneshot(request).await.unwrap().status().as_u16()
     }
 
-    /// What a question to the FHIR interface finds.
+    /// Returns the resources that a FHIR search matches.
     pub(crate) async fn fhir(&self, path: &str) -> Vec<Value> {
         let request = Request::get(format!("/fhir/{path}"))
             .header("x-medulla-principal", "doctor")

@@ -1,16 +1,16 @@
-//! A curve as a picture: what was, what is expected, and between what it should lie.
+//! SVG chart of a time series: its history, forecast and prediction interval.
 
 use maud::{Markup, html};
 use schema_types::time::Timestamp;
 
-use super::Curve;
+use super::TrendSeries;
 
 const WIDTH: f64 = 720.0;
 const HEIGHT: f64 = 200.0;
-/// Room for figures at the left, and for times below.
+/// Margins for the value labels on the left and the time labels below.
 const LEFT: f64 = 44.0;
 const BELOW: f64 = 24.0;
-/// Steps of the past that are shown for each step ahead.
+/// Number of past steps displayed per forecast step.
 const PAST_SHOWN: usize = 7;
 
 struct Frame {
@@ -18,7 +18,7 @@ struct Frame {
     highest: f64,
 }
 
-#[expect(clippy::cast_precision_loss, reason = "places on a picture")]
+#[expect(clippy::cast_precision_loss, reason = "chart coordinates")]
 const fn float(count: usize) -> f64 {
     count as f64
 }
@@ -39,7 +39,7 @@ impl Frame {
     }
 }
 
-/// The next round number above, so that a few lines divide the picture evenly.
+/// Rounds up to a number that the grid lines divide evenly.
 fn round_up(highest: f64) -> f64 {
     let mut unit = 1.0;
     loop {
@@ -52,14 +52,14 @@ fn round_up(highest: f64) -> f64 {
     }
 }
 
-/// A time in words, by the distance of the steps.
-fn shown(at: Timestamp, is_hourly: bool) -> String {
+/// Formats an axis label, with the time of day if the steps are hourly.
+fn format_axis_time(at: Timestamp, is_hourly: bool) -> String {
     let time = chrono::DateTime::from_timestamp_micros(at.unix_micros()).unwrap_or_default();
     time.format(if is_hourly { "%d %b %H:%M" } else { "%d %b" }).to_string()
 }
 
-/// The picture of a curve, with a title that says the same to who cannot see it.
-pub(super) fn chart(title: &str, curve: &Curve) -> Markup {
+/// Renders the chart of a series. `title` is its accessible label for screen readers.
+pub(super) fn chart(title: &str, curve: &TrendSeries) -> Markup {
     let ahead = curve.ahead.as_ref().map_or(&[][..], |forecast| &forecast.points);
     let shown_past = (PAST_SHOWN * ahead.len().max(DAYS_MIN)).min(curve.past.len());
     let past = &curve.past[curve.past.len() - shown_past..];
@@ -97,12 +97,12 @@ pub(super) fn chart(title: &str, curve: &Curve) -> Markup {
             polyline class="ahead" points=(frame.line(joined)) {}
             @for (at, time, anchor) in times {
                 text x=(frame.x(*at)) y=(HEIGHT - 4.0) text-anchor=(anchor) {
-                    (shown(*time, is_hourly))
+                    (format_axis_time(*time, is_hourly))
                 }
             }
         }
     }
 }
 
-/// So many steps are shown where nothing is foretold.
+/// Minimum number of forecast steps assumed when choosing how much history to display.
 const DAYS_MIN: usize = 7;

@@ -1,10 +1,10 @@
-//! The day as a page that stands alone: one file, without scripts, for a screen or for paper.
+//! The daily overview as a standalone HTML page without scripts, for screen or print.
 
 use maud::{DOCTYPE, Markup, html};
 use schema_types::time::Timestamp;
 
 use super::chart::chart;
-use super::{Curve, HospitalDay, WardDay};
+use super::{HospitalDay, TrendSeries, WardDay};
 
 const STYLE: &str = "
 :root { color-scheme: light dark; --ink: #1c2430; --soft: #5b6675; --line: #d8dde4; --paper: #fff;
@@ -29,25 +29,29 @@ fn minute(at: Timestamp) -> String {
     time.format("%Y-%m-%d %H:%M UTC").to_string()
 }
 
-/// How a forecast was made, and how far it can be trusted.
-fn trust(curve: &Curve) -> String {
+/// Returns a caption that describes the forecast and its accuracy.
+fn forecast_caption(curve: &TrendSeries) -> String {
     let Some(ahead) = &curve.ahead else {
-        return "There is too little of a past for a forecast.".to_owned();
+        return "There is too little history for a forecast.".to_owned();
     };
     let percent = (1.0 - ahead.error_ratio_to_naive) * 100.0;
     if ahead.is_better_than_naive {
-        let better = format!("It erred {percent:.0} % less than “as a season ago” on this past.");
-        return format!("Dashed: expected; shaded: four of five values. {better}");
+        let better = format!(
+            "On this history, its error was {percent:.0} % lower than that of a seasonal naive \
+             forecast."
+        );
+        return format!("Dashed: forecast; shaded: 80 % prediction interval. {better}");
     }
-    "Dashed: as a season ago, which nothing else beat on this past; shaded: four of five values."
+    "Dashed: seasonal naive forecast, which no other method beat on this history; shaded: 80 % \
+     prediction interval."
         .to_owned()
 }
 
-/// A curve with what is to be said of it; one value is no curve.
-fn shown(title: &str, curve: &Curve) -> Markup {
+/// Renders a chart with its caption. The chart is omitted if there are fewer than two values.
+fn captioned_chart(title: &str, curve: &TrendSeries) -> Markup {
     html! {
         @if curve.past.len() > 1 { (chart(title, curve)) }
-        p { (trust(curve)) }
+        p { (forecast_caption(curve)) }
     }
 }
 
@@ -69,7 +73,7 @@ fn ward((place, ward): (&(String, String), &WardDay)) -> Markup {
 }
 
 impl HospitalDay {
-    /// The page.
+    /// Renders the overview as an HTML page.
     #[must_use]
     pub fn page(&self) -> String {
         let patients: i64 = self.wards.values().map(|ward| ward.patients).sum();
@@ -90,14 +94,14 @@ impl HospitalDay {
                     p { "As of " (minute(self.as_of)) ": " (patients) " patients in beds, "
                         (alerts) " alerts in the last 24 hours." }
                     h2 { "Patients in beds" }
-                    (shown("Patients in beds by hour, and what is expected", &self.beds))
+                    (captioned_chart("Patients in beds by hour, with forecast", &self.beds))
                     h2 { "Arrivals by day" }
-                    (shown("Arrivals by day, and what is expected", &self.arrivals))
+                    (captioned_chart("Arrivals by day, with forecast", &self.arrivals))
                     h2 { "Illnesses on the rise" }
                     @if self.alarms.is_empty() {
-                        p { "None: of " (self.diagnoses)
-                            " diagnoses that are watched, no day had more than the weeks before "
-                            "let expect (EARS C2)." }
+                        p { "None: among " (self.diagnoses)
+                            " monitored diagnoses, no daily count exceeded the expectation from "
+                            "previous weeks (EARS C2)." }
                     }
                     @for alarm in &self.alarms {
                         p class="warn" {
@@ -111,7 +115,7 @@ impl HospitalDay {
                     div class="scroll" { table {
                         thead { tr {
                             th { "Ward" } th { "Patients" } th { "Came" } th { "Left" }
-                            th { "Alerts" } th { "Half answered in" } th { "Unanswered" }
+                            th { "Alerts" } th { "Median response time" } th { "Unanswered" }
                         } }
                         tbody { @for one in wards { (ward(one)) } }
                     } }

@@ -1,51 +1,52 @@
-//! The lines of a Delta log, as its protocol writes them (reader version 1, writer version 2).
+//! The actions of a Delta log, as defined by the Delta protocol (reader version 1, writer version
+//! 2).
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// A line of a commit.
+/// An action: one line of a commit file.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Action {
-    /// Who committed, and when.
+    /// The writer and time of the commit.
     CommitInfo(CommitInfo),
-    /// What a reader and a writer must understand.
+    /// The protocol versions required of readers and writers.
     Protocol(Protocol),
-    /// The columns.
+    /// The table metadata, including the schema.
     MetaData(MetaData),
-    /// A file belongs to the table from now on.
+    /// Adds a file to the table.
     Add(Add),
-    /// A file belongs to it no longer.
+    /// Removes a file from the table.
     Remove(Remove),
-    /// How far a writer is.
+    /// Records the progress of a writer.
     Txn(Transaction),
 }
 
-/// Who committed, and when.
+/// The writer and time of a commit.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitInfo {
-    /// Milliseconds since 1970.
+    /// Commit time, in milliseconds since the Unix epoch.
     pub timestamp: i64,
-    /// What was done.
+    /// The name of the operation.
     pub operation: String,
-    /// Details of that.
+    /// The parameters of the operation.
     #[serde(default)]
     pub operation_parameters: BTreeMap<String, Value>,
-    /// The writer.
+    /// The name and version of the writer.
     #[serde(default)]
     pub engine_info: String,
 }
 
-/// What a reader and a writer must understand.
+/// The protocol versions required of readers and writers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Protocol {
-    /// For readers.
+    /// The minimum protocol version of a reader.
     pub min_reader_version: i32,
-    /// For writers.
+    /// The minimum protocol version of a writer.
     pub min_writer_version: i32,
 }
 
@@ -54,31 +55,31 @@ pub struct Protocol {
 pub struct FileFormat {
     /// Always `parquet`.
     pub provider: String,
-    /// None.
+    /// Format options. Always empty.
     #[serde(default)]
     pub options: BTreeMap<String, String>,
 }
 
-/// The columns of a table.
+/// The metadata of a table, including its schema.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MetaData {
-    /// The name of the table for ever.
+    /// The permanent, unique id of the table.
     pub id: String,
-    /// Its name for people.
+    /// The human-readable name of the table.
     #[serde(default)]
     pub name: Option<String>,
-    /// The files.
+    /// The format of the data files.
     pub format: FileFormat,
-    /// The columns as JSON.
+    /// The schema, as JSON.
     pub schema_string: String,
-    /// Columns that are folders.
+    /// The columns by which the table is partitioned.
     #[serde(default)]
     pub partition_columns: Vec<String>,
-    /// Settings.
+    /// Table properties.
     #[serde(default)]
     pub configuration: BTreeMap<String, String>,
-    /// Milliseconds since 1970.
+    /// Creation time, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub created_time: Option<i64>,
 }
@@ -87,31 +88,31 @@ pub struct MetaData {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Add {
-    /// Its place within the table.
+    /// The path, relative to the table's folder.
     pub path: String,
-    /// Its folders.
+    /// The file's value for each partition column.
     #[serde(default)]
     pub partition_values: BTreeMap<String, Option<String>>,
-    /// Bytes.
+    /// The file size in bytes.
     pub size: i64,
-    /// Milliseconds since 1970.
+    /// Modification time, in milliseconds since the Unix epoch.
     pub modification_time: i64,
-    /// Whether rows are new; merging changes none.
+    /// Whether the file adds new rows. `false` for compaction.
     pub data_change: bool,
-    /// Rows, and between what they lie, as JSON.
+    /// The row count and the minimum and maximum values, as JSON.
     #[serde(default)]
     pub stats: Option<String>,
 }
 
 impl Add {
-    /// How many rows the file has.
+    /// Returns the number of rows in the file.
     #[must_use]
     pub fn rows(&self) -> u64 {
         let stats = self.stats.as_deref().and_then(|stats| serde_json::from_str(stats).ok());
         stats.and_then(|stats: Value| stats.get("numRecords")?.as_u64()).unwrap_or(0)
     }
 
-    /// The first day of its folder, where the table has folders.
+    /// Returns the first day of the file's partition, if the table is partitioned.
     #[must_use]
     pub fn day(&self) -> Option<&str> {
         self.partition_values.values().next()?.as_deref()
@@ -122,24 +123,24 @@ impl Add {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Remove {
-    /// Its place within the table.
+    /// The path, relative to the table's folder.
     pub path: String,
-    /// Milliseconds since 1970.
+    /// Removal time, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub deletion_timestamp: i64,
-    /// Whether rows are gone; merging takes none away.
+    /// Whether rows are deleted. `false` for compaction.
     pub data_change: bool,
 }
 
-/// How far a writer is: what it has done it does not do again.
+/// The progress of a writer, which makes its writes idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Transaction {
-    /// The writer.
+    /// The id of the writer.
     pub app_id: String,
-    /// Its own count.
+    /// The writer's own sequence number.
     pub version: i64,
-    /// Milliseconds since 1970.
+    /// Time of the last update, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub last_updated: Option<i64>,
 }

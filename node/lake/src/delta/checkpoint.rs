@@ -1,4 +1,4 @@
-//! Checkpoints: the whole state of a log in one Parquet file, so that a reader need not go through
+//! Checkpoints: the complete state of a log in one Parquet file, so that a reader need not replay
 //! every commit.
 
 use std::sync::Arc;
@@ -35,7 +35,7 @@ fn group(name: &str, fields: Vec<Field>) -> Field {
     Field::new(name, DataType::Struct(fields.into()), true)
 }
 
-/// The columns that the protocol wants.
+/// Returns the checkpoint schema required by the Delta protocol.
 fn schema() -> SchemaRef {
     let small = |name| Field::new(name, DataType::Int32, true);
     let partition_columns = DataType::List(Arc::new(Field::new("element", DataType::Utf8, true)));
@@ -69,7 +69,7 @@ fn schema() -> SchemaRef {
     ]))
 }
 
-/// The actions as a checkpoint holds them.
+/// Encodes the actions as a checkpoint file.
 pub(super) fn write(actions: &[Action]) -> Result<Vec<u8>, LakeError> {
     let mut decoder = ReaderBuilder::new(schema()).with_batch_size(actions.len().max(1));
     decoder = decoder.with_strict_mode(false);
@@ -79,9 +79,10 @@ pub(super) fn write(actions: &[Action]) -> Result<Vec<u8>, LakeError> {
     parquet_file::write(&batch, &[])
 }
 
-/// What [`write`] was given.
+/// Decodes the actions of a checkpoint file. The inverse of [`write`].
 pub(super) fn read(table: &str, bytes: Vec<u8>) -> Result<Vec<Action>, LakeError> {
-    let batches = parquet_file::read(bytes, None).map_err(|error| damaged(table, &error))?;
+    let batches =
+        parquet_file::read(bytes, None).map_err(|error| corrupt_checkpoint(table, &error))?;
     let mut lines = LineDelimitedWriter::new(Vec::new());
     for batch in &batches {
         lines.write(batch)?;
@@ -90,6 +91,6 @@ pub(super) fn read(table: &str, bytes: Vec<u8>) -> Result<Vec<Action>, LakeError
     super::actions(table, &lines.into_inner())
 }
 
-fn damaged(table: &str, error: &LakeError) -> LakeError {
-    LakeError::damaged(table, format!("checkpoint: {error}"))
+fn corrupt_checkpoint(table: &str, error: &LakeError) -> LakeError {
+    LakeError::corrupt(table, format!("checkpoint: {error}"))
 }

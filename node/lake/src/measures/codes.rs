@@ -1,4 +1,4 @@
-//! Sets of codes, and the condition of SQL that finds a code of one.
+//! Code sets, and the SQL condition that matches a code against a set.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -6,12 +6,12 @@ use std::sync::LazyLock;
 use serde::Serialize;
 
 const TEXT: &str = include_str!("../../measures/codes.txt");
-/// What stands for words instead of a system.
+/// The pseudo-system for matching display text instead of codes.
 const WORDS: &str = "words";
-/// The one system whose codes are also sent without their point.
+/// The only system whose codes are also sent without the dot.
 const ICD_10: &str = "icd-10";
 
-/// Systems by the name that sets have for them, with the addresses that stand in resources.
+/// The short name of each code system, with the URIs that identify it in resources.
 const SYSTEMS: [(&str, &[&str]); 9] = [
     (
         ICD_10,
@@ -43,16 +43,16 @@ const SYSTEMS: [(&str, &[&str]); 9] = [
 /// A set of codes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct CodeSet {
-    /// What it means.
+    /// The human-readable title.
     pub title: String,
-    /// Codes by the short name of their system; `words` are parts of texts. A code that ends with
-    /// `*` stands for all that begin so.
+    /// Codes by the short name of their system. Entries under `words` are substrings of the display
+    /// text. A code that ends with `*` matches by prefix.
     pub codes: BTreeMap<String, Vec<String>>,
 }
 
 static SETS: LazyLock<BTreeMap<String, CodeSet>> = LazyLock::new(|| read(TEXT));
 
-/// All sets by name.
+/// Returns all code sets by name.
 #[must_use]
 pub fn code_sets() -> &'static BTreeMap<String, CodeSet> {
     &SETS
@@ -76,18 +76,19 @@ fn read(text: &str) -> BTreeMap<String, CodeSet> {
     sets
 }
 
-/// Text as a literal of SQL.
-pub(super) fn quoted(text: &str) -> String {
+/// Quotes text as an SQL string literal.
+pub(super) fn sql_literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
 fn any_of<'t>(column: &str, values: impl Iterator<Item = &'t str>) -> Option<String> {
-    let values: Vec<String> = values.map(quoted).collect();
+    let values: Vec<String> = values.map(sql_literal).collect();
     (!values.is_empty()).then(|| format!("{column} IN ({})", values.join(", ")))
 }
 
 impl CodeSet {
-    /// Whether the columns `system`, `code` and `display` of a table have a code of the set.
+    /// Returns the SQL condition that matches the `system`, `code` and `display` columns of a table
+    /// against the set.
     pub(super) fn condition(&self, table: Option<&str>) -> String {
         let column = |name: &str| table.map_or(name.to_owned(), |table| format!("{table}.{name}"));
         let mut found = Vec::new();
@@ -97,7 +98,7 @@ impl CodeSet {
                 found.extend(
                     codes
                         .iter()
-                        .map(|word| format!("{text} LIKE {}", quoted(&format!("%{word}%")))),
+                        .map(|word| format!("{text} LIKE {}", sql_literal(&format!("%{word}%")))),
                 );
                 continue;
             }
@@ -111,8 +112,9 @@ impl CodeSet {
                 );
             }
             let begins = all.iter().filter_map(|code| code.strip_suffix('*'));
-            let begins = begins
-                .map(|code| format!("{} LIKE {}", column("code"), quoted(&format!("{code}%"))));
+            let begins = begins.map(|code| {
+                format!("{} LIKE {}", column("code"), sql_literal(&format!("{code}%")))
+            });
             let whole = all.iter().filter(|code| !code.ends_with('*')).map(String::as_str);
             let codes: Vec<String> =
                 any_of(&column("code"), whole).into_iter().chain(begins).collect();
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_is_found_by_whole_codes_their_beginnings_and_words() {
+    fn set_matches_exact_codes_prefixes_and_display_text() {
         let text = "# said\nx: What\n  icd-10 E11* Z94.0\n  words o'statin\n";
         let sets = read(text);
         let systems = "d.system IN ('http://hl7.org/fhir/sid/icd-10-cm', \

@@ -1,26 +1,26 @@
-//! One question of SQL from the populations of a definition.
+//! Composes one SQL query from the populations of a definition.
 
-use super::codes::{code_sets, quoted};
+use super::codes::{code_sets, sql_literal};
 use super::definition::{Counts, Definition, DefinitionError, Goal, Kind, Population};
-use super::period::{Period, moved};
+use super::period::{Period, shift_date};
 
-/// What definitions can name beside the tables of the lake.
+/// Common table expressions that definitions can use in addition to the lake's tables.
 const COMMON: &str = include_str!("../../measures/common.txt");
 
-/// Where each person was last before the period ended.
-const PLACE_OF_PERSON: &str = "place AS (
+/// SQL for the last location of each person before the end of the period.
+const LOCATION_OF_PERSON: &str = "place AS (
   SELECT patient_key, last_value(facility ORDER BY start_at) AS facility,
     last_value(unit ORDER BY start_at) AS unit
   FROM {all stay: facility, unit, start_at} AS s WHERE start_at < {end} GROUP BY patient_key)";
-/// Where each stay ended.
-const PLACE_OF_STAY: &str = "place AS (
+/// SQL for the location in which each encounter ended.
+const LOCATION_OF_ENCOUNTER: &str = "place AS (
   SELECT d.patient_key, d.encounter_id, last_value(s.facility ORDER BY s.start_at) AS facility,
     last_value(s.unit ORDER BY s.start_at) AS unit
   FROM discharge d JOIN {all stay: facility, unit, start_at} AS s
     ON s.patient_key = d.patient_key AND s.start_at < d.ended_at
   GROUP BY d.patient_key, d.encounter_id)";
 
-/// The populations behind the first one, with the names that they have in the question.
+/// The populations other than the initial one, with their table names in the query.
 const OTHERS: [(Population, &str); 4] = [
     (Population::Denominator, "asked"),
     (Population::Excluded, "excluded"),
@@ -29,13 +29,14 @@ const OTHERS: [(Population, &str); 4] = [
 ];
 
 impl Definition {
-    /// The question for a period. Its answer has a row for each person, or each stay, of the
-    /// initial population: `patient_key`, `encounter_id` of a stay, `counted_at` (when the stay or
-    /// the period ended), `age`, `sex`, `postal_code`, the last `facility` and `unit` until then,
-    /// `is_denominator`, `is_excluded`, `is_excepted`, `is_numerator` and `is_gap`.
+    /// Returns the SQL query for a period. Its result has one row per person or encounter of the
+    /// initial population, with the columns `patient_key`, `encounter_id` (for encounters),
+    /// `counted_at` (the end of the encounter or period), `age`, `sex`, `postal_code`, the last
+    /// `facility` and `unit` up to that time, `is_denominator`, `is_excluded`, `is_excepted`,
+    /// `is_numerator` and `is_gap`.
     ///
     /// # Errors
-    /// [`DefinitionError::Braces`].
+    /// Returns [`DefinitionError::Braces`] if a placeholder is invalid.
     pub fn sql(&self, period: Period) -> Result<String, DefinitionError> {
         let (keys, at) = match self.counts {
             Counts::People => ("patient_key", "{end - 1 day}"),
@@ -51,12 +52,12 @@ impl Definition {
             let distinct = format!("SELECT DISTINCT {columns} FROM (\n{members}\n) AS one");
             tables.push(format!("{name} AS ({distinct})"));
             if *of != Population::Initial {
-                joins.push_str(&format!("\nLEFT JOIN {name} ON {}", self.tie(name)));
+                joins.push_str(&format!("\nLEFT JOIN {name} ON {}", self.join_condition(name)));
             }
         }
         tables.push(match self.counts {
-            Counts::People => PLACE_OF_PERSON.to_owned(),
-            Counts::Stays => PLACE_OF_STAY.to_owned(),
+            Counts::People => LOCATION_OF_PERSON.to_owned(),
+            Counts::Stays => LOCATION_OF_ENCOUNTER.to_owned(),
         });
         let own: Vec<String> = keys.split(", ").map(|key| format!("initial.{key}")).collect();
         let own = own.join(", ");
@@ -67,13 +68,13 @@ impl Definition {
              JOIN people ON people.patient_key = initial.patient_key{joins}\n\
              LEFT JOIN place ON {}",
             self.flags(),
-            self.tie("place"),
+            self.join_condition("place"),
         );
-        expanded(&text, period)
+        expand_placeholders(&text, period)
     }
 
-    /// By what a row of a population is the same as one of the first.
-    fn tie(&self, name: &str) -> String {
+    /// Returns the condition that joins the table `name` to the initial population.
+    fn join_condition(&self, name: &str) -> String {
         let person = format!("{name}.patient_key = initial.patient_key");
         match self.counts {
             Counts::People => person,
@@ -81,8 +82,8 @@ impl Definition {
         }
     }
 
-    /// Which populations a row belongs to. Whoever is excluded is in none that follows, and an
-    /// exception is only looked at where the numerator is not met.
+    /// Returns the flag columns that show which populations a row belongs to. An excluded row is in
+    /// no later population, and exceptions apply only if the numerator is not met.
     fn flags(&self) -> String {
         let is_in = |of: Population, unless: &'static str| {
             let name = OTHERS.iter().find(|(one, _)| *one == of).map_or("", |(_, name)| *name);
@@ -110,7 +111,7 @@ impl Definition {
         )
     }
 
-    /// The sets of codes that it names, sorted.
+    /// Returns the sorted names of the code sets that the definition uses.
     #[must_use]
     pub fn code_set_names(&self) -> Vec<&'static str> {
         let texts = self.populations.values().map(|section| section.sql.as_str());
@@ -123,12 +124,12 @@ impl Definition {
     }
 }
 
-/// Tables with those of [`COMMON`] before them that they need, or that such need.
+/// Prepends the tables of [`COMMON`] that `own` needs, directly or transitively.
 fn with_common(own: &str) -> String {
     let lines = COMMON.lines().filter(|line| !line.starts_with("--") && !line.is_empty());
     let mut common: Vec<(&str, String)> = Vec::new();
     for line in lines {
-        match line.split_once(" AS (").filter(|(name, _)| is_plain(name)) {
+        match line.split_once(" AS (").filter(|(name, _)| is_sql_identifier(name)) {
             Some((name, _)) => common.push((name, line.to_owned())),
             None => {
                 if let Some((_, text)) = common.last_mut() {
@@ -141,7 +142,7 @@ fn with_common(own: &str) -> String {
     let mut whole = own.to_owned();
     for (name, text) in common.iter().rev() {
         let mut words = whole.split(|sign: char| !sign.is_ascii_alphanumeric() && sign != '_');
-        // Rows of merged records are in every table that is written out later.
+        // Always include `merged`, because the `{all ...}` placeholders expanded later refer to it.
         if *name == "merged" || *name == "people" || words.any(|word| word == *name) {
             whole = format!("{}\n{whole}", text.trim_end_matches(',').to_owned() + ",");
         }
@@ -149,8 +150,8 @@ fn with_common(own: &str) -> String {
     whole
 }
 
-/// The text with what stands in braces written out, and without comments.
-fn expanded(text: &str, period: Period) -> Result<String, DefinitionError> {
+/// Expands the placeholders in braces and removes comments.
+fn expand_placeholders(text: &str, period: Period) -> Result<String, DefinitionError> {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with("--"));
     let text = lines.collect::<Vec<_>>().join("\n");
     let (mut whole, mut rest) = (String::with_capacity(text.len() * 2), text.as_str());
@@ -159,7 +160,7 @@ fn expanded(text: &str, period: Period) -> Result<String, DefinitionError> {
             return Err(DefinitionError::Braces(after.lines().next().unwrap_or_default().into()));
         };
         whole.push_str(before);
-        let meant = meant(inner.trim(), period);
+        let meant = expand_placeholder(inner.trim(), period);
         whole.push_str(&meant.ok_or_else(|| DefinitionError::Braces(inner.to_owned()))?);
         rest = behind;
     }
@@ -167,8 +168,8 @@ fn expanded(text: &str, period: Period) -> Result<String, DefinitionError> {
     Ok(whole)
 }
 
-/// What stands for the content of braces.
-fn meant(inner: &str, period: Period) -> Option<String> {
+/// Returns the SQL for one placeholder, or `None` if it is invalid.
+fn expand_placeholder(inner: &str, period: Period) -> Option<String> {
     let number = |day: chrono::NaiveDate| day.format("%Y%m%d").to_string();
     match inner {
         "first_day_number" => return Some(number(period.first())),
@@ -176,29 +177,30 @@ fn meant(inner: &str, period: Period) -> Option<String> {
         _ => {}
     }
     if let Some((table, columns)) = inner.strip_prefix("all ").and_then(|all| all.split_once(':')) {
-        return whole_table(table, columns);
+        return table_with_merged_rows(table, columns);
     }
     let bounds = [("start", period.first()), ("end", period.end())];
     for (name, day) in bounds {
         let by = inner.strip_prefix(name).filter(|by| by.is_empty() || by.starts_with(' '));
         if let Some(by) = by {
-            let day = moved(day, by)?;
-            return Some(format!("TIMESTAMP {}", quoted(&format!("{day}T00:00:00Z"))));
+            let day = shift_date(day, by)?;
+            return Some(format!("TIMESTAMP {}", sql_literal(&format!("{day}T00:00:00Z"))));
         }
     }
     let (table, name) = match inner.split_once('.') {
         Some((table, name)) => (Some(table), name),
         None => (None, inner),
     };
-    let is_table = table.is_none_or(is_plain);
+    let is_table = table.is_none_or(is_sql_identifier);
     code_sets().get(name).filter(|_| is_table).map(|set| set.condition(table))
 }
 
-/// A table with the rows of merged records twice: as they are, and under whom they are about by
-/// now. Nobody asks for the former, as `people` has no merged records.
-fn whole_table(table: &str, columns: &str) -> Option<String> {
+/// Returns a subquery in which the rows of merged records appear twice: under their own key, and
+/// under the surviving record's key. The rows under their own key never match in a join, because
+/// `people` excludes merged records.
+fn table_with_merged_rows(table: &str, columns: &str) -> Option<String> {
     let columns: Vec<&str> = columns.split(',').map(str::trim).collect();
-    if !columns.iter().chain([&table]).all(|name| is_plain(name)) {
+    if !columns.iter().chain([&table]).all(|name| is_sql_identifier(name)) {
         return None;
     }
     let own = columns.join(", ");
@@ -210,7 +212,7 @@ fn whole_table(table: &str, columns: &str) -> Option<String> {
     ))
 }
 
-fn is_plain(name: &str) -> bool {
+fn is_sql_identifier(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_')
 }
 
@@ -219,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn braces_are_written_out() {
+    fn placeholders_are_expanded() {
         let period = Period::read("2026").unwrap();
         for (text, expected) in [
             ("at < {end}", "at < TIMESTAMP '2027-01-01T00:00:00Z'"),
@@ -233,14 +235,17 @@ mod tests {
                  FROM merged JOIN stay AS one ON one.patient_key = merged.record_key)",
             ),
         ] {
-            assert_eq!(expanded(text, period).unwrap(), expected);
+            assert_eq!(expand_placeholders(text, period).unwrap(), expected);
         }
-        let found = expanded("{d.hba1c}", period).unwrap();
+        let found = expand_placeholders("{d.hba1c}", period).unwrap();
         assert!(found.starts_with("((d.system IN ('http://loinc.org')"), "{found}");
         for text in
             ["{nothing}", "{all stay: a;b}", "{start 1 day}", "{open", "{d;x.hba1c}", "{starting}"]
         {
-            assert!(matches!(expanded(text, period), Err(DefinitionError::Braces(_))), "{text}");
+            assert!(
+                matches!(expand_placeholders(text, period), Err(DefinitionError::Braces(_))),
+                "{text}"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A definition as its file says it: a header, and who belongs to each population.
+//! Parses a definition file: a header, and the criteria of each population.
 
 use std::collections::BTreeMap;
 
@@ -6,33 +6,33 @@ use serde::Serialize;
 
 use super::limits::{DEFINITION_BYTES_MAX, NAME_CHARACTERS_MAX};
 
-/// What a definition is for.
+/// The kind of definition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// How often care is as it should be.
+    /// A clinical quality measure.
     Measure,
-    /// Who has an illness.
+    /// A disease registry.
     Registry,
 }
 
-/// What is counted.
+/// The unit that is counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Counts {
-    /// Each person once.
+    /// Each person is counted once.
     People,
-    /// Each stay in hospital.
+    /// Each hospital encounter is counted.
     Stays,
 }
 
-/// Which rate is a good one.
+/// Whether a high or a low rate is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Goal {
-    /// A high one.
+    /// A high rate is better.
     High,
-    /// A low one: the numerator is what should not be.
+    /// A low rate is better: the numerator counts undesirable outcomes.
     Low,
 }
 
@@ -40,20 +40,20 @@ pub enum Goal {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Population {
-    /// Everybody whom it is about.
+    /// The initial population: all subjects that the definition covers.
     Initial,
-    /// Those of them for whom it is asked; all of them unless said.
+    /// The eligible part of the initial population. Defaults to all of it.
     Denominator,
-    /// Those of the denominator who are taken out.
+    /// Denominator exclusions: subjects removed from the denominator.
     Excluded,
-    /// Those who are taken out unless they are in the numerator.
+    /// Denominator exceptions: subjects removed unless they are in the numerator.
     Excepted,
-    /// Those for whom it is so.
+    /// The subjects that meet the criterion.
     Numerator,
 }
 
 impl Population {
-    /// Each with the words that begin it in a file.
+    /// Each population with the keyword that introduces it in a file.
     const ALL: [(&str, Self); 5] = [
         ("initial population", Self::Initial),
         ("denominator", Self::Denominator),
@@ -62,96 +62,98 @@ impl Population {
         ("numerator", Self::Numerator),
     ];
 
-    /// As files and people call it.
+    /// Returns the name used in files and in output.
     #[must_use]
     pub fn label(self) -> &'static str {
         Self::ALL.iter().find(|(_, one)| *one == self).map_or("", |(label, _)| *label)
     }
 }
 
-/// Who belongs to a population.
+/// The criteria of one population.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Section {
-    /// In words.
+    /// The criteria as human-readable text.
     pub words: String,
-    /// As a `SELECT` of `patient_key`, and `encounter_id` where stays are counted.
+    /// The criteria as a `SELECT` of `patient_key`, plus `encounter_id` if encounters are counted.
     pub sql: String,
 }
 
 /// A measure or a registry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Definition {
-    /// What it is for.
+    /// Whether it is a measure or a registry.
     pub kind: Kind,
-    /// Its name.
+    /// The name that identifies the definition.
     pub name: String,
-    /// The same for people.
+    /// The human-readable title.
     pub title: String,
-    /// Where it is from, with its version there.
+    /// The source specification and its version.
     pub source: String,
-    /// Its version here.
+    /// The version of this definition.
     pub version: String,
-    /// What is counted.
+    /// The unit that is counted.
     pub counts: Counts,
-    /// Which rate is a good one.
+    /// Whether a high or a low rate is better.
     pub goal: Goal,
-    /// What it leaves out of its source, or says more simply.
+    /// Omissions and simplifications relative to the source specification.
     pub simplified: Vec<String>,
-    /// Who belongs to each population.
+    /// The criteria of each population.
     pub populations: BTreeMap<Population, Section>,
 }
 
-/// Why a text is no definition.
+/// An error in a definition file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DefinitionError {
-    /// It is longer than a definition may be.
+    /// The file exceeds the size limit.
     #[error("a definition is at most {DEFINITION_BYTES_MAX} bytes long")]
     TooLong,
-    /// Its name is none.
-    #[error("the name {0:?} is none: a file is named with small letters, digits and hyphens")]
+    /// The name is invalid.
+    #[error(
+        "invalid name {0:?}: the file name may contain only lowercase letters, digits and hyphens"
+    )]
     Name(String),
-    /// A line of the header says something unknown.
+    /// A line is invalid.
     #[error("line {line}: {reason}")]
     Line {
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// What is wrong with it.
+        /// A description of the error.
         reason: String,
     },
-    /// Something is missing.
+    /// A required header line or population is missing.
     #[error("{0} is missing: write a line `-- {0}: ...`")]
     Missing(&'static str),
-    /// Something in braces is neither a time nor a set of codes.
+    /// A placeholder in braces is neither a time nor a code set.
     #[error("{{{0}}} is neither a set of codes nor a time such as {{start}} or {{end - 1 year}}")]
     Braces(String),
 }
 
-/// What a comment goes on with when the next line is indented.
-enum Open {
+/// The header field that an indented comment line continues.
+enum OpenField {
     Nothing,
     Simplified,
     Source,
     Population(Population),
 }
 
-/// Reads lines.
+/// A line-by-line parser of definition files.
 struct Reader {
     definition: Definition,
-    open: Open,
+    open: OpenField,
 }
 
 impl Reader {
-    /// A line `-- key: value`.
+    /// Parses a line of the form `-- key: value`.
     fn key(&mut self, key: &str, value: &str) -> Result<(), String> {
         let definition = &mut self.definition;
         let value = value.to_owned();
-        self.open = Open::Nothing;
+        self.open = OpenField::Nothing;
         if let Some((_, population)) = Population::ALL.iter().find(|(name, _)| *name == key) {
             let section = Section { words: value, sql: String::new() };
             if definition.populations.insert(*population, section).is_some() {
-                return Err(format!("{key} is there twice"));
+                return Err(format!("{key} is defined twice"));
             }
-            self.open = Open::Population(*population);
+            self.open = OpenField::Population(*population);
             return Ok(());
         }
         match key {
@@ -159,43 +161,45 @@ impl Reader {
             "version" => definition.version = value,
             "source" => {
                 definition.source = value;
-                self.open = Open::Source;
+                self.open = OpenField::Source;
             }
             "simplified" => {
                 definition.simplified.push(value);
-                self.open = Open::Simplified;
+                self.open = OpenField::Simplified;
             }
             "counts" => {
                 definition.counts = match value.as_str() {
                     "people" => Counts::People,
                     "stays" => Counts::Stays,
-                    _ => return Err("counts is people or stays".to_owned()),
+                    _ => return Err("counts must be people or stays".to_owned()),
                 }
             }
             "good" => {
                 definition.goal = match value.as_str() {
                     "high" => Goal::High,
                     "low" => Goal::Low,
-                    _ => return Err("good is high or low".to_owned()),
+                    _ => return Err("good must be high or low".to_owned()),
                 }
             }
             _ => {
                 let known = "title, source, version, counts, good, simplified, initial population, \
                              denominator, excluded, excepted and numerator";
-                return Err(format!("{key:?} is unknown; there are {known}"));
+                return Err(format!("{key:?} is unknown; the valid keys are {known}"));
             }
         }
         Ok(())
     }
 
-    /// An indented comment: more of the one before.
-    fn more(&mut self, text: &str) {
+    /// Appends an indented comment line to the previous field.
+    fn append_continuation(&mut self, text: &str) {
         let definition = &mut self.definition;
         let before = match self.open {
-            Open::Nothing => None,
-            Open::Simplified => definition.simplified.last_mut(),
-            Open::Source => Some(&mut definition.source),
-            Open::Population(of) => definition.populations.get_mut(&of).map(|one| &mut one.words),
+            OpenField::Nothing => None,
+            OpenField::Simplified => definition.simplified.last_mut(),
+            OpenField::Source => Some(&mut definition.source),
+            OpenField::Population(of) => {
+                definition.populations.get_mut(&of).map(|one| &mut one.words)
+            }
         };
         if let Some(before) = before {
             before.push(' ');
@@ -206,7 +210,7 @@ impl Reader {
     fn line(&mut self, line: &str) -> Result<(), String> {
         if let Some(comment) = line.strip_prefix("--") {
             if let Some(text) = comment.strip_prefix("   ") {
-                self.more(text.trim());
+                self.append_continuation(text.trim());
                 return Ok(());
             }
             let (key, value) = comment.split_once(':').unwrap_or((comment, ""));
@@ -215,8 +219,10 @@ impl Reader {
         if line.trim().is_empty() {
             return Ok(());
         }
-        let Open::Population(of) = self.open else {
-            return Err("a SELECT stands under its population, such as `-- numerator: ...`".into());
+        let OpenField::Population(of) = self.open else {
+            return Err(
+                "a SELECT must follow a population line, such as `-- numerator: ...`".into()
+            );
         };
         if let Some(section) = self.definition.populations.get_mut(&of) {
             section.sql.push_str(line);
@@ -227,10 +233,10 @@ impl Reader {
 }
 
 impl Definition {
-    /// Reads a file.
+    /// Parses a definition file.
     ///
     /// # Errors
-    /// [`DefinitionError`] with the line.
+    /// Returns [`DefinitionError`] if the file is invalid, with the line number where applicable.
     pub fn read(kind: Kind, name: &str, text: &str) -> Result<Self, DefinitionError> {
         let is_name = |sign: u8| sign.is_ascii_lowercase() || sign.is_ascii_digit() || sign == b'-';
         if name.is_empty() || name.len() > NAME_CHARACTERS_MAX || !name.bytes().all(is_name) {
@@ -250,7 +256,7 @@ impl Definition {
             simplified: Vec::new(),
             populations: BTreeMap::new(),
         };
-        let mut reader = Reader { definition, open: Open::Nothing };
+        let mut reader = Reader { definition, open: OpenField::Nothing };
         for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
             let read = reader.line(line);
             read.map_err(|reason| DefinitionError::Line { line: number, reason })?;
@@ -268,7 +274,7 @@ impl Definition {
         Ok(definition)
     }
 
-    /// The table function that a question names it by.
+    /// Returns the name of the table function by which queries refer to the definition.
     #[must_use]
     pub fn function(&self) -> String {
         let kind = match self.kind {
@@ -292,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_definition_is_read() {
+    fn definition_is_parsed() {
         let definition = read(TEXT).unwrap();
         assert_eq!(definition.function(), "measure_a_b");
         assert_eq!((definition.counts, definition.goal), (Counts::Stays, Goal::Low));
@@ -304,14 +310,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_its_line() {
+    fn errors_are_reported_with_their_line() {
         for (text, expected) in [
             (TEXT.replace("-- title: T\n", ""), "title is missing: write a line `-- title: ...`"),
             (TEXT.replace("SELECT 1", ""), "initial population is missing"),
-            (TEXT.replace("-- good: low", "-- good: bad"), "line 5: good is high or low"),
+            (TEXT.replace("-- good: low", "-- good: bad"), "line 5: good must be high or low"),
             (TEXT.replace("-- good: low", "-- goal: low"), "line 5: \"goal\" is unknown"),
-            (TEXT.replace("-- good: low", "SELECT 3"), "line 5: a SELECT stands under"),
-            (format!("{TEXT}-- numerator: x\n"), "line 15: numerator is there twice"),
+            (TEXT.replace("-- good: low", "SELECT 3"), "line 5: a SELECT must follow"),
+            (format!("{TEXT}-- numerator: x\n"), "line 15: numerator is defined twice"),
             (" ".repeat(DEFINITION_BYTES_MAX + 1), "a definition is at most"),
         ] {
             let error = read(&text).unwrap_err().to_string();

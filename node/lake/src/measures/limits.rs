@@ -1,6 +1,6 @@
-//! Limits of definitions, by name.
+//! Limits on definitions.
 
-/// Bytes of a definition.
+/// Maximum size of a definition, in bytes.
 pub(super) const DEFINITION_BYTES_MAX: usize = 32 * 1024;
-/// Characters of a name.
+/// Maximum length of a name, in characters.
 pub(super) const NAME_CHARACTERS_MAX: usize = 60;

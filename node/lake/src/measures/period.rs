@@ -1,30 +1,30 @@
-//! The time that a measure is about: whole days, in UTC, so that the same question has the same
-//! answer wherever it is asked.
+//! The measurement period: whole days in UTC, so that a query gives the same result in every time
+//! zone.
 
 use chrono::{Datelike, Days, Months, NaiveDate};
 
 const MONTH: Months = Months::new(1);
 
-/// Whole days.
+/// An inclusive range of days.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Period {
     first: NaiveDate,
     last: NaiveDate,
 }
 
-/// What is no period.
+/// The text is not a valid period.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a period is a year (2026), a quarter (2026-Q1), a month (2026-03) or two days with two dots \
-     between them (2026-01-01..2026-06-30)"
+    "a period is a year (2026), a quarter (2026-Q1), a month (2026-03) or a range of dates \
+     (2026-01-01..2026-06-30)"
 )]
 pub struct PeriodError;
 
 impl Period {
-    /// Reads a year, a quarter, a month, or two days.
+    /// Parses a year, a quarter, a month or a range of dates.
     ///
     /// # Errors
-    /// [`PeriodError`] for all else.
+    /// Returns [`PeriodError`] for any other text.
     pub fn read(text: &str) -> Result<Self, PeriodError> {
         let text = text.trim();
         if let Some((first, last)) = text.split_once("..") {
@@ -43,7 +43,7 @@ impl Period {
         Ok(Self { first, last: next.pred_opt().ok_or(PeriodError)? })
     }
 
-    /// The calendar year of a day.
+    /// Returns the calendar year that contains `today`.
     #[must_use]
     pub fn year_of(today: NaiveDate) -> Self {
         let year = today.year();
@@ -51,8 +51,8 @@ impl Period {
         Self { first: day(1, 1), last: day(12, 31) }
     }
 
-    /// The year up to the end of each month of the period, with the month's name, such as 2026-03.
-    /// A month that has not begun on a day is left out.
+    /// For each month of the period, returns its name (such as 2026-03) and the twelve months that
+    /// end with it. Months that start after `today` are omitted.
     #[must_use]
     pub fn years_by_month(self, today: NaiveDate) -> Vec<(String, Self)> {
         let mut found = Vec::new();
@@ -70,19 +70,19 @@ impl Period {
         found
     }
 
-    /// The first day.
+    /// Returns the first day.
     #[must_use]
     pub const fn first(self) -> NaiveDate {
         self.first
     }
 
-    /// The last day.
+    /// Returns the last day.
     #[must_use]
     pub const fn last(self) -> NaiveDate {
         self.last
     }
 
-    /// The day after the last one.
+    /// Returns the day after the last day.
     pub(super) fn end(self) -> NaiveDate {
         self.last.succ_opt().unwrap_or(self.last)
     }
@@ -103,8 +103,8 @@ fn digits(text: &str, count: usize) -> Result<u32, PeriodError> {
     if is_number { text.parse().map_err(|_| PeriodError) } else { Err(PeriodError) }
 }
 
-/// A day that is some `days`, `months` or `years` before or after another: `- 10 years`.
-pub(super) fn moved(from: NaiveDate, by: &str) -> Option<NaiveDate> {
+/// Shifts a date by an offset in `days`, `months` or `years`, such as `- 10 years`.
+pub(super) fn shift_date(from: NaiveDate, by: &str) -> Option<NaiveDate> {
     let by = by.trim();
     if by.is_empty() {
         return Some(from);
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn periods_are_read_as_people_write_them() {
+    fn period_formats_are_parsed() {
         for (text, expected) in [
             ("2026", "2026-01-01..2026-12-31"),
             ("2026-Q1", "2026-01-01..2026-03-31"),
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn each_month_ends_a_year() {
+    fn each_month_ends_a_rolling_year() {
         let years = |text: &str, today: &str| {
             let years = Period::read(text).unwrap().years_by_month(day(today).unwrap());
             years.into_iter().map(|(month, year)| format!("{month} {year}")).collect::<Vec<_>>()
@@ -167,14 +167,14 @@ mod tests {
     }
 
     #[test]
-    fn days_are_moved_by_the_calendar() {
+    fn dates_are_shifted_by_calendar_units() {
         let day = |text: &str| day(text).unwrap();
         let from = day("2024-02-29");
-        assert_eq!(moved(from, ""), Some(from));
-        assert_eq!(moved(from, " - 1 year"), Some(day("2023-02-28")));
-        assert_eq!(moved(from, "+ 2 days"), Some(day("2024-03-02")));
-        assert_eq!(moved(from, "- 3 months"), Some(day("2023-11-29")));
-        assert_eq!(moved(from, "3 months"), None);
-        assert_eq!(moved(from, "- 3 weeks"), None);
+        assert_eq!(shift_date(from, ""), Some(from));
+        assert_eq!(shift_date(from, " - 1 year"), Some(day("2023-02-28")));
+        assert_eq!(shift_date(from, "+ 2 days"), Some(day("2024-03-02")));
+        assert_eq!(shift_date(from, "- 3 months"), Some(day("2023-11-29")));
+        assert_eq!(shift_date(from, "3 months"), None);
+        assert_eq!(shift_date(from, "- 3 weeks"), None);
     }
 }

@@ -1,4 +1,5 @@
-//! The rows that a query or a copy may read: the outcome of the access decisions, by lake key.
+//! The rows that a query or a research export may read: the outcome of the access decisions, by
+//! lake key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +13,9 @@ use schema_types::ids::EntityKind;
 use schema_types::patient::PatientState;
 use serde::{Deserialize, Serialize};
 
-use super::Protection;
 use crate::error::LakeError;
-use crate::harvest::Names;
+use crate::protection::Protection;
+use crate::pseudonyms::Pseudonymiser;
 use crate::shape::{CONTEXT_KEYS, PATIENT_KEY, ROW_KEY};
 
 const OBSERVATION_ID: &str = "observation_id";
@@ -31,7 +32,7 @@ pub struct Parts {
     pub contexts: BTreeSet<String>,
 }
 
-/// What is withheld of one record.
+/// The data that is withheld from one record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Restriction {
@@ -42,9 +43,11 @@ pub enum Restriction {
 }
 
 impl Restriction {
-    /// The effect of withholding security labels from the record with a lake key.
+    /// Returns the restriction that results from withholding data with the given security labels.
+    /// `patient` is the pseudonymous key of the record.
     pub(crate) fn of_labels(
-        (names, patient): (&Names, &str),
+        names: &Pseudonymiser,
+        patient: &str,
         state: &PatientState,
         labels: &[String],
     ) -> Option<Self> {
@@ -68,11 +71,12 @@ impl Restriction {
                 _ => {}
             }
         }
-        // A stay can have another name than the Encounter resources that describe it.
+        // An encounter in the record can have a different id from the Encounter resources that
+        // describe it.
         let mut stays = encounters.clone();
         for (id, stay) in &state.encounters {
             let mut resources = stay.movements.iter().filter_map(encounter_resource);
-            if withheld.hides_stay(id) || resources.any(|one| encounters.contains(one)) {
+            if withheld.hides_encounter(id) || resources.any(|one| encounters.contains(one)) {
                 stays.insert(id.as_str());
             }
         }
@@ -90,16 +94,17 @@ impl Restriction {
 pub struct RowFilter {
     /// If present, the only patients that may be read.
     pub only: Option<BTreeSet<String>>,
-    /// The patients of whom something is withheld.
+    /// The restriction for each patient whose data is partly or fully withheld.
     pub restrictions: BTreeMap<String, Restriction>,
-    /// Values of `row_key` that are withheld whoever their patient is: those of labelled Groups.
+    /// Values of `row_key` that are withheld regardless of patient: those of Groups with security
+    /// labels.
     pub withheld_rows: BTreeSet<i64>,
-    /// Whether the purpose of use needs no identities.
+    /// Whether patient identities are hidden, because the purpose of use does not need them.
     pub hides_identity: bool,
 }
 
 impl RowFilter {
-    /// The columns that [`RowFilter::mask`] needs, as far as a table has them.
+    /// The columns that [`RowFilter::mask`] needs, if the table has them.
     pub const COLUMNS: [&str; 5] =
         [ROW_KEY, PATIENT_KEY, OBSERVATION_ID, ENCOUNTER_KEY, CONTEXT_KEYS];
 
@@ -132,10 +137,10 @@ impl RowFilter {
         self.restrictions.get(patient)
     }
 
-    /// For each row, whether it may be read.
+    /// Returns, for each row, whether it may be read.
     ///
     /// # Errors
-    /// [`LakeError::Rows`] if the rows lack `row_key` or `patient_key`.
+    /// Returns [`LakeError::Rows`] if the rows lack `row_key` or `patient_key`.
     pub fn mask(
         &self,
         protection: Protection,
@@ -153,7 +158,7 @@ impl RowFilter {
         let is_in = |column: Option<&ArrayRef>, at, set: &BTreeSet<String>| {
             column.and_then(|column| text(column, at)).is_some_and(|value| set.contains(value))
         };
-        // Files are sorted by patient.
+        // Files are sorted by patient, so cache the last lookup.
         let mut last: Option<(&str, Option<&Restriction>)> = None;
         let mut shown = Vec::with_capacity(rows.num_rows());
         for at in 0..rows.num_rows() {

@@ -1,6 +1,7 @@
-//! The table `patient_access`: for each record, what the access decision depends on. Records
-//! without consents and labels are decided once per set of facilities, the others one by one. A
-//! row without a patient has the labels of the Group with the same `row_key`.
+//! The `patient_access` table: the inputs to the access decision for each record. Records without
+//! consents or security labels share one decision per set of facilities. Every other record gets
+//! its own decision. A row without a patient contains the labels of the Group with the same
+//! `row_key`.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +9,7 @@ use std::sync::Arc;
 
 use actors_core::Entity as _;
 use actors_core::access::Grant;
-use actors_core::consent::{self, Look};
+use actors_core::consent::{self, ConsentQuery};
 use actors_patient::Patient;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, PrincipalId};
@@ -18,25 +19,26 @@ use schema_types::time::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{Parts, Protection, Restriction, RowFilter};
+use super::{Parts, Restriction, RowFilter};
 use crate::delta::{TableState, read_state};
 use crate::error::LakeError;
 use crate::files::Files;
-use crate::harvest::Names;
 use crate::parquet_file;
 use crate::position::check_complete;
-use crate::read::{text, whole};
+use crate::privacy::PRIVACY;
+use crate::protection::Protection;
+use crate::pseudonyms::Pseudonymiser;
+use crate::read::{integer_cell, text};
 use crate::rows::Cell;
 use crate::shape::ColumnKind::{Text, Whole};
 use crate::shape::{PATIENT_KEY, Period, ROW_KEY, Shape};
-use crate::tables::PRIVACY;
 
 /// The name of the table.
 pub const PATIENT_ACCESS: &str = "patient_access";
 const RESEARCH: &str = "HRESCH";
 const RESEARCHER: &str = "researcher";
 
-/// The table.
+/// Returns the schema of the table.
 #[must_use]
 pub fn shape() -> Shape {
     let columns = [
@@ -49,23 +51,24 @@ pub fn shape() -> Shape {
     Shape::new((PRIVACY, Protection::Internal), PATIENT_ACCESS, Period::Ever, &columns)
 }
 
-/// The consents and labels of a record. Queries use the current state of the record instead; these
-/// serve copies, which are made without a node.
+/// The consents and security labels of a record. They are used for research exports, which are made
+/// without a node. Queries use the record's current state instead.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Marks {
+struct AccessMarks {
     consents: Vec<Provision>,
-    /// The effect of withholding every label.
+    /// The restriction that results if all labelled data of the record is withheld.
     labelled: Option<Restriction>,
 }
 
-/// The cells of a record, without `committed_version`.
+/// Returns the cells of a record, without `committed_version`.
 pub(crate) fn cells(
-    names: &Names,
+    names: &Pseudonymiser,
     patient: &EntityId,
     state: &PatientState,
 ) -> Result<Vec<Cell>, LakeError> {
     let failed = |error: serde_json::Error| LakeError::Rows(error.to_string());
-    // What other records of a merge say can change without an event in this one.
+    // Ignore consents and labels inherited from merged records, which can change without an event
+    // in this record.
     let mut state = Cow::Borrowed(state);
     if state.merge_marks.0.is_some() {
         state.to_mut().merge_marks.0 = None;
@@ -74,11 +77,11 @@ pub(crate) fn cells(
     let facts = Patient::facts(patient, state);
     let labelled = match facts.labels.is_empty() {
         true => {
-            Restriction::of_labels((names, &names.entity(patient)), state, &Patient::labels(state))
+            Restriction::of_labels(names, &names.entity(patient), state, &Patient::labels(state))
         }
         false => Some(Restriction::All),
     };
-    let marks = Marks { consents: facts.consents, labelled };
+    let marks = AccessMarks { consents: facts.consents, labelled };
     let is_marked = !marks.consents.is_empty() || marks.labelled.is_some();
     let marks = is_marked.then(|| serde_json::to_string(&marks)).transpose().map_err(failed)?;
     let merged_into = state.merged_into.as_ref().map(|(into, _)| names.entity(into));
@@ -90,7 +93,7 @@ pub(crate) fn cells(
     ])
 }
 
-/// The cells of a labelled Group that is stored outside the records.
+/// Returns the cells of a Group that has security labels and is stored outside patient records.
 pub(crate) fn group_cells(labels: Vec<String>, version: i64) -> Vec<Cell> {
     let labels = Cell::text(serde_json::Value::from(labels).to_string());
     vec![Cell::Empty, Cell::Empty, Cell::Empty, labels, Cell::Whole(version)]
@@ -107,16 +110,16 @@ pub(crate) struct Entry<'a> {
     marks: &'a str,
 }
 
-/// A record that has a consent or a label, or is merged with one that has.
+/// A record that has a consent or a security label, or is merged with such a record.
 #[derive(Debug)]
 pub(crate) struct MarkedRecord {
     pub(crate) key: String,
     pub(crate) id: String,
-    marks: Marks,
+    marks: AccessMarks,
 }
 
-/// A summary of the table at one version. Its size depends on the number of marked and merged
-/// records, not on the number of patients.
+/// A summary of the table at one version. Its size depends on how many records are merged or have
+/// consents or labels, not on the total number of patients.
 #[derive(Debug)]
 pub(crate) struct Index {
     files: Files,
@@ -124,24 +127,25 @@ pub(crate) struct Index {
     /// The distinct sets of facilities, by their text in the table.
     pub(crate) facilities: BTreeMap<String, Vec<String>>,
     pub(crate) marked: Vec<MarkedRecord>,
-    /// For each label, the row keys of the Groups outside the records that have it.
+    /// For each security label, the row keys of the Groups outside patient records that have it.
     pub(crate) groups: BTreeMap<String, Vec<i64>>,
     /// Merges, in both directions.
     merges: BTreeMap<String, Vec<String>>,
 }
 
 fn parse<T: DeserializeOwned>(json: &str) -> Result<T, LakeError> {
-    serde_json::from_str(json).map_err(|_| LakeError::damaged(PATIENT_ACCESS, "a row is invalid"))
+    serde_json::from_str(json).map_err(|_| LakeError::corrupt(PATIENT_ACCESS, "a row is invalid"))
 }
 
 impl Index {
-    /// Reads the newest version, unless `known` is that version.
+    /// Reads the latest version of the table. Returns `known` if it already is that version.
     pub(crate) fn read(lake: &Files, known: Option<Arc<Self>>) -> Result<Arc<Self>, LakeError> {
         check_complete(lake)?;
         let files = lake.within(&shape().folder());
         let state = read_state(&files, None)?.ok_or_else(|| LakeError::Resource {
             code: ErrorCode::Inconsistent,
-            message: "the lake has no consents and labels yet: let a node update it".to_owned(),
+            message: "the lake has no consents and labels yet: start a node to update it"
+                .to_owned(),
         })?;
         // A rebuild may have emptied the table since the first check.
         check_complete(lake)?;
@@ -151,7 +155,7 @@ impl Index {
         let (mut facilities, mut marked) = (BTreeMap::new(), Vec::new());
         let mut merges: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let mut groups: BTreeMap<String, Vec<i64>> = BTreeMap::new();
-        scan((&files, &state), |entry| {
+        scan(&files, &state, |entry| {
             if entry.key.is_empty() {
                 for label in parse::<Vec<String>>(entry.marks)? {
                     groups.entry(label).or_default().push(entry.row_key);
@@ -178,7 +182,8 @@ impl Index {
         Ok(Arc::new(index))
     }
 
-    /// The records without marks that are merged with a marked one.
+    /// Returns the records that have no consents or labels themselves, but are merged with a record
+    /// that does.
     fn unmarked_partners(&self) -> Result<Vec<MarkedRecord>, LakeError> {
         let merged = self.marked.iter().filter(|record| self.merges.contains_key(&record.key));
         let keys: BTreeSet<&str> = merged.flat_map(|record| self.person(&record.key)).collect();
@@ -187,7 +192,7 @@ impl Index {
             self.for_each(|entry| {
                 if entry.marks.is_empty() && keys.contains(entry.key) {
                     let (key, id) = (entry.key.to_owned(), entry.id.to_owned());
-                    partners.push(MarkedRecord { key, id, marks: Marks::default() });
+                    partners.push(MarkedRecord { key, id, marks: AccessMarks::default() });
                 }
             })?;
         }
@@ -196,7 +201,7 @@ impl Index {
 
     /// Visits the row of every record.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&Entry<'_>)) -> Result<(), LakeError> {
-        scan((&self.files, &self.state), |entry| {
+        scan(&self.files, &self.state, |entry| {
             if !entry.key.is_empty() {
                 visit(entry);
             }
@@ -204,7 +209,7 @@ impl Index {
         })
     }
 
-    /// A record and all records that are connected to it by merges.
+    /// Returns a record and all records that are connected to it by merges.
     fn person<'a>(&'a self, key: &'a str) -> Vec<&'a str> {
         let (mut found, mut waiting) = (BTreeSet::from([key]), vec![key]);
         while let Some(next) = waiting.pop() {
@@ -231,18 +236,19 @@ impl Index {
 }
 
 fn scan(
-    (files, state): (&Files, &TableState),
+    files: &Files,
+    state: &TableState,
     mut visit: impl FnMut(&Entry<'_>) -> Result<(), LakeError>,
 ) -> Result<(), LakeError> {
     let columns = [PATIENT_KEY, "patient_id", "facilities", "merged_into_key", "marks"];
     let read = [&[ROW_KEY][..], &columns].concat();
     for path in state.files.keys() {
-        let missing = || LakeError::damaged(PATIENT_ACCESS, "a file is missing");
+        let missing = || LakeError::corrupt(PATIENT_ACCESS, "a file is missing");
         for rows in parquet_file::read(files.get(path)?.ok_or_else(missing)?, Some(&read))? {
             for at in 0..rows.num_rows() {
                 let [key, id, facilities, merged_into, marks] =
                     columns.map(|column| text(&rows, column, at));
-                let row_key = whole(&rows, ROW_KEY, at).unwrap_or_default();
+                let row_key = integer_cell(&rows, ROW_KEY, at).unwrap_or_default();
                 visit(&Entry { row_key, key, id, facilities, merged_into, marks })?;
             }
         }
@@ -250,11 +256,12 @@ fn scan(
     Ok(())
 }
 
-/// The rows that may be given to an unknown researcher: nothing labelled, and nothing of patients
-/// who refuse research to everybody, to the role `researcher` or to anyone in particular.
+/// Returns the filter for an unspecified researcher. It withholds all labelled data. It also
+/// withholds all data of a patient whose consent denies research use, whether in general, to the
+/// role `researcher`, or to any specific actor.
 ///
 /// # Errors
-/// [`LakeError`] when the table cannot be read.
+/// Returns [`LakeError`] if the table cannot be read.
 pub fn research_filter(lake: &Files, now: Timestamp) -> Result<RowFilter, LakeError> {
     let index = Index::read(lake, None)?;
     let withheld_rows = index.groups.values().flatten().copied().collect();
@@ -262,7 +269,7 @@ pub fn research_filter(lake: &Files, now: Timestamp) -> Result<RowFilter, LakeEr
     for MarkedRecord { key, marks, .. } in &index.marked {
         let mut roles = vec![RESEARCHER.to_owned()];
         refused_actors(&marks.consents, false, &mut roles);
-        let look = Look {
+        let look = ConsentQuery {
             principal: &PrincipalId::new(RESEARCHER),
             grant: &Grant { roles, ..Grant::default() },
             purpose: RESEARCH,
@@ -280,7 +287,7 @@ pub fn research_filter(lake: &Files, now: Timestamp) -> Result<RowFilter, LakeEr
     Ok(filter)
 }
 
-/// Collects the actors to whom provisions refuse research explicitly.
+/// Collects the actors to whom consent provisions explicitly deny research use.
 fn refused_actors(provisions: &[Provision], is_research: bool, actors: &mut Vec<String>) {
     for provision in provisions {
         let is_research = is_research || provision.purposes.iter().any(|one| one == RESEARCH);

@@ -1,4 +1,5 @@
-//! Where questions are worked on: a program of its own, whose end harms nobody.
+//! Starts the warehouse program, which runs queries in a separate process so that its failure does
+//! not affect the node.
 
 use std::ffi::OsStr;
 use std::io;
@@ -9,42 +10,42 @@ use std::process::{Child, Command, Stdio};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::unix::pipe;
 
-/// The program's name.
+/// The name of the executable.
 pub const PROGRAM: &str = "medulla-warehouse";
 
-/// A program that runs, and ends when this is dropped.
-pub struct Running {
-    /// Takes questions.
+/// A running warehouse program, which is terminated when this value is dropped.
+pub struct RunningProgram {
+    /// The pipe to which queries are written.
     pub questions: Box<dyn AsyncWrite + Send + Unpin>,
-    /// Gives answers.
+    /// The pipe from which results are read.
     pub answers: Box<dyn AsyncRead + Send + Unpin>,
-    /// Ends the program when it is dropped.
+    /// A guard that terminates the process when dropped.
     pub process: Box<dyn Send>,
 }
 
-/// Starts the program; a simulated node has none.
+/// Starts the warehouse program. A simulated node has no implementation.
 pub trait StartWarehouse: Send + Sync + 'static {
-    /// Starts it. Called on the executor.
+    /// Starts the program. Called on the async executor.
     ///
     /// # Errors
-    /// When it is not there, or does not start.
-    fn start(&self) -> io::Result<Running>;
+    /// Fails if the program is not installed or cannot be started.
+    fn start(&self) -> io::Result<RunningProgram>;
 }
 
-/// The program as it is installed beside this one.
+/// The installed warehouse executable and its settings.
 #[derive(Debug, Clone)]
-pub struct Installed {
-    /// The program.
+pub struct InstalledProgram {
+    /// The path of the executable.
     pub program: PathBuf,
     /// The folder of the lake.
     pub lake: PathBuf,
-    /// Memory for questions in megabytes.
+    /// The memory limit for queries, in megabytes.
     pub memory_mb: usize,
-    /// Threads that work on questions.
+    /// The number of query threads.
     pub threads: usize,
 }
 
-/// Looks for the program beside the running one, then in the folders of `PATH`.
+/// Searches for the program in the folder of the running executable, then in the folders of `PATH`.
 #[must_use]
 pub fn find(running: Option<&Path>, path: Option<&OsStr>) -> Option<PathBuf> {
     let beside = running.and_then(Path::parent).map(Path::to_path_buf);
@@ -53,20 +54,20 @@ pub fn find(running: Option<&Path>, path: Option<&OsStr>) -> Option<PathBuf> {
     places.map(|folder| folder.join(PROGRAM)).find(|program| program.is_file())
 }
 
-/// A process that ends with its owner.
-struct Owned(Child);
+/// A child process that is killed when dropped.
+struct KillOnDrop(Child);
 
-impl Drop for Owned {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let ended = self.0.kill().and_then(|()| self.0.wait());
         if let Err(error) = ended {
-            tracing::warn!(%error, "the program of the warehouse could not be ended");
+            tracing::warn!(%error, "cannot terminate the warehouse program");
         }
     }
 }
 
-impl StartWarehouse for Installed {
-    fn start(&self) -> io::Result<Running> {
+impl StartWarehouse for InstalledProgram {
+    fn start(&self) -> io::Result<RunningProgram> {
         let mut child = Command::new(&self.program)
             .arg("serve")
             .arg("--lake")
@@ -77,11 +78,11 @@ impl StartWarehouse for Installed {
             .stdout(Stdio::piped())
             .spawn()?;
         let (questions, answers) = (child.stdin.take(), child.stdout.take());
-        let process = Owned(child);
+        let process = KillOnDrop(child);
         let broken = || io::Error::other("the program has no pipes");
         let questions = OwnedFd::from(questions.ok_or_else(broken)?);
         let answers = OwnedFd::from(answers.ok_or_else(broken)?);
-        Ok(Running {
+        Ok(RunningProgram {
             questions: Box::new(pipe::Sender::from_owned_fd(questions)?),
             answers: Box::new(pipe::Receiver::from_owned_fd(answers)?),
             process: Box::new(process),

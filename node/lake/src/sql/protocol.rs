@@ -1,6 +1,5 @@
-//! What a node and the program of the warehouse say to each other: one JSON object a line,
-//! questions on its standard input, answers on its standard output, in the order in which they are
-//! done.
+//! The protocol between a node and the warehouse program: one JSON object per line. Queries go to
+//! the program's standard input, and results come from its standard output in order of completion.
 
 use std::collections::BTreeSet;
 
@@ -10,69 +9,72 @@ use serde_json::Value;
 
 use crate::privacy::RowFilter;
 
-/// A line to the program.
+/// A message to the program.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
-    /// Answer this.
+    /// Runs a query.
     Ask(Question),
-    /// Nobody waits for this question any more.
+    /// Cancels the query with this id, because its result is no longer needed.
     Cancel(u64),
 }
 
-/// A question.
+/// A query.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Question {
-    /// Names its answer.
+    /// The id that correlates the query with its reply.
     pub id: u64,
-    /// One `SELECT`.
+    /// A single `SELECT` statement.
     pub query: String,
-    /// The version of the store as of which it is answered; the newest one unless given.
+    /// The store version to query. Defaults to the latest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<i64>,
-    /// Rows of the answer at most.
+    /// The maximum number of result rows.
     pub rows_max: usize,
-    /// Seconds that it may take.
+    /// The time limit in seconds.
     pub seconds_max: u64,
-    /// Areas of the lake whose tables are not there for whoever asks.
+    /// Areas of the lake (the parent folders of tables) whose tables are hidden from the caller.
     #[serde(default)]
     pub hidden_areas: Vec<String>,
-    /// Only groups may be shown, each of so many people at least; `None`: rows too.
+    /// If set, only aggregates over at least this many people may be returned. `None` also allows
+    /// individual rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub people_a_group_min: Option<u64>,
-    /// The rows that the caller may see. `None` is for those who can read the files themselves.
+    /// The rows that the caller may see. `None` means no filtering, for callers who can read the
+    /// lake's files directly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<Box<RowFilter>>,
-    /// The caller. Grouped results are compared with this caller's earlier ones.
+    /// The caller's principal. Grouped results are compared with the results of this caller's
+    /// earlier queries.
     #[serde(default)]
     pub principal: String,
 }
 
-/// A line of the program.
+/// A message from the program.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// The answer to a question.
+    /// The result of a query.
     Answer(Answer),
-    /// Why there is none.
+    /// The error with which a query failed.
     Refused(Refusal),
 }
 
-/// An answer.
+/// The result of a query.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct Answer {
-    /// The question.
+    /// The id of the query.
     pub id: u64,
-    /// What stands in the rows, in order.
+    /// The columns, in order.
     pub columns: Vec<Column>,
     /// The rows.
     pub rows: Vec<Vec<Value>>,
-    /// The version of the store that all tables were read at.
+    /// The store version at which all tables were read.
     pub version: i64,
-    /// Whether there are more rows.
+    /// Whether the result was truncated.
     pub is_cut: bool,
-    /// Groups that are not shown because they are of too few people.
+    /// The number of groups suppressed because they contain too few people.
     pub groups_left_out: u64,
     /// Tables of the query that lack rows according to `lake_error`.
     #[serde(default)]
@@ -82,40 +84,40 @@ pub struct Answer {
     pub patients: BTreeSet<String>,
 }
 
-/// A column of an answer.
+/// A column of a result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Column {
-    /// Its name.
+    /// The column name.
     pub name: String,
-    /// What it holds.
-    pub holds: Holds,
+    /// The column type.
+    pub holds: ResultColumnType,
 }
 
-/// What a column holds.
+/// The type of a result column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Holds {
+pub enum ResultColumnType {
     /// Text.
     Text,
-    /// A whole number.
+    /// An integer.
     Whole,
-    /// A number.
+    /// A floating-point number.
     Number,
-    /// A time, as RFC 3339 writes it.
+    /// A timestamp in RFC 3339 format.
     Time,
-    /// A day.
+    /// A date.
     Date,
-    /// Yes or no.
+    /// A boolean.
     Truth,
 }
 
-/// Why a question has no answer.
+/// The error with which a query failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
-    /// The question.
+    /// The id of the query.
     pub id: u64,
-    /// The stable code.
+    /// The stable error code.
     pub code: ErrorCode,
-    /// The reason, for whoever asked.
+    /// The error message for the caller.
     pub message: String,
 }

@@ -1,5 +1,5 @@
-//! A node's side of the warehouse: starts the program when it is first needed, again when it ended,
-//! and brings each answer to whoever asked.
+//! The node's client for the warehouse program. It starts the program on first use, restarts it
+//! after it exits, and routes each result to its caller.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,38 +11,41 @@ use schema_types::error_code::ErrorCode;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, oneshot};
 
-use super::limits::{FRESH_WAIT_MS, QUESTIONS_SENT_MAX, REPLY_GRACE_MS};
+use super::limits::{FRESH_WAIT_MS, QUERIES_QUEUED_MAX, REPLY_GRACE_MS};
 use super::program::{PROGRAM, StartWarehouse};
 use super::protocol::{Answer, Question, Reply, Request};
-use crate::harvest::Freshener;
+use crate::cdc::LakeRefresher;
 
-/// Why a question has no answer.
+/// An error from running a query.
 #[derive(Debug, thiserror::Error)]
-pub enum AskError {
-    /// The program is not there.
-    #[error("SQL needs the program {PROGRAM} beside medulla or on PATH: it is not installed")]
+pub enum WarehouseQueryError {
+    /// The program is not installed.
+    #[error(
+        "SQL needs the program {PROGRAM} in the same folder as medulla or on PATH: it is not \
+         installed"
+    )]
     NotInstalled,
-    /// It does not start.
-    #[error("the program {PROGRAM} does not start: {0}")]
+    /// The program cannot be started.
+    #[error("cannot start the program {PROGRAM}: {0}")]
     NotStarted(io::Error),
-    /// It ended amid the question.
-    #[error("the question took more memory than there is for it: ask for fewer days or groups")]
+    /// The program exited during the query.
+    #[error("the query exceeded its memory limit: select fewer days or groups")]
     Ended,
-    /// It does not answer.
-    #[error("the question was not answered in its time")]
+    /// The program did not respond in time.
+    #[error("the query timed out")]
     Silent,
-    /// It refused.
+    /// The program rejected the query.
     #[error("{message}")]
     Refused {
-        /// The stable code.
+        /// The stable error code.
         code: ErrorCode,
         /// The reason.
         message: String,
     },
 }
 
-impl AskError {
-    /// The stable code.
+impl WarehouseQueryError {
+    /// Returns the stable error code.
     #[must_use]
     pub const fn code(&self) -> ErrorCode {
         match self {
@@ -54,34 +57,34 @@ impl AskError {
     }
 }
 
-/// Those who wait for replies; `None`: the program has ended.
-type Waiting = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Reply>>>>>;
+/// The reply channels of pending queries, by id. `None` once the program has exited.
+type PendingReplies = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Reply>>>>>;
 
-/// A program that was started.
+/// The connection to a started program.
 #[derive(Clone)]
-struct Talk {
+struct ProgramConnection {
     requests: mpsc::Sender<Request>,
-    waiting: Waiting,
+    waiting: PendingReplies,
 }
 
-impl Talk {
-    fn is_over(&self) -> bool {
+impl ProgramConnection {
+    fn has_exited(&self) -> bool {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner).is_none()
     }
 }
 
-/// Says that nobody waits any more, unless the answer came.
-struct Asked {
+/// A guard that cancels the query when dropped, unless its reply has arrived.
+struct CancelOnDrop {
     id: u64,
-    talk: Talk,
+    talk: ProgramConnection,
 }
 
-impl Drop for Asked {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         let mut waiting = self.talk.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let is_open = waiting.as_mut().is_some_and(|open| open.remove(&self.id).is_some());
         if is_open && self.talk.requests.try_send(Request::Cancel(self.id)).is_err() {
-            tracing::debug!("a question goes on that nobody waits for; its time ends it");
+            tracing::debug!("cannot cancel an abandoned query; it runs until its time limit");
         }
     }
 }
@@ -89,66 +92,75 @@ impl Drop for Asked {
 /// The warehouse of one lake.
 pub struct Warehouse {
     program: Option<Arc<dyn StartWarehouse>>,
-    freshener: Freshener,
-    talk: tokio::sync::Mutex<Option<Talk>>,
+    freshener: LakeRefresher,
+    talk: tokio::sync::Mutex<Option<ProgramConnection>>,
     next: AtomicU64,
 }
 
 impl Warehouse {
-    /// The warehouse over the lake that a freshener knows; without a program it says so to whoever
-    /// asks.
+    /// Creates a warehouse for the lake that `freshener` refreshes. Without a program, every query
+    /// fails with `NotInstalled`.
     #[must_use]
-    pub fn new(program: Option<Arc<dyn StartWarehouse>>, freshener: Freshener) -> Self {
+    pub fn new(program: Option<Arc<dyn StartWarehouse>>, freshener: LakeRefresher) -> Self {
         Self { program, freshener, talk: tokio::sync::Mutex::default(), next: AtomicU64::new(1) }
     }
 
-    /// Answers a query. One that is dropped is cancelled.
+    /// Runs a query. Dropping the future cancels the query.
     ///
     /// # Errors
-    /// [`AskError`].
-    pub(crate) async fn ask(&self, mut question: Question) -> Result<Answer, AskError> {
-        let talk = self.talk().await?;
+    /// Returns [`WarehouseQueryError`] if the program is unavailable, exits, times out or rejects
+    /// the query.
+    pub(crate) async fn run_query(
+        &self,
+        mut question: Question,
+    ) -> Result<Answer, WarehouseQueryError> {
+        let talk = self.connect().await?;
         question.id = self.next.fetch_add(1, Ordering::Relaxed);
         let patience = Duration::from_secs(question.seconds_max)
             .saturating_add(Duration::from_millis(REPLY_GRACE_MS));
         let (tell, told) = oneshot::channel();
-        let asked = Asked { id: question.id, talk: talk.clone() };
+        let asked = CancelOnDrop { id: question.id, talk: talk.clone() };
         match &mut *talk.waiting.lock().unwrap_or_else(PoisonError::into_inner) {
             Some(open) => drop(open.insert(question.id, tell)),
-            None => return Err(AskError::Ended),
+            None => return Err(WarehouseQueryError::Ended),
         }
-        talk.requests.send(Request::Ask(question)).await.map_err(|_| AskError::Ended)?;
-        let reply = tokio::time::timeout(patience, told).await.map_err(|_| AskError::Silent)?;
+        talk.requests.send(Request::Ask(question)).await.map_err(|_| WarehouseQueryError::Ended)?;
+        let reply =
+            tokio::time::timeout(patience, told).await.map_err(|_| WarehouseQueryError::Silent)?;
         drop(asked);
-        match reply.map_err(|_| AskError::Ended)? {
+        match reply.map_err(|_| WarehouseQueryError::Ended)? {
             Reply::Answer(answer) => Ok(answer),
             Reply::Refused(refusal) => {
-                Err(AskError::Refused { code: refusal.code, message: refusal.message })
+                Err(WarehouseQueryError::Refused { code: refusal.code, message: refusal.message })
             }
         }
     }
 
-    /// Starts the program, and waits for the lake to contain every acknowledged write. Returns that
-    /// version, or `None` if the lake does not catch up in time.
-    pub(crate) async fn refresh(&self) -> Result<Option<i64>, AskError> {
-        self.talk().await?;
+    /// Starts the program, and waits for the lake to contain every acknowledged write. Returns the
+    /// resulting store version, or `None` if the lake does not catch up in time.
+    pub(crate) async fn refresh(&self) -> Result<Option<i64>, WarehouseQueryError> {
+        self.connect().await?;
         let wait = Duration::from_millis(FRESH_WAIT_MS);
         Ok(tokio::time::timeout(wait, self.freshener.refresh()).await.ok().and_then(Result::ok))
     }
 
-    async fn talk(&self) -> Result<Talk, AskError> {
+    async fn connect(&self) -> Result<ProgramConnection, WarehouseQueryError> {
         let mut talk = self.talk.lock().await;
-        if let Some(known) = talk.as_ref().filter(|known| !known.is_over()) {
+        if let Some(known) = talk.as_ref().filter(|known| !known.has_exited()) {
             return Ok(known.clone());
         }
-        let program = self.program.as_ref().ok_or(AskError::NotInstalled)?;
+        let program = self.program.as_ref().ok_or(WarehouseQueryError::NotInstalled)?;
         let running = program.start().map_err(|error| {
             let is_missing = error.kind() == io::ErrorKind::NotFound;
-            if is_missing { AskError::NotInstalled } else { AskError::NotStarted(error) }
+            if is_missing {
+                WarehouseQueryError::NotInstalled
+            } else {
+                WarehouseQueryError::NotStarted(error)
+            }
         })?;
-        let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
-        let (requests, sent) = mpsc::channel(QUESTIONS_SENT_MAX);
-        let started = Talk { requests, waiting: Arc::clone(&waiting) };
+        let waiting: PendingReplies = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let (requests, sent) = mpsc::channel(QUERIES_QUEUED_MAX);
+        let started = ProgramConnection { requests, waiting: Arc::clone(&waiting) };
         tokio::spawn(async move {
             let (questions, answers, process) =
                 (running.questions, running.answers, running.process);
@@ -156,7 +168,7 @@ impl Warehouse {
                 () = write(questions, sent) => {}
                 () = read(answers, &waiting) => {}
             }
-            // Whoever still waits is told by the end of the channel.
+            // Dropping the reply channels notifies all pending callers.
             drop(waiting.lock().unwrap_or_else(PoisonError::into_inner).take());
             drop(process);
         });
@@ -177,13 +189,14 @@ async fn write(
     }
 }
 
-async fn read(answers: Box<dyn AsyncRead + Send + Unpin>, waiting: &Waiting) {
+async fn read(answers: Box<dyn AsyncRead + Send + Unpin>, waiting: &PendingReplies) {
     let mut lines = BufReader::new(answers).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         let reply = match serde_json::from_str::<Reply>(&line) {
             Ok(reply) => reply,
             Err(error) => {
-                tracing::warn!(%error, "the program of the warehouse is of another version");
+                tracing::warn!(%error, "cannot parse a reply of the warehouse program; it is from \
+                    a different release");
                 return;
             }
         };
@@ -194,7 +207,7 @@ async fn read(answers: Box<dyn AsyncRead + Send + Unpin>, waiting: &Waiting) {
         let mut waiting = waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let asked = waiting.as_mut().and_then(|open| open.remove(&id));
         if asked.is_some_and(|asked| asked.send(reply).is_err()) {
-            tracing::debug!("an answer came after its question was dropped");
+            tracing::debug!("a result arrived after its query was dropped");
         }
     }
 }

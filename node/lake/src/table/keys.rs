@@ -1,4 +1,4 @@
-//! Names of the rows of files, to find which file has what is said anew.
+//! The row keys of data files, used to find the files that contain rows to be replaced.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use arrow_array::types::Int64Type;
 
 use crate::error::LakeError;
 use crate::files::Files;
-use crate::limits::KEYS_HELD_MAX;
+use crate::limits::KEYS_CACHED_MAX;
 use crate::parquet_file;
 use crate::shape::ROW_KEY;
 
-/// Names, sorted.
+/// A sorted set of row keys.
 #[derive(Debug, Default)]
 pub(super) struct RowKeys(Vec<i64>);
 
@@ -40,29 +40,29 @@ impl RowKeys {
         self.0.binary_search(&key).is_ok()
     }
 
-    /// Whether both have a name. Cost: the shorter one.
-    pub(super) fn meets(&self, other: &Self) -> bool {
+    /// Returns whether the two sets share a key. The cost is proportional to the smaller set.
+    pub(super) fn intersects(&self, other: &Self) -> bool {
         let (few, many) = if self.0.len() < other.0.len() { (self, other) } else { (other, self) };
         few.0.iter().any(|key| many.has(*key))
     }
 }
 
-/// Those of files that were used last.
+/// An LRU cache of the row keys of data files.
 #[derive(Debug, Default)]
-pub(super) struct HeldKeys {
+pub(super) struct RowKeyCache {
     files: BTreeMap<String, (u64, Arc<RowKeys>)>,
     uses: u64,
     total: usize,
 }
 
-impl HeldKeys {
-    pub(super) fn hold(&mut self, path: &str, keys: RowKeys) -> Arc<RowKeys> {
+impl RowKeyCache {
+    pub(super) fn insert_keys(&mut self, path: &str, keys: RowKeys) -> Arc<RowKeys> {
         let keys = Arc::new(keys);
         self.forget(path);
         self.uses += 1;
         self.total += keys.0.len();
         self.files.insert(path.to_owned(), (self.uses, Arc::clone(&keys)));
-        while self.total > KEYS_HELD_MAX && self.files.len() > 1 {
+        while self.total > KEYS_CACHED_MAX && self.files.len() > 1 {
             let oldest = self.files.iter().min_by_key(|(_, (used, _))| *used);
             let Some(oldest) = oldest.map(|(path, _)| path.clone()) else { break };
             self.forget(&oldest);
@@ -76,17 +76,17 @@ impl HeldKeys {
         }
     }
 
-    /// The names in a file, read from it if need be.
+    /// Returns the row keys of a file, reading the file on a cache miss.
     pub(super) fn of(&mut self, path: &str, files: &Files) -> Result<Arc<RowKeys>, LakeError> {
         if let Some((used, keys)) = self.files.get_mut(path) {
             self.uses += 1;
             *used = self.uses;
             return Ok(Arc::clone(keys));
         }
-        let missing = || LakeError::damaged(path, "the file is missing");
+        let missing = || LakeError::corrupt(path, "the file is missing");
         let bytes = files.get(path)?.ok_or_else(missing)?;
         let rows = parquet_file::read(bytes, Some(&[ROW_KEY]))?;
         let keys = rows.iter().flat_map(|rows| RowKeys::of(rows).0).collect();
-        Ok(self.hold(path, keys))
+        Ok(self.insert_keys(path, keys))
     }
 }

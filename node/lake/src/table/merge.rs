@@ -1,5 +1,5 @@
-//! Merging of files: an outside query opens every one of them, and hundreds of small ones cost it
-//! fifty times as much as one.
+//! File compaction. An external query opens every file, so it is fifty times as expensive over
+//! hundreds of small files as over a single file.
 
 use std::collections::BTreeMap;
 
@@ -9,16 +9,17 @@ use arrow_select::concat::concat_batches;
 use arrow_select::take::take_record_batch;
 
 use super::{BatchMark, Table, removal};
+use crate::date::Day;
 use crate::delta::action::{Action, Add};
 use crate::error::LakeError;
 use crate::limits::{
     DAY_QUIET_MS, FILE_BYTES_MAX, FILE_ROWS_MAX, FILES_ALIKE_MAX, MERGES_AT_ONCE_MAX,
 };
-use crate::rows::Day;
 
-/// Files of one day that are to become one: as many as are of about one size, so that each row is
-/// written again a few times and not with every merge; all of a day that is over.
-fn chosen(mut files: Vec<&Add>, is_over: bool) -> Vec<String> {
+/// Selects the files of one partition to compact. It selects only files of similar size, so that
+/// each row is rewritten a few times rather than in every compaction. If the partition's day is
+/// over (`is_over`), it selects all files that fit into one file.
+fn select_files(mut files: Vec<&Add>, is_over: bool) -> Vec<String> {
     files.sort_by_key(|add| add.rows());
     let room = u64::try_from(FILE_ROWS_MAX).unwrap_or(u64::MAX);
     let (mut rows, mut bytes, mut paths) = (0, 0, Vec::new());
@@ -37,10 +38,10 @@ fn chosen(mut files: Vec<&Add>, is_over: bool) -> Vec<String> {
 }
 
 impl Table {
-    /// Merges files where there are many. Gives whether more remains to be merged.
+    /// Compacts partitions that have many files. Returns whether more compaction remains.
     ///
     /// # Errors
-    /// [`LakeError`]; the table stays as it was.
+    /// Returns [`LakeError`] on failure. The content of the table is unchanged.
     pub fn merge(&mut self, today: Day, at: i64) -> Result<bool, LakeError> {
         let mut days: BTreeMap<Option<&str>, Vec<&Add>> = BTreeMap::new();
         for add in self.state().files.values() {
@@ -51,7 +52,7 @@ impl Table {
         for (day, files) in days {
             let is_quiet = files.iter().all(|add| at - add.modification_time > DAY_QUIET_MS);
             let is_over = is_quiet && day.is_none_or(|day| day < today.as_str());
-            found.push(chosen(files, is_over));
+            found.push(select_files(files, is_over));
         }
         found.retain(|paths| !paths.is_empty());
         let has_more = found.len() > MERGES_AT_ONCE_MAX;
@@ -70,20 +71,20 @@ impl Table {
         let wanted = self.shape.arrow();
         let mut parts = Vec::with_capacity(merged.len());
         for add in &merged {
-            parts.push(self.shape.fitted(&self.read(&add.path)?)?);
+            parts.push(self.shape.adapt_rows(&self.read(&add.path)?)?);
         }
         let rows = sorted(&concat_batches(&wanted, &parts)?)?;
         let mut add = self.put(day, &rows, BatchMark { number: 0, at }, 0)?;
         add.data_change = false;
         let mut actions: Vec<Action> = merged.iter().map(|add| removal(add, at, false)).collect();
         actions.push(Action::Add(add));
-        self.log.commit(("OPTIMIZE", at), None, actions)?;
+        self.log.commit("OPTIMIZE", at, None, actions)?;
         paths.iter().for_each(|path| self.keys.forget(path));
         Ok(())
     }
 }
 
-/// By person: a question about one reads a part of the file.
+/// Sorts rows by patient, so that a query for one patient reads only part of the file.
 fn sorted(rows: &RecordBatch) -> Result<RecordBatch, LakeError> {
     let by = |at: usize| SortColumn { values: rows.column(at).clone(), options: None };
     let order = lexsort_to_indices(&[by(1), by(0)], None)?;

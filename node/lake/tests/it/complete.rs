@@ -1,4 +1,4 @@
-//! The lake has every acknowledged row, or says that it does not (LOSS-1).
+//! The lake contains every acknowledged row, or reports that it does not (LOSS-1).
 
 use node_lake::error::LakeError;
 use node_lake::position::check_complete;

@@ -1,4 +1,4 @@
-//! The copy of a lake in a bucket: what outside engines find there is what the lake is.
+//! Replication of a lake to a bucket: external engines see the same files there as in the lake.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,16 +6,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use node_bucket::Bucket;
-use node_env::Offload;
-use node_env::fake::SeededRng;
-use node_env::real::RealDisk;
 use node_lake::copy::{Copier, CopyError};
+use node_lake::date::Day;
 use node_lake::delta::read_state;
 use node_lake::files::Files;
-use node_lake::lake::{Lake, Plan};
-use node_lake::rows::{Cell, Day, Row};
+use node_lake::lake::Lake;
+use node_lake::position::Plan;
+use node_lake::rows::{Cell, Row};
 use node_lake::shape::{ColumnKind, Period, Shape};
 use node_lake::table::TableChange;
+use schema_env::Offload;
+use schema_env::fake::SeededRng;
+use schema_env::real::RealDisk;
 use schema_types::time::Timestamp;
 use tempfile::TempDir;
 
@@ -31,7 +33,7 @@ fn row(key: i64, patient: &str) -> Row {
 fn open(files: Files, seed: u64) -> Lake {
     let columns = [("text", ColumnKind::Text)];
     let shape = Shape::new(
-        ("findings", node_lake::privacy::Protection::Row),
+        ("findings", node_lake::protection::Protection::Row),
         "things",
         Period::Day,
         &columns,
@@ -42,14 +44,14 @@ fn open(files: Files, seed: u64) -> Lake {
 fn write(lake: &mut Lake, number: i64, change: TableChange) {
     lake.begin(Plan { number, version: number, ..Plan::default() }).unwrap();
     lake.write(BTreeMap::from([("things".to_owned(), change)]), at(number)).unwrap();
-    lake.tidy(at(number)).unwrap();
+    lake.compact_and_vacuum(at(number)).unwrap();
 }
 
 fn said(rows: Vec<Row>) -> TableChange {
     TableChange { rows, ..TableChange::default() }
 }
 
-/// All files that outside engines read, here and there.
+/// Lists the files that external engines read, in the lake folder and in the bucket.
 async fn compared(folder: &Path, bucket: &Bucket) -> (Vec<String>, Vec<String>) {
     fn walk(root: &Path, folder: &Path, found: &mut Vec<String>) {
         for entry in std::fs::read_dir(folder).unwrap() {
@@ -96,22 +98,22 @@ impl Copied {
 }
 
 #[tokio::test]
-async fn a_copy_has_what_the_lake_has_and_nothing_of_whoever_is_erased() {
+async fn replica_matches_the_lake_and_has_no_erased_patients() {
     let copied = Copied::new();
     let (mut copier, files) = copied.copier();
-    copier.settle().await.unwrap();
+    copier.sync_pending().await.unwrap();
     assert!(copied.bucket.list_all().await.unwrap().is_empty(), "there is no lake yet");
     let mut lake = open(files, 1);
     for number in 1..=25 {
         write(&mut lake, number, said(vec![row(number, "gone"), row(100 + number, "here")]));
         if number % 4 == 0 {
-            copier.settle().await.unwrap();
+            copier.sync_pending().await.unwrap();
             copied.check().await;
         }
     }
     let erased = [Arc::from("gone")].into();
     write(&mut lake, 26, TableChange { erased, ..TableChange::default() });
-    copier.settle().await.unwrap();
+    copier.sync_pending().await.unwrap();
     copied.check().await;
     for entry in copied.bucket.list_all().await.unwrap() {
         let content = copied.bucket.get(&entry.name).await.unwrap();
@@ -122,44 +124,44 @@ async fn a_copy_has_what_the_lake_has_and_nothing_of_whoever_is_erased() {
 }
 
 #[tokio::test]
-async fn what_was_owed_when_a_node_ended_is_found_again() {
+async fn pending_changes_are_recovered_after_a_restart() {
     let copied = Copied::new();
     let (mut copier, files) = copied.copier();
     let mut lake = open(files, 1);
     write(&mut lake, 1, said(vec![row(1, "gone"), row(2, "here")]));
-    copier.settle().await.unwrap();
+    copier.sync_pending().await.unwrap();
     write(&mut lake, 2, said(vec![row(3, "gone"), row(4, "here")]));
     let erased = [Arc::from("gone")].into();
     write(&mut lake, 3, TableChange { erased, ..TableChange::default() });
     drop((copier, lake));
-    // A batch that was begun and not committed left a file of another content.
+    // An uncommitted batch left behind a file with different content.
     let name = "findings/things/day=1970-01-02/part-000000000009-0000.parquet";
     copied.bucket.put(name, Bytes::from("gone")).await.unwrap();
     let (mut copier, files) = copied.copier();
     let mut lake = open(files, 2);
-    copier.settle().await.unwrap();
+    copier.sync_pending().await.unwrap();
     copied.check().await;
     write(&mut lake, 4, said(vec![row(5, "here")]));
-    copier.settle().await.unwrap();
+    copier.sync_pending().await.unwrap();
     copied.check().await;
 }
 
 #[tokio::test]
-async fn two_lakes_never_share_a_place() {
+async fn two_lakes_never_share_a_bucket_prefix() {
     let (one, mut other) = (Copied::new(), Copied::new());
     other.bucket = one.bucket.clone();
     let (mut copier, files) = one.copier();
     write(&mut open(files, 1), 1, said(vec![row(1, "here")]));
-    copier.settle().await.unwrap();
+    copier.sync_pending().await.unwrap();
     let (mut second, files) = other.copier();
     write(&mut open(files, 2), 1, said(vec![row(1, "there")]));
-    assert!(matches!(second.settle().await, Err(CopyError::Foreign)));
+    assert!(matches!(second.sync_pending().await, Err(CopyError::Foreign)));
     one.check().await;
-    // Nor is anything else written over.
+    // Unrelated objects in the bucket are not overwritten either.
     let occupied = Copied::new();
     occupied.bucket.put("people/list.parquet", Bytes::from("theirs")).await.unwrap();
     let (mut copier, files) = occupied.copier();
     drop(open(files, 3));
-    assert!(matches!(copier.settle().await, Err(CopyError::Foreign)));
+    assert!(matches!(copier.sync_pending().await, Err(CopyError::Foreign)));
     assert_eq!(occupied.bucket.list_all().await.unwrap().len(), 1);
 }

@@ -1,4 +1,4 @@
-//! The lake as its readers see it.
+//! Integration tests of the lake, from the perspective of its readers.
 
 #![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
 

@@ -1,19 +1,19 @@
-//! Consents, labels and erasures in the places that a query does not reach.
+//! Consents, security labels and erasures outside the SQL query path.
 
 use actors_core::ERASE;
-use node_env::real::RealRng;
-use node_ingest::gateway::Origin;
+use node_gateway::context::Origin;
 use node_lake::delta::read_state;
 use node_lake::dormant::DormantLake;
-use node_lake::privacy::Protection;
+use node_lake::protection::Protection;
 use node_lake::research::{Dates, copies_of, copy};
+use schema_env::real::RealRng;
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::ids::{CommandId, MessageDigest, SourceId};
 use serde_json::{Value, json};
 
 use crate::world::{World, caller, condition, patient};
 
-/// The rows of a table, and the number of files that only earlier versions need.
+/// Returns the number of rows in a table, and the number of files that only earlier versions need.
 fn size(world: &World, table: &str) -> (u64, usize) {
     let files = world.files("lake").within(table);
     let state = read_state(&files, None).unwrap().unwrap();
@@ -46,7 +46,7 @@ async fn a_research_copy_omits_opt_outs_and_labelled_rows() {
     world.put([labelled, refusal]).await;
     world.harvest().await;
     let (lake, means) = (world.files("lake"), (&RealRng as _, world.gateway.runtime.now()));
-    let copied = copy(&lake, world.files("copy"), (Dates::Years, b"secret"), means).unwrap();
+    let copied = copy(&lake, world.files("copy"), Dates::Years, b"secret", means).unwrap();
     assert_eq!((copied.people, copied.rows["view_condition"]), (2, 2));
     assert_eq!(copies_of(&lake).unwrap().len(), 1);
 }
@@ -73,7 +73,8 @@ async fn an_erasure_reaches_a_lake_that_is_switched_off_key_1() {
     world.put([condition("c", "a", "I10"), condition("d", "b", "J45")]).await;
     world.harvest().await;
     let gateway = &world.gateway;
-    // This store has no keys to destroy; the lake follows the audit record.
+    // This store has no encryption keys to destroy, so only write the erasure's audit record. The
+    // lake acts on that record.
     let (source, command_id) = (SourceId::new("test"), CommandId::new("erase"));
     let origin = Origin { source, command_id, content: MessageDigest::default(), message: None };
     let erased = (AuditAction::Delete, ERASE, AuditOutcome::Done);
@@ -108,7 +109,7 @@ fn value(id: &str, member: &str, reference: &str) -> Value {
 }
 
 /// Defines `view_NAME` with the column `x`.
-fn define(world: &World, (name, resource): (&str, &str), path: &str) {
+fn define(world: &World, name: &str, resource: &str, path: &str) {
     let view = json!({ "resourceType": "ViewDefinition", "name": name, "status": "active",
         "resource": resource, "select": [{ "column": [{ "name": "x", "path": path }] }] });
     world.files("views").put(&format!("{name}.json"), view.to_string().as_bytes()).unwrap();
@@ -119,9 +120,9 @@ async fn outside_the_records_only_reference_data_has_rows_without_a_patient() {
     let world = World::new().await;
     let types = ["Person", "Bundle", "Binary", "Linkage", "Observation", "Organization"];
     for name in types {
-        define(&world, (&name.to_lowercase(), name), "id");
+        define(&world, &name.to_lowercase(), name, "id");
     }
-    define(&world, ("groups", "Group"), "member.entity.reference.join(' ')");
+    define(&world, "groups", "Group", "member.entity.reference.join(' ')");
     let both = |member: &str| json!([{ member: to("Patient/a") }, { member: to("Patient/b") }]);
     let items =
         ["Patient/a", "Patient/b"].map(|one| json!({ "type": "source", "resource": to(one) }));
@@ -178,14 +179,14 @@ async fn a_research_copy_omits_what_refers_to_a_labelled_stay() {
     world.put([condition("d", "a", "I10"), value("p", "subject", "Patient/a")]).await;
     world.harvest().await;
     let (lake, means) = (world.files("lake"), (&RealRng as _, world.gateway.runtime.now()));
-    let copied = copy(&lake, world.files("copy"), (Dates::Years, b"secret"), means).unwrap();
+    let copied = copy(&lake, world.files("copy"), Dates::Years, b"secret", means).unwrap();
     assert_eq!((copied.rows["view_condition"], copied.rows["observation"]), (1, 1));
 }
 
 #[tokio::test]
 async fn a_row_of_one_patient_does_not_name_another() {
     let world = World::new().await;
-    define(&world, ("guests", "Appointment"), "participant.actor.display.join(' ')");
+    define(&world, "guests", "Appointment", "participant.actor.display.join(' ')");
     let guests = ["a", "b"].map(|id| {
         let actor = json!({ "reference": format!("Patient/{id}"), "display": id });
         json!({ "actor": actor, "status": "accepted" })

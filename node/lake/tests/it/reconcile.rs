@@ -7,13 +7,15 @@ use actors_runtime::scan::SearchRow;
 use actors_runtime::{Host as _, trail};
 use actors_store::{CommitRequest, KeyRange, Mutation, RangeQuery, keys};
 use bytes::Bytes;
-use node_ingest::reconcile::{FINISHED, Findings, Job};
+use node_lake::cdc::{Reconciler, refresh_channel};
+use node_lake::date::Day;
 use node_lake::delta::read_state;
-use node_lake::harvest::{Reconciler, freshener};
-use node_lake::lake::{Lake, Plan};
-use node_lake::read::{since, whole};
-use node_lake::rows::{Day, Row};
+use node_lake::lake::Lake;
+use node_lake::position::Plan;
+use node_lake::read::{integer_cell, read_since};
+use node_lake::rows::Row;
 use node_lake::table::TableChange;
+use node_repository::reconcile::{FINISHED, Findings, Job};
 use schema_api::reconcile::ComponentCheck;
 
 use crate::world::{World, caller, condition, patient};
@@ -29,13 +31,13 @@ async fn filled() -> World {
 }
 
 async fn reconciler(world: &World) -> Reconciler {
-    let (harvester, (fresh, mut asked)) = (world.open().await, freshener());
+    let (harvester, (fresh, mut asked)) = (world.open().await, refresh_channel());
     let reconciler = Reconciler::new(&harvester, fresh);
     tokio::spawn(async move { harvester.run(&mut asked, std::future::pending()).await });
     reconciler
 }
 
-/// Each group of differences as `object kind found/repaired`.
+/// Formats each group of differences as `object kind found/repaired`.
 fn summary(check: &ComponentCheck) -> Vec<String> {
     assert_eq!(check.error, None);
     let groups = check.differences.iter();
@@ -63,9 +65,10 @@ async fn index(world: &World, repair: bool) -> ComponentCheck {
 fn tamper(world: &World) {
     let (files, now) = (world.files("lake"), world.gateway.runtime.now());
     let shape = world.shapes().into_iter().find(|shape| shape.name == "view_condition").unwrap();
-    let batches = since(&files, &shape, (Day(0), &["row_key"])).unwrap();
+    let batches = read_since(&files, &shape, Day(0), &["row_key"]).unwrap();
     let rows = batches.iter().flat_map(|rows| (0..rows.num_rows()).map(move |at| (rows, at)));
-    let keys: Vec<i64> = rows.map(|(rows, at)| whole(rows, "row_key", at).unwrap()).collect();
+    let keys: Vec<i64> =
+        rows.map(|(rows, at)| integer_cell(rows, "row_key", at).unwrap()).collect();
     let blank = |key| Row { day: Day(1), key, order: 1, patient: Arc::from(""), cells: Vec::new() };
     let change = TableChange {
         rows: vec![blank(keys[1]), blank(12_345)],

@@ -1,22 +1,24 @@
-//! A copy for research: what is in it, and what is not.
+//! The research export: which data it includes and which it omits.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::real::{RealDisk, RealRng};
+use node_lake::date::Day;
 use node_lake::files::Files;
-use node_lake::lake::{Lake, Plan};
-use node_lake::read::{instant, since, text, whole};
-use node_lake::research::{Copied, Dates, copy};
-use node_lake::rows::{Cell, Day, Row};
+use node_lake::lake::Lake;
+use node_lake::position::Plan;
+use node_lake::read::{instant, integer_cell, read_since, text};
+use node_lake::research::{Dates, ExportSummary, copy};
+use node_lake::rows::{Cell, Row};
 use node_lake::shape::Shape;
 use node_lake::table::TableChange;
 use node_lake::tables;
+use schema_env::real::{RealDisk, RealRng};
 use schema_types::time::{MICROS_PER_DAY, Timestamp};
 use tempfile::TempDir;
 
-/// A text that nothing for research may have.
+/// A marker that must not appear in a research export.
 const CANARY: &str = "Canary";
 /// 2026-03-05 10:00 UTC.
 const AT: Timestamp = Timestamp::from_unix_micros(1_772_704_800_000_000);
@@ -25,8 +27,8 @@ fn files(folder: &Path) -> Files {
     Files::new(Arc::new(RealDisk), folder)
 }
 
-/// A row whose other columns all say the canary, where they can.
-fn row(shape: &Shape, (key, patient): (i64, &str), said: &[(&str, Cell)]) -> Row {
+/// Returns a row with the given cells, and the canary in all other text columns.
+fn row(shape: &Shape, key: i64, patient: &str, said: &[(&str, Cell)]) -> Row {
     let cells = shape.columns.iter().map(|column| {
         let own = said.iter().find(|(name, _)| *name == column.name);
         let is_text = column.kind == node_lake::shape::ColumnKind::Text;
@@ -54,16 +56,16 @@ fn lake(folder: &Path) {
         (
             "patient".to_owned(),
             vec![
-                row(&patient, (1, "a"), &born("1961-05-04")),
-                row(&patient, (2, "b"), &born("1930-01-01")),
+                row(&patient, 1, "a", &born("1961-05-04")),
+                row(&patient, 2, "b", &born("1930-01-01")),
             ],
         ),
         (
             "observation".to_owned(),
             vec![
-                row(&observation, (3, "a"), &measured("8480-6", AT)),
-                row(&observation, (4, "a"), &measured("8480-6", later)),
-                row(&observation, (5, "b"), &measured("30525-0", AT)),
+                row(&observation, 3, "a", &measured("8480-6", AT)),
+                row(&observation, 4, "a", &measured("8480-6", later)),
+                row(&observation, 5, "b", &measured("30525-0", AT)),
             ],
         ),
     ]);
@@ -73,29 +75,29 @@ fn lake(folder: &Path) {
     lake.write(changes, AT).unwrap();
 }
 
-fn copied(from: &Path, to: &Path, dates: Dates, secret: &[u8]) -> Copied {
-    copy(&files(from), files(to), (dates, secret), (&RealRng, AT)).unwrap()
+fn copied(from: &Path, to: &Path, dates: Dates, secret: &[u8]) -> ExportSummary {
+    copy(&files(from), files(to), dates, secret, (&RealRng, AT)).unwrap()
 }
 
-/// Everything that a table of a copy says.
+/// Reads all rows of a table in an export.
 fn all(
     folder: &Path,
     name: &str,
     period: node_lake::shape::Period,
 ) -> Vec<arrow_array::RecordBatch> {
-    let shape = Shape::new(("findings", node_lake::privacy::Protection::Row), name, period, &[]);
+    let shape = Shape::new(("findings", node_lake::protection::Protection::Row), name, period, &[]);
     let columns = ["patient_key", "effective_at", "code", "unit", "birth_year", "sex", "value"];
-    since(&files(folder), &shape, (Day(0), &columns)).unwrap()
+    read_since(&files(folder), &shape, Day(0), &columns).unwrap()
 }
 
 #[test]
-fn a_copy_for_research_has_findings_and_no_people() {
+fn research_export_has_clinical_data_and_no_identities() {
     use node_lake::shape::Period;
     let (from, to) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     lake(from.path());
     let told = copied(from.path(), to.path(), Dates::Shifted, b"one");
     let rows = [("observation".to_owned(), 2), ("person".to_owned(), 2)];
-    assert_eq!(told, Copied { rows: rows.into(), people: 2 }, "an age in years is left out");
+    assert_eq!(told, ExportSummary { rows: rows.into(), people: 2 }, "an age in years is left out");
     let found = all(to.path(), "observation", Period::Day);
     let found: Vec<_> =
         found.iter().flat_map(|rows| (0..rows.num_rows()).map(move |at| (rows, at))).collect();
@@ -110,7 +112,7 @@ fn a_copy_for_research_has_findings_and_no_people() {
     let people = all(to.path(), "person", Period::Ever);
     let mut years: Vec<_> = people
         .iter()
-        .flat_map(|rows| (0..rows.num_rows()).map(move |at| whole(rows, "birth_year", at)))
+        .flat_map(|rows| (0..rows.num_rows()).map(move |at| integer_cell(rows, "birth_year", at)))
         .collect();
     years.sort_unstable();
     assert_eq!(years, [None, Some(1961)], "few are older than 89");
@@ -119,7 +121,7 @@ fn a_copy_for_research_has_findings_and_no_people() {
 }
 
 #[test]
-fn keys_are_those_of_the_secret_and_only_years_are_safe_harbor() {
+fn keys_depend_on_the_secret_and_safe_harbor_keeps_only_years() {
     use node_lake::shape::Period;
     let from = TempDir::new().unwrap();
     lake(from.path());

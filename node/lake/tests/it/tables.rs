@@ -1,16 +1,17 @@
-//! Tables by themselves: what a batch replaces, what an erasure leaves, versions, merging.
+//! Tests of a single table: row replacement, erasure, versions and compaction.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::real::RealDisk;
+use node_lake::date::Day;
 use node_lake::delta::read_state;
 use node_lake::files::Files;
-use node_lake::privacy::Protection;
-use node_lake::rows::{Cell, Day, Row};
+use node_lake::protection::Protection;
+use node_lake::rows::{Cell, Row};
 use node_lake::shape::{ColumnKind, Period, Shape};
 use node_lake::table::{BatchMark, Table, TableChange};
+use schema_env::real::RealDisk;
 use tempfile::TempDir;
 
 const MINUTE_MS: i64 = 60_000;
@@ -25,7 +26,7 @@ fn open(folder: &Path) -> Table {
     Table::open(&files, shape(), ("6a1f0e0c-0000-4000-8000-000000000000", 0)).unwrap()
 }
 
-fn row((day, key, order): (i32, i64, u64), patient: &str, text: &str) -> Row {
+fn row(day: i32, key: i64, order: u64, patient: &str, text: &str) -> Row {
     let cells = vec![Cell::text(text), Cell::Number(0.5)];
     Row { day: Day(day), key, order, patient: patient.into(), cells }
 }
@@ -39,23 +40,20 @@ fn mark(number: i64) -> BatchMark {
 }
 
 #[test]
-fn a_later_statement_takes_the_place_of_an_earlier_one() {
+fn later_row_replaces_an_earlier_row_with_the_same_key() {
     let folder = TempDir::new().unwrap();
     let mut table = open(folder.path());
-    let rows = vec![
-        row((1, 7, 1), "a", "first"),
-        row((1, 8, 1), "a", "stays"),
-        row((1, 7, 2), "a", "second"),
-    ];
+    let rows =
+        vec![row(1, 7, 1, "a", "first"), row(1, 8, 1, "a", "stays"), row(1, 7, 2, "a", "second")];
     table.apply(said(rows), mark(1)).unwrap();
     assert_eq!(table.state().rows(), 2, "of one batch the last one counts");
-    table.apply(said(vec![row((1, 7, 3), "a", "third")]), mark(2)).unwrap();
+    table.apply(said(vec![row(1, 7, 3, "a", "third")]), mark(2)).unwrap();
     assert_eq!(table.state().rows(), 2);
-    // The same batch again, as after a crash.
-    table.apply(said(vec![row((1, 9, 3), "a", "again")]), mark(2)).unwrap();
+    // Apply the same batch again, as after a crash.
+    table.apply(said(vec![row(1, 9, 3, "a", "again")]), mark(2)).unwrap();
     assert_eq!(table.state().rows(), 2);
-    // Another day: the earlier row is found when it may be anywhere.
-    let mut moved = said(vec![row((5, 7, 4), "a", "fourth")]);
+    // The row moves to another day. The earlier row is found because its key is marked as moved.
+    let mut moved = said(vec![row(5, 7, 4, "a", "fourth")]);
     moved.moved.insert(7);
     table.apply(moved, mark(3)).unwrap();
     assert_eq!(table.state().rows(), 2);
@@ -67,13 +65,13 @@ fn a_later_statement_takes_the_place_of_an_earlier_one() {
 }
 
 #[test]
-fn nothing_is_left_of_whoever_is_erased() {
+fn erasure_leaves_no_data_of_the_patient() {
     let folder = TempDir::new().unwrap();
     let mut table = open(folder.path());
     for number in 1..4 {
         let rows = vec![
-            row((1, number * 10, 1), "gone", "secret words"),
-            row((2, number * 10 + 1, 1), "here", "kept"),
+            row(1, number * 10, 1, "gone", "secret words"),
+            row(2, number * 10 + 1, 1, "here", "kept"),
         ];
         table.apply(said(rows), mark(number)).unwrap();
     }
@@ -99,7 +97,7 @@ fn many_batches_become_few_files_and_every_version_stays_readable() {
     let mut table = open(folder.path());
     let mut versions = Vec::new();
     for number in 1..=45 {
-        let version = table.apply(said(vec![row((1, number, 1), "a", "x")]), mark(number)).unwrap();
+        let version = table.apply(said(vec![row(1, number, 1, "a", "x")]), mark(number)).unwrap();
         versions.push(version);
         table.merge(Day(1), number * MINUTE_MS).unwrap();
     }
@@ -109,11 +107,11 @@ fn many_batches_become_few_files_and_every_version_stays_readable() {
         let state = read_state(&files, Some(*version)).unwrap().unwrap();
         assert_eq!((state.version, state.rows()), (*version, rows));
     }
-    // The day is over: one file.
+    // Once the day is over, it is compacted into one file.
     while table.merge(Day(9), 1000 * MINUTE_MS).unwrap() {}
     assert_eq!(table.state().files.len(), 1);
     assert_eq!(table.state().rows(), 45);
-    table.forget(1000 * MINUTE_MS).unwrap();
+    table.vacuum(1000 * MINUTE_MS).unwrap();
     assert!(read_state(&files, Some(versions[0])).is_err(), "too old");
     assert_eq!(open(folder.path()).state().rows(), 45);
 }

@@ -11,19 +11,19 @@ use actors_store::{
     Snapshot, Store, Version,
 };
 use bytes::Bytes;
-use node_env::Offload;
-use node_env::fake::SeededRng;
-use node_env::real::{RealClock, RealDisk};
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::hl7::{self, Disposition};
-use node_ingest::limits::IngestLimits;
-use node_ingest::resources;
+use node_gateway::config::IngestLimits;
+use node_gateway::context::{Caller, Gateway};
+use node_hl7::message::{self, Disposition};
+use node_lake::cdc::{Harvester, LakeLayout};
+use node_lake::date::Day;
 use node_lake::files::Files;
-use node_lake::harvest::{Harvester, Places};
-use node_lake::read::{since, text};
-use node_lake::rows::Day;
+use node_lake::read::{read_since, text};
 use node_lake::shape::Shape;
 use node_lake::{tables, views};
+use node_repository::resources;
+use schema_env::Offload;
+use schema_env::fake::SeededRng;
+use schema_env::real::{RealClock, RealDisk};
 use schema_types::ids::{SourceId, TenantId};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -104,7 +104,7 @@ impl World {
             rng: Arc::new(SeededRng::new(1)),
             offload: Offload::Pool,
             security: None,
-            registry: Arc::default(),
+            shared: Arc::default(),
         };
         Self { gateway, reads_max, folder: TempDir::new().unwrap() }
     }
@@ -124,7 +124,7 @@ impl World {
     /// Opens the lake, as a node does when it starts.
     pub(crate) async fn open(&self) -> Harvester {
         let (lake, views) = (self.files("lake"), Some(self.files("views")));
-        let places = Places { lake, views, models: None, has_omop: false };
+        let places = LakeLayout { lake, views, models: None, has_omop: false };
         Harvester::open(self.gateway.clone(), places, 24).await.unwrap()
     }
 
@@ -160,7 +160,7 @@ impl World {
              OBX|1|NM|2823-3^Potassium^LN||4.1|mmol/L^^UCUM|||||F\r"
         );
         let received =
-            Box::pin(hl7::receive(&self.gateway, &caller(), message.as_bytes(), "mllp")).await;
+            Box::pin(message::receive(&self.gateway, &caller(), message.as_bytes(), "mllp")).await;
         assert_eq!(received.disposition, Disposition::Accepted);
     }
 
@@ -169,11 +169,11 @@ impl World {
         tables::all().into_iter().chain(views).collect()
     }
 
-    /// The sorted values of a text column.
+    /// Returns the sorted values of a text column.
     pub(crate) fn column(&self, table: &str, column: &str) -> Vec<String> {
         let shape = self.shapes().into_iter().find(|shape| shape.name == table).unwrap();
         let mut values = Vec::new();
-        for rows in since(&self.files("lake"), &shape, (Day(0), &[column])).unwrap() {
+        for rows in read_since(&self.files("lake"), &shape, Day(0), &[column]).unwrap() {
             values.extend((0..rows.num_rows()).map(|at| text(&rows, column, at).to_owned()));
         }
         values.sort();

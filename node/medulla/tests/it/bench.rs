@@ -1,4 +1,5 @@
-//! `medulla bench` starts the program that measures, with what was asked, or says where to get it.
+//! Tests that `medulla bench` runs the benchmark program with the given arguments, or explains
+//! where to get it.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -6,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 
 use crate::text;
 
-/// A `medulla` in a folder of its own, so that what stands beside it is known.
+/// Runs `medulla` from a separate folder, so that the test controls which programs are next to it.
 fn bench(folder: &Path, arguments: &[&str]) -> Output {
     let own = folder.join("medulla");
     if !own.exists() {
@@ -18,7 +19,7 @@ fn bench(folder: &Path, arguments: &[&str]) -> Output {
 }
 
 #[test]
-fn measuring_is_left_to_a_program_of_its_own() {
+fn bench_delegates_to_a_separate_program() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let folder = folder.path();
     let alone = bench(folder, &["bench", "observe", "--in-process"]);

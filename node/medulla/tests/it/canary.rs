@@ -1,10 +1,11 @@
-//! PHI-1 on the program that users run: somebody who cannot be mistaken goes through every
-//! gateway, in good input and in broken; then everything that a node leaves behind is searched.
+//! Tests PHI-1 on the `medulla` binary. A canary patient with unique values is sent through every
+//! gateway, in valid and malformed input. All of the node's output is then searched for those
+//! values.
 
 mod collector;
+mod gateways;
 mod lake;
 mod scan;
-mod ways;
 
 use std::fs::File;
 use std::os::unix::process::ExitStatusExt;
@@ -16,15 +17,16 @@ use scan::{hits_in, hits_under};
 
 use crate::{Served, last_json, medulla, text};
 
-/// Stands in every text about the person: number, name, street, note, device, message.
+/// A marker in every text field of the canary patient: identifier, name, street, note, device and
+/// message.
 pub(crate) const CANARY: &str = "ZZCANARY";
-/// When the person was born and how to call.
+/// The canary patient's birth date and phone number.
 pub(crate) const BORN: &str = "1961-05-04";
 pub(crate) const BORN_HL7: &str = "196105040317";
 pub(crate) const PHONE: &str = "41790004711";
 pub(crate) const SECRETS: [&str; 4] = [CANARY, BORN, BORN_HL7, PHONE];
 
-/// Everything is logged and traced, and the shell allows core files of any size.
+/// Starts a node with full logging and tracing and no limit on core file size.
 fn start(folder: &Path, collector: &Collector) -> Served {
     let log = File::create(folder.join("log")).unwrap();
     let mut command = Command::new("sh");
@@ -39,15 +41,15 @@ fn start(folder: &Path, collector: &Collector) -> Served {
 }
 
 #[test]
-fn nothing_that_a_node_leaves_behind_tells_of_a_patient_phi_1() {
+fn node_output_contains_no_patient_data_phi_1() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let collector = Collector::start();
     let node = start(folder, &collector);
-    ways::good(&node);
-    ways::broken(&node);
+    gateways::good(&node);
+    gateways::broken(&node);
 
-    let metrics = ways::get(&node, "/metrics");
+    let metrics = gateways::get(&node, "/metrics");
     assert!(metrics.body.contains("medulla_http_requests_total"), "{}", metrics.body);
     assert_eq!(hits_in(metrics.body.as_bytes()), Vec::<&str>::new(), "metrics");
     let remote = ["--purpose", "TREAT", "--to", &node.http, "--json"];
@@ -67,6 +69,6 @@ fn nothing_that_a_node_leaves_behind_tells_of_a_patient_phi_1() {
     assert!(log.contains(" TRACE "), "everything was logged: {log}");
     assert_eq!(lake::hits(&data.join("lake")), Vec::<String>::new());
     lake::remove_what_is_about_people(&data.join("lake"));
-    // The log, the data directory and the backup.
+    // Search the log, the data directory and the backup.
     assert_eq!(hits_under(folder), Vec::<String>::new());
 }

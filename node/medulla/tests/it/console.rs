@@ -1,5 +1,5 @@
-//! The console as a browser meets it: pages with their policy, forms that only they can send, and
-//! on a secured node nothing before somebody has signed in.
+//! Tests the console as a browser uses it: pages with their content security policy, CSRF
+//! protection of forms, and mandatory sign-in on a secured node.
 
 mod people;
 mod session;
@@ -17,7 +17,7 @@ const VITALS: &str = "MSH|^~\\&|MONITOR|NORTH|||20260102080100||ORU^R01|2|P|2.5.
     OBX|1|NM|8867-4^Heart rate^LN||141|/min|||||F|||20260102080100\r\
     OBX|2|NM|8480-6^Systolic blood pressure^LN||82|mm[Hg]|||||F|||20260102080100\r";
 
-/// Sends a request and gives the whole answer.
+/// Sends a request and returns the complete response.
 fn exchange(node: &Served, request: &str, headers: &str, body: &str) -> String {
     let address = node.http.strip_prefix("http://").unwrap();
     let mut stream = TcpStream::connect(address).unwrap();
@@ -37,7 +37,7 @@ fn page(node: &Served, path: &str) -> String {
 }
 
 #[test]
-fn every_page_shows_what_the_node_knows() {
+fn every_page_shows_the_stored_data() {
     let folder = tempfile::tempdir().unwrap();
     let node = Served::start(&folder.path().join("data"));
     for (name, message) in [("admission", ADMISSION), ("vitals", VITALS)] {
@@ -48,7 +48,7 @@ fn every_page_shows_what_the_node_knows() {
         assert_eq!(sent.status.code(), Some(0), "{}", text(&sent.stderr));
     }
     let chart = page(&node, "patient/4711");
-    // A name is text, whatever it says.
+    // HTML in a patient name is escaped.
     assert!(chart.contains("&lt;B&gt;BROOK&lt;/B&gt;") && !chart.contains("<B>BROOK"), "{chart}");
     assert!(chart.contains("default-src 'none'") && !chart.contains(" style="), "{chart}");
     assert!(chart.contains("141") && chart.contains("Pulse"), "{chart}");
@@ -61,7 +61,7 @@ fn every_page_shows_what_the_node_knows() {
     let asked = page(&node, "query?q=heart_rate%20%3E%20140");
     assert!(asked.contains("NORTH.4711"), "{asked}");
 
-    // "I take it", as the page's form sends it and as another site would.
+    // Submit the form that acknowledges an alert, both from another site and from the page itself.
     let list = page(&node, "alerts");
     let field = |name: &str| {
         let begin = format!("name=\"{name}\" value=\"");
@@ -86,7 +86,7 @@ fn every_page_shows_what_the_node_knows() {
 }
 
 #[test]
-fn on_a_secured_node_somebody_signs_in_first() {
+fn secured_node_requires_sign_in() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     site.admit("NORTH", "n1");
@@ -103,7 +103,10 @@ fn on_a_secured_node_somebody_signs_in_first() {
     };
     let (status, head, body) = sign_in("000000");
     assert_eq!(status, 401, "{body}");
-    assert!(!head.contains("set-cookie") && body.contains("Name, password or digits"), "{head}");
+    assert!(
+        !head.contains("set-cookie") && body.contains("Incorrect name, password or code"),
+        "{head}"
+    );
     let (status, head, body) = sign_in(&site.code("ada"));
     assert_eq!(status, 303, "{body}");
     assert!(head.contains("location: /console/patient/n1"), "{head}");
@@ -115,7 +118,7 @@ fn on_a_secured_node_somebody_signs_in_first() {
     let (status, _, shown) = site.exchange(("GET", "/console/patient/n1"), &kept, "");
     assert_eq!(status, 200, "{shown}");
     assert!(shown.contains("ada") && shown.contains("Sign out"), "{shown}");
-    // The same rights as everywhere, and the same words for a record that is not there.
+    // The usual access rules apply, and a missing record gets the same message as a denied one.
     for closed in ["s1", "nobody"] {
         let path = format!("/console/patient/{closed}");
         let (status, _, shown) = site.exchange(("GET", &path), &kept, "");
@@ -131,7 +134,7 @@ fn on_a_secured_node_somebody_signs_in_first() {
     let (_, opened) = head.split_once("set-cookie: ").unwrap();
     let opened = format!("cookie: {}\r\n", opened.split(';').next().unwrap());
     assert_eq!(site.exchange(("GET", "/console/patient/s1"), &opened, "").0, 200);
-    // The cookie opens the console and nothing else; a form needs its page's proof too.
+    // The cookie is valid only for the console. A form also needs its page's CSRF token.
     let (_, value) = cookie.split_once('=').unwrap();
     let bearer = format!("authorization: Bearer {value}\r\n");
     assert_eq!(site.exchange(("GET", "/api/v1/patients/n1"), &bearer, "").0, 401);

@@ -1,6 +1,6 @@
-//! Every example of every `--help`, run by a shell as it is printed: beside one node with a few
-//! invented patients, or in a cluster. The few that cannot be tried are read, as all are, by a test
-//! beside the command line.
+//! Runs every `--help` example verbatim in a shell, against either one node with a few synthetic
+//! patients or a cluster. A unit test of the command line parses all examples, including the few
+//! that cannot be run here.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 
 use crate::{Served, medulla, text};
 
-/// How examples begin that are not run at all, and why.
+/// Prefixes of the examples that are not run, each with the reason.
 const UNTRIED: [(&str, &str); 27] = [
     ("medulla account end", "needs somebody who logged in"),
     ("medulla account factor", "needs somebody who logged in"),
@@ -39,10 +39,10 @@ const UNTRIED: [(&str, &str); 27] = [
     ("medulla store", "runs until somebody ends it"),
     ("medulla trend beds --ward", "needs a week of stays"),
 ];
-/// Whole examples that run until somebody ends them.
+/// Complete examples that run until they are stopped.
 const NODES: [&str; 2] =
     ["medulla serve --insecure-dev", "medulla serve --insecure-dev --data ./medulla-data"];
-/// How examples begin that are about several nodes.
+/// Prefixes of the examples that need several nodes.
 const CLUSTERED: [&str; 13] = [
     "medulla node drain",
     "medulla node join",
@@ -58,15 +58,16 @@ const CLUSTERED: [&str; 13] = [
     "medulla tenant",
     "medulla upgrade",
 ];
-/// How examples begin that want a data directory that no node uses.
+/// Prefixes of the examples that need a data directory that no node is using.
 const OFFLINE: [&str; 4] = [
     "medulla doctor --data",
     "medulla doctor --reconcile --dry-run --data",
     "medulla audit verify --data",
     "medulla audit export --format log",
 ];
-/// What has to be so before an example, beside the files that [`prepare`] writes: a backup and a
-/// merge wait until keys are renewed and shards have moved.
+/// Setup commands that run before particular examples, in addition to the files that [`prepare`]
+/// writes. The backup example first waits for key renewal to finish, and the shard merge example
+/// waits for shard moves to finish.
 const BEFORE: [(&str, &str); 6] = [
     ("medulla quarantine try", COMMA),
     ("medulla quarantine repair", COMMA),
@@ -85,7 +86,7 @@ const BEFORE: [(&str, &str); 6] = [
         done",
     ),
 ];
-/// A new message whose number is written as on paper is refused.
+/// Sends a new message that is rejected because its number has a decimal comma.
 const COMMA: &str = "sed \"s/|C1|/|C$(date +%s%N)|/\" comma.hl7 > today.hl7
     medulla ingest today.hl7 --to mllp://127.0.0.1:2575; true";
 /// Waits for the second node.
@@ -95,7 +96,7 @@ const BOTH_ARE_UP: &str = "for n in $(seq 300); do
     done; false";
 const PATIENTS: usize = 120;
 
-/// The commands and examples that a help shows.
+/// Collects the examples from the help of a command and of its subcommands.
 fn read_help(path: &[&str], examples: &mut Vec<String>) {
     let help = text(&medulla(&[path, &["--help"]].concat()).stdout);
     let section = |title: &str| -> Vec<&str> {
@@ -112,8 +113,11 @@ fn read_help(path: &[&str], examples: &mut Vec<String>) {
         }
         is_open = line.ends_with('\\');
     }
-    for line in section("Commands:") {
-        // A long description goes on further to the right.
+    // The top-level help lists the commands under several headings.
+    let groups = help.lines().skip_while(|line| !line.starts_with("Usage:"));
+    let grouped = groups.take_while(|line| !line.starts_with("Options")).collect();
+    for line in if path.is_empty() { grouped } else { section("Commands:") } {
+        // Continuation lines of a long description are indented further.
         let name = line.strip_prefix("  ").filter(|rest| !rest.starts_with(' '));
         let name = name.and_then(|rest| rest.split_whitespace().next());
         if let Some(name) = name.filter(|name| *name != "help") {
@@ -128,8 +132,8 @@ fn message(control: &str, kind: &str, segments: &[String]) -> String {
     format!("{head}\r{}\r", segments.join("\r"))
 }
 
-/// Admissions with vital signs that raise an alert, a second record of one patient, and somebody
-/// who is not in hospital and may be erased.
+/// Builds admissions with vital signs that raise an alert, a duplicate record of one patient, and a
+/// patient who is not in hospital and can be erased.
 fn messages() -> String {
     let person = |record: &str, number: usize| {
         let (year, day) = (1930 + number % 60, 1 + number % 28);
@@ -160,7 +164,7 @@ fn messages() -> String {
     all + &message("S2", "ADT^A28^ADT_A05", &known)
 }
 
-/// The files that examples name.
+/// Writes the files that the examples refer to.
 fn prepare(folder: &Path) {
     let days = |from: u32| (from..29).map(move |day| format!("2026-02-{day:02},{}\n", 3 + day % 4));
     let beds: String = days(1).collect();
@@ -191,22 +195,22 @@ fn prepare(folder: &Path) {
     ];
     write("comma.hl7", &message("C1", "ORU^R01^ORU_R01", &comma));
     write("site.cedar", include_str!("../../../auth/policies.cedar"));
-    // Item 17 of the quarantine has others before it.
+    // The examples use quarantine item 17, so create enough items.
     (0..20)
         .for_each(|number| write(&format!("broken/{number}.hl7"), &format!("PID|1||{number}\r")));
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_medulla"), folder.join("medulla")).unwrap();
 }
 
-/// A shell in the folder of a user.
+/// A shell in a user's home folder.
 struct Shell<'a> {
     folder: &'a Path,
     http: String,
-    /// Addresses that examples name, and those that this test has in their place.
+    /// The addresses in the examples, each with the address that this test substitutes.
     places: Vec<(&'static str, String)>,
 }
 
 impl Shell<'_> {
-    /// What went wrong, if something did.
+    /// Runs an example and returns a description of the failure, if any.
     fn run(&self, example: &str) -> Option<String> {
         let before = BEFORE.iter().find(|(start, _)| example.starts_with(start));
         let line = format!("{}\n{example}", before.map_or(":", |(_, before)| before));
@@ -224,7 +228,7 @@ impl Shell<'_> {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        // Not every command reads its password.
+        // Ignore write errors, because not every command reads a password.
         let _read = child.stdin.take().unwrap().write_all(b"Kiesel-Laterne-41-Moos\n");
         let output = child.wait_with_output().unwrap();
         let said = [text(&output.stdout), text(&output.stderr)].concat();
@@ -237,7 +241,7 @@ fn starts(example: &str, all: &[&str]) -> bool {
     all.iter().any(|start| example.starts_with(start))
 }
 
-/// Every example that can be tried: beside one node, and in a cluster.
+/// Returns the runnable examples: those for one node and those for a cluster.
 fn examples() -> (Vec<String>, Vec<String>) {
     let mut examples = Vec::new();
     read_help(&[], &mut examples);
@@ -276,12 +280,12 @@ fn every_example_runs_as_it_is_printed() {
     assert!(wrong.is_empty(), "{} do not run:\n{}", wrong.len(), wrong.join("\n"));
 }
 
-/// A process that ends with the test.
+/// A child process that is killed when it is dropped.
 struct Ended(Child);
 
 impl Drop for Ended {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may already have exited.
         drop(self.0.kill());
         drop(self.0.wait());
     }
@@ -292,7 +296,7 @@ fn free_address() -> String {
 }
 
 #[test]
-fn examples_about_clusters_run_in_one() {
+fn cluster_examples_run_in_a_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     prepare(folder);
@@ -306,7 +310,7 @@ fn examples_about_clusters_run_in_one() {
         command.args(arguments).current_dir(folder).stderr(Stdio::null());
         command
     };
-    // Shards move only when an example says so.
+    // Disable balancing, so that shards move only when an example moves them.
     std::fs::write(folder.join("still.toml"), "[cluster]\nbalances = false\n").unwrap();
     let mut shared = start(&["store", "--data", "shared-store", "--listen", &store]);
     let mut shared = Ended(shared.stdout(Stdio::piped()).spawn().unwrap());

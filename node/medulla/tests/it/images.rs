@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use crate::restoring::{done, end, follow};
 use crate::{Served, last_json, medulla, text};
 
-/// The status and the body of a request.
-fn request(node: &Served, line: &str, (media_type, body): (&str, &[u8])) -> (u16, String) {
+/// Sends a request and returns the response's status and body.
+fn request(node: &Served, line: &str, media_type: &str, body: &[u8]) -> (u16, String) {
     let address = node.http.strip_prefix("http://").unwrap();
     let mut stream = TcpStream::connect(address).unwrap();
     let length = body.len();
@@ -25,10 +25,10 @@ fn request(node: &Served, line: &str, (media_type, body): (&str, &[u8])) -> (u16
 }
 
 fn get(node: &Served, path: &str) -> (u16, String) {
-    request(node, &format!("GET {path}"), ("text/plain", b""))
+    request(node, &format!("GET {path}"), "text/plain", b"")
 }
 
-/// Stores the only instance of a study. Each study has a patient of its own.
+/// Stores a study with one instance. Each study has its own patient.
 fn store(node: &Served, study: u8) {
     let elements = [
         ([0x08, 0, 0x16, 0], "UI", "1.2.840.10008.5.1.4.1.1.7\0".to_owned()),
@@ -43,10 +43,10 @@ fn store(node: &Served, study: u8) {
         [&tag[..], vr.as_bytes(), &length, value.as_bytes()].concat()
     };
     let file: Vec<u8> = elements.into_iter().flat_map(encode).collect();
-    assert_eq!(request(node, "POST /dicom-web/studies", ("application/dicom", &file)).0, 200);
+    assert_eq!(request(node, "POST /dicom-web/studies", "application/dicom", &file).0, 200);
 }
 
-/// The file of a study, as text; `None` if it cannot be retrieved.
+/// Retrieves a study's file as text. Returns `None` if it cannot be retrieved.
 fn retrieve(node: &Served, study: u8) -> Option<String> {
     let path = format!("/dicom-web/studies/1.{study}/series/1.{study}.1/instances/1.{study}.1.1");
     let (status, body) = get(node, &path);
@@ -110,7 +110,7 @@ fn a_moved_study_is_erased_with_its_new_patient_only_key_1() {
         moved["subject"] = json!({ "reference": resource(to)["subject"]["reference"] });
         let line = format!("PUT /fhir/ImagingStudy/{}", moved["id"].as_str().unwrap());
         let body = moved.to_string();
-        assert_eq!(request(&node, &line, ("application/fhir+json", body.as_bytes())).0 / 100, 2);
+        assert_eq!(request(&node, &line, "application/fhir+json", body.as_bytes()).0 / 100, 2);
     }
     for patient in ["P1", "P4"] {
         done(&["erase", patient, "--purpose", "PATRQT", "--to", &node.http]);

@@ -1,5 +1,5 @@
-//! A page that somebody has open: values change by themselves, and however often it is made anew,
-//! one look at a patient is one audit record (AUD-1).
+//! Tests live console pages: values update automatically, and viewing a patient creates one audit
+//! record however often the page is refreshed by the server (AUD-1).
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -15,7 +15,7 @@ const VITALS: &str = "MSH|^~\\&|MONITOR|NORTH|||20260102080100||ORU^R01|2|P|2.5.
     PID|1||4711^^^NORTH^MR\rOBR|1|||VITALS|||20260102080100\r\
     OBX|1|NM|8867-4^Heart rate^LN||141|/min|||||F|||20260102080100\r";
 
-/// A stream that nobody writes to any more fails the test instead of holding it.
+/// The read timeout, which makes an idle stream fail the test instead of blocking it.
 const SILENCE: Duration = Duration::from_secs(60);
 
 fn ask(node: &Served, path: &str) -> TcpStream {
@@ -44,7 +44,7 @@ fn send(node: &Served, folder: &std::path::Path, message: &str) {
     assert_eq!(sent.status.code(), Some(0), "{}", text(&sent.stderr));
 }
 
-/// Looks of whoever sits at the console at the patient.
+/// Counts the console user's audit records for the patient.
 fn looks(node: &Served) -> usize {
     let path = "/api/v1/audit/records?user=dev:anonymous&patient=NORTH.4711&limit=500";
     let told: Value = serde_json::from_str(&body(node, path)).unwrap();
@@ -53,7 +53,7 @@ fn looks(node: &Served) -> usize {
 }
 
 #[test]
-fn an_open_chart_changes_by_itself_and_is_one_access() {
+fn open_chart_updates_live_and_is_audited_as_one_access() {
     let folder = tempfile::tempdir().unwrap();
     let node = Served::start(&folder.path().join("data"));
     send(&node, folder.path(), ADMISSION);

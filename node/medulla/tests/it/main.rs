@@ -1,5 +1,5 @@
-//! The binary as its users meet it: exit codes, error lines, JSON as the last line of standard
-//! output, and one whole way from a file to a node to an answer.
+//! End-to-end tests of the `medulla` binary: exit codes, error messages, JSON on the last line of
+//! standard output, and the complete path from an ingested file to a query result.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail like tests")]
 
@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 fn medulla(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_medulla"));
-    // What the developer set for this program is not tested.
+    // Ignore the developer's own settings for this program.
     command.env_remove("HOME").env_remove("XDG_CONFIG_HOME");
     command.args(arguments).stdin(Stdio::null()).output().unwrap()
 }
@@ -46,7 +46,7 @@ struct Served {
     child: Child,
     mllp: String,
     http: String,
-    /// Not every node speaks RPC.
+    /// The RPC address, if RPC is enabled.
     rpc: Option<String>,
 }
 
@@ -61,7 +61,7 @@ impl Served {
         Self::run(command)
     }
 
-    /// Runs a command that is a node in the end.
+    /// Runs a command that eventually executes a node.
     fn run(mut command: Command) -> Self {
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
@@ -75,14 +75,14 @@ impl Served {
         Self { mllp: address("mllp=").unwrap(), http, rpc: address("rpc="), child }
     }
 
-    /// Sends a signal that ends the node, and waits for that.
+    /// Sends a signal that terminates the node and waits for it to exit.
     fn signal(mut self, name: &str) -> ExitStatus {
         let id = self.child.id().to_string();
         assert!(Command::new("kill").args([&format!("-{name}"), &id]).status().unwrap().success());
         self.child.wait().unwrap()
     }
 
-    /// Asks the node to stop; its exit code.
+    /// Stops the node gracefully and returns its exit code.
     fn stop(self) -> Option<i32> {
         self.signal("TERM").code()
     }
@@ -90,7 +90,7 @@ impl Served {
 
 impl Drop for Served {
     fn drop(&mut self) {
-        // It ended already when the test stopped it.
+        // The process has already exited if the test stopped it.
         drop(self.child.kill());
         drop(self.child.wait());
     }
@@ -119,7 +119,7 @@ fn a_small_demo_is_exact_and_verified() {
 }
 
 #[test]
-fn a_restore_is_tried_and_timed_and_leaves_nothing_behind() {
+fn test_restore_is_timed_and_leaves_no_files() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     let (data, copy, tried) = (path("data"), path("copy"), path("tried"));
@@ -147,14 +147,14 @@ fn a_restore_is_tried_and_timed_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn wrong_usage_says_why_and_ends_with_two() {
+fn invalid_usage_reports_the_reason_and_exits_with_code_2() {
     let alone = ["serve", "--insecure-dev", "--form", "--peer", "[::1]:71", "--raft", "[::1]:72"];
     let cases: [(&[&str], &str); 9] = [
         (&["serve"], "MED-NODE-009"),
         (&["serve", "--insecure-dev", "--http", "0.0.0.0:0"], "MED-NODE-009"),
         (&["serve", "--config", "/nowhere/medulla.toml"], "not found"),
         (&["serve", "--insecure-dev", "--form"], "need --peer and --raft"),
-        (&alone, "nodes of a cluster share a store"),
+        (&alone, "nodes of a cluster need a shared store"),
         (&["demo", "--nodes", "10"], "10 is not in 1..=9"),
         (&["audit", "verify", "--data", "/nowhere/data"], "no data directory"),
         (&["ingest", "/nowhere", "--to", "mllp://127.0.0.1:1"], "not found"),
@@ -177,7 +177,7 @@ const ADMISSION: &str = "MSH|^~\\&|A|F1|||20260102030405+0000||ADT^A01|1|P|2.5.1
     PV1|1|I|W1^R1^B1^F1\r";
 
 #[test]
-fn a_file_goes_in_and_answers_come_out() {
+fn ingested_file_can_be_queried() {
     let folder = tempfile::tempdir().unwrap();
     let files = folder.path().join("files");
     std::fs::create_dir(&files).unwrap();
@@ -235,7 +235,7 @@ fn a_file_goes_in_and_answers_come_out() {
     assert_eq!(node.stop(), Some(0), "a graceful stop is a success");
 }
 
-/// A shard with records.
+/// Returns a shard that has audit records.
 fn shard_of(ask: &impl Fn(&[&str]) -> Value) -> String {
     let shards = ask(&["shard", "list"]);
     let shards = shards["shards"].as_array().unwrap();
@@ -244,7 +244,7 @@ fn shard_of(ask: &impl Fn(&[&str]) -> Value) -> String {
 }
 
 #[test]
-fn resources_are_read_as_people_print_them() {
+fn pretty_printed_resources_are_ingested() {
     let folder = tempfile::tempdir().unwrap();
     let node = Served::start(&folder.path().join("data"));
     let fhir = format!("{}/fhir", node.http);
@@ -269,7 +269,7 @@ fn resources_are_read_as_people_print_them() {
 }
 
 #[test]
-fn what_cannot_be_written_or_is_not_read_is_told_by_the_exit_code() {
+fn output_and_input_failures_set_the_exit_code() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("a.hl7");
     std::fs::write(&file, ADMISSION).unwrap();
@@ -304,7 +304,7 @@ fn what_cannot_be_written_or_is_not_read_is_told_by_the_exit_code() {
 }
 
 #[test]
-fn files_that_nobody_takes_fail_the_command() {
+fn undeliverable_files_fail_the_command() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("c.ndjson.gz"), b"not compressed").unwrap();
     let folder = folder.path().to_str().unwrap();

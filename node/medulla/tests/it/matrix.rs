@@ -1,17 +1,17 @@
 //! ACC-1 on a secured node: every HTTP route, console page, RPC method, DICOM service, HL7 query
 //! and SQL table is requested by every kind of caller, against records full of marker strings.
 //!
-//! A new route or table fails this test until it has an entry in `matrix/entries`. An entry names
-//! a valid request, and for patient data the kind of marker that the response shows.
+//! A new route or table fails this test until it has an entry in `matrix/entries`. An entry
+//! specifies a valid request and, for patient data, the kind of marker that the response contains.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `inventory` | what exists, from the code |
+//! | `inventory` | the routes, methods and tables, derived from the code |
 //! | `entry`, `entries` | the request for each of these |
 //! | `callers` | the callers, and what they may see |
 //! | `markers`, `fixtures` | the patients and their records |
 //! | `node`, `session`, `http`, `rpc`, `dimse` | the node and the clients |
-//! | `run`, `checks` | sending the requests, and judging the responses |
+//! | `run`, `checks` | sending the requests and checking the responses |
 
 mod callers;
 mod checks;
@@ -50,7 +50,8 @@ fn acc_1_every_interface_shows_and_records_only_what_each_caller_may_see() {
     let owner = &mut sessions[0];
     fixtures.start_workflows(&node, &mut owner.api);
 
-    // Reading the record before its erasure fills the caches, jobs and files that must forget it.
+    // Read the record before it is erased. This fills the caches, jobs and files from which the
+    // erasure must then remove it.
     fixtures.start_jobs(&mut owner.api);
     let mut first_reads = reads.clone();
     first_reads.retain(|entry| entry.control != Control::None && entry.interface != Interface::Sql);
@@ -65,7 +66,7 @@ fn acc_1_every_interface_shows_and_records_only_what_each_caller_may_see() {
     fixtures.store_spares(&node, &entries::SPARES);
     violations.extend(checks::research_count(&mut sessions));
     let before = checks::records(&node, &fixtures);
-    // Writes that take effect depend on each other, so their callers take turns.
+    // Successful writes depend on each other, so their callers run sequentially.
     let (writers, others): (Vec<_>, Vec<_>) =
         sessions.iter_mut().partition(|session| session.caller.cannot_write.is_empty());
     for writer in writers {
@@ -80,7 +81,7 @@ fn acc_1_every_interface_shows_and_records_only_what_each_caller_may_see() {
     violations.extend(checks::controls(&entries, &exchanges));
     violations.extend(checks::audit_trails(&exchanges, &trails));
     violations.extend(checks::breach_lists(&node, &exchanges));
-    violations.extend(checks::refused_writes(&exchanges, &trails, (&before, &after)));
+    violations.extend(checks::refused_writes(&exchanges, &trails, &before, &after));
     let (count, requests) = (violations.len(), exchanges.len());
     assert!(count == 0, "{count} violations in {requests} requests:\n{}", violations.join("\n"));
     drop((sessions, inspector));

@@ -1,6 +1,6 @@
-//! The page of `/metrics` of a node in a cluster, as Grafana's users meet it: every metric says
-//! what it is, and dashboards and alert rules ask for none that is not there. Whether Prometheus
-//! reads page and rules is for `.ci/run`, which has promtool.
+//! Tests the `/metrics` page of a cluster node: every metric has a description, and the Grafana
+//! dashboards and alert rules use only metrics that exist. `.ci/run` uses promtool to check that
+//! Prometheus can parse the page and the rules.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 
 use super::{ADMISSION, Served, medulla, text};
 
-/// Ended when dropped.
+/// A store process that is killed when it is dropped.
 struct Store(Child, String);
 
 impl Store {
@@ -32,8 +32,8 @@ impl Drop for Store {
     }
 }
 
-/// A node that has everything that has metrics: a cluster, a store elsewhere, RPC, a repository for
-/// audit records.
+/// Starts a node with every feature that has metrics: a cluster, a remote store, RPC and an audit
+/// repository.
 fn node(folder: &Path, store: &Store, repository: &TcpListener) -> Served {
     let certificates = folder.join("certificates");
     let made = medulla(&["cert", "dev", "--out", certificates.to_str().unwrap()]);
@@ -73,7 +73,7 @@ const VITALS: &str = "MSH|^~\\&|M|F1|||20260102040000+0000||ORU^R01|2|P|2.5.1\r\
     PID|1||77^^^F1^MR\rOBR|1|||V|||20260102040000+0000\r\
     OBX|1|NM|8480-6^Systolic blood pressure^LN||60|mm[Hg]|||||F|||20260102040000+0000\r";
 
-/// Words that may be names of metrics.
+/// Returns the words in `text` that look like metric names.
 fn asked_for(text: &str) -> BTreeSet<&str> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     let is_name = |word: &&str| word.starts_with("medulla_") || word.starts_with("process_");
@@ -81,7 +81,7 @@ fn asked_for(text: &str) -> BTreeSet<&str> {
 }
 
 #[test]
-fn dashboards_and_rules_ask_for_what_a_node_tells() {
+fn dashboards_and_rules_use_only_exported_metrics() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::start(folder.path());
     let repository = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -93,7 +93,8 @@ fn dashboards_and_rules_ask_for_what_a_node_tells() {
     let asked = medulla(&["patient", "show", "77", "--purpose", "TREAT", "--to", &node.http]);
     assert_eq!(asked.status.code(), Some(0), "{}", text(&asked.stderr));
 
-    // A node of a cluster takes messages a little before it is sure of its lease.
+    // A cluster node accepts messages shortly before its lease is confirmed, so poll until it
+    // reports that it is ready.
     let mut pages = (0..10_000).map(|_| page(&node));
     let page = pages.find(|page| page.contains("\nmedulla_ready 1\n")).unwrap();
     assert!(!page.contains("Not described"), "{page}");
@@ -115,7 +116,7 @@ fn dashboards_and_rules_ask_for_what_a_node_tells() {
         let file = std::fs::read_to_string(metrics.join(name)).unwrap();
         let asked = asked_for(&file);
         assert!(asked.len() > 10, "{name} asks for {asked:?}");
-        // Only nodes that send messages on tell how that goes.
+        // Only nodes with outbound receivers export outbound metrics.
         let is_told = |name: &&&str| !name.starts_with("medulla_outbound_");
         let missing: Vec<_> = asked.difference(&told).filter(is_told).collect();
         assert!(missing.is_empty(), "{name} asks for {missing:?}, which no node tells");

@@ -1,5 +1,5 @@
-//! Calls to the paging system of a site: by the list of the ward, again under the same name when it
-//! did not take one, and told on the alert.
+//! Tests notifications to a site's paging system: they follow the ward's call list, are retried
+//! with the same idempotency key after a failure, and are recorded on the alert.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -14,7 +14,7 @@ const LACTATE: &str = "MSH|^~\\&|LAB|F1|||20260102040000+0000||ORU^R01|2|P|2.5.1
     PID|1||77^^^F1^MR\rOBR|1|||V|||20260102040000+0000\r\
     OBX|1|NM|2524-7^Lactate^LN||6.2|mmol/L|||||F|||20260102040000+0000\r";
 
-/// Takes one call and answers; gives its name and what it says.
+/// Accepts one notification and responds with `status`. Returns its idempotency key and body.
 fn call(pager: &TcpListener, status: &str) -> (String, Value) {
     let (stream, _) = pager.accept().unwrap();
     let mut reader = BufReader::new(stream);
@@ -38,7 +38,7 @@ fn call(pager: &TcpListener, status: &str) -> (String, Value) {
 }
 
 #[test]
-fn the_paging_system_is_told_whom_to_call() {
+fn paging_system_receives_the_recipient_to_call() {
     let folder = tempfile::tempdir().unwrap();
     let pager = TcpListener::bind("127.0.0.1:0").unwrap();
     let paging = format!("[paging]\nurl = \"http://{}/calls\"\n", pager.local_addr().unwrap());

@@ -1,4 +1,5 @@
-//! `medulla ingest` fails for a file that it sends only in part, but not for stray files (LOSS-1).
+//! Tests that `medulla ingest` fails if it can send only part of a file, but does not fail because
+//! of stray files (LOSS-1).
 
 use serde_json::json;
 

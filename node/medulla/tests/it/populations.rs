@@ -1,4 +1,4 @@
-//! Measures, care gaps, registries and cohorts as a quality department asks for them.
+//! Tests measures, care gaps, registries and cohorts as a quality department uses them.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{Served, last_json, medulla, text};
 
-/// Somebody with diabetes and a visit in 2026, whose HbA1c was measured then.
+/// Builds a patient with diabetes and a visit in 2026 at which HbA1c was measured.
 fn person(number: u32, hba1c: &str) -> String {
     let (id, month) = (format!("p{number}"), 1 + number % 12);
     let subject = json!({ "reference": format!("Patient/{id}") });
@@ -32,7 +32,7 @@ fn person(number: u32, hba1c: &str) -> String {
     resources.map(|resource| format!("{resource}\n")).concat()
 }
 
-/// A command with its answer, which has to be one.
+/// Runs a command that must succeed and returns its JSON result.
 fn answer(node: &Served, arguments: &[&str]) -> Value {
     let output = medulla(&[arguments, &["--to", &node.http, "--json"]].concat());
     assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", text(&output.stderr));
@@ -51,7 +51,7 @@ const MEASURE: &str = "hba1c-poorly-controlled";
 const OF_2026: [&str; 2] = ["--period", "2026"];
 
 #[test]
-fn a_quality_department_finds_whom_to_look_after() {
+fn quality_department_finds_patients_with_care_gaps() {
     let folder = tempfile::tempdir().unwrap();
     let node = Served::start(&folder.path().join("data"));
     let people = (0..12).map(|number| person(number, if number < 5 { "9.5" } else { "7.1" }));
@@ -74,7 +74,7 @@ fn a_quality_department_finds_whom_to_look_after() {
     let arguments = ["measure", "gaps", MEASURE, "--purpose", "HRESCH", "--to", &node.http];
     let nameless = medulla(&arguments);
     assert_eq!(nameless.status.code(), Some(1));
-    assert!(text(&nameless.stderr).contains("sees groups of people and no names"));
+    assert!(text(&nameless.stderr).contains("sees only aggregates and no names"));
 
     let ill = answer(&node, &["registry", "run", "diabetes", OF_2026[0], OF_2026[1]]);
     assert_eq!(ill["rows"], json!([{ "people": 12, "ill": 12, "percent": 100.0 }]));

@@ -17,7 +17,7 @@ fn a_stopped_directory_is_reported_and_repaired() {
     let doctor = |more: &[&str]| {
         medulla(&[&["doctor", "--reconcile", "--json", "--data", data_path], more].concat())
     };
-    let table = Files::new(std::sync::Arc::new(node_env::real::RealDisk), data.join("lake"));
+    let table = Files::new(std::sync::Arc::new(schema_env::real::RealDisk), data.join("lake"));
     let table = table.within("findings/view_condition");
     let file = read_state(&table, None).unwrap().unwrap().files.into_keys().next().unwrap();
     table.remove(&file).unwrap();

@@ -1,18 +1,18 @@
-//! After a mistake: the hospital as it was before it, from a backup that followed the node, and one
-//! patient from there back into the node that went on.
+//! Tests recovery from a mistake: a point-in-time restore from a continuous backup, followed by
+//! copying one patient from it back into the running node.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use node_env::Clock;
-use node_env::real::RealClock;
+use schema_env::Clock;
+use schema_env::real::RealClock;
 use serde_json::{Value, json};
 
 use crate::{Served, last_json, medulla, text};
 
-/// `medulla backup --follow`, once it follows.
+/// Starts `medulla backup --follow` and waits until it is following the node.
 pub(crate) fn follow(data: &str, out: &str) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_medulla"));
     command.args(["backup", "--follow", "--data", data, "--out", out]).stdout(Stdio::piped());
@@ -22,7 +22,7 @@ pub(crate) fn follow(data: &str, out: &str) -> Child {
     child
 }
 
-/// It takes a last look when it is asked to end.
+/// Stops the backup process, which polls once more before it exits.
 pub(crate) fn end(mut follower: Child) {
     assert!(Command::new("kill").arg(follower.id().to_string()).status().unwrap().success());
     assert!(follower.wait().unwrap().success());
@@ -54,7 +54,7 @@ fn condition(id: &str, says: &str) -> Value {
     )
 }
 
-/// What each Condition of Ada says.
+/// Returns the text of each of Ada's Conditions.
 fn conditions(node: &Served) -> Vec<String> {
     let copy = done(&["patient", "copy", "ada", "--purpose", "TREAT", "--to", &node.http]);
     let entries = copy["entry"].as_array().unwrap().iter();
@@ -65,7 +65,7 @@ fn conditions(node: &Served) -> Vec<String> {
 }
 
 #[test]
-fn a_mistake_is_undone_for_one_patient_from_the_time_before_it_key_1() {
+fn one_patient_is_restored_to_the_time_before_a_mistake_key_1() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let path = |name: &str| folder.join(name).to_str().unwrap().to_owned();

@@ -1,5 +1,5 @@
-//! A node as `deploy/runbooks/secure-a-node.md` sets it up, and what the shipped roles do there:
-//! the commands of the README, given by the people and systems that they are for.
+//! Tests the built-in roles on a node set up as in `deploy/docs/operations/secure-a-node.md`. The
+//! README's commands are run by the users and systems for which they are intended.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -12,8 +12,8 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use node_auth::Directory;
 use node_auth::directory::{Account, CertificateHolder, Rights, SigningClient};
 use node_client::tls::tls_config;
-use node_env::Clock;
-use node_env::real::RealClock;
+use schema_env::Clock;
+use schema_env::real::RealClock;
 use serde_json::{Value, json};
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -40,11 +40,11 @@ pub(crate) struct Site {
 /// Runs a command with lines on its standard input.
 fn told(arguments: &[&str], lines: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_medulla"));
-    // A login is remembered at home.
+    // Unset the home directory, because logins would be saved there.
     command.env_remove("HOME").env_remove("XDG_CONFIG_HOME");
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
-    // Who refuses early does not read.
+    // A command that fails early does not read its input.
     let _read = child.stdin.take().unwrap().write_all(lines.as_bytes());
     child.wait_with_output().unwrap()
 }
@@ -60,7 +60,7 @@ fn now() -> u64 {
     u64::try_from(RealClock::new().wall_unix_micros() / 1_000_000).unwrap()
 }
 
-/// The key by which a system signs.
+/// Returns the signing key of the laboratory system.
 fn lab_key(folder: &Path) -> EncodingKey {
     let pem = std::fs::read(folder.join("certificates/client-lab.key")).unwrap();
     EncodingKey::from_ec_der(PrivateKeyDer::from_pem_slice(&pem).unwrap().secret_der())
@@ -121,7 +121,7 @@ impl Site {
         self.folder.join(name).to_str().unwrap().to_owned()
     }
 
-    /// Runs a command as somebody whose token or certificate is in a file.
+    /// Runs a command with the token or certificate in the file `who`.
     pub(crate) fn run(&self, who: &str, arguments: &[&str]) -> Output {
         let (proof, authority) = (self.path(who), self.path("certificates/authority.pem"));
         let option = if who.ends_with(".pem") { "--identity" } else { "--token" };
@@ -129,7 +129,7 @@ impl Site {
         medulla(&[&shown, arguments, &["--to", &self.node.http]].concat())
     }
 
-    /// Sends a request as any HTTP client does, and gives status and body.
+    /// Sends a plain HTTP request and returns the status and body.
     fn ask(&self, asked: (&str, &str), body: &str) -> (u16, Value) {
         let (status, _, body) = self.exchange(asked, "", body);
         (status, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{body}")))
@@ -140,7 +140,7 @@ impl Site {
         self.sent(asked, headers, "")
     }
 
-    /// The same with further headers; gives status, headers and body.
+    /// Sends a request with additional headers and returns the status, headers and body.
     pub(crate) fn exchange(
         &self,
         asked: (&str, &str),
@@ -179,7 +179,7 @@ impl Site {
         self.node.http.replace("https://127.0.0.1", "localhost")
     }
 
-    /// What somebody's phone shows now.
+    /// Returns the current TOTP code of an account.
     pub(crate) fn code(&self, name: &str) -> String {
         let directory = std::fs::read_to_string(self.folder.join("identities.toml")).unwrap();
         let directory: Directory = toml::from_str(&directory).unwrap();
@@ -187,7 +187,7 @@ impl Site {
         account.code_at(now()).unwrap()
     }
 
-    /// What a phone shows now that read a secret.
+    /// Returns the current TOTP code for a secret.
     pub(crate) fn code_of(&self, secret: &str) -> String {
         let directory = std::fs::read_to_string(self.folder.join("identities.toml")).unwrap();
         let directory: Directory = toml::from_str(&directory).unwrap();
@@ -195,7 +195,7 @@ impl Site {
         Account { codes: secret.to_owned(), ..account }.code_at(now()).unwrap()
     }
 
-    /// Gets a token from the interface; gives the file that it is in.
+    /// Logs in through the API and returns the path of the token file.
     pub(crate) fn log_in(&self, name: &str) -> String {
         let code = self.code(name);
         let (out, authority) = (self.path(name), self.path("certificates/authority.pem"));
@@ -205,7 +205,7 @@ impl Site {
         out
     }
 
-    /// Has the gate report a patient in a ward.
+    /// Admits a patient to a ward, as the `gate` client.
     pub(crate) fn admit(&self, facility: &str, id: &str) {
         let stay = json!({
             "resourceType": "Encounter", "id": format!("{id}-stay"), "status": "in-progress",
@@ -236,14 +236,14 @@ impl Site {
 }
 
 #[test]
-fn the_shipped_roles_do_on_a_secured_node_what_the_readme_shows() {
+fn built_in_roles_behave_as_the_readme_shows() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     site.admit("NORTH", "n1");
     site.admit("SOUTH", "s1");
     PEOPLE.iter().for_each(|(name, ..)| drop(site.log_in(name)));
 
-    // A live query of one's own wards shows nobody else's patients, not even by counting.
+    // A live query returns only patients of the caller's own wards, even in counts.
     for (who, own) in [("ada", "n1"), ("hans", "s1")] {
         let query = ["query", "in_hospital", "--purpose", "TREAT"];
         let found = done(&site.run(who, &query));
@@ -254,7 +254,8 @@ fn the_shipped_roles_do_on_a_secured_node_what_the_readme_shows() {
         assert!(counted["rows"][0].as_object().unwrap().values().all(|one| *one == 1), "{counted}");
     }
 
-    // Beds of one's own house, and devices for who is bound to none.
+    // Callers see the beds of their own facility. Only clinicians without a facility restriction
+    // see devices.
     let occupied = ["query", "select key, occupied from facilities", "--purpose", "HOPERAT"];
     assert_eq!(
         done(&site.run("ada", &occupied))["rows"],
@@ -267,7 +268,7 @@ fn the_shipped_roles_do_on_a_secured_node_what_the_readme_shows() {
         assert_eq!(site.run(who, &devices).status.code(), Some(status), "{who}");
     }
 
-    // A patient's copy of the record, by whoever answers such requests.
+    // A patient's copy of the record is available to the roles that handle such requests.
     let copy = |id| ["patient", "copy", id, "--purpose", "PATRQT"];
     for (who, id, status) in
         [("petra", "n1", 0), ("ada", "n1", 0), ("hans", "n1", 1), ("olga", "n1", 1)]
@@ -283,7 +284,7 @@ fn the_shipped_roles_do_on_a_secured_node_what_the_readme_shows() {
         }
     }
 
-    // Broken glass opens what is closed.
+    // Break-glass access opens a record that is otherwise denied.
     let show = ["patient", "show", "n1", "--purpose", "ETREAT"];
     assert_eq!(site.run("hans", &show).status.code(), Some(1));
     let out = site.path("hans-emergency");
@@ -294,7 +295,7 @@ fn the_shipped_roles_do_on_a_secured_node_what_the_readme_shows() {
 
 /// SMART backend services: discover, sign for the announced URL, get a token.
 #[test]
-fn a_system_that_signs_gets_a_token_from_where_the_node_announces() {
+fn signing_client_gets_a_token_from_the_announced_endpoint() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let (status, smart) = site.ask(("GET", "/fhir/.well-known/smart-configuration"), "");
@@ -317,7 +318,7 @@ fn a_system_that_signs_gets_a_token_from_where_the_node_announces() {
 }
 
 #[test]
-fn an_unknown_role_is_refused_with_the_known_ones() {
+fn unknown_role_is_rejected_with_a_list_of_valid_roles() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("identities.toml");
     let directory = path.to_str().unwrap();

@@ -1,5 +1,5 @@
-//! Answers: filters, order, groups, what is missing; passivated entities stay passivated; one
-//! version.
+//! Tests of query results: filters, ordering, groups and missing values. Queries do not activate
+//! passivated entities and read a single version.
 
 use node_query::Value;
 use schema_types::time::Timestamp;
@@ -124,7 +124,7 @@ async fn groups() {
 }
 
 #[tokio::test]
-async fn nobody_is_woken() {
+async fn query_does_not_activate_entities() {
     let world = World::with(&ward()).await;
     let before = world.runtime.resident();
     world.ask("heart_rate > 0").await.unwrap();
@@ -134,7 +134,7 @@ async fn nobody_is_woken() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_answer_is_of_one_version() {
+async fn result_comes_from_a_single_version() {
     const PEOPLE: u32 = 3_000;
     const EACH: u32 = 100;
     let world = World::new().await;
@@ -143,7 +143,7 @@ async fn an_answer_is_of_one_version() {
     world.put((0..PEOPLE).map(|number| (key(number), row(EACH))).collect()).await;
     let sum = "select sum(observations_total), count(*) from patients";
     let move_some = async {
-        // Each commit takes from one and gives to another, in a far part of the key space.
+        // Each commit moves a count from one patient to another in a distant part of the key space.
         for step in 0..400 {
             let (from, to) = (step % PEOPLE, (step * 7 + 1_500) % PEOPLE);
             if from != to {

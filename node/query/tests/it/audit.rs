@@ -1,5 +1,5 @@
-//! Exactly one audit record per query, before its answer (AUD-1), that says what was seen and
-//! nothing of whom (PHI-1).
+//! Tests that each query writes exactly one audit record before its result is returned (AUD-1). The
+//! record describes what was read and contains no patient data (PHI-1).
 
 use actors_runtime::trail;
 use node_query::{QueryCaller, QueryError, QueryLimits, ask};
@@ -22,7 +22,7 @@ fn people() -> [(&'static str, Person); 3] {
 }
 
 #[tokio::test]
-async fn an_answer_has_one_record_with_whom_it_showed() {
+async fn query_writes_one_record_linked_to_the_disclosed_patients() {
     let world = World::with(&people()).await;
     let before = world.audit_records().await;
     world.ask("unit = \"W1\"").await.unwrap();
@@ -69,7 +69,7 @@ async fn statistics_disclose_their_patients_only_if_these_are_few() {
 }
 
 #[tokio::test]
-async fn refusals_are_recorded() {
+async fn rejected_queries_are_audited() {
     let world = World::with(&people()).await;
     let curious = QueryCaller { purpose: "curiosity".to_owned(), ..asker() };
     let narrow = QueryLimits { groups_max: 1, ..QueryLimits::default() };

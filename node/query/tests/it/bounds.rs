@@ -1,4 +1,4 @@
-//! Limits, time and cancellation (LIM-1).
+//! Tests of limits, deadlines and cancellation (LIM-1).
 
 use std::sync::atomic::Ordering;
 
@@ -16,7 +16,7 @@ async fn crowd(people: u32) -> World {
 }
 
 #[tokio::test]
-async fn answers_are_bounded_and_say_so() {
+async fn results_are_limited_and_report_truncation() {
     let world = crowd(2_500).await;
     let answer = world.ask("observations_total >= 0").await.unwrap();
     assert_eq!((answer.rows.len(), answer.matched, answer.truncated), (1_000, 2_500, true));
@@ -29,7 +29,7 @@ async fn answers_are_bounded_and_say_so() {
 }
 
 #[tokio::test]
-async fn too_many_groups_are_refused() {
+async fn too_many_groups_are_rejected() {
     let world = crowd(50).await;
     let few = QueryLimits { groups_max: 49, ..QueryLimits::default() };
     let text = "select key, count(*) from patients group by key";
@@ -40,7 +40,7 @@ async fn too_many_groups_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_query_ends_in_its_time() {
+async fn query_fails_at_its_deadline() {
     let world = crowd(10).await;
     world.store.stuck.store(true, Ordering::SeqCst);
     let error = world.ask("observations_total > 3").await.unwrap_err();

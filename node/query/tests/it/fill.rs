@@ -1,5 +1,6 @@
-//! Entities from before there were live rows: found as soon as their rows are made, and until then
-//! answers say that they are not complete. Rows are made from what commands left behind.
+//! Tests the backfill for entities that were stored before live rows existed. Queries find such an
+//! entity once its row has been built from its stored state. Until then, results are marked as
+//! incomplete.
 
 use actors_core::{Authority, Envelope, Header};
 use actors_patient::Patient;
@@ -46,7 +47,7 @@ async fn register(world: &World, key: &str) {
     world.runtime.submit::<Patient>(envelope, Attachments::default()).await.unwrap();
 }
 
-/// As if no live row had ever been written.
+/// Deletes all live rows, as if none had ever been written.
 async fn forget_rows(world: &World) {
     let rows = keys::index("live1", "t1").finish();
     let done = keys::meta("live1-complete");
@@ -55,7 +56,7 @@ async fn forget_rows(world: &World) {
 }
 
 #[tokio::test]
-async fn missing_rows_are_made_once() {
+async fn missing_rows_are_backfilled_once() {
     let world = World::new().await;
     for number in 0..150 {
         register(&world, &format!("p{number}")).await;
@@ -70,11 +71,12 @@ async fn missing_rows_are_made_once() {
 }
 
 #[tokio::test]
-async fn a_first_question_has_the_rows_made() {
+async fn first_query_starts_the_backfill() {
     let world = World::new().await;
     register(&world, "a").await;
     forget_rows(&world).await;
-    // Another test of this process may be filling, then the next question begins.
+    // Another test in this process may be running a backfill, and only one runs at a time. Repeat
+    // the query until it has started and finished this test's backfill.
     for _ in 0..10_000 {
         let answer = world.ask("age = 76").await.unwrap();
         if answer.complete {
@@ -87,7 +89,7 @@ async fn a_first_question_has_the_rows_made() {
 }
 
 #[tokio::test]
-async fn a_fill_begins_again_with_what_is_missing() {
+async fn backfill_resumes_with_the_missing_rows() {
     let world = World::new().await;
     for key in ["a", "b", "c"] {
         register(&world, key).await;
@@ -100,7 +102,7 @@ async fn a_fill_begins_again_with_what_is_missing() {
 }
 
 #[tokio::test]
-async fn damage_keeps_answers_incomplete() {
+async fn corruption_keeps_results_incomplete() {
     let world = World::new().await;
     register(&world, "a").await;
     forget_rows(&world).await;

@@ -1,4 +1,4 @@
-//! What is a query and what is not, with the place of what is wrong.
+//! Tests of valid and invalid query syntax, including error positions.
 
 use node_query::{Query, QueryError};
 use schema_types::error_code::ErrorCode;
@@ -6,7 +6,7 @@ use schema_types::error_code::ErrorCode;
 use crate::world::World;
 
 #[test]
-fn good_texts_are_read() {
+fn valid_queries_are_parsed() {
     let texts = [
         "news2 >= 7",
         "NEWS2 >= 7 AND Unit = \"W3\"",
@@ -41,7 +41,7 @@ fn good_texts_are_read() {
 }
 
 #[test]
-fn bad_texts_are_refused_with_their_place() {
+fn invalid_queries_are_rejected_with_their_position() {
     let texts = [
         ("", 1, "expected an expression"),
         ("hart_rate > 5", 1, "did you mean heart_rate?"),
@@ -62,22 +62,22 @@ fn bad_texts_are_refused_with_their_place() {
         ("minutes_since(unit) > 3", 15, "has no time"),
         ("minutes_sinse(heart_rate) > 3", 1, "did you mean minutes_since?"),
         ("coalesce(heart_rate, unit) > 3", 1, "one type"),
-        ("heart_rate like \"1%\"", 1, "only texts"),
-        ("avg(heart_rate) > 3", 1, "aggregates stand in select"),
+        ("heart_rate like \"1%\"", 1, "only to text values"),
+        ("avg(heart_rate) > 3", 1, "allowed only in select"),
         ("select key from people", 17, "patients, devices or facilities"),
         ("select key, count(*) from patients", 8, "neither in group by"),
-        ("select max(max(news2)) from patients", 12, "aggregates stand in select"),
+        ("select max(max(news2)) from patients", 12, "allowed only in select"),
         ("select sum(unit) from patients", 8, "this aggregate takes numbers"),
         ("select key from patients having key = \"a\"", 33, "having needs group by"),
         ("select key from patients order by 2", 35, "no such column"),
-        ("select key from patients order by key nulls first", 35, "missing comes last"),
+        ("select key from patients order by key nulls first", 35, "always sort last"),
         ("select key from patients, devices", 25, "expected end of the query"),
-        ("select (select 1) from patients", 9, "queries cannot do this"),
-        ("key = cast(3 as text)", 12, "queries cannot do this"),
-        ("key = 'a' group by key", 1, "says what to select"),
-        ("count(distinct key) = 3", 1, "queries cannot do this"),
+        ("select (select 1) from patients", 9, "not supported in queries"),
+        ("key = cast(3 as text)", 12, "not supported in queries"),
+        ("key = 'a' group by key", 1, "needs a select clause"),
+        ("count(distinct key) = 3", 1, "not supported in queries"),
         ("heart_rate % 2 = 0", 14, "no such operator"),
-        ("exists (select 1)", 9, "queries cannot do this"),
+        ("exists (select 1)", 9, "not supported in queries"),
     ];
     for (text, place, expected) in texts {
         match Query::parse(text) {
@@ -122,7 +122,7 @@ fn texts_are_bounded_lim_1() {
 }
 
 #[test]
-fn what_is_audited_has_no_literals_phi_1() {
+fn audited_text_has_no_literals_phi_1() {
     let cases = [
         ("news2 >= 7 and unit = \"W3\"", "news2 >= ? and unit = ?"),
         ("KEY = 'SMITH' -- about John", "key = ?"),
@@ -130,12 +130,12 @@ fn what_is_audited_has_no_literals_phi_1() {
         ("unit in ('a',\n   'b')", "unit in (?, ?)"),
     ];
     for (text, expected) in cases {
-        assert_eq!(Query::parse(text).unwrap().shown(), expected, "{text}");
+        assert_eq!(Query::parse(text).unwrap().redacted_text(), expected, "{text}");
     }
 }
 
 #[tokio::test]
-async fn columns_of_an_answer_are_named() {
+async fn result_columns_are_named() {
     let world = World::new().await;
     let text = "select key, heart_rate, avg_age from patients";
     assert!(world.ask(text).await.is_err());

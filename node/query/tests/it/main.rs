@@ -1,4 +1,4 @@
-//! Queries from text to answer, over a runtime on the in-memory store. Every person is invented.
+//! End-to-end query tests on a runtime with the in-memory store. All patients are synthetic.
 #![cfg(test)]
 
 mod answers;

@@ -1,4 +1,5 @@
-//! The engine's answer equals a naive evaluation over decoded people, for any people and question.
+//! Property test: the engine's result equals a naive evaluation over decoded patients, for any
+//! patients and query.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use crate::world::{Person, World};
 
 const UNITS: [&str; 3] = ["W1", "W2", "ICU"];
 
-/// A condition as text and as what it means.
+/// A condition that can be rendered as query text and evaluated directly.
 #[derive(Debug, Clone)]
 enum Condition {
     Rate(&'static str, i64),
@@ -143,7 +144,7 @@ fn person() -> impl Strategy<Value = Person> {
 
 type Grouped = BTreeMap<Option<&'static str>, (f64, Option<f64>, Option<u32>)>;
 
-/// Count, sum of heart rates and highest score of those who meet the condition, by unit.
+/// Computes the count, sum of heart rates and highest score of the matching patients, by unit.
 fn grouped(people: &[Person], condition: &Condition) -> Grouped {
     let mut groups = Grouped::new();
     for person in people.iter().filter(|one| condition.means(one) == Some(true)) {

@@ -1,4 +1,5 @@
-//! A node without sockets whose live rows a test writes itself, and a store that can be slow.
+//! The test fixture: a node without sockets whose live rows the test writes directly, and a store
+//! that can be made to hang.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -12,12 +13,13 @@ use actors_store::{
     Snapshot, Store, Version,
 };
 use bytes::Bytes;
-use node_env::fake::ManualClock;
 use node_query::{QueryAnswer, QueryCaller, QueryError, QueryLimits, Value, ask};
+use schema_env::fake::ManualClock;
 use schema_types::Decimal;
 use schema_types::ids::{CommandId, EntityId, EntityKind, PrincipalId, SourceId, TenantId};
-use schema_types::live::patient_slot::{self as slot, flag};
-use schema_types::live::{packed_date, time_slot, value_slot};
+use schema_types::live::packed_date;
+use schema_types::live::patient_slot::flag;
+use schema_types::live::{patient_slot as slot, time_slot, value_slot};
 use schema_types::measure::Measure;
 use schema_types::time::Timestamp;
 use schema_wire::live::RowWriter;
@@ -45,7 +47,7 @@ pub(crate) fn asker() -> QueryCaller {
     }
 }
 
-/// What a test says of a patient.
+/// The test data of a patient.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Person {
     pub(crate) heart_rate: Option<Decimal>,
@@ -91,7 +93,7 @@ impl Person {
     }
 }
 
-/// A store that counts the pages that are read, and can stop to answer.
+/// A store that counts the pages read and can be made to stop responding.
 pub(crate) struct Watched {
     inner: MemoryStore,
     pub(crate) pages: Arc<AtomicUsize>,
@@ -192,7 +194,7 @@ impl World {
         }
     }
 
-    /// The first column of the answer, which is of texts.
+    /// Runs a query and returns its first column, which must contain strings.
     pub(crate) async fn keys(&self, text: &str) -> Vec<String> {
         let rows = Self::rows(self.ask(text).await);
         let first = |row: Vec<Value>| match row.into_iter().next() {
@@ -202,7 +204,7 @@ impl World {
         rows.into_iter().map(first).collect()
     }
 
-    /// How many records the audit logs of all shards have.
+    /// Returns the total number of records in the audit logs of all shards.
     pub(crate) async fn audit_records(&self) -> usize {
         let snapshot = self.runtime.snapshot().await.unwrap();
         let range = keys::family_range(Family::AuditLeaf);

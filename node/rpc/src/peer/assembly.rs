@@ -1,20 +1,20 @@
-//! Reassembles messages that are larger than a batch. Their parts are sent in sequence; the budget
-//! for the whole message is taken with the first part, so that a peer can never make this node
+//! Reassembles messages that are larger than a batch. Their parts are sent in sequence. The budget
+//! for the entire message is reserved with the first part, so a peer can never make this node
 //! buffer more than its window (LIM-1).
 
 use super::envelope::MalformedBatch;
 
-/// A part of a message; the last piece comes as the request or reply itself.
+/// A part of a message. The last piece is sent as the request or reply item itself.
 #[derive(Clone, Copy)]
 #[cfg_attr(test, derive(Debug))]
 pub(crate) struct MessagePart<'a> {
     pub(crate) id: u64,
-    /// Bytes of the message with all its parts.
+    /// The size of the entire message, in bytes.
     pub(crate) bytes_total: u32,
     pub(crate) bytes: &'a [u8],
 }
 
-/// The messages of one kind from one peer, of which at most one is unfinished.
+/// Reassembles the messages of one kind from one peer. At most one message is incomplete at a time.
 pub(crate) struct Assembly<T> {
     partial: Option<Partial<T>>,
 }
@@ -29,7 +29,8 @@ struct Partial<T> {
     id: u64,
     bytes_total: u32,
     bytes_received: usize,
-    /// The bytes and their room; nothing is kept of a message for which there is none.
+    /// The bytes received and their budget permit. `None` if there was no budget, in which case the
+    /// message is discarded.
     kept: Option<(Vec<u8>, T)>,
 }
 
@@ -48,7 +49,7 @@ impl<T> Partial<T> {
 }
 
 impl<T> Assembly<T> {
-    /// Takes a part. `admit` is asked for room for the whole message when it begins.
+    /// Adds a part. For the first part, `admit` is called to reserve budget for the entire message.
     pub(crate) fn part(
         &mut self,
         part: MessagePart<'_>,
@@ -73,7 +74,8 @@ impl<T> Assembly<T> {
         Ok(())
     }
 
-    /// Takes the last piece of a message, often the only one. Nothing when there was no room.
+    /// Adds the last piece of a message, which is often the only one. Returns `None` if there was
+    /// no budget for the message.
     pub(crate) fn finish(
         &mut self,
         id: u64,
@@ -102,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_in_parts_is_put_together_and_asks_for_room_once() {
+    fn parts_are_reassembled_with_a_single_budget_reservation() {
         let mut assembly = Assembly::default();
         assembly.part(part(7, 6, b"ab"), MAX, Some).unwrap();
         assembly.part(part(7, 6, b"cd"), MAX, |_| panic!("asked twice")).unwrap();
@@ -112,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn without_room_nothing_is_kept_and_the_next_message_is_taken() {
+    fn message_without_budget_is_dropped_and_the_next_is_accepted() {
         let mut assembly = Assembly::default();
         assembly.part(part(7, 6, b"abcd"), MAX, |_| None).unwrap();
         assert_eq!(assembly.finish(7, b"ef", |_| panic!("asked twice")).unwrap(), None);
@@ -121,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_that_do_not_fit_together_are_malformed() {
+    fn inconsistent_parts_are_malformed() {
         let begun = || {
             let mut assembly = Assembly::default();
             assembly.part(part(7, 6, b"ab"), MAX, Some).unwrap();

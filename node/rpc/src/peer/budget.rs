@@ -1,9 +1,9 @@
-//! Counted budgets, per peer and for the whole network (LIM-1).
+//! Capacity budgets, per peer and for the entire network (LIM-1).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// So much may be taken at a time, of this and of what it is a part of.
+/// A limit on the amount in use at one time. Usage also counts against the parent budget, if any.
 #[derive(Debug)]
 pub(crate) struct Budget {
     used: AtomicU64,
@@ -11,7 +11,7 @@ pub(crate) struct Budget {
     whole: Option<Arc<Budget>>,
 }
 
-/// What was taken; given back when dropped.
+/// A reserved amount, which is released on drop.
 #[derive(Debug)]
 pub(crate) struct BudgetPermit {
     budget: Arc<Budget>,
@@ -23,17 +23,17 @@ impl Budget {
         Arc::new(Self { used: AtomicU64::new(0), max, whole: None })
     }
 
-    /// A budget whose room is also room of this one.
+    /// Creates a child budget whose usage also counts against this budget.
     pub(crate) fn part(self: &Arc<Self>, max: u64) -> Arc<Self> {
         Arc::new(Self { used: AtomicU64::new(0), max, whole: Some(Arc::clone(self)) })
     }
 
-    /// Takes room, if there is any.
-    pub(crate) fn enter(self: &Arc<Self>, amount: u64) -> Option<BudgetPermit> {
+    /// Reserves `amount` if it is available.
+    pub(crate) fn try_reserve_permit(self: &Arc<Self>, amount: u64) -> Option<BudgetPermit> {
         self.take(amount).then(|| BudgetPermit { budget: Arc::clone(self), amount })
     }
 
-    /// What is taken now.
+    /// Returns the amount currently reserved.
     pub(crate) fn used(&self) -> u64 {
         self.used.load(Ordering::Relaxed)
     }
@@ -50,17 +50,17 @@ impl Budget {
         fits
     }
 
-    fn give_back(&self, amount: u64) {
+    fn release_amount(&self, amount: u64) {
         self.used.fetch_sub(amount, Ordering::Relaxed);
         if let Some(whole) = &self.whole {
-            whole.give_back(amount);
+            whole.release_amount(amount);
         }
     }
 }
 
 impl Drop for BudgetPermit {
     fn drop(&mut self) {
-        self.budget.give_back(self.amount);
+        self.budget.release_amount(self.amount);
     }
 }
 
@@ -69,15 +69,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn room_is_taken_of_the_part_and_of_the_whole_and_given_back_to_both() {
+    fn permits_count_against_child_and_parent_budgets() {
         let whole = Budget::new(10);
         let (one, two) = (whole.part(8), whole.part(8));
-        let large = one.enter(8).unwrap();
-        assert!(one.enter(1).is_none(), "the part is full");
-        assert!(two.enter(3).is_none(), "the whole is full");
+        let large = one.try_reserve_permit(8).unwrap();
+        assert!(one.try_reserve_permit(1).is_none(), "the part is full");
+        assert!(two.try_reserve_permit(3).is_none(), "the whole is full");
         assert_eq!((one.used(), two.used(), whole.used()), (8, 0, 8));
-        let small = two.enter(2).unwrap();
-        assert!(two.enter(u64::MAX).is_none(), "sums do not wrap");
+        let small = two.try_reserve_permit(2).unwrap();
+        assert!(two.try_reserve_permit(u64::MAX).is_none(), "sums do not wrap");
         drop(large);
         assert_eq!((one.used(), two.used(), whole.used()), (0, 2, 2));
         drop(small);

@@ -1,10 +1,10 @@
-//! What a peer network is started with.
+//! The configuration of a peer network.
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use node_env::{Clock, Network, Rng};
+use schema_env::{Clock, Network, Rng};
 
 use super::id::PeerId;
 use super::limits::{PeerLimits, PeerTimes};
@@ -12,22 +12,23 @@ use super::limits::{PeerLimits, PeerTimes};
 /// How the connections between nodes are protected.
 #[derive(Debug, Clone)]
 pub enum PeerSecurity {
-    /// TLS 1.3 with certificates on both sides. The only mode for anything but development.
+    /// Mutual TLS 1.3. The only mode for use outside development.
     MutualTls(TlsFiles),
-    /// No protection, and ids are believed. Only on loopback addresses; anything else is refused.
+    /// No encryption, and peer IDs are not verified. Allowed only on loopback addresses.
     InsecureDevelopment,
 }
 
-/// The contents of the certificate files, PEM.
+/// The contents of the certificate files, in PEM format.
 #[derive(Clone)]
 pub struct TlsFiles {
-    /// The authorities of this cluster, and of nothing else: who has a certificate of theirs for
-    /// `medulla-node-<id>` is that node.
+    /// The CA certificates of this cluster. They must not be used for anything else, because any
+    /// holder of a certificate that they issued for `medulla-node-<id>` is accepted as that node.
     pub authorities_pem: String,
-    /// The node's own certificate, then what lies between it and an authority. It must be for
-    /// [`PeerId::certificate_name`] and, if it restricts its use, for server and client.
+    /// The node's certificate, followed by any intermediates. It must be issued for
+    /// [`PeerId::certificate_name`]. If it restricts its usage, it must allow both server and
+    /// client authentication.
     pub certificate_chain_pem: String,
-    /// The key of the certificate.
+    /// The certificate's private key.
     pub private_key_pem: String,
 }
 
@@ -37,26 +38,26 @@ impl fmt::Debug for TlsFiles {
     }
 }
 
-/// What a peer network is started with.
+/// The configuration of a peer network.
 #[derive(Clone)]
 pub struct PeerConfig {
     /// The id of this node.
     pub id: PeerId,
-    /// The network's name, at most [`super::NETWORK_NAME_BYTES_MAX`] bytes. Networks of other
-    /// names do not connect: the one for Raft never ends up at the one for entities.
+    /// The network's name, at most [`super::NETWORK_NAME_BYTES_MAX`] bytes. Networks with different
+    /// names do not connect, so the Raft network never connects to the entity network.
     pub network: String,
-    /// Carries the connections.
+    /// The underlying network that provides the connections.
     pub carrier: Arc<dyn Network>,
-    /// Where peers connect; port 0 takes any free one.
+    /// The listen address for peers. Port 0 selects a free port.
     pub listen: SocketAddr,
     /// How connections are protected.
     pub security: PeerSecurity,
-    /// Times.
+    /// Timeouts and intervals.
     pub times: PeerTimes,
-    /// Limits.
+    /// Resource limits.
     pub limits: PeerLimits,
-    /// Readings for the state of peers, and for the validity of certificates.
+    /// The clock for peer state timestamps and certificate validity.
     pub clock: Arc<dyn Clock>,
-    /// Draws incarnations, nonces and the jitter of pauses.
+    /// The source of incarnation numbers, nonces and backoff jitter.
     pub rng: Arc<dyn Rng>,
 }

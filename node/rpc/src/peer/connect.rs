@@ -1,13 +1,13 @@
-//! From a socket to an agreed session, on both sides: encrypt, authenticate, greet, and resolve
-//! duplicate connections. Everything before that is limited in number and time; a failure is one
-//! word in a counter and in the log.
+//! Establishes a session from a socket, on both sides: TLS handshake, authentication, greeting and
+//! resolution of duplicate connections. Pending handshakes are limited in number and duration. A
+//! failure is counted and logged with a one-word reason.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use node_env::{BoxedDuplex, BoxedStream, Listener};
+use schema_env::{BoxedDuplex, BoxedStream, Listener};
 use sha2::{Digest, Sha256};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
@@ -20,22 +20,23 @@ use super::id::PeerId;
 use super::limits::{ACCEPT_PAUSE_MS, FRAME_BYTES_MAX};
 use super::link::HostStart;
 use super::metrics::PeerCounters;
-use super::node::{Agreed, Node};
+use super::node::{AgreedSession, Node};
 use super::pending_handshakes::PendingHandshake;
 use super::session::{PeerSession, SessionParts};
 use super::stream::{Meter, MeteredStream};
 use super::tls::Protected;
 
-/// Sessions of this process are numbered over all networks: the cluster crate's actors are too.
+/// The next session number. Session numbers are unique across all networks of the process, like the
+/// numbers of the `ractor_cluster` actors.
 static SESSION_NUMBER: AtomicU64 = AtomicU64::new(1);
 
-/// The two sides' greetings over a proven connection.
+/// The greetings that both sides exchanged over an authenticated connection.
 struct AgreedGreeting {
     stream: BoxedDuplex,
     secret: [u8; 32],
-    /// The side that dialled.
+    /// The greeting of the side that dialled.
     offer: Hello,
-    /// The side that was dialled.
+    /// The greeting of the side that accepted.
     accept: Hello,
 }
 
@@ -50,12 +51,12 @@ pub(crate) async fn listen(node: Arc<Node>, listener: Box<dyn Listener>) {
                 continue;
             }
         };
-        // One that is gone already is nobody.
+        // Ignore a connection that has already closed.
         let Ok(address) = stream.peer_address() else { continue };
         let node = Arc::clone(&node);
         let stranger = node.strangers.enter();
         tokio::spawn(async move {
-            match welcome(&node, (stream, address), stranger).await {
+            match accept_session(&node, stream, address, stranger).await {
                 Ok(agreed) => Box::pin(node.run(agreed)).await,
                 Err(fault) => node.note(fault, &address),
             }
@@ -67,22 +68,23 @@ fn handshake_end(node: &Node) -> Instant {
     Instant::now() + Duration::from_millis(u64::from(node.config.times.handshake_ms_max))
 }
 
-async fn welcome(
+async fn accept_session(
     node: &Arc<Node>,
-    (stream, address): (BoxedStream, SocketAddr),
+    stream: BoxedStream,
+    address: SocketAddr,
     mut stranger: PendingHandshake,
-) -> Result<Agreed, PeerFault> {
+) -> Result<AgreedSession, PeerFault> {
     let open_by = handshake_end(node);
     let (mut protected, offer) = tokio::select! {
         read = timeout_at(open_by, read_offer(node, stream, address)) => {
             read.map_err(|_| PeerFault::Timeout)??
         }
-        () = stranger.put_out() => return Err(PeerFault::NoRoom),
+        () = stranger.wait_for_eviction() => return Err(PeerFault::NoRoom),
     };
-    // It is authenticated, and leaves the pending handshakes.
+    // The peer is authenticated, so the connection no longer counts as a pending handshake.
     drop(stranger);
     let accept = own_hello(node, offer.from);
-    let session = match judge(node, &offer, &accept, &protected.secret) {
+    let session = match admit_offer(node, &offer, &accept, &protected.secret) {
         Ok(session) => session,
         Err(fault) => {
             let refuse = Greeting::Refuse(fault);
@@ -108,17 +110,17 @@ async fn read_offer(
     stream: BoxedStream,
     address: SocketAddr,
 ) -> Result<(Protected, Hello), PeerFault> {
-    node.protection.check_reach(address)?;
+    node.protection.check_plaintext_peer(address)?;
     let mut protected = node.protection.accept(stream).await?;
     let Greeting::Offer(offer) = hello::read(&mut protected.stream).await? else {
         return Err(PeerFault::MalformedHello);
     };
-    protected.is(offer.from)?;
+    protected.verify_peer(offer.from)?;
     Ok((protected, offer))
 }
 
-/// Decides about an offer, and makes the session that it leads to.
-fn judge(
+/// Validates an offer and creates its session.
+fn admit_offer(
     node: &Arc<Node>,
     offer: &Hello,
     accept: &Hello,
@@ -137,16 +139,16 @@ fn judge(
     Ok(session)
 }
 
-/// Keeps a peer connected until it is taken from the list.
+/// Keeps a peer connected until it is removed from the list.
 pub(crate) async fn keep_connected(node: Arc<Node>, peer: PeerId) {
     let mut last_fault = None;
     loop {
-        match node.directory.turn(peer) {
+        match node.directory.next_dialer_action(peer) {
             DialerAction::Stop => return,
             DialerAction::Wait(session) => {
                 session.ended().await;
                 last_fault = None;
-                tokio::time::sleep(pause(&node, 1)).await;
+                tokio::time::sleep(redial_backoff(&node, 1)).await;
             }
             DialerAction::Dial(address) => {
                 PeerCounters::add(&node.counters.dials);
@@ -161,7 +163,7 @@ pub(crate) async fn keep_connected(node: Arc<Node>, peer: PeerId) {
                         } else {
                             node.note(fault, &peer);
                         }
-                        tokio::time::sleep(pause(&node, attempts)).await;
+                        tokio::time::sleep(redial_backoff(&node, attempts)).await;
                     }
                 }
             }
@@ -169,8 +171,9 @@ pub(crate) async fn keep_connected(node: Arc<Node>, peer: PeerId) {
     }
 }
 
-/// The pause after so many failures: doubles up to its maximum, half of it drawn.
-fn pause(node: &Node, attempts: u32) -> Duration {
+/// Returns the backoff after `attempts` failures. It doubles up to a maximum, and half of it is
+/// random jitter.
+fn redial_backoff(node: &Node, attempts: u32) -> Duration {
     let times = &node.config.times;
     let doubled = u64::from(times.redial_ms) << attempts.saturating_sub(1).min(16);
     let half = doubled.clamp(1, u64::from(times.redial_ms_max).max(1)).div_ceil(2);
@@ -182,18 +185,18 @@ async fn dial(
     peer: PeerId,
     address: &str,
     open_by: Instant,
-) -> Result<Agreed, PeerFault> {
+) -> Result<AgreedSession, PeerFault> {
     let dialled = node.config.carrier.connect(address).await;
     let stream = dialled.map_err(|_| PeerFault::Unreachable)?;
-    node.protection.check_reach(stream.peer_address().map_err(|_| PeerFault::Closed)?)?;
+    node.protection.check_plaintext_peer(stream.peer_address().map_err(|_| PeerFault::Closed)?)?;
     let mut protected = node.protection.connect(stream, &peer.certificate_name()).await?;
-    protected.is(peer)?;
+    protected.verify_peer(peer)?;
     let offer = own_hello(node, peer);
     node.directory.offer(peer)?;
     hello::write(&mut protected.stream, &Greeting::Offer(offer.clone())).await?;
     let accept = match hello::read(&mut protected.stream).await? {
         Greeting::Accept(accept) => accept,
-        Greeting::Refuse(fault) => return Err(refused(fault)),
+        Greeting::Refuse(fault) => return Err(refusal_to_fault(fault)),
         Greeting::Offer(_) => return Err(PeerFault::MalformedHello),
     };
     if accept.from != peer || accept.to != node.config.id {
@@ -209,9 +212,10 @@ async fn dial(
     Ok(agree(node, session, AgreedGreeting { stream, secret, offer, accept }, open_by))
 }
 
-/// What a refusal means to the one who dialled.
-fn refused(fault: PeerFault) -> PeerFault {
-    // That *we* are unknown to the peer is no fault of the peer's.
+/// Converts the fault in a peer's refusal to the dialler's point of view.
+fn refusal_to_fault(fault: PeerFault) -> PeerFault {
+    // `UnknownPeer` from the peer means that it does not know this node, not that the peer is
+    // unknown here.
     if fault == PeerFault::UnknownPeer { PeerFault::RefusedByPeer } else { fault }
 }
 
@@ -283,7 +287,7 @@ fn agree(
     session: Arc<PeerSession>,
     greeted: AgreedGreeting,
     open_by: Instant,
-) -> Agreed {
+) -> AgreedSession {
     let AgreedGreeting { stream, secret, offer, accept } = greeted;
     let is_server = session.initiator != node.config.id;
     let theirs = if is_server { &offer } else { &accept };
@@ -299,5 +303,5 @@ fn agree(
         ready,
     };
     node.running.fetch_add(1, Ordering::AcqRel);
-    Agreed { session, start, ready: opened, open_by }
+    AgreedSession { session, start, ready: opened, open_by }
 }

@@ -1,5 +1,5 @@
-//! The known peers, the session of each, and which of two connections between the same nodes is
-//! kept. No I/O: closing a session is up to the caller.
+//! Tracks the listed peers and their sessions, and decides which of two connections between the
+//! same nodes is kept. Performs no I/O: the caller closes sessions.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -12,18 +12,18 @@ use super::handler::PeerWork;
 use super::id::PeerId;
 use super::session::{PeerSession, Phase};
 
-/// All that is known of a peer.
+/// The state of one peer.
 pub(crate) struct PeerRecord {
     pub(crate) address: String,
     pub(crate) session: Option<Arc<PeerSession>>,
     pub(crate) work: Arc<PeerWork>,
-    /// We have offered a session, and the answer is not there yet.
+    /// Whether this node has offered a session and is waiting for the response.
     is_offering: bool,
-    /// Dials that failed since the last session.
+    /// The number of failed dials since the last session.
     pub(crate) attempts: u32,
-    /// Why there is no session.
+    /// The reason why there is no session.
     pub(crate) fault: PeerFault,
-    /// Since when there is none.
+    /// The time since which there has been no session.
     pub(crate) since_micros: u64,
     pub(crate) dialer: Option<AbortHandle>,
 }
@@ -42,14 +42,14 @@ impl PeerRecord {
         }
     }
 
-    /// The session, unless it is over and only not yet put away.
+    /// Returns the session, unless it has ended and is only awaiting removal.
     fn current(&self) -> Option<&Arc<PeerSession>> {
         let is_over = |session: &&Arc<PeerSession>| matches!(session.phase(), Phase::Ended(_));
         self.session.as_ref().filter(|session| !is_over(session))
     }
 }
 
-/// What a dialer is to do.
+/// The next action of a dialer.
 pub(crate) enum DialerAction {
     /// The peer is no longer listed.
     Stop,
@@ -79,18 +79,18 @@ impl PeerDirectory {
         self.tokens.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The session that a batch is from.
+    /// Returns the session with the token of a batch.
     pub(crate) fn session_of(&self, token: SessionToken) -> Option<Arc<PeerSession>> {
         self.tokens.read().unwrap_or_else(PoisonError::into_inner).get(&token).cloned()
     }
 
-    /// The work of a known peer.
+    /// Returns the in-progress work of a listed peer.
     pub(crate) fn work_of(&self, peer: PeerId) -> Option<Arc<PeerWork>> {
         self.peers().get(&peer).map(|record| Arc::clone(&record.work))
     }
 
-    /// What the dialer of a peer does next.
-    pub(crate) fn turn(&self, peer: PeerId) -> DialerAction {
+    /// Returns the next action for a peer's dialer.
+    pub(crate) fn next_dialer_action(&self, peer: PeerId) -> DialerAction {
         let peers = self.peers();
         let Some(record) = peers.get(&peer) else { return DialerAction::Stop };
         match record.current() {
@@ -99,8 +99,9 @@ impl PeerDirectory {
         }
     }
 
-    /// Notes that a peer is about to be offered a session, unless its own connection is there by
-    /// now. Not before: who cannot reach a peer must not keep out the one that can reach it.
+    /// Records that a session is about to be offered to a peer. Fails if the peer's own connection
+    /// has arrived in the meantime. Call this only after the socket has connected. An offering node
+    /// may reject the peer's connection, and a node that cannot reach the peer must not do that.
     pub(crate) fn offer(&self, peer: PeerId) -> Result<(), PeerFault> {
         let mut peers = self.peers_mut();
         let record = peers.get_mut(&peer).ok_or(PeerFault::Removed)?;
@@ -111,7 +112,7 @@ impl PeerDirectory {
         Ok(())
     }
 
-    /// Notes how a dial ended that brought no session.
+    /// Records a failed dial and returns the number of attempts.
     pub(crate) fn dial_failed(&self, peer: PeerId, fault: PeerFault) -> u32 {
         let mut peers = self.peers_mut();
         let Some(record) = peers.get_mut(&peer) else { return 0 };
@@ -121,7 +122,7 @@ impl PeerDirectory {
         record.attempts
     }
 
-    /// Takes a session that we dialled, unless the peer's own connection is there already.
+    /// Registers a session that this node dialled, unless the peer's own connection already exists.
     pub(crate) fn dialed(&self, session: &Arc<PeerSession>) -> Result<(), PeerFault> {
         let mut peers = self.peers_mut();
         let record = peers.get_mut(&session.peer).ok_or(PeerFault::Removed)?;
@@ -133,8 +134,8 @@ impl PeerDirectory {
         Ok(())
     }
 
-    /// Takes a session that a peer dialled, and gives back the one whose place it takes; or says
-    /// that the peer's connection is not the one that stays.
+    /// Registers a session that a peer dialled and returns the session that it replaces. Fails if
+    /// the peer's connection is not the one to keep.
     pub(crate) fn incoming(
         &self,
         own: PeerId,
@@ -165,14 +166,14 @@ impl PeerDirectory {
         self.tokens_mut().insert(session.token, Arc::clone(session));
     }
 
-    /// Notes that calls can be made.
+    /// Records that the session is open for calls.
     pub(crate) fn opened(&self, session: &PeerSession) {
         if let Some(record) = self.peers_mut().get_mut(&session.peer) {
             record.attempts = 0;
         }
     }
 
-    /// Forgets a session that has ended.
+    /// Removes a session that has ended.
     pub(crate) fn closed(&self, session: &PeerSession, fault: PeerFault, now_micros: u64) {
         self.tokens_mut().remove(&session.token);
         let mut peers = self.peers_mut();
@@ -184,20 +185,20 @@ impl PeerDirectory {
         }
     }
 
-    /// Every session that there is.
+    /// Returns all sessions.
     pub(crate) fn sessions(&self) -> Vec<Arc<PeerSession>> {
         self.peers().values().filter_map(|record| record.session.clone()).collect()
     }
 }
 
-/// A session that exists when another connection of the same peer comes in.
+/// The session that exists when another connection from the same peer arrives.
 #[derive(Debug, Clone, Copy)]
 struct Existing {
     is_ours: bool,
     is_same_incarnation: bool,
 }
 
-/// A session that a peer dialled, and what this side has or is doing with the same peer.
+/// A session that a peer dialled, with this side's current state for the same peer.
 #[derive(Debug, Clone, Copy)]
 struct InboundSession {
     is_own_id_smaller: bool,
@@ -207,16 +208,18 @@ struct InboundSession {
 }
 
 impl InboundSession {
-    /// Whether it is kept. Both sides must decide alike: the connection that the smaller id opens
-    /// wins, and a node dials only while it has no session or has lost it.
+    /// Returns whether the inbound session is kept. Both sides must reach the same decision: the
+    /// connection opened by the smaller ID wins, and a node dials only while it has no session.
     fn is_kept(self) -> bool {
         match self.existing {
             None => !(self.is_own_id_smaller && self.is_offering),
-            // The peer dials only without a session: it has lost the old one.
+            // The peer also dialled the existing session. It dials only when it has no session, so
+            // it must have lost that one.
             Some(Existing { is_ours: false, .. }) => true,
-            // A restarted peer cannot have the session that we hold.
+            // The peer has restarted, so it no longer has the existing session.
             Some(Existing { is_same_incarnation: false, .. }) => true,
-            // Both dialled. If it has really lost ours, silence will show it.
+            // Both sides dialled. If the peer has in fact lost this node's session, missing
+            // heartbeats will reveal it.
             Some(Existing { is_ours: true, is_same_incarnation: true }) => !self.is_own_id_smaller,
         }
     }
@@ -231,7 +234,8 @@ mod tests {
         let ours = |is_same_incarnation| Some(Existing { is_ours: true, is_same_incarnation });
         let theirs = Some(Existing { is_ours: false, is_same_incarnation: true });
         let cases = [
-            // own id is smaller, offering, existing, kept
+            // Each case: whether this node's ID is smaller, whether it is offering, the existing
+            // session, and whether the inbound session is kept.
             (true, false, None, true),
             (true, true, None, false),
             (false, false, None, true),
@@ -251,7 +255,8 @@ mod tests {
 
     #[test]
     fn crossed_dials_end_in_one_session() {
-        // Both offer before either hears of the other: exactly one of the two is let in.
+        // Both sides make an offer before receiving the other's. Exactly one of the two is
+        // accepted.
         let lets_in = |is_own_id_smaller| {
             InboundSession { is_own_id_smaller, is_offering: true, existing: None }.is_kept()
         };

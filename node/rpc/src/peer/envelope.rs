@@ -1,7 +1,7 @@
-//! What travels between two gateways: batches of requests, replies, refusals and heartbeats behind
-//! the token of their session. What is larger than a batch goes in parts. Little-endian; the bytes
-//! of a request are copied once into a batch and once out of it. Decoding never panics and
-//! allocates nothing.
+//! The wire format between two gateways: batches of requests, replies, refusals and heartbeats,
+//! prefixed with the session token. A message larger than a batch is split into parts. Integers are
+//! little-endian. Request bytes are copied once into a batch and once out of it. Decoding never
+//! panics or allocates.
 
 use std::collections::VecDeque;
 
@@ -9,8 +9,8 @@ use super::assembly::MessagePart;
 use super::budget::BudgetPermit;
 use super::limits::{BATCH_BYTES, PART_BYTES_MAX};
 
-/// Names a session on both of its sides. Nobody else knows it, so it proves from whom a batch is,
-/// and an answer of an earlier session never meets a call of a later one.
+/// Identifies a session to its two sides. No other party knows the token, so it authenticates a
+/// batch and prevents a response from an earlier session from matching a call of a later one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SessionToken(pub(crate) [u8; TOKEN_BYTES]);
 
@@ -25,10 +25,10 @@ const KIND_LEAVING: u8 = 6;
 const KIND_REQUEST_PART: u8 = 7;
 const KIND_REPLY_PART: u8 = 8;
 
-/// The most that an item takes beside its bytes.
+/// The maximum size of an item's header.
 const ITEM_HEAD_BYTES_MAX: usize = 1 + 8 + 4 + 4;
 
-/// Why a request was not answered.
+/// The reason why a request received no reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RefusalCode {
     Overloaded,
@@ -80,7 +80,7 @@ pub(crate) enum BatchItem<'a> {
 }
 
 impl BatchItem<'_> {
-    /// Appends the item. Lengths are checked by whoever makes it.
+    /// Appends the encoded item. The item's creator is responsible for checking lengths.
     fn encode(&self, into: &mut Vec<u8>) {
         let start = |into: &mut Vec<u8>, kind: u8, number: u64| {
             into.push(kind);
@@ -132,12 +132,12 @@ impl BatchItem<'_> {
         }
     }
 
-    /// The most that the item takes in a batch.
+    /// Returns the maximum encoded size of the item.
     fn bytes_max(&self) -> usize {
         self.payload().len() + ITEM_HEAD_BYTES_MAX
     }
 
-    /// One piece of an item that is too large for a batch: a part, or the last piece.
+    /// Returns one piece of an item that is too large for a batch: either a part or the last piece.
     fn piece<'b>(&self, bytes: &'b [u8], is_last: bool) -> BatchItem<'b> {
         let bytes_total = u32::try_from(self.payload().len()).unwrap_or(u32::MAX);
         match *self {
@@ -164,7 +164,7 @@ impl BatchItem<'_> {
 
 pub(crate) struct Batch {
     bytes: Vec<u8>,
-    /// Given back when the batch leaves.
+    /// Budget permits, released when the batch is dequeued for sending.
     rooms: Vec<BudgetPermit>,
 }
 
@@ -177,15 +177,15 @@ impl Batch {
     }
 }
 
-/// An item that is ready to be put in line. A large one is cut and copied before, so that nobody
-/// waits for that.
+/// An item that is ready to be queued. A large item is split and copied beforehand, so that this
+/// work does not block other senders.
 pub(crate) enum Outgoing<'a> {
     Small { item: BatchItem<'a>, room: Option<BudgetPermit> },
     Large(Vec<Batch>),
 }
 
 impl<'a> Outgoing<'a> {
-    /// `room` is given back when the last of it leaves.
+    /// Prepares an item. The permit `room` is released when the item's last batch is dequeued.
     pub(crate) fn new(
         token: SessionToken,
         item: BatchItem<'a>,
@@ -206,7 +206,7 @@ impl<'a> Outgoing<'a> {
     }
 }
 
-/// Batches that wait to be sent, the oldest first.
+/// The queue of batches to send, oldest first.
 pub(crate) struct Batches {
     token: SessionToken,
     waiting: VecDeque<Batch>,
@@ -218,7 +218,8 @@ impl Batches {
         Self { token, waiting: VecDeque::new(), bytes: 0 }
     }
 
-    /// Adds an item to the newest batch or to one more, or the batches of a large one.
+    /// Appends a small item to the last batch, or to a new batch if it does not fit. For a large
+    /// item, appends its batches.
     pub(crate) fn push(&mut self, cargo: Outgoing<'_>) {
         let (item, room) = match cargo {
             Outgoing::Small { item, room } => (item, room),
@@ -242,14 +243,14 @@ impl Batches {
         self.waiting.push_back(batch);
     }
 
-    /// Takes the oldest batch.
+    /// Removes and returns the oldest batch.
     pub(crate) fn pop(&mut self) -> Option<Vec<u8>> {
         let batch = self.waiting.pop_front()?;
         self.bytes -= batch.bytes.len();
         Some(batch.bytes)
     }
 
-    /// Bytes that wait.
+    /// Returns the number of queued bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -266,17 +267,17 @@ impl Batches {
 
 const _: () = assert!(TOKEN_BYTES + ITEM_HEAD_BYTES_MAX + PART_BYTES_MAX <= BATCH_BYTES);
 
-/// A batch that cannot be read.
+/// The error for a batch that cannot be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct MalformedBatch;
 
-/// Reads the items of a batch, one after the other.
+/// Decodes the items of a batch in order.
 pub(crate) struct BatchReader<'a> {
     rest: &'a [u8],
 }
 
 impl<'a> BatchReader<'a> {
-    /// The token of a batch, and its items.
+    /// Splits a batch into its token and a reader for its items.
     pub(crate) fn new(batch: &'a [u8]) -> Result<(SessionToken, Self), MalformedBatch> {
         let (token, rest) = batch.split_first_chunk::<TOKEN_BYTES>().ok_or(MalformedBatch)?;
         Ok((SessionToken(*token), Self { rest }))
@@ -288,35 +289,35 @@ impl<'a> BatchReader<'a> {
         Ok(*bytes)
     }
 
-    fn narrow(&mut self) -> Result<u32, MalformedBatch> {
+    fn read_u32(&mut self) -> Result<u32, MalformedBatch> {
         Ok(u32::from_le_bytes(self.take()?))
     }
 
-    fn wide(&mut self) -> Result<u64, MalformedBatch> {
+    fn read_u64(&mut self) -> Result<u64, MalformedBatch> {
         Ok(u64::from_le_bytes(self.take()?))
     }
 
     fn block(&mut self) -> Result<&'a [u8], MalformedBatch> {
-        let length = usize::try_from(self.narrow()?).map_err(|_| MalformedBatch)?;
+        let length = usize::try_from(self.read_u32()?).map_err(|_| MalformedBatch)?;
         let (bytes, rest) = self.rest.split_at_checked(length).ok_or(MalformedBatch)?;
         self.rest = rest;
         Ok(bytes)
     }
 
     fn part(&mut self, id: u64) -> Result<MessagePart<'a>, MalformedBatch> {
-        Ok(MessagePart { id, bytes_total: self.narrow()?, bytes: self.block()? })
+        Ok(MessagePart { id, bytes_total: self.read_u32()?, bytes: self.block()? })
     }
 
-    /// The next item; `None` after the last.
+    /// Returns the next item, or `None` after the last.
     pub(crate) fn next(&mut self) -> Result<Option<BatchItem<'a>>, MalformedBatch> {
         if self.rest.is_empty() {
             return Ok(None);
         }
         let [kind] = self.take()?;
-        let number = self.wide()?;
+        let number = self.read_u64()?;
         Ok(Some(match kind {
             KIND_REQUEST => {
-                let deadline_ms = self.narrow()?;
+                let deadline_ms = self.read_u32()?;
                 BatchItem::Request { id: number, deadline_ms, bytes: self.block()? }
             }
             KIND_REQUEST_PART => BatchItem::RequestPart(self.part(number)?),
@@ -325,7 +326,7 @@ impl<'a> BatchReader<'a> {
             KIND_REFUSAL => {
                 let [byte] = self.take()?;
                 let code = CODES.iter().find(|(known, _)| *known == byte).ok_or(MalformedBatch)?.1;
-                BatchItem::Refusal { id: number, code, retry_after_ms: self.narrow()? }
+                BatchItem::Refusal { id: number, code, retry_after_ms: self.read_u32()? }
             }
             KIND_PING => BatchItem::Ping { sent_at_micros: number },
             KIND_PONG => BatchItem::Pong { sent_at_micros: number },
@@ -371,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn items_come_back_in_order_and_share_a_batch() {
+    fn items_round_trip_in_order_and_share_a_batch() {
         let mut batches = Batches::new(TOKEN);
         items(b"abc").into_iter().for_each(|item| push(&mut batches, item));
         let expected: Vec<_> = items(b"abc").iter().map(|item| format!("{item:?}")).collect();
@@ -382,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_item_goes_in_parts_that_follow_each_other_and_no_batch_is_larger() {
+    fn large_item_is_split_into_consecutive_parts_within_the_batch_size() {
         for extra in [0, 1, PART_BYTES_MAX - 1, PART_BYTES_MAX, 3 * PART_BYTES_MAX + 5] {
             let large: Vec<u8> = (0..=250).cycle().take(PART_BYTES_MAX + extra).collect();
             let mut batches = Batches::new(TOKEN);
@@ -419,12 +420,12 @@ mod tests {
     }
 
     #[test]
-    fn room_is_given_back_when_the_last_of_an_item_leaves() {
+    fn permit_is_released_when_the_last_batch_of_an_item_is_sent() {
         let budget = Budget::new(100);
         for bytes in [vec![0; 9], vec![0; PART_BYTES_MAX * 2]] {
             let mut batches = Batches::new(TOKEN);
             let item = BatchItem::Reply { id: 1, bytes: &bytes };
-            batches.push(Outgoing::new(TOKEN, item, budget.enter(9)));
+            batches.push(Outgoing::new(TOKEN, item, budget.try_reserve_permit(9)));
             let count = batches.waiting.len();
             for _ in 1..count {
                 batches.pop();
@@ -432,14 +433,14 @@ mod tests {
             }
             batches.pop();
             assert_eq!(budget.used(), 0);
-            batches.push(Outgoing::new(TOKEN, item, budget.enter(9)));
+            batches.push(Outgoing::new(TOKEN, item, budget.try_reserve_permit(9)));
             batches.clear();
             assert_eq!((budget.used(), batches.bytes()), (0, 0));
         }
     }
 
     #[test]
-    fn a_cut_or_changed_batch_is_an_error_or_other_items_and_never_a_panic() {
+    fn truncated_or_corrupt_batch_never_panics() {
         let mut batches = Batches::new(TOKEN);
         push(&mut batches, BatchItem::Request { id: 9, deadline_ms: 1, bytes: b"abcdef" });
         let refusal = BatchItem::Refusal { id: 9, code: RefusalCode::Malformed, retry_after_ms: 0 };

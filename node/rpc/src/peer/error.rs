@@ -1,4 +1,5 @@
-//! Why a call to a peer failed, what that says about its effect, and why a network cannot start.
+//! Errors of peer calls, including whether a failed call may have taken effect, and errors of
+//! starting a network.
 
 use super::fault::PeerFault;
 use super::id::PeerId;
@@ -6,62 +7,63 @@ use super::id::PeerId;
 /// Whether a failed call may have had an effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CallOutcome {
-    /// The peer's handler was never given the request: it may be sent again, anywhere.
+    /// The peer's handler never received the request. It can safely be sent again to any node.
     NotExecuted,
-    /// The request may have had its effect: repeat it only under the same command id (ONCE-1).
+    /// The request may have taken effect. Retry it only with the same command ID (ONCE-1).
     Unknown,
 }
 
-/// Why a call to a peer failed.
+/// The reason why a call to a peer failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
-    /// Nobody was told of such a peer.
+    /// The peer is not in the peer list.
     #[error("peer {0} is unknown")]
     UnknownPeer(PeerId),
     /// There is no open session.
     #[error("peer {peer} is not connected: {reason}")]
     NotConnected {
-        /// Whom the call was for.
+        /// The target of the call.
         peer: PeerId,
-        /// Why there is none.
+        /// The reason why there is no session.
         reason: PeerFault,
     },
-    /// The credits of the session are used up, or the peer has no room.
+    /// The session's credits are exhausted, or the peer has no capacity.
     #[error("overloaded, retry after {retry_after_ms} ms")]
     Overloaded {
-        /// When to try again.
+        /// The time to wait before retrying, in milliseconds.
         retry_after_ms: u32,
     },
-    /// The request is larger than one of the two sides takes.
-    #[error("a request of {bytes} bytes, at most {bytes_max}")]
+    /// The request exceeds the size limit of one of the two sides.
+    #[error("the request has {bytes} bytes; the limit is {bytes_max}")]
     TooLarge {
-        /// Its size.
+        /// The size of the request.
         bytes: usize,
         /// The limit of the session.
         bytes_max: u32,
     },
-    /// The peer's handler could not read the request.
+    /// The peer's handler could not decode the request.
     #[error("the peer could not read the request")]
     Malformed,
     /// This network, or the peer's, is shutting down.
     #[error("shutting down")]
     ShuttingDown,
-    /// No answer came in time.
-    #[error("no answer within the deadline")]
+    /// No response arrived before the deadline.
+    #[error("no response within the deadline")]
     DeadlineExceeded,
-    /// The session ended before the answer came.
-    #[error("the session ended before the answer: {0}")]
+    /// The session ended before the response arrived.
+    #[error("the session ended before the response: {0}")]
     ConnectionLost(PeerFault),
     /// The peer's handler panicked.
     #[error("the peer's handler failed")]
     HandlerFailed,
-    /// The peer could not send its answer: it was too large, or too many answers were waiting.
-    #[error("the peer could not send its answer")]
+    /// The peer could not send its response, because it was too large or too many responses were
+    /// queued.
+    #[error("the peer could not send its response")]
     ReplyRefused,
 }
 
 impl PeerError {
-    /// Whether the request may have had an effect.
+    /// Returns whether the request may have taken effect.
     #[must_use]
     pub fn outcome(&self) -> CallOutcome {
         match self {
@@ -79,27 +81,30 @@ impl PeerError {
     }
 }
 
-/// Why a network cannot start.
+/// The reason why a network cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum PeerStartError {
-    /// The configuration contradicts itself.
-    #[error("the configuration of the peer network: {0}")]
+    /// The configuration is inconsistent.
+    #[error("invalid peer network configuration: {0}")]
     Config(&'static str),
-    /// Plaintext on an address that others can reach.
-    #[error("plaintext peers are for development on loopback, and {0} is not")]
+    /// Plaintext was configured on a non-loopback address.
+    #[error(
+        "plaintext peer connections are for development on loopback only, and {0} is not a \
+         loopback address"
+    )]
     NotLoopback(std::net::SocketAddr),
-    /// A certificate or key cannot be used. Says nothing of its content.
-    #[error("the peer certificates: {0}")]
+    /// A certificate or key cannot be used. The message does not include its content.
+    #[error("invalid peer certificates: {0}")]
     Certificates(String),
-    /// The address cannot be listened on.
-    #[error("{address} cannot be listened on")]
+    /// The listen address cannot be bound.
+    #[error("cannot listen on {address}")]
     Listen {
-        /// Which address.
+        /// The listen address.
         address: std::net::SocketAddr,
-        /// What the system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
-    /// The gateway actor does not start.
-    #[error("the gateway actor does not start: {0}")]
+    /// The gateway actor failed to start.
+    #[error("the gateway actor failed to start: {0}")]
     Gateway(String),
 }

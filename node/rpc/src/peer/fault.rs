@@ -1,68 +1,68 @@
-//! The reasons why a connection fails, each as one word: for the state of a peer, for the log and
-//! for a counter. They contain nothing that an unauthenticated client sent.
+//! The reasons why a peer connection fails. Each has a one-word name that is used in the peer's
+//! state, the log and a counter. They contain no data sent by an unauthenticated client.
 
 use std::fmt;
 
 use tokio_rustls::rustls::{self, CertificateError};
 
-/// Why there is no session with a peer, or why an unauthenticated connection was closed.
+/// The reason why there is no session with a peer, or why an unauthenticated connection was closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerFault {
-    /// Not dialled yet.
+    /// The peer has not been dialled yet.
     NotYetDialled,
     /// The session is being opened.
     Opening,
     /// The address cannot be resolved or connected to.
     Unreachable,
-    /// Plaintext with an address that is not loopback.
+    /// A plaintext connection involves a non-loopback address.
     NotLoopback,
-    /// What came is not TLS.
+    /// The received data is not TLS.
     NotTls,
-    /// The other side showed no certificate.
+    /// The other side presented no certificate.
     NoCertificate,
-    /// A certificate of an authority that is not ours.
+    /// The certificate was not issued by a trusted CA.
     ForeignAuthority,
-    /// A certificate whose time is over, or has not begun.
+    /// The certificate has expired or is not yet valid.
     Expired,
-    /// A certificate of somebody else than was said or meant.
+    /// The certificate does not match the claimed or expected identity.
     WrongIdentity,
-    /// TLS failed in another way.
+    /// TLS failed for another reason.
     TlsFailed,
-    /// The other side refused our certificate or our greeting.
+    /// The other side rejected this node's certificate or greeting.
     RefusedByPeer,
-    /// A greeting that cannot be read.
+    /// The greeting cannot be decoded.
     MalformedHello,
-    /// Another version of this protocol.
+    /// The other side uses a different protocol version.
     OtherVersion,
-    /// Another network (for example that of Raft), or a greeting for somebody else.
+    /// The greeting is for another network (for example the Raft network) or another node.
     OtherNetwork,
-    /// A node that nobody told us of.
+    /// The other node is not in the peer list.
     UnknownPeer,
-    /// Two connections between the same nodes; the other one stays.
+    /// The two nodes have two connections, and the other one is kept.
     Duplicate,
     /// The handshake took too long.
     Timeout,
-    /// Too many unauthenticated connections at the same time.
+    /// There are too many concurrent unauthenticated connections.
     NoRoom,
-    /// A frame that is larger than was agreed.
+    /// A frame exceeds the agreed size.
     OversizedFrame,
-    /// Bytes that are no frame, or a batch that cannot be read.
+    /// The data is not a valid frame, or a batch cannot be decoded.
     MalformedFrame,
     /// The connection was closed.
     Closed,
-    /// Nothing was heard for too long.
+    /// Nothing was received for too long.
     Dead,
-    /// A newer session took this one's place.
+    /// A newer session replaced this one.
     Replaced,
-    /// The peer was taken from the list.
+    /// The peer was removed from the list.
     Removed,
-    /// The peer said that it is leaving.
+    /// The peer announced that it is shutting down.
     Leaving,
     /// This network is shutting down.
     ShuttingDown,
 }
 
-/// Each fault with the word that counters and logs use.
+/// Each fault with its name in counters and logs.
 pub(crate) const FAULTS: [(PeerFault, &str); 26] = [
     (PeerFault::NotYetDialled, "not_yet_dialled"),
     (PeerFault::Opening, "opening"),
@@ -93,13 +93,14 @@ pub(crate) const FAULTS: [(PeerFault, &str); 26] = [
 ];
 
 impl PeerFault {
-    /// The fault as one word.
+    /// Returns the fault's one-word name.
     #[must_use]
     pub fn word(self) -> &'static str {
         FAULTS.iter().find(|(fault, _)| *fault == self).map_or("unknown", |(_, word)| word)
     }
 
-    /// Whether somebody tried what only an attacker or a mistake does: worth a warning.
+    /// Returns whether the fault indicates an attack or a misconfiguration and should be logged as
+    /// a warning.
     pub(crate) fn is_alarming(self) -> bool {
         matches!(
             self,
@@ -116,7 +117,7 @@ impl PeerFault {
         )
     }
 
-    /// What a failed read, write or TLS handshake means.
+    /// Classifies the error of a failed read, write or TLS handshake.
     pub(crate) fn of_io(error: &std::io::Error) -> Self {
         let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
         if let Some(error) = inner {
@@ -173,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_fault_has_a_word_of_its_own() {
+    fn each_fault_has_a_unique_name() {
         for (index, (fault, word)) in FAULTS.iter().enumerate() {
             assert_eq!(*fault as usize, index, "{word}");
             assert_eq!(fault.word(), *word);

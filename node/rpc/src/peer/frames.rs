@@ -1,20 +1,21 @@
-//! Follows the frames of a cluster connection without copying them: a length of eight bytes, the
-//! highest first, then that many bytes, whose first says which kind of message it is.
+//! Tracks the frames of a cluster connection without copying them. A frame is an eight-byte
+//! big-endian length followed by that many bytes, the first of which indicates the kind of message.
 //!
-//! The cluster crate tells nobody when a message has left and says only "closed" for a frame that
-//! is too large; this meter tells both. It knows one fact of the crate's format (version 0.16).
+//! `ractor_cluster` does not report when a message has been written, and reports an oversized frame
+//! only as "closed". This meter detects both events. It depends on the frame layout described
+//! above, which is an internal detail of that crate (version 0.16).
 
 use super::fault::PeerFault;
 
 const LENGTH_BYTES: u8 = 8;
-/// First byte of a frame of the cluster's own handshake.
+/// The first byte of a frame of the cluster crate's handshake.
 const KIND_HANDSHAKE: u8 = 0x0A;
-/// First byte of a frame for an actor: one of our batches.
+/// The first byte of a frame addressed to an actor, which contains a batch.
 const KIND_ACTOR: u8 = 0x12;
-/// First byte of a frame of the cluster's own bookkeeping.
+/// The first byte of a control frame of the cluster crate.
 const KIND_CONTROL: u8 = 0x1A;
 
-/// Where in a stream of frames we are.
+/// The current position in a stream of frames.
 #[derive(Debug, Default)]
 pub(crate) struct FrameMeter {
     length: u64,
@@ -22,12 +23,12 @@ pub(crate) struct FrameMeter {
     body_left: u64,
     is_kind_next: bool,
     is_actor: bool,
-    /// Frames for actors that went by whole.
+    /// The number of complete actor frames seen.
     pub(crate) actor_frames: u64,
 }
 
 impl FrameMeter {
-    /// Takes the next bytes of the stream.
+    /// Processes the next bytes of the stream.
     pub(crate) fn feed(&mut self, mut bytes: &[u8], frame_bytes_max: u64) -> Result<(), PeerFault> {
         while let Some((first, rest)) = bytes.split_first() {
             if self.length_bytes < LENGTH_BYTES {
@@ -89,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_are_counted_however_they_are_cut() {
+    fn frames_are_counted_regardless_of_read_boundaries() {
         let stream = [
             frame(KIND_HANDSHAKE, 5),
             frame(KIND_ACTOR, 1),
@@ -108,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn large_frames_and_other_bytes_are_refused() {
+    fn oversized_and_invalid_frames_are_rejected() {
         let feed = |bytes: &[u8]| FrameMeter::default().feed(bytes, 300);
         assert_eq!(feed(&frame(KIND_ACTOR, 301)), Err(PeerFault::OversizedFrame));
         assert_eq!(feed(b"GET / HTTP/1.1\r\n"), Err(PeerFault::OversizedFrame));

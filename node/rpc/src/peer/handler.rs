@@ -1,5 +1,5 @@
-//! How requests of peers are processed: within limits, in order, and with a negative reply for
-//! everything that yields no answer.
+//! Processes requests from peers in order and within limits. Every request that produces no reply
+//! receives a refusal.
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -17,37 +17,37 @@ use super::limits::{CALL_DEADLINE_MS_MAX, PeerLimits, RETRY_AFTER_MS};
 use super::metrics::PeerCounters;
 use super::session::{NetworkBudgets, PeerSession, RequestAnswer};
 
-/// What a handler's future ends with.
+/// The result of a handler's future.
 pub type HandlerResult = Result<Vec<u8>, HandlerRefusal>;
 /// The future of a handler.
 pub type HandlerFuture = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
-/// Why a handler does not answer. Both say that the request had no effect.
+/// The reason why a handler rejects a request. In both cases the request had no effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HandlerRefusal {
-    /// There is no room.
+    /// The handler has no capacity.
     Overloaded {
-        /// When to try again.
+        /// The time to wait before retrying, in milliseconds.
         retry_after_ms: u32,
     },
-    /// The bytes mean nothing.
+    /// The request cannot be decoded.
     Malformed,
 }
 
-/// Answers the requests of peers.
+/// Handles requests from peers.
 ///
-/// `call` is invoked for the requests of one session in the order in which the peer called, and
-/// the future is polled once before the next request is taken: what a handler does before its
-/// first wait happens in order. It must not block: all peers wait for it. Futures then run side by
-/// side, and are dropped when the deadline of their request is over: work that must go on then
-/// belongs in a task of its own.
+/// `call` is invoked for the requests of a session in the order in which the peer sent them, and
+/// each future is polled once before the next request is dispatched. Work that a handler does
+/// before it first suspends therefore happens in order. A handler must not block, because that
+/// stalls all peers. The futures then run concurrently and are dropped when their request's
+/// deadline expires. Work that must outlive the deadline belongs in a separate task.
 pub trait PeerHandler: Send + Sync + 'static {
-    /// Begins to answer a request of `from`, whose identity is proven.
+    /// Starts handling a request from the authenticated peer `from`.
     fn call(&self, from: PeerId, request: Vec<u8>) -> HandlerFuture;
 }
 
-/// The requests of one peer that are worked on, over all of its sessions: a peer that reconnects
-/// gets no second window while the work of the first goes on (LIM-1).
+/// The budgets for one peer's in-progress requests, across all of its sessions. A peer that
+/// reconnects does not get a second window while requests from the first are still running (LIM-1).
 pub(crate) struct PeerWork {
     requests: Arc<Budget>,
     bytes: Arc<Budget>,
@@ -61,30 +61,31 @@ impl PeerWork {
         }
     }
 
-    /// Requests that are worked on.
+    /// Returns the number of requests in progress.
     pub(crate) fn requests(&self) -> u64 {
         self.requests.used()
     }
 
-    /// A permit for a request of this many bytes.
+    /// Acquires a permit for a request of `bytes` bytes, if capacity is available.
     pub(crate) fn enter(&self, bytes: usize) -> Option<RequestPermit> {
-        let rooms = [self.requests.enter(1)?, self.bytes.enter(bytes as u64)?];
+        let rooms =
+            [self.requests.try_reserve_permit(1)?, self.bytes.try_reserve_permit(bytes as u64)?];
         Some(RequestPermit { _rooms: rooms })
     }
 }
 
-/// The permit of a request, released when it is answered.
+/// The permit of a request, released when the response is queued.
 pub(crate) struct RequestPermit {
     _rooms: [BudgetPermit; 2],
 }
 
-/// A request on its way through the handler. Dropped without an answer (its task was cancelled
-/// with the runtime) it says so, unless the session is over.
+/// A request that the handler is processing. If it is dropped without a response (because its task
+/// was cancelled with the runtime), it sends a refusal, unless the session has ended.
 struct PendingRequest {
     session: Arc<PeerSession>,
     counters: Arc<PeerCounters>,
     id: u64,
-    /// Until it is answered.
+    /// The permit, held until the response is queued.
     permit: Option<RequestPermit>,
 }
 
@@ -105,7 +106,7 @@ impl PendingRequest {
             }
             Ok(Err(HandlerRefusal::Malformed)) => self.refuse(RefusalCode::Malformed, 0),
             Err(_) => {
-                // What the panic said may quote the request and is not logged (PHI-1).
+                // The panic message is not logged, because it may contain request data (PHI-1).
                 PeerCounters::add(&self.counters.handlers_failed);
                 tracing::warn!(peer = %self.session.peer, "the handler of a peer's request failed");
                 self.refuse(RefusalCode::HandlerFailed, 0);
@@ -122,23 +123,23 @@ impl Drop for PendingRequest {
     }
 }
 
-/// What a request is handled with.
+/// The state needed to handle a request.
 pub(crate) struct RequestContext<'a> {
     pub(crate) handler: &'a dyn PeerHandler,
     pub(crate) counters: &'a Arc<PeerCounters>,
     pub(crate) is_draining: bool,
 }
 
-/// A request as it came, whole.
+/// A completely received request.
 pub(crate) struct IncomingRequest {
     pub(crate) id: u64,
     pub(crate) deadline_ms: u32,
-    /// Its bytes and its place; nothing when there was no room for it.
+    /// The request's bytes and permit, or `None` if there was no capacity for it.
     pub(crate) kept: Option<(Vec<u8>, RequestPermit)>,
 }
 
-/// Takes a request of a peer, or refuses it.
-pub(crate) fn take(
+/// Dispatches a peer's request to the handler, or rejects it.
+pub(crate) fn dispatch_request(
     desk: &RequestContext<'_>,
     session: &Arc<PeerSession>,
     arrived: IncomingRequest,
@@ -167,7 +168,8 @@ pub(crate) fn take(
         Ok(future) => AssertUnwindSafe(future).catch_unwind(),
         Err(panic) => return request.finish(Err(panic)),
     };
-    // In order up to the first wait (ORD-1 of the layer above), and no task for what never waits.
+    // Poll once here, so that requests run in order until they first suspend. The layer above
+    // relies on this for ORD-1. A handler that never suspends needs no task.
     match Pin::new(&mut future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(result) => request.finish(result),
         Poll::Pending => drop(tokio::spawn(finish_later(request, future, deadline_ms))),
@@ -179,12 +181,12 @@ async fn finish_later(
     future: impl Future<Output = std::thread::Result<HandlerResult>>,
     deadline_ms: u32,
 ) {
-    // Whatever a peer says: its place is not taken for longer (LIM-1).
+    // Cap the peer's deadline, so that a request cannot hold its permit indefinitely (LIM-1).
     let deadline = Duration::from_millis(u64::from(deadline_ms.min(CALL_DEADLINE_MS_MAX)));
     match tokio::time::timeout(deadline, future).await {
         Ok(result) => request.finish(result),
         Err(_) => {
-            // The caller has given up; this gives its credit back.
+            // The caller has timed out. The refusal releases its credit.
             PeerCounters::add(&request.counters.requests_late);
             request.refuse(RefusalCode::DeadlineExceeded, 0);
         }

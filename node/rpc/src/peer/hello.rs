@@ -1,6 +1,7 @@
-//! The greeting that goes over a fresh connection before the cluster's own protocol: who speaks,
-//! to whom, for which network, at which version, within which limits. Fixed little-endian layout,
-//! at most [`HELLO_BYTES_MAX`] bytes, no allocation before it is checked.
+//! The greeting that is exchanged on a new connection before the cluster protocol starts. It
+//! contains the sender, recipient, network name, protocol version and limits. It has a fixed
+//! little-endian layout and at most [`HELLO_BYTES_MAX`] bytes. Nothing is allocated before its
+//! header is validated.
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -10,29 +11,29 @@ use super::limits::{HELLO_BYTES_MAX, NETWORK_NAME_BYTES_MAX};
 
 /// The first bytes of every greeting.
 const MAGIC: [u8; 4] = *b"MDPR";
-/// Grows when the greeting or the envelope changes its meaning.
+/// Incremented whenever the meaning of the greeting or the envelope changes.
 const VERSION: u16 = 1;
-/// Magic, version, kind, length of the rest.
+/// The size of the header: magic, version, kind and body length.
 const HEAD_BYTES: usize = 8;
-/// Bytes of a greeting without the network's name.
+/// The size of a greeting's body without the network name.
 const BODY_BYTES: usize = 8 * 4 + 16 + 4 * 3;
 const KIND_OFFER: u8 = 1;
 const KIND_ACCEPT: u8 = 2;
 const KIND_REFUSE: u8 = 3;
 
-/// What one side of a session takes from the other.
+/// The limits on what one side of a session accepts from the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ReceiveWindow {
-    /// Requests in flight.
+    /// The maximum number of requests in flight.
     pub(crate) requests_max: u32,
-    /// Bytes of requests in flight.
+    /// The maximum total size of the requests in flight, in bytes.
     pub(crate) bytes_max: u32,
-    /// Bytes of one request or reply.
+    /// The maximum size of one request or reply, in bytes.
     pub(crate) message_bytes_max: u32,
 }
 
 impl ReceiveWindow {
-    /// The smaller of each limit: what both sides keep to.
+    /// Returns the lower value of each limit, which both sides observe.
     pub(crate) fn smaller(self, other: Self) -> Self {
         Self {
             requests_max: self.requests_max.min(other.requests_max),
@@ -42,33 +43,35 @@ impl ReceiveWindow {
     }
 }
 
-/// Who speaks, and how it can be reached behind the connection.
+/// The sender's identity, and how to address it over the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Hello {
     pub(crate) from: PeerId,
     pub(crate) to: PeerId,
-    /// Drawn when the network starts: tells a restarted node from one that still runs.
+    /// A random number generated when the network starts. It distinguishes a restarted node from
+    /// one that is still running.
     pub(crate) incarnation: u64,
-    /// The actor id of the speaker's gateway.
+    /// The actor ID of the sender's gateway.
     pub(crate) gateway: u64,
-    /// Drawn for this connection.
+    /// A random value generated for this connection.
     pub(crate) nonce: [u8; 16],
     pub(crate) window: ReceiveWindow,
     pub(crate) network: String,
 }
 
-/// A message of the greeting.
+/// A message of the greeting exchange.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Greeting {
-    /// The one who dials begins.
+    /// The first message, sent by the side that dials.
     Offer(Hello),
-    /// The one who was dialled agrees.
+    /// The listening side accepts the offer.
     Accept(Hello),
-    /// The one who was dialled does not.
+    /// The listening side rejects the offer.
     Refuse(PeerFault),
 }
 
-/// Reasons that travel; anything else arrives as [`PeerFault::RefusedByPeer`].
+/// The refusal reasons that have a wire code. Any other reason is received as
+/// [`PeerFault::RefusedByPeer`].
 const REASONS: [(u8, PeerFault); 5] = [
     (1, PeerFault::Duplicate),
     (2, PeerFault::UnknownPeer),
@@ -78,7 +81,7 @@ const REASONS: [(u8, PeerFault); 5] = [
 ];
 
 impl Greeting {
-    /// The bytes of this greeting.
+    /// Encodes the greeting.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let (kind, body) = match self {
             Self::Offer(hello) => (KIND_OFFER, hello.encode()),
@@ -165,7 +168,7 @@ pub(crate) async fn write<S: AsyncWrite + Unpin>(
     stream.flush().await.map_err(failed)
 }
 
-/// Reads a greeting and not one byte more.
+/// Reads a greeting without consuming any bytes after it.
 pub(crate) async fn read<S: AsyncRead + Unpin>(stream: &mut S) -> Result<Greeting, PeerFault> {
     let failed = |error: std::io::Error| PeerFault::of_io(&error);
     let mut head = [0_u8; HEAD_BYTES];
@@ -207,7 +210,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn greetings_come_back_as_they_were() {
+    async fn greetings_round_trip() {
         let refusals = REASONS.map(|(_, reason)| Greeting::Refuse(reason));
         for greeting in
             [Greeting::Offer(hello()), Greeting::Accept(hello())].iter().chain(&refusals)
@@ -219,7 +222,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_greeting_is_named() {
+    async fn invalid_greetings_report_the_fault() {
         let good = Greeting::Offer(hello()).encode();
         let changed = |at: usize, byte: u8| {
             let mut bytes = good.clone();

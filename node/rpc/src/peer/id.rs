@@ -1,39 +1,42 @@
-//! The id of a peer: a number, which its certificate carries as a DNS name of a fixed form.
+//! Peer IDs. An ID is a number, which the peer's certificate contains as a DNS name in a fixed
+//! format.
 
 use std::fmt;
 
 use schema_types::cluster::NodeId;
 
-/// What the name in a peer's certificate starts with; the number follows.
+/// The prefix of the name in a peer's certificate. It is followed by the ID.
 pub const CERTIFICATE_NAME_PREFIX: &str = "medulla-node-";
 /// The name in the certificate of the development store's server.
 pub const STORE_CERTIFICATE_NAME: &str = "medulla-store";
 
-/// The id of a node as its peers know it. No id returns: a node with a fresh disk gets a new one.
+/// The ID of a node among its peers. IDs are never reused: a node with an empty disk gets a new
+/// one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PeerId(u64);
 
 impl PeerId {
-    /// The peer with this number.
+    /// Creates an ID from its number.
     #[must_use]
     pub const fn new(number: u64) -> Self {
         Self(number)
     }
 
-    /// The number.
+    /// Returns the ID as a number.
     #[must_use]
     pub const fn number(self) -> u64 {
         self.0
     }
 
-    /// The DNS name that the certificate of this peer must carry as a subject alternative name.
+    /// Returns the DNS name that this peer's certificate must contain as a subject alternative
+    /// name.
     #[must_use]
     pub fn certificate_name(self) -> String {
         format!("{CERTIFICATE_NAME_PREFIX}{}", self.0)
     }
 
-    /// The peer that a DNS name is of, if it is of one and written as
-    /// [`certificate_name`](Self::certificate_name) writes it.
+    /// Parses a peer ID from a DNS name, which must have exactly the format that
+    /// [`certificate_name`](Self::certificate_name) produces.
     pub(crate) fn from_certificate_name(name: &str) -> Option<Self> {
         let number = name.strip_prefix(CERTIFICATE_NAME_PREFIX)?.parse().ok().map(Self)?;
         (number.certificate_name() == name).then_some(number)
@@ -63,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_name_is_of_one_peer_and_in_one_way() {
+    fn certificate_names_and_peer_ids_map_one_to_one() {
         for id in [0, 7, u64::MAX].map(PeerId::new) {
             assert_eq!(PeerId::from_certificate_name(&id.certificate_name()), Some(id));
         }

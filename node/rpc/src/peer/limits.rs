@@ -1,63 +1,71 @@
-//! Every limit and time of the node-to-node transport, by name (LIM-1). Beyond a limit callers get
-//! `Overloaded` or `TooLarge`, and unauthenticated connections are closed.
+//! Named limits and timeouts of the node-to-node transport (LIM-1). When a limit is exceeded,
+//! callers receive `Overloaded` or `TooLarge`, and unauthenticated connections are closed.
 
-/// Bytes of one cluster message: requests and replies that are ready together share it, larger
-/// ones go in parts.
+/// The maximum size of one cluster message, in bytes. Requests and replies that are ready at the
+/// same time share a message, and larger ones are split into parts.
 pub const BATCH_BYTES: usize = 64 * 1024;
-/// Bytes of a request or reply in one batch.
+/// The maximum number of bytes of a request or reply in one batch.
 pub(crate) const PART_BYTES_MAX: usize = BATCH_BYTES - 64;
-/// Cluster messages that are handed to the transport and not yet written; what is ready meanwhile
-/// joins the next batch, so the transport's own queues stay this short.
+/// The maximum number of cluster messages passed to the transport but not yet written. Items that
+/// become ready in the meantime are added to the next batch, so the transport's own queues never
+/// exceed this length.
 pub(crate) const BATCHES_UNWRITTEN_MAX: u64 = 2;
-/// Cluster messages that were read and that the gateway has not yet dealt with; past it nothing
-/// more is read, so the peer's connection fills instead of our memory.
+/// The maximum number of cluster messages read but not yet processed by the gateway. At this limit
+/// reading pauses, which applies backpressure to the peer instead of consuming memory.
 pub(crate) const BATCHES_UNTAKEN_MAX: u64 = 16;
-/// Bytes of the largest cluster frame: a batch and what the cluster crate adds to it.
+/// The maximum size of a cluster frame, in bytes: a batch plus the cluster crate's overhead.
 pub(crate) const FRAME_BYTES_MAX: u64 = BATCH_BYTES as u64 + 1_024;
-/// Shortest pause between two warnings about refused connections, microseconds; all are counted.
+/// The minimum interval between two warnings about rejected connections, in microseconds. All
+/// rejections are still counted.
 pub(crate) const WARNING_PAUSE_MICROS: u64 = 1_000_000;
-/// Pause after a connection could not be accepted, milliseconds.
+/// The delay after a failure to accept a connection, in milliseconds.
 pub(crate) const ACCEPT_PAUSE_MS: u64 = 100;
-/// Bytes of a greeting.
+/// The maximum size of a greeting, in bytes.
 pub(crate) const HELLO_BYTES_MAX: usize = 256;
-/// Bytes of a network's name.
+/// The maximum length of a network name, in bytes.
 pub const NETWORK_NAME_BYTES_MAX: usize = 32;
-/// Retry hint when a peer has no room, milliseconds.
+/// The retry hint when a peer has no capacity, in milliseconds.
 pub(crate) const RETRY_AFTER_MS: u32 = 20;
-/// The longest time that a caller may ask to wait, milliseconds.
+/// The maximum deadline that a caller may request, in milliseconds.
 pub const CALL_DEADLINE_MS_MAX: u32 = 120_000;
-/// How often a draining network looks whether its calls have ended, milliseconds.
-pub(crate) const DRAIN_LOOK_MS: u64 = 5;
-/// How long the tasks of a network that shuts down are waited for, milliseconds.
+/// The interval at which a draining network checks whether its calls have finished, in
+/// milliseconds.
+pub(crate) const DRAIN_POLL_INTERVAL_MS: u64 = 5;
+/// The time to wait for a network's tasks during shutdown, in milliseconds.
 pub(crate) const TASK_END_MS_MAX: u64 = 5_000;
-/// How long the actors of a session may take to end before they are killed, milliseconds.
+/// The time allowed for a session's actors to stop before they are killed, in milliseconds.
 pub(crate) const LINK_END_MS_MAX: u64 = 1_000;
 
-/// Limits that an operator may set. Both sides of a session use the smaller of their windows.
+/// Limits that an operator can configure. Both sides of a session use the smaller of their two
+/// windows.
 ///
-/// What a network holds in memory is at most the four totals (calls, requests in work, replies
-/// that wait, answers that nobody has taken yet), 1 GiB by default, and less than 2 MiB for each
-/// peer beside them.
+/// A network's memory use is bounded by the four totals (outgoing calls, requests in progress,
+/// queued replies and uncollected responses), which sum to 1 GiB by default, plus less than 2 MiB
+/// per peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerLimits {
-    /// Requests in flight to one peer, and from it. Default 1 024.
+    /// The maximum number of requests in flight per peer, in each direction. Default 1 024.
     pub requests_in_flight_max: u32,
-    /// Requests of all peers together that are worked on. Default 8 192.
+    /// The maximum number of requests in progress from all peers together. Default 8 192.
     pub requests_in_work_total_max: u32,
-    /// Bytes of the requests in flight to one peer, and from it. Default 128 MiB.
+    /// The maximum size of the requests in flight per peer, in each direction, in bytes. Default
+    /// 128 MiB.
     pub bytes_in_flight_max: u32,
-    /// Bytes of the requests in flight to all peers together, and from them. Default 256 MiB.
+    /// The maximum size of the requests in flight for all peers together, in each direction, in
+    /// bytes. Default 256 MiB.
     pub bytes_in_flight_total_max: u64,
-    /// Bytes of one request or reply. Default 128 MiB, the largest call and answer of
-    /// `actors/runtime`; it is sent in parts.
+    /// The maximum size of one request or reply, in bytes. A large message is sent in parts.
+    /// Default 128 MiB, the size of the largest call and response of `actors/runtime`.
     pub message_bytes_max: u32,
-    /// Bytes of replies that wait to be sent to one peer; a reply past it becomes a refusal.
-    /// Default 128 MiB.
+    /// The maximum size of the replies queued for one peer, in bytes. A reply that exceeds it is
+    /// replaced by a refusal. Default 128 MiB.
     pub reply_bytes_waiting_max: u32,
-    /// Bytes of replies that wait to be sent to all peers together, and of answers that have come
-    /// and that their callers have not taken yet. Default 256 MiB.
+    /// The maximum size of the replies queued for all peers together, in bytes. The same limit
+    /// applies to responses that have arrived but that their callers have not collected yet.
+    /// Default 256 MiB.
     pub reply_bytes_waiting_total_max: u64,
-    /// Handshakes at the same time; one more closes the oldest. Default 64.
+    /// The maximum number of concurrent handshakes. A further handshake closes the oldest. Default
+    /// 64.
     pub handshakes_max: u32,
 }
 
@@ -76,19 +84,21 @@ impl Default for PeerLimits {
     }
 }
 
-/// Times that an operator may set, all in milliseconds.
+/// Timeouts and intervals that an operator can configure, all in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerTimes {
-    /// How often each side of a session says that it lives. Default 500.
+    /// The interval at which each side of a session sends a heartbeat. Default 500.
     pub ping_every_ms: u32,
-    /// A peer of whom not one byte was heard for so long is dead: the session is closed and its
-    /// calls end with an unknown outcome. Default 2 000.
+    /// The time without any received data after which a peer is considered dead. Its session is
+    /// then closed and its calls fail with an unknown outcome. Default 2 000.
     pub dead_after_ms: u32,
-    /// Time for connecting, TLS, greeting and opening together. Default 5 000.
+    /// The total time allowed for connecting, TLS, the greeting and opening the session. Default 5
+    /// 000.
     pub handshake_ms_max: u32,
-    /// First pause before a peer is dialled again; doubles with each failure. Default 50.
+    /// The initial backoff before a peer is dialled again. It doubles with each failure. Default
+    /// 50.
     pub redial_ms: u32,
-    /// Longest pause before a peer is dialled again. Default 2 000.
+    /// The maximum backoff before a peer is dialled again. Default 2 000.
     pub redial_ms_max: u32,
 }
 
@@ -105,8 +115,9 @@ impl Default for PeerTimes {
 }
 
 impl PeerTimes {
-    /// Silent ticks of the heartbeat after which a peer is dead; at least two. Ticks, because a
-    /// process that was stopped itself must first listen before it may judge.
+    /// Returns the number of heartbeat ticks without data after which a peer is considered dead, at
+    /// least two. Ticks are used instead of elapsed time so that a process that was itself
+    /// suspended listens again before declaring its peers dead.
     pub(crate) fn silent_ticks_max(&self) -> u32 {
         self.dead_after_ms.div_ceil(self.ping_every_ms.max(1)).max(2)
     }

@@ -1,9 +1,11 @@
-//! Where ractor and its cluster crate are: the gateway actor, the only kind of actor that peers
-//! can reach, and one host actor per session that stands in for the cluster crate's node server.
+//! The integration with `ractor` and its cluster crate, `ractor_cluster`. It has two kinds of
+//! actor: the gateway, which is the only one that peers can reach, and one host actor per session,
+//! which replaces the cluster crate's node server.
 //!
-//! We replace that server and not its sessions, because it accepts connections of its own, one
-//! TLS handshake after the other, without a time limit, and elects between duplicates by names
-//! that nobody proved. The sessions do the framing, the writing and the mirroring of gateways.
+//! The node server is replaced because it accepts its own connections, performs TLS handshakes
+//! sequentially without a timeout, and resolves duplicate connections by unauthenticated names. The
+//! crate's sessions are still used for framing, writing and creating local proxies of remote
+//! gateways.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -42,10 +44,10 @@ impl Message for GatewayMessage {
     }
 }
 
-/// Takes the batches of all peers; one per network.
+/// The actor that receives the batches of all peers. There is one per network.
 pub(crate) struct Gateway;
 
-/// The network behind a gateway, once it exists.
+/// A reference from a gateway to its network, set once the network exists.
 pub(crate) type NodeSlot = Arc<OnceLock<Weak<Node>>>;
 
 impl Actor for Gateway {
@@ -77,18 +79,18 @@ impl Actor for Gateway {
 /// Runs one session of the cluster crate.
 pub(crate) struct SessionHost;
 
-/// What a session of the cluster crate is started with.
+/// The arguments for starting a session of the cluster crate.
 pub(crate) struct HostStart {
     pub(crate) number: u64,
     pub(crate) own: PeerId,
     pub(crate) is_server: bool,
-    /// Drawn from the secret of this connection: no other connection has it.
+    /// The cluster cookie, derived from this connection's secret and therefore unique to it.
     pub(crate) cookie: String,
     pub(crate) stream: MeteredStream,
     pub(crate) frame_bytes_max: u64,
-    /// The peer's gateway, as the peer named it.
+    /// The actor ID of the peer's gateway, from its greeting.
     pub(crate) gateway: u64,
-    /// Told when the peer's gateway can be reached; dropped when it cannot.
+    /// Receives the peer's gateway once it is reachable. Dropped if it cannot be reached.
     pub(crate) ready: oneshot::Sender<ActorRef<GatewayMessage>>,
 }
 
@@ -99,10 +101,12 @@ pub(crate) struct HostState {
 }
 
 impl HostState {
-    /// The cluster session has exchanged its state, so the peer's gateway has its mirror here.
+    /// Called when the cluster session has exchanged its state, so a local proxy of the peer's
+    /// gateway exists.
     fn become_ready(&mut self) {
-        // Otherwise each entity that starts or stops anywhere in this process would send every
-        // session a message. Our gateways are announced already, and no other actor is remotable.
+        // Stop monitoring the registry. Otherwise every entity that starts or stops in this process
+        // would send a message to every session. The local gateways are already announced, and no
+        // other actor is remotable.
         pid_registry::demonitor(self.session.get_id());
         let children = self.session.get_cell().get_children();
         let mirror = children.into_iter().find(|child| child.get_id() == self.gateway);
@@ -122,7 +126,8 @@ impl Actor for SessionHost {
         myself: ActorRef<Self::Msg>,
         start: HostStart,
     ) -> Result<Self::State, ActorProcessingErr> {
-        // The name's type is private to the cluster crate; a message that holds one gives it to us.
+        // The name's type is private to the cluster crate, so obtain a value from a message that
+        // contains one.
         let holder = NodeServerMessage::UpdateSession {
             actor_id: myself.get_id(),
             name: Default::default(),
@@ -157,7 +162,7 @@ impl Actor for SessionHost {
         state: &mut Self::State,
     ) -> Result<(), ActorProcessingErr> {
         match message {
-            // Elections are held before a connection becomes a session; see `directory`.
+            // Duplicate connections are resolved before they become sessions; see `directory`.
             NodeServerMessage::CheckSession { reply, .. } => {
                 drop(reply.send(SessionCheckReply::NoOtherConnection));
             }

@@ -1,5 +1,5 @@
-//! Counters of a peer network since its start. Peers are not labels: their state is in
-//! [`super::PeerNetwork::peers`].
+//! The counters of a peer network since its start. They have no per-peer labels: the state of each
+//! peer is available from [`super::PeerNetwork::peers`].
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -29,11 +29,11 @@ pub(crate) struct PeerCounters {
     pub(crate) batches_received: AtomicU64,
     pub(crate) batches_stale: AtomicU64,
     pub(crate) batch_bytes_sent: AtomicU64,
-    /// Sessions that ended, connections that were refused and dials that failed, by cause.
+    /// The number of ended sessions, rejected connections and failed dials, by cause.
     pub(crate) faults: FaultCounters,
 }
 
-/// How often what went wrong, and when that was last worth a line in the log.
+/// The count of each fault, and the rate limit state for warnings.
 #[derive(Debug, Default)]
 pub(crate) struct FaultCounters {
     counts: [AtomicU64; FAULTS.len()],
@@ -47,12 +47,13 @@ impl FaultCounters {
         }
     }
 
-    /// Counts a connection that came to nothing, or a session's end, and logs it. Unauthenticated
-    /// clients cannot flood the log: there is at most one warning a second.
+    /// Counts and logs a failed connection or the end of a session. At most one warning is logged
+    /// per second, so unauthenticated clients cannot flood the log.
     pub(crate) fn note(
         &self,
         fault: PeerFault,
-        (network, whom): (&str, &dyn std::fmt::Display),
+        network: &str,
+        whom: &dyn std::fmt::Display,
         now_micros: u64,
     ) {
         self.add(fault);
@@ -68,7 +69,7 @@ impl FaultCounters {
         }
     }
 
-    /// Each fault's word and count.
+    /// Returns the name and count of each fault.
     pub(crate) fn snapshot(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
         FAULTS.iter().zip(&self.counts).map(move |((_, word), counter)| (*word, count(counter)))

@@ -1,4 +1,5 @@
-//! The handle of a peer network: start, set the peers, call them, inspect them, stop.
+//! The public handle of a peer network, used to start it, set its peers, call them, inspect them
+//! and stop it.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -19,7 +20,9 @@ use super::error::{PeerError, PeerStartError};
 use super::fault::PeerFault;
 use super::handler::{PeerHandler, PeerWork};
 use super::id::PeerId;
-use super::limits::{CALL_DEADLINE_MS_MAX, DRAIN_LOOK_MS, NETWORK_NAME_BYTES_MAX, TASK_END_MS_MAX};
+use super::limits::{
+    CALL_DEADLINE_MS_MAX, DRAIN_POLL_INTERVAL_MS, NETWORK_NAME_BYTES_MAX, TASK_END_MS_MAX,
+};
 use super::link::{Gateway, GatewayMessage, NodeSlot};
 use super::metrics::PeerCounters;
 use super::node::Node;
@@ -27,11 +30,11 @@ use super::pending_handshakes::PendingHandshakes;
 use super::session::{CallReply, CallResult, NetworkBudgets, PeerSession, Phase};
 use super::tls::{CertificateRole, Protection};
 
-/// The protocol inside TLS.
+/// The ALPN name of the protocol.
 const PROTOCOL: &[u8] = b"medulla-peer/1";
 
-/// A running peer network. Dropping it closes every session at once; see
-/// [`shut_down`](Self::shut_down) for the orderly way.
+/// A running peer network. Dropping it closes every session immediately. Use
+/// [`shut_down`](Self::shut_down) for a graceful shutdown.
 pub struct PeerNetwork {
     node: Arc<Node>,
     gateway: ActorRef<GatewayMessage>,
@@ -39,52 +42,53 @@ pub struct PeerNetwork {
     address: SocketAddr,
 }
 
-/// A peer as this node sees it.
+/// The status of a peer, as seen by this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// Who.
+    /// The peer's ID.
     pub peer: PeerId,
-    /// Where it is dialled.
+    /// The address at which the peer is dialled.
     pub address: String,
-    /// Whether it can be called.
+    /// The state of the connection to the peer.
     pub state: PeerState,
-    /// Requests of this peer that are worked on here.
+    /// The number of this peer's requests that this node is processing.
     pub requests_in_work: u32,
 }
 
-/// Whether a peer can be called. Times are monotonic microseconds of the network's clock.
+/// The state of the connection to a peer. Times are monotonic microseconds of the network's clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PeerState {
-    /// It can.
+    /// The peer has an open session.
     Connected {
-        /// Since when.
+        /// The time at which the session opened.
         since_micros: u64,
-        /// When a byte of it came last.
+        /// The time at which data was last received from the peer.
         heard_at_micros: u64,
-        /// The last measured time there and back; zero before the first heartbeat.
+        /// The latest measured round-trip time, or zero before the first heartbeat.
         round_trip_micros: u64,
-        /// Calls that wait for its answers.
+        /// The number of calls waiting for a response from the peer.
         calls_in_flight: usize,
-        /// It said that it shuts down and takes no more calls.
+        /// Whether the peer has announced that it is shutting down and accepts no more calls.
         is_leaving: bool,
     },
-    /// It cannot.
+    /// The peer has no open session and cannot be called.
     Disconnected {
-        /// Since when.
+        /// The time since which there has been no session.
         since_micros: u64,
-        /// Dials that failed since the last session.
+        /// The number of failed dials since the last session.
         attempts: u32,
-        /// Why: how the last session or the last dial ended.
+        /// The reason why the last session or dial ended.
         reason: PeerFault,
     },
 }
 
 impl PeerNetwork {
-    /// Listens, and starts the gateway. Must be called on the runtime on which handlers are to
-    /// run. Nobody is dialled or let in before [`set_peers`](Self::set_peers).
+    /// Starts the listener and the gateway. Must be called on the runtime on which handlers should
+    /// run. No peer is dialled or accepted before [`set_peers`](Self::set_peers) is called.
     ///
     /// # Errors
-    /// [`PeerStartError`] when the configuration, the certificates or the address cannot be used.
+    /// Returns [`PeerStartError`] if the configuration, the certificates or the address cannot be
+    /// used.
     pub async fn start(
         config: PeerConfig,
         handler: Arc<dyn PeerHandler>,
@@ -113,21 +117,21 @@ impl PeerNetwork {
             running: AtomicUsize::new(0),
             config,
         });
-        // Set once, here; nobody knows the gateway yet.
+        // This is the only place that sets the slot, and no peer knows the gateway yet.
         drop(slot.set(Arc::downgrade(&node)));
         let listening = tokio::spawn(connect::listen(Arc::clone(&node), listener));
         Ok(Self { node, gateway, listener: listening.abort_handle(), address })
     }
 
-    /// Where peers connect.
+    /// Returns the address on which the network listens for peers.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Says who the peers are, and where. New ones are dialled, the sessions of others end with
-    /// [`PeerFault::Removed`]; a new address is used at the next dial. This node's own entry is
-    /// passed over. Must be called on the runtime.
+    /// Sets the peers and their addresses. New peers are dialled, and the sessions of peers that
+    /// are no longer listed end with [`PeerFault::Removed`]. A changed address is used at the next
+    /// dial. This node's own entry is ignored. Must be called on the runtime.
     pub fn set_peers(&self, peers: &BTreeMap<PeerId, String>) {
         let node = &self.node;
         let now_micros = node.now_micros();
@@ -163,16 +167,16 @@ impl PeerNetwork {
         }
     }
 
-    /// Calls a peer's handler. The request is put in line before this returns: requests reach the
-    /// handler in the order of these calls while the session stands, whenever the futures are
-    /// polled. Dropping the future drops the answer, not the request.
+    /// Calls a peer's handler. The request is queued before this function returns, so within a
+    /// session requests reach the handler in call order, regardless of when the futures are polled.
+    /// Dropping the future discards the response but does not cancel the request.
     ///
-    /// The future must be polled on the runtime, and ends within `deadline` (cut to
-    /// [`CALL_DEADLINE_MS_MAX`]).
+    /// The future must be polled on the runtime. It completes within `deadline`, which is capped at
+    /// [`CALL_DEADLINE_MS_MAX`].
     ///
     /// # Errors
-    /// [`PeerError`]; its [`outcome`](PeerError::outcome) says whether the request may have had an
-    /// effect.
+    /// Returns a [`PeerError`], whose [`outcome`](PeerError::outcome) indicates whether the request
+    /// may have taken effect.
     pub fn call(
         &self,
         peer: PeerId,
@@ -189,7 +193,7 @@ impl PeerNetwork {
             PeerCounters::add(match &result {
                 Ok(_) => &counters.calls_answered,
                 Err(PeerError::DeadlineExceeded) => &counters.calls_late,
-                // Counted where the session ended.
+                // This call was already counted when the session ended.
                 Err(PeerError::ConnectionLost(_)) => return result,
                 Err(_) => &counters.calls_refused,
             });
@@ -215,7 +219,7 @@ impl PeerNetwork {
         session.call(request, deadline_ms)
     }
 
-    /// The peers and their state.
+    /// Returns the status of every peer.
     #[must_use]
     pub fn peers(&self) -> Vec<PeerStatus> {
         let peers = self.node.directory.peers();
@@ -228,15 +232,16 @@ impl PeerNetwork {
         peers.iter().map(status).collect()
     }
 
-    /// Names and values of the network's counters.
+    /// Returns a function that reads the names and values of the network's counters.
     #[must_use]
     pub fn metrics(&self) -> Arc<dyn Fn() -> Vec<(String, u64)> + Send + Sync> {
         let counters = Arc::clone(&self.node.counters);
         Arc::new(move || counters.snapshot())
     }
 
-    /// Lets nobody in, tells the peers, waits up to `grace` for the calls and requests under way,
-    /// then closes. Calls that remain end with an unknown outcome.
+    /// Shuts down gracefully: stops accepting connections, notifies the peers, waits up to `grace`
+    /// for calls and requests in progress, and closes all sessions. Remaining calls fail with an
+    /// unknown outcome.
     pub async fn shut_down(&self, grace: Duration) {
         self.node.is_draining.store(true, Ordering::Release);
         self.listener.abort();
@@ -244,7 +249,7 @@ impl PeerNetwork {
         for session in self.node.directory.sessions() {
             session.send(BatchItem::Leaving);
         }
-        let look = Duration::from_millis(DRAIN_LOOK_MS);
+        let look = Duration::from_millis(DRAIN_POLL_INTERVAL_MS);
         let idle = async {
             while !self.is_idle() {
                 tokio::time::sleep(look).await;
@@ -303,12 +308,13 @@ async fn finish(
 ) -> Result<Vec<u8>, PeerError> {
     match tokio::time::timeout(deadline, answered).await {
         Ok(Ok(result)) => result.map(|CallReply { bytes, room }| {
-            // From here on it is the caller's.
+            // The caller now owns the bytes, so they no longer count against the budget.
             drop(room);
             bytes
         }),
         Ok(Err(_)) => Err(PeerError::ConnectionLost(PeerFault::Closed)),
-        // The credit stays taken until the peer says that it has given up too.
+        // The call's share of the send window stays reserved until the peer reports that it has
+        // also timed out.
         Err(_) => Err(PeerError::DeadlineExceeded),
     }
 }
@@ -344,33 +350,33 @@ fn check(config: &PeerConfig) -> Result<(), PeerStartError> {
     let faults = [
         (config.network.is_empty(), "the network needs a name"),
         (config.network.len() > NETWORK_NAME_BYTES_MAX, "the network's name is too long"),
-        (limits.requests_in_flight_max == 0, "no requests in flight are allowed"),
-        (limits.message_bytes_max == 0, "no bytes of a message are allowed"),
+        (limits.requests_in_flight_max == 0, "requests_in_flight_max must not be 0"),
+        (limits.message_bytes_max == 0, "message_bytes_max must not be 0"),
         (
             limits.message_bytes_max > limits.bytes_in_flight_max,
-            "a message may be larger than all that may be in flight",
+            "message_bytes_max must not exceed bytes_in_flight_max",
         ),
         (
             limits.message_bytes_max > limits.reply_bytes_waiting_max,
-            "a message may be larger than all replies that may wait",
+            "message_bytes_max must not exceed reply_bytes_waiting_max",
         ),
         (
             u64::from(limits.bytes_in_flight_max) > limits.bytes_in_flight_total_max,
-            "more bytes may be in flight with one peer than with all",
+            "bytes_in_flight_max must not exceed bytes_in_flight_total_max",
         ),
         (
             u64::from(limits.reply_bytes_waiting_max) > limits.reply_bytes_waiting_total_max,
-            "more bytes of replies may wait for one peer than for all",
+            "reply_bytes_waiting_max must not exceed reply_bytes_waiting_total_max",
         ),
-        (limits.requests_in_work_total_max == 0, "no requests may be worked on"),
-        (limits.handshakes_max == 0, "no handshakes are allowed"),
-        (times.ping_every_ms == 0, "heartbeats need a pause"),
+        (limits.requests_in_work_total_max == 0, "requests_in_work_total_max must not be 0"),
+        (limits.handshakes_max == 0, "handshakes_max must not be 0"),
+        (times.ping_every_ms == 0, "ping_every_ms must not be 0"),
         (
             times.dead_after_ms < times.ping_every_ms.saturating_mul(2),
-            "a peer would be dead before it missed two heartbeats",
+            "dead_after_ms must be at least twice ping_every_ms",
         ),
-        (times.handshake_ms_max == 0, "no time for a handshake"),
-        (times.redial_ms == 0, "dialling again needs a pause"),
+        (times.handshake_ms_max == 0, "handshake_ms_max must not be 0"),
+        (times.redial_ms == 0, "redial_ms must not be 0"),
     ];
     match faults.into_iter().find(|(is_wrong, _)| *is_wrong) {
         Some((_, text)) => Err(PeerStartError::Config(text)),

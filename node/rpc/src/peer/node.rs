@@ -1,5 +1,5 @@
-//! The shared state of a peer network, the processing of an incoming batch, and the life of a
-//! session: open, send, heartbeat, time out, close.
+//! The shared state of a peer network, the processing of incoming batches, and the session
+//! lifecycle: opening, sending, heartbeats, timeout and closing.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use super::pending_handshakes::PendingHandshakes;
 use super::session::{CallReply, NetworkBudgets, PeerSession};
 use super::tls::Protection;
 
-/// Shared by all parts of a network.
+/// The state shared by all parts of a network.
 pub(crate) struct Node {
     pub(crate) config: PeerConfig,
     pub(crate) protection: Protection,
@@ -34,22 +34,22 @@ pub(crate) struct Node {
     pub(crate) counters: Arc<PeerCounters>,
     pub(crate) directory: PeerDirectory,
     pub(crate) totals: Arc<NetworkBudgets>,
-    /// Drawn when the network started.
+    /// A random number generated when the network started.
     pub(crate) incarnation: u64,
-    /// The actor id of our gateway.
+    /// The actor ID of this node's gateway.
     pub(crate) gateway: u64,
     pub(crate) is_draining: AtomicBool,
     pub(crate) strangers: Arc<PendingHandshakes>,
-    /// Sessions that are not yet put away.
+    /// The number of sessions that have not been cleaned up yet.
     pub(crate) running: AtomicUsize,
 }
 
-/// A session that both sides agreed on and whose cluster part has yet to start.
-pub(crate) struct Agreed {
+/// A session that both sides have agreed on, but whose cluster session has not started yet.
+pub(crate) struct AgreedSession {
     pub(crate) session: Arc<PeerSession>,
     pub(crate) start: HostStart,
     pub(crate) ready: oneshot::Receiver<ActorRef<GatewayMessage>>,
-    /// When the handshake as a whole must be over.
+    /// The deadline of the entire handshake.
     pub(crate) open_by: Instant,
 }
 
@@ -58,7 +58,7 @@ impl Node {
         self.config.clock.monotonic_micros()
     }
 
-    /// What we allow each peer.
+    /// Returns the limits that this node applies to each peer.
     pub(crate) fn window(&self) -> ReceiveWindow {
         let limits = &self.config.limits;
         ReceiveWindow {
@@ -68,30 +68,30 @@ impl Node {
         }
     }
 
-    /// Counts a connection that came to nothing, or a session's end, and logs it once.
+    /// Counts and logs a failed connection or the end of a session.
     pub(crate) fn note(&self, fault: PeerFault, whom: &dyn std::fmt::Display) {
-        self.counters.faults.note(fault, (&self.config.network, whom), self.now_micros());
+        self.counters.faults.note(fault, &self.config.network, whom, self.now_micros());
     }
 
-    /// Takes a batch from the gateway.
+    /// Processes a batch received by the gateway.
     pub(crate) fn receive(&self, batch: &[u8]) {
         PeerCounters::add(&self.counters.batches_received);
         let Ok((token, reader)) = BatchReader::new(batch) else {
             return PeerCounters::add(&self.counters.batches_stale);
         };
-        // Of a session that is over, or of nobody: there is no one to answer.
+        // The token is unknown or belongs to an ended session, so no response can be sent.
         let Some(session) = self.directory.session_of(token) else {
             return PeerCounters::add(&self.counters.batches_stale);
         };
-        // A panic must not take the gateway, and with it all peers, along (LIVE-1).
-        let take = AssertUnwindSafe(|| self.take_items(&session, reader));
+        // A panic must not stop the gateway, which would disconnect all peers (LIVE-1).
+        let take = AssertUnwindSafe(|| self.process_items(&session, reader));
         if !matches!(catch_unwind(take), Ok(Ok(()))) {
             session.end(PeerFault::MalformedFrame);
         }
         session.meter.take_batch();
     }
 
-    fn take_items(
+    fn process_items(
         &self,
         session: &Arc<PeerSession>,
         mut reader: BatchReader<'_>,
@@ -105,16 +105,20 @@ impl Node {
                 BatchItem::Request { id, deadline_ms, bytes } => {
                     let admit = |bytes| session.work.enter(bytes);
                     let kept = session.inbound().requests.finish(id, bytes, admit)?;
-                    handler::take(&desk, session, IncomingRequest { id, deadline_ms, kept });
+                    handler::dispatch_request(
+                        &desk,
+                        session,
+                        IncomingRequest { id, deadline_ms, kept },
+                    );
                 }
                 BatchItem::ReplyPart(part) => self.take_reply_part(session, part)?,
                 BatchItem::Reply { id, bytes } => {
-                    let admit = |bytes| self.totals.answers.enter(bytes as u64);
+                    let admit = |bytes| self.totals.answers.try_reserve_permit(bytes as u64);
                     let kept = session.inbound().replies.finish(id, bytes, admit)?;
                     self.take_reply(session, id, kept);
                 }
                 BatchItem::Refusal { id, code, retry_after_ms } => {
-                    session.answered(id, Err(refusal(code, retry_after_ms)));
+                    session.complete_call(id, Err(refusal_to_error(code, retry_after_ms)));
                 }
                 BatchItem::Ping { sent_at_micros } => {
                     session.send(BatchItem::Pong { sent_at_micros })
@@ -143,7 +147,7 @@ impl Node {
         session: &PeerSession,
         part: MessagePart<'_>,
     ) -> Result<(), MalformedBatch> {
-        let admit = |bytes| self.totals.answers.enter(bytes as u64);
+        let admit = |bytes| self.totals.answers.try_reserve_permit(bytes as u64);
         let bytes_max = self.config.limits.message_bytes_max;
         session.inbound().replies.part(part, bytes_max, admit)
     }
@@ -156,24 +160,24 @@ impl Node {
                 Err(PeerError::ReplyRefused)
             }
         };
-        session.answered(id, result);
+        session.complete_call(id, result);
     }
 
-    /// Runs a session until it has ended and is put away.
-    pub(crate) async fn run(self: Arc<Self>, agreed: Agreed) {
-        let Agreed { session, start, ready, open_by } = agreed;
+    /// Runs a session until it has ended and been cleaned up.
+    pub(crate) async fn run(self: Arc<Self>, agreed: AgreedSession) {
+        let AgreedSession { session, start, ready, open_by } = agreed;
         let host = Actor::spawn(None, SessionHost, start).await;
         let fault = match host {
             Ok((host, mut link)) => {
                 let opened = tokio::time::timeout_at(open_by, ready).await;
                 match opened {
-                    Ok(Ok(gateway)) => self.carry(&session, &gateway, &mut link).await,
+                    Ok(Ok(gateway)) => self.drive_session(&session, &gateway, &mut link).await,
                     Ok(Err(_)) => session.end(PeerFault::Closed),
                     Err(_) => session.end(PeerFault::Timeout),
                 }
                 let fault = session.ended().await;
                 let patience = Duration::from_millis(LINK_END_MS_MAX);
-                // Cutting the stream ends the actors in order; killing them is the last resort.
+                // Closing the stream stops the actors cleanly. Kill them only as a last resort.
                 if !link.is_finished() && tokio::time::timeout(patience, &mut link).await.is_err() {
                     host.kill();
                 }
@@ -192,15 +196,15 @@ impl Node {
         self.running.fetch_sub(1, Ordering::AcqRel);
     }
 
-    /// Sends and beats until the session ends.
-    async fn carry(
+    /// Sends batches and heartbeats until the session ends.
+    async fn drive_session(
         &self,
         session: &Arc<PeerSession>,
         gateway: &ActorRef<GatewayMessage>,
         link: &mut tokio::task::JoinHandle<()>,
     ) {
         if self.is_draining.load(Ordering::Acquire) {
-            // Let in just before the network began to end.
+            // The session was accepted just before the network started to shut down.
             return session.end(PeerFault::ShuttingDown);
         }
         if !session.open(self.now_micros()) {
@@ -220,7 +224,7 @@ impl Node {
                 _ = &mut ended => return,
                 _ = &mut *link => return session.end(PeerFault::Closed),
                 () = session.wake.notified() => {
-                    // Whoever else is about to call in this turn joins the batch.
+                    // Yield, so that other tasks that are about to call can join this batch.
                     tokio::task::yield_now().await;
                     if !self.send_ready(session, gateway) {
                         return session.end(PeerFault::Closed);
@@ -236,7 +240,8 @@ impl Node {
         }
     }
 
-    /// Hands batches over while few are on their way. False when the link is down.
+    /// Passes batches to the transport until the limit of unwritten batches is reached. Returns
+    /// `false` if the link is down.
     fn send_ready(&self, session: &PeerSession, gateway: &ActorRef<GatewayMessage>) -> bool {
         while session.batches_unwritten() < BATCHES_UNWRITTEN_MAX {
             let Some(batch) = session.next_batch() else { return true };
@@ -250,7 +255,7 @@ impl Node {
     }
 }
 
-fn refusal(code: RefusalCode, retry_after_ms: u32) -> PeerError {
+fn refusal_to_error(code: RefusalCode, retry_after_ms: u32) -> PeerError {
     match code {
         RefusalCode::Overloaded => PeerError::Overloaded { retry_after_ms },
         RefusalCode::Malformed => PeerError::Malformed,
@@ -261,7 +266,7 @@ fn refusal(code: RefusalCode, retry_after_ms: u32) -> PeerError {
     }
 }
 
-/// Counts the beats since something was heard.
+/// Counts the heartbeat ticks since data was last received.
 struct SilenceTimer {
     reads: u64,
     ticks: u32,
@@ -273,7 +278,7 @@ impl SilenceTimer {
         Self { reads: session.meter.reads(), ticks: 0, ticks_max }
     }
 
-    /// Nothing came, or nothing could be taken.
+    /// Returns the cause of the silence: either the peer sent nothing, or this node paused reading.
     fn cause(&self, session: &PeerSession) -> PeerFault {
         if session.meter.is_behind() { PeerFault::NoRoom } else { PeerFault::Dead }
     }

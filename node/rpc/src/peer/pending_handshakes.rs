@@ -1,6 +1,6 @@
-//! Connections that are not authenticated yet. Their number is limited, and a new one beyond the
-//! limit closes the oldest: a peer authenticates within milliseconds, so silent connections never
-//! keep a peer out (LIM-1, LIVE-1).
+//! Tracks connections that are not authenticated yet. Their number is limited, and a new connection
+//! beyond the limit closes the oldest. A peer authenticates within milliseconds, so idle
+//! connections cannot lock it out (LIM-1, LIVE-1).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,7 @@ pub(crate) struct PendingHandshakes {
 #[derive(Default)]
 struct HandshakeSlots {
     next_number: u64,
-    /// By age; dropping the sender closes the connection.
+    /// The pending handshakes, oldest first. Dropping a sender closes its connection.
     present: BTreeMap<u64, oneshot::Sender<()>>,
 }
 
@@ -37,7 +37,7 @@ impl PendingHandshakes {
         self.inside.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes one more in, and puts the oldest out if there is no place.
+    /// Registers a new handshake, evicting the oldest if the limit is exceeded.
     pub(crate) fn enter(self: &Arc<Self>) -> PendingHandshake {
         let (stays, put_out) = oneshot::channel();
         let mut inside = self.inside();
@@ -52,9 +52,9 @@ impl PendingHandshakes {
 }
 
 impl PendingHandshake {
-    /// Ends when the connection has to be closed.
-    pub(crate) async fn put_out(&mut self) {
-        // Nobody sends: an error is a place that was taken away.
+    /// Completes when the handshake is evicted and its connection must be closed.
+    pub(crate) async fn wait_for_eviction(&mut self) {
+        // No value is ever sent. The sender is dropped on eviction.
         drop((&mut self.put_out).await);
     }
 }
@@ -72,10 +72,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_makes_room() {
+    fn oldest_handshake_is_evicted() {
         let strangers = PendingHandshakes::new(2);
         let mut crowd: Vec<_> = (0..3).map(|_| strangers.enter()).collect();
-        let is_out = |stranger: &mut PendingHandshake| stranger.put_out().now_or_never().is_some();
+        let is_out =
+            |stranger: &mut PendingHandshake| stranger.wait_for_eviction().now_or_never().is_some();
         assert_eq!(crowd.iter_mut().map(is_out).collect::<Vec<_>>(), [true, false, false]);
         crowd.remove(1);
         crowd.push(strangers.enter());

@@ -1,6 +1,6 @@
-//! One session with a peer: the calls that wait for their answers, the credits, what is ready to
-//! be sent. Everything here is bounded by the window that both sides agreed on (LIM-1), and ends
-//! with the session: an answer cannot meet a call of another session.
+//! A session with a peer: the calls waiting for responses, the credits and the send queue. All of
+//! it is bounded by the window that both sides agreed on (LIM-1) and is discarded when the session
+//! ends, so a response cannot match a call of another session.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,26 +20,26 @@ use super::limits::{BATCH_BYTES, PeerLimits, RETRY_AFTER_MS};
 use super::metrics::PeerCounters;
 use super::stream::Meter;
 
-/// What a call ends with.
+/// The result of a call.
 pub(crate) type CallResult = Result<CallReply, PeerError>;
 
-/// An answer, and the room that it takes until its caller has it.
+/// A response, with the budget permit that it holds until the caller collects it.
 pub(crate) struct CallReply {
     pub(crate) bytes: Vec<u8>,
     pub(crate) room: BudgetPermit,
 }
 
-/// What the sessions of a network may hold together (LIM-1).
+/// The budgets shared by all sessions of a network (LIM-1).
 pub(crate) struct NetworkBudgets {
-    /// Bytes of calls in flight.
+    /// Bytes of outgoing calls in flight.
     pub(crate) calls: Arc<Budget>,
-    /// Requests in work.
+    /// The number of incoming requests in progress.
     pub(crate) work_requests: Arc<Budget>,
-    /// Bytes of requests in work.
+    /// Bytes of incoming requests in progress.
     pub(crate) work: Arc<Budget>,
-    /// Bytes of replies that wait to be sent.
+    /// Bytes of replies queued for sending.
     pub(crate) replies: Arc<Budget>,
-    /// Bytes of answers that nobody has taken yet.
+    /// Bytes of responses that their callers have not collected yet.
     pub(crate) answers: Arc<Budget>,
 }
 
@@ -55,21 +55,22 @@ impl NetworkBudgets {
     }
 }
 
-/// What a session is made of.
+/// The components of a session.
 pub(crate) struct SessionParts {
     pub(crate) peer: PeerId,
-    /// The peer's incarnation.
+    /// The peer's incarnation number.
     pub(crate) incarnation: u64,
-    /// Who opened the connection.
+    /// The node that opened the connection.
     pub(crate) initiator: PeerId,
-    /// Tells the sessions of this process apart; also the cluster crate's number of the node.
+    /// The session number, unique in this process. The cluster crate also uses it as the remote
+    /// node's number.
     pub(crate) number: u64,
     pub(crate) token: SessionToken,
-    /// What both sides allow.
+    /// The limits that both sides agreed on.
     pub(crate) window: ReceiveWindow,
-    /// Bytes of calls to this peer.
+    /// The byte budget for calls to this peer.
     pub(crate) calls: Arc<Budget>,
-    /// Bytes of replies to this peer.
+    /// The byte budget for replies to this peer.
     pub(crate) replies: Arc<Budget>,
     pub(crate) reply_bytes_waiting_max: u32,
     pub(crate) meter: Arc<Meter>,
@@ -96,14 +97,14 @@ impl std::ops::Deref for PeerSession {
     }
 }
 
-/// How far a session is.
+/// The lifecycle phase of a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
     Opening,
     Open {
         since_micros: u64,
     },
-    /// The peer is shutting down: what is under way ends, nothing new begins.
+    /// The peer is shutting down. Running calls finish, but no new calls start.
     Leaving {
         since_micros: u64,
     },
@@ -114,7 +115,7 @@ struct SessionState {
     phase: Phase,
     calls: BTreeMap<u64, PendingCall>,
     batches: Batches,
-    /// Batches that were handed to the cluster crate.
+    /// The number of batches passed to the cluster crate.
     handed: u64,
 }
 
@@ -124,22 +125,23 @@ struct PendingCall {
 }
 
 impl PendingCall {
-    /// Gives the credit back before the caller gets the answer: it may call again at once.
+    /// Delivers the result. The credit is released first, so that the caller can call again
+    /// immediately.
     fn finish(self, result: CallResult) {
         drop(self.room);
-        // Nobody listens when the deadline was over, or the caller has gone.
+        // The receiver is gone if the deadline has expired or the caller dropped the call.
         drop(self.answer.send(result));
     }
 }
 
-/// Messages of the peer that are not complete yet.
+/// The partially received messages from the peer.
 #[derive(Default)]
 pub(crate) struct Inbound {
     pub(crate) requests: Assembly<RequestPermit>,
     pub(crate) replies: Assembly<BudgetPermit>,
 }
 
-/// What goes back for a request.
+/// The response to a request.
 pub(crate) enum RequestAnswer<'a> {
     Reply(&'a [u8]),
     Refusal { code: RefusalCode, retry_after_ms: u32 },
@@ -167,7 +169,8 @@ impl PeerSession {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What came in parts. Only the gateway asks, and whoever ends the session.
+    /// Locks the partially received messages. Only the gateway and the code that ends the session
+    /// use them.
     pub(crate) fn inbound(&self) -> MutexGuard<'_, Inbound> {
         self.inbound.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -176,23 +179,23 @@ impl PeerSession {
         self.lock().phase
     }
 
-    /// Calls that wait for their answers.
+    /// Returns the number of calls waiting for a response.
     pub(crate) fn calls_in_flight(&self) -> usize {
         self.lock().calls.len()
     }
 
-    /// Whether everything that was ready has been written.
+    /// Returns whether all queued batches have been written.
     pub(crate) fn is_flushed(&self) -> bool {
         let state = self.lock();
         state.batches.is_empty() && self.meter.batches_written() >= state.handed
     }
 
-    /// Batches that are on their way to the connection.
+    /// Returns the number of batches passed to the transport but not yet written.
     pub(crate) fn batches_unwritten(&self) -> u64 {
         self.lock().handed.saturating_sub(self.meter.batches_written())
     }
 
-    /// The last measured time to the peer and back; zero before the first.
+    /// Returns the latest measured round-trip time, or zero before the first measurement.
     pub(crate) fn round_trip_micros(&self) -> u64 {
         self.round_trip_micros.load(Ordering::Relaxed)
     }
@@ -201,7 +204,7 @@ impl PeerSession {
         self.round_trip_micros.store(micros, Ordering::Relaxed);
     }
 
-    /// Lets calls in. False when the session is over already.
+    /// Opens the session for calls. Returns `false` if the session has already ended.
     pub(crate) fn open(&self, since_micros: u64) -> bool {
         let mut state = self.lock();
         if state.phase == Phase::Opening {
@@ -210,7 +213,7 @@ impl PeerSession {
         matches!(state.phase, Phase::Open { .. } | Phase::Leaving { .. })
     }
 
-    /// Notes that the peer is leaving.
+    /// Records that the peer is shutting down.
     pub(crate) fn set_leaving(&self) {
         let mut state = self.lock();
         if let Phase::Open { since_micros } = state.phase {
@@ -218,7 +221,7 @@ impl PeerSession {
         }
     }
 
-    /// Puts a request in line. Requests are sent in the order in which this is called.
+    /// Queues a request. Requests are sent in the order in which this is called.
     pub(crate) fn call(
         &self,
         request: &[u8],
@@ -233,7 +236,8 @@ impl PeerSession {
             PeerCounters::add(&self.counters.calls_overloaded);
             PeerError::Overloaded { retry_after_ms: RETRY_AFTER_MS }
         };
-        let room = self.parts.calls.enter(request.len() as u64).ok_or_else(overloaded)?;
+        let room =
+            self.parts.calls.try_reserve_permit(request.len() as u64).ok_or_else(overloaded)?;
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let item = BatchItem::Request { id, deadline_ms, bytes: request };
         let cargo = Outgoing::new(self.token, item, None);
@@ -256,8 +260,8 @@ impl PeerSession {
         Ok(answered)
     }
 
-    /// Ends a call by what the peer answered, and gives its credit back.
-    pub(crate) fn answered(&self, id: u64, result: CallResult) {
+    /// Completes a call with the peer's response and releases its credit.
+    pub(crate) fn complete_call(&self, id: u64, result: CallResult) {
         let waiting = self.lock().calls.remove(&id);
         match waiting {
             Some(waiting) => waiting.finish(result),
@@ -265,7 +269,7 @@ impl PeerSession {
         }
     }
 
-    /// Puts an answer in line; one for which there is no room becomes a refusal.
+    /// Queues a response. A reply that exceeds the budget is replaced by a refusal.
     pub(crate) fn answer(&self, id: u64, answer: RequestAnswer<'_>, permit: Option<RequestPermit>) {
         let refusal = |code, retry_after_ms| {
             let item = BatchItem::Refusal { id, code, retry_after_ms };
@@ -273,7 +277,7 @@ impl PeerSession {
         };
         let cargo = match answer {
             RequestAnswer::Refusal { code, retry_after_ms } => refusal(code, retry_after_ms),
-            RequestAnswer::Reply(bytes) => match self.reply_room(bytes.len()) {
+            RequestAnswer::Reply(bytes) => match self.reserve_reply_budget(bytes.len()) {
                 Some(room) => Outgoing::new(self.token, BatchItem::Reply { id, bytes }, Some(room)),
                 None => {
                     PeerCounters::add(&self.counters.replies_refused);
@@ -284,17 +288,17 @@ impl PeerSession {
         self.put(cargo, permit);
     }
 
-    fn reply_room(&self, bytes: usize) -> Option<BudgetPermit> {
+    fn reserve_reply_budget(&self, bytes: usize) -> Option<BudgetPermit> {
         let max = usize::try_from(self.window.message_bytes_max).unwrap_or(usize::MAX);
-        if bytes > max { None } else { self.replies.enter(bytes as u64) }
+        if bytes > max { None } else { self.replies.try_reserve_permit(bytes as u64) }
     }
 
-    /// Puts a small item in line.
+    /// Queues a small item.
     pub(crate) fn send(&self, item: BatchItem<'_>) {
         self.put(Outgoing::new(self.token, item, None), None);
     }
 
-    /// Puts an item in line. A peer that makes us answer and reads nothing is cut (LIM-1).
+    /// Queues an item. Disconnects a peer that triggers responses without reading them (LIM-1).
     fn put(&self, cargo: Outgoing<'_>, permit: Option<RequestPermit>) {
         let mut state = self.lock();
         if matches!(state.phase, Phase::Ended(_)) {
@@ -302,8 +306,10 @@ impl PeerSession {
         }
         state.batches.push(cargo);
         let is_flooded = state.batches.bytes() > self.flood_bytes();
-        // Before the answer can leave, or the peer's next request might find the permit taken;
-        // not before it is in line, or a network that shuts down would think that all is done.
+        // The permit must be released exactly here. If it were released after the response can be
+        // sent, the peer's next request might find it still held. If it were released before the
+        // response is queued, a network that is shutting down could conclude too early that it is
+        // idle.
         drop(permit);
         drop(state);
         if is_flooded {
@@ -312,15 +318,15 @@ impl PeerSession {
         self.wake.notify_one();
     }
 
-    /// More than well-behaved sides can ever have waiting: all calls and all replies, and what
-    /// goes with each of them and with each of their parts.
+    /// Returns a queue size that well-behaved peers never exceed: all calls and replies, plus the
+    /// overhead of each item and part.
     fn flood_bytes(&self) -> usize {
         let bytes = u64::from(self.window.bytes_max) + u64::from(self.reply_bytes_waiting_max);
         let items = (u64::from(self.window.requests_max) * 128).max(BATCH_BYTES as u64);
         usize::try_from(bytes + bytes / 512 + items).unwrap_or(usize::MAX)
     }
 
-    /// Sends a heartbeat, unless so much is queued that the peer will hear from this node anyway.
+    /// Sends a heartbeat, unless queued data will reach the peer anyway.
     pub(crate) fn ping(&self, now_micros: u64) {
         let is_idle = self.lock().batches.is_empty();
         if is_idle {
@@ -328,7 +334,7 @@ impl PeerSession {
         }
     }
 
-    /// The next batch to send.
+    /// Removes and returns the next batch to send.
     pub(crate) fn next_batch(&self) -> Option<Vec<u8>> {
         let mut state = self.lock();
         let batch = state.batches.pop()?;
@@ -336,9 +342,10 @@ impl PeerSession {
         Some(batch)
     }
 
-    /// Ends the session; the first reason stays. Calls end with an unknown outcome.
+    /// Ends the session. Only the first reason is recorded. Pending calls fail with an unknown
+    /// outcome.
     pub(crate) fn end(&self, fault: PeerFault) {
-        // The stream knows better why it was closed.
+        // Prefer the stream's own fault, which is more specific.
         let fault = self.meter.fault().unwrap_or(fault);
         let calls = {
             let mut state = self.lock();

@@ -1,6 +1,6 @@
-//! The connection as the cluster crate sees it: our own stream, encrypted or not, with a meter that
-//! records when the peer last sent something, how many batches were really written, and whether a
-//! frame broke the protocol; and a way to close it at once.
+//! The connection as passed to `ractor_cluster`: the plaintext or TLS stream, wrapped in a meter.
+//! The meter records when the peer last sent data, how many batches were actually written and
+//! whether a frame violated the protocol. It can also close the connection immediately.
 
 use std::io;
 use std::pin::Pin;
@@ -9,8 +9,8 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
 use futures::task::AtomicWaker;
-use node_env::{BoxedDuplex, Clock};
 use ractor_cluster::{BoxRead, BoxWrite, ClusterBidiStream};
+use schema_env::{BoxedDuplex, Clock};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, ReadHalf, WriteHalf};
 use tokio::sync::Notify;
 
@@ -18,17 +18,17 @@ use super::fault::PeerFault;
 use super::frames::FrameMeter;
 use super::limits::BATCHES_UNTAKEN_MAX;
 
-/// What is known of a connection while it is used.
+/// The live statistics and state of a connection.
 pub(crate) struct Meter {
     clock: Arc<dyn Clock>,
     frame_bytes_max: u64,
-    /// Grows with each successful read.
+    /// The number of successful reads.
     reads: AtomicU64,
     heard_at_micros: AtomicU64,
     batches_written: AtomicU64,
     batches_read: AtomicU64,
     batches_taken: AtomicU64,
-    /// Told when a batch has been written.
+    /// Notified when a batch has been written.
     progress: Arc<Notify>,
     fault: OnceLock<PeerFault>,
     is_cut: AtomicBool,
@@ -54,53 +54,54 @@ impl Meter {
         }
     }
 
-    /// How often something was heard.
+    /// Returns the number of reads that received data.
     pub(crate) fn reads(&self) -> u64 {
         self.reads.load(Ordering::Relaxed)
     }
 
-    /// When something was heard last, monotonic microseconds.
+    /// Returns the time at which data was last received, in monotonic microseconds.
     pub(crate) fn heard_at_micros(&self) -> u64 {
         self.heard_at_micros.load(Ordering::Relaxed)
     }
 
-    /// Batches that the connection has taken over.
+    /// Returns the number of batches written to the connection.
     pub(crate) fn batches_written(&self) -> u64 {
         self.batches_written.load(Ordering::Acquire)
     }
 
-    /// Notes that the gateway has dealt with a batch.
+    /// Records that the gateway has processed a batch.
     pub(crate) fn take_batch(&self) {
         self.batches_taken.fetch_add(1, Ordering::AcqRel);
         self.reader.wake();
     }
 
-    /// Whether so much was read and not yet dealt with that reading waits: the cluster's queues
-    /// between the two have no bound of their own (LIM-1).
+    /// Returns whether reading is paused because too many batches are unprocessed. The pause is
+    /// needed because the queues of `ractor_cluster` between the connection and the gateway are
+    /// unbounded (LIM-1).
     pub(crate) fn is_behind(&self) -> bool {
         let read = self.batches_read.load(Ordering::Acquire);
         read.saturating_sub(self.batches_taken.load(Ordering::Acquire)) >= BATCHES_UNTAKEN_MAX
     }
 
-    /// What was wrong with the connection, if anything was.
+    /// Returns the connection's protocol fault, if any.
     pub(crate) fn fault(&self) -> Option<PeerFault> {
         self.fault.get().copied()
     }
 
-    /// Ends the connection in both directions; whoever reads or writes is woken.
+    /// Closes the connection in both directions and wakes its reader and writer.
     pub(crate) fn cut(&self) {
         self.is_cut.store(true, Ordering::Release);
         self.reader.wake();
         self.writer.wake();
     }
 
-    fn heard(&self) {
+    fn record_read(&self) {
         self.reads.fetch_add(1, Ordering::Relaxed);
         self.heard_at_micros.store(self.clock.monotonic_micros(), Ordering::Relaxed);
     }
 
     fn fail(&self, fault: PeerFault) -> io::Error {
-        // The first fault is the cause of the others.
+        // Keep only the first fault, because it is the cause of any later ones.
         let _first = self.fault.get_or_init(|| fault);
         io::Error::new(io::ErrorKind::InvalidData, fault.word())
     }
@@ -145,7 +146,7 @@ impl AsyncRead for MeteredRead {
         let this = &mut *self;
         this.meter.reader.register(context.waker());
         if this.meter.is_cut.load(Ordering::Acquire) {
-            // As if the other side had closed: the cluster's actors then end in their usual order.
+            // Report end of file, so that the cluster crate's actors stop in their normal order.
             return Poll::Ready(Ok(()));
         }
         if this.meter.is_behind() {
@@ -159,7 +160,7 @@ impl AsyncRead for MeteredRead {
         if heard.is_empty() {
             return Poll::Ready(Ok(()));
         }
-        this.meter.heard();
+        this.meter.record_read();
         if let Err(fault) = this.frames.feed(heard, this.meter.frame_bytes_max) {
             buffer.set_filled(before);
             return Poll::Ready(Err(this.meter.fail(fault)));
@@ -190,7 +191,7 @@ impl AsyncWrite for MeteredWrite {
             Ok(written) => written,
             Err(error) => return Poll::Ready(Err(error)),
         };
-        // What we write ourselves is not judged by size: the other side does that.
+        // Outgoing frames have no size check here, because the other side enforces the limit.
         if let Err(fault) = this.frames.feed(&bytes[..written], u64::MAX) {
             return Poll::Ready(Err(this.meter.fail(fault)));
         }

@@ -1,12 +1,13 @@
-//! Mutual TLS between nodes: one authority for the cluster, a certificate per node whose subject
-//! alternative name is the node's id. TLS 1.3 only, no resumption: each session proves both sides.
-//! Which network a connection is for is a protocol inside TLS, so none ends up in another.
+//! Mutual TLS between nodes. The cluster has one CA, and each node has a certificate whose subject
+//! alternative name is the node id. Only TLS 1.3 is used, without resumption, so every session
+//! authenticates both sides. The ALPN protocol name identifies the network, so a connection cannot
+//! be accepted by a different network.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use node_auth::certificates::{self, CertificateClock};
-use node_env::{BoxedDuplex, BoxedStream, Clock};
+use schema_env::{BoxedDuplex, BoxedStream, Clock};
 use tokio_rustls::rustls::client::{Resumption, verify_server_name};
 use tokio_rustls::rustls::crypto::{CryptoProvider, aws_lc_rs};
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -22,10 +23,10 @@ use super::error::PeerStartError;
 use super::fault::PeerFault;
 use super::id::{PeerId, STORE_CERTIFICATE_NAME};
 
-/// What the secret of a session is derived for.
+/// The TLS exporter label used to derive the session secret.
 const SECRET_LABEL: &[u8] = b"EXPORTER-medulla-peer-session";
 
-/// Whose certificate a process shows.
+/// The identity that a process presents in its certificate.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum CertificateRole {
     Node(PeerId),
@@ -52,29 +53,29 @@ impl CertificateRole {
 /// How the connections of a network are protected.
 #[derive(Clone)]
 pub(crate) enum Protection {
-    /// TLS with certificates on both sides.
+    /// Mutual TLS.
     Tls { acceptor: TlsAcceptor, connector: TlsConnector, protocol: &'static [u8] },
-    /// None: development on loopback.
+    /// No protection, for development on loopback addresses.
     Plaintext,
 }
 
-/// A connection whose other side is proven, as far as the protection goes.
+/// An established connection. The peer is authenticated unless the connection is plaintext.
 pub(crate) struct Protected {
     pub(crate) stream: BoxedDuplex,
-    /// Known to both sides of this connection and to nobody else; zeros in plaintext.
+    /// A secret shared only by the two ends of this connection; all zeros for plaintext.
     pub(crate) secret: [u8; 32],
-    /// The other side's certificate.
+    /// The peer's certificate.
     certificate: Option<CertificateDer<'static>>,
 }
 
 impl Protected {
-    /// Which node the other side has proven to be; nothing in plaintext.
+    /// Returns the authenticated peer node, or `None` for a plaintext connection.
     pub(crate) fn peer(&self) -> Result<Option<PeerId>, PeerFault> {
         self.certificate.as_ref().map(node_of).transpose()
     }
 
-    /// Checks that the other side is who it says.
-    pub(crate) fn is(&self, peer: PeerId) -> Result<(), PeerFault> {
+    /// Checks that the peer's certificate, if any, matches its claimed id.
+    pub(crate) fn verify_peer(&self, peer: PeerId) -> Result<(), PeerFault> {
         match self.peer()? {
             Some(proven) if proven != peer => Err(PeerFault::WrongIdentity),
             Some(_) | None => Ok(()),
@@ -83,16 +84,18 @@ impl Protected {
 }
 
 impl PeerSecurity {
-    /// The node that the own certificate is for; nothing without one, or with one for no node.
+    /// Returns the node named in the local certificate, or `None` if there is no certificate or it
+    /// does not name a node.
     #[must_use]
-    pub fn certified(&self) -> Option<PeerId> {
+    pub fn certified_peer_id(&self) -> Option<PeerId> {
         let Self::MutualTls(files) = self else { return None };
         let chain = certificates::chain(&files.certificate_chain_pem, "certificate").ok()?;
         node_of(chain.first()?).ok()
     }
 }
 
-/// The one node that a certificate is for. One for several would let a node be another.
+/// Returns the single node that a certificate names. A certificate for several nodes is rejected
+/// because it would allow impersonation.
 fn node_of(certificate: &CertificateDer<'_>) -> Result<PeerId, PeerFault> {
     let parsed = EndEntityCert::try_from(certificate).map_err(|_| PeerFault::WrongIdentity)?;
     let mut nodes = parsed.valid_dns_names().filter_map(PeerId::from_certificate_name);
@@ -120,12 +123,12 @@ impl Protection {
     ) -> Result<Self, PeerStartError> {
         match security {
             PeerSecurity::InsecureDevelopment => Ok(Self::Plaintext),
-            PeerSecurity::MutualTls(files) => mutual(files, own, protocol, clock),
+            PeerSecurity::MutualTls(files) => mutual_tls_protection(files, own, protocol, clock),
         }
     }
 
-    /// Without protection the other side must be within this machine.
-    pub(crate) fn check_reach(&self, other: SocketAddr) -> Result<(), PeerFault> {
+    /// Checks that a plaintext connection has a loopback peer address.
+    pub(crate) fn check_plaintext_peer(&self, other: SocketAddr) -> Result<(), PeerFault> {
         if matches!(self, Self::Plaintext) && !other.ip().is_loopback() {
             return Err(PeerFault::NotLoopback);
         }
@@ -135,42 +138,42 @@ impl Protection {
     /// Encrypts an incoming connection.
     pub(crate) async fn accept(&self, stream: BoxedStream) -> Result<Protected, PeerFault> {
         match self {
-            Self::Plaintext => Ok(plain(stream)),
+            Self::Plaintext => Ok(plaintext_connection(stream)),
             Self::Tls { acceptor, protocol, .. } => {
                 let stream = acceptor.accept(stream).await.map_err(|e| PeerFault::of_io(&e))?;
                 let (_, session) = stream.get_ref();
                 let secret = session.export_keying_material([0; 32], SECRET_LABEL, None);
-                let proof = proof(session, protocol, secret.ok())?;
+                let proof = verify_handshake(session, protocol, secret.ok())?;
                 Ok(Protected::new(Box::new(stream), proof))
             }
         }
     }
 
-    /// Protects a connection that we opened, and checks that the other side has this name.
+    /// Secures an outgoing connection and verifies that the peer's certificate matches `name`.
     pub(crate) async fn connect(
         &self,
         stream: BoxedStream,
         name: &str,
     ) -> Result<Protected, PeerFault> {
         match self {
-            Self::Plaintext => Ok(plain(stream)),
+            Self::Plaintext => Ok(plaintext_connection(stream)),
             Self::Tls { connector, protocol, .. } => {
                 let connecting = connector.connect(server_name(name)?, stream);
                 let stream = connecting.await.map_err(|e| PeerFault::of_io(&e))?;
                 let (_, session) = stream.get_ref();
                 let secret = session.export_keying_material([0; 32], SECRET_LABEL, None);
-                let proof = proof(session, protocol, secret.ok())?;
+                let proof = verify_handshake(session, protocol, secret.ok())?;
                 Ok(Protected::new(Box::new(stream), proof))
             }
         }
     }
 }
 
-fn plain(stream: BoxedStream) -> Protected {
+fn plaintext_connection(stream: BoxedStream) -> Protected {
     Protected { stream, secret: [0; 32], certificate: None }
 }
 
-/// What a handshake showed.
+/// The session secret and peer certificate obtained from a handshake.
 struct HandshakeProof {
     secret: [u8; 32],
     certificate: CertificateDer<'static>,
@@ -182,12 +185,13 @@ impl Protected {
     }
 }
 
-fn proof(
+fn verify_handshake(
     session: &CommonState,
     protocol: &[u8],
     secret: Option<[u8; 32]>,
 ) -> Result<HandshakeProof, PeerFault> {
-    // A client that names no protocol is let through by the handshake.
+    // Check the protocol here, because the TLS handshake itself accepts a client that offers no
+    // ALPN protocol.
     if session.alpn_protocol() != Some(protocol) {
         return Err(PeerFault::OtherNetwork);
     }
@@ -197,7 +201,7 @@ fn proof(
     Ok(HandshakeProof { secret, certificate: certificate.clone() })
 }
 
-fn mutual(
+fn mutual_tls_protection(
     files: &TlsFiles,
     own: CertificateRole,
     protocol: &'static [u8],
@@ -209,31 +213,31 @@ fn mutual(
         }
     };
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let roots = certificates::authorities(&files.authorities_pem, "the authorities")
+    let roots = certificates::authorities(&files.authorities_pem, "the CA certificates")
         .map_err(PeerStartError::Certificates)?;
-    let chain = certificates::chain(&files.certificate_chain_pem, "the certificate of the node")
+    let chain = certificates::chain(&files.certificate_chain_pem, "the node certificate")
         .map_err(PeerStartError::Certificates)?;
     let key =
         certificates::private_key(&files.private_key_pem).map_err(PeerStartError::Certificates)?;
     if !chain.first().is_some_and(|leaf| own.is_named_in(leaf)) {
-        let text = format!("the certificate is not for {} alone", own.certificate_name());
+        let text = format!("the certificate must be issued for {} only", own.certificate_name());
         return Err(PeerStartError::Certificates(text));
     }
     let clock = Arc::new(CertificateClock(Arc::clone(clock)));
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()
-            .map_err(|error| failed("the authorities")(&error))?;
+            .map_err(|error| failed("the CA certificates")(&error))?;
     let mut server = ServerConfig::builder_with_details(Arc::clone(&provider), clock.clone())
         .with_protocol_versions(&[&version::TLS13])
         .map_err(|error| failed("TLS 1.3")(&error))?
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain.clone(), key.clone_key())
-        .map_err(|error| failed("the certificate of the node")(&error))?;
+        .map_err(|error| failed("the node certificate")(&error))?;
     server.alpn_protocols = vec![protocol.to_vec()];
     server.send_tls13_tickets = 0;
     server.session_storage = Arc::new(NoServerSessionStorage {});
-    let mut client = client(provider, clock, roots, (chain, key))?;
+    let mut client = client(provider, clock, roots, chain, key)?;
     client.alpn_protocols = vec![protocol.to_vec()];
     let connector = TlsConnector::from(Arc::new(client));
     Ok(Protection::Tls { acceptor: TlsAcceptor::from(Arc::new(server)), connector, protocol })
@@ -243,9 +247,10 @@ fn client(
     provider: Arc<CryptoProvider>,
     clock: Arc<CertificateClock>,
     roots: Arc<RootCertStore>,
-    (chain, key): (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>),
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
 ) -> Result<ClientConfig, PeerStartError> {
-    let failed = |error| PeerStartError::Certificates(format!("as a client: {error}"));
+    let failed = |error| PeerStartError::Certificates(format!("TLS client configuration: {error}"));
     let mut client = ClientConfig::builder_with_details(provider, clock)
         .with_protocol_versions(&[&version::TLS13])
         .map_err(failed)?

@@ -1,5 +1,5 @@
-//! Authenticated connections, incoming and outgoing. Accepting runs many handshakes concurrently
-//! and returns the first that is done.
+//! Authenticated incoming and outgoing connections. The listener runs handshakes concurrently and
+//! returns the first to complete.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
-use node_env::{BoxedDuplex, BoxedStream, Clock, Listener};
+use schema_env::{BoxedDuplex, BoxedStream, Clock, Listener};
 use tokio::time::timeout;
 
 use super::{SecuredConfig, io_error};
@@ -17,23 +17,23 @@ use crate::peer::pending_handshakes::{PendingHandshake, PendingHandshakes};
 use crate::peer::tls::{CertificateRole, Protected, Protection};
 use crate::peer::{PeerFault, PeerId, PeerSecurity, PeerStartError};
 
-/// Which network connections are for.
+/// The network that a connection belongs to.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct NetworkKind {
-    /// For logs and counters.
+    /// The name used in logs and counters.
     pub(super) name: &'static str,
-    /// The protocol inside TLS.
+    /// The ALPN protocol name.
     pub(super) protocol: &'static [u8],
 }
 
-/// A connection whose other side is proven.
-pub(super) struct ProvenConnection {
+/// A connection with an authenticated peer.
+pub(super) struct AuthenticatedConnection {
     pub(super) stream: BoxedDuplex,
-    /// Nothing in plaintext, and for what is no node.
+    /// `None` for plaintext connections and for peers that are not nodes.
     pub(super) peer: Option<PeerId>,
 }
 
-/// What shaking hands takes, on either side.
+/// The state needed for client and server handshakes.
 pub(super) struct Handshaker {
     network: NetworkKind,
     protection: Protection,
@@ -41,7 +41,7 @@ pub(super) struct Handshaker {
     strangers: Arc<PendingHandshakes>,
     faults: FaultCounters,
     clock: Arc<dyn Clock>,
-    carrier: Arc<dyn node_env::Network>,
+    carrier: Arc<dyn schema_env::Network>,
 }
 
 impl Handshaker {
@@ -52,7 +52,9 @@ impl Handshaker {
     ) -> Result<Arc<Self>, PeerStartError> {
         let times = config.handshake_ms_max;
         if times == 0 || config.handshakes_max == 0 {
-            return Err(PeerStartError::Config("no time or place for a handshake"));
+            return Err(PeerStartError::Config(
+                "handshake_ms_max and handshakes_max must be greater than 0",
+            ));
         }
         Ok(Arc::new(Self {
             network,
@@ -71,45 +73,46 @@ impl Handshaker {
             let dialled = self.carrier.connect(address).await;
             let stream = dialled.map_err(|_| PeerFault::Unreachable)?;
             let reached = stream.peer_address().map_err(|_| PeerFault::Closed)?;
-            self.protection.check_reach(reached)?;
+            self.protection.check_plaintext_peer(reached)?;
             self.protection.connect(stream, name).await
         };
         let connected = timeout(self.handshake, connecting).await;
         let connected = connected.unwrap_or(Err(PeerFault::Timeout));
-        connected.inspect_err(|fault| self.note(*fault, &address))
+        connected.inspect_err(|fault| self.record_fault(*fault, &address))
     }
 
-    /// Counts and logs a connection that came to nothing.
-    pub(super) fn note(&self, fault: PeerFault, whom: &dyn std::fmt::Display) {
-        self.faults.note(fault, (self.network.name, whom), self.clock.monotonic_micros());
+    /// Counts and logs a failed connection.
+    pub(super) fn record_fault(&self, fault: PeerFault, whom: &dyn std::fmt::Display) {
+        self.faults.note(fault, self.network.name, whom, self.clock.monotonic_micros());
     }
 
-    /// Names and values of the counters.
+    /// Returns the names and values of the counters.
     pub(super) fn metrics(&self) -> Vec<(String, u64)> {
         let name = |word| format!("medulla_{}_fault_{word}_total", self.network.name);
         self.faults.snapshot().map(|(word, count)| (name(word), count)).collect()
     }
 
-    async fn shake(
+    async fn accept_handshake(
         self: Arc<Self>,
-        (stream, address): (BoxedStream, SocketAddr),
+        stream: BoxedStream,
+        address: SocketAddr,
         mut stranger: PendingHandshake,
-    ) -> Result<ProvenConnection, (PeerFault, SocketAddr)> {
+    ) -> Result<AuthenticatedConnection, (PeerFault, SocketAddr)> {
         let proving = async {
-            self.protection.check_reach(address)?;
+            self.protection.check_plaintext_peer(address)?;
             let protected = self.protection.accept(stream).await?;
             let peer = protected.peer()?;
-            Ok(ProvenConnection { stream: protected.stream, peer })
+            Ok(AuthenticatedConnection { stream: protected.stream, peer })
         };
         let proven = tokio::select! {
             proven = timeout(self.handshake, proving) => proven.unwrap_or(Err(PeerFault::Timeout)),
-            () = stranger.put_out() => Err(PeerFault::NoRoom),
+            () = stranger.wait_for_eviction() => Err(PeerFault::NoRoom),
         };
         proven.map_err(|fault| (fault, address))
     }
 }
 
-/// Refuses plaintext on an address that others can reach.
+/// Rejects plaintext on a non-loopback address.
 pub(super) fn check_address(
     security: &PeerSecurity,
     address: SocketAddr,
@@ -132,18 +135,20 @@ pub(super) async fn listen(
     Ok(BoundListener { listener, address })
 }
 
-/// A listener and where it listens.
+/// A listener and its local address.
 pub(super) struct BoundListener {
     pub(super) listener: Box<dyn Listener>,
     pub(super) address: SocketAddr,
 }
 
-/// Accepts. Handshakes go on only while [`accept`](Self::accept) is waited for.
+/// A listener that authenticates connections. Handshakes only make progress while
+/// [`accept`](Self::accept) is awaited.
 pub(super) struct SecureListener {
     listener: Box<dyn Listener>,
     gate: Arc<Handshaker>,
-    shaking:
-        FuturesUnordered<BoxFuture<'static, Result<ProvenConnection, (PeerFault, SocketAddr)>>>,
+    shaking: FuturesUnordered<
+        BoxFuture<'static, Result<AuthenticatedConnection, (PeerFault, SocketAddr)>>,
+    >,
 }
 
 impl SecureListener {
@@ -151,38 +156,40 @@ impl SecureListener {
         Self { listener, gate, shaking: FuturesUnordered::new() }
     }
 
-    /// The next connection whose other side is proven. Dropping the future loses none.
-    pub(super) async fn accept(&mut self) -> io::Result<ProvenConnection> {
+    /// Returns the next authenticated connection. Cancel safe: dropping the future loses no
+    /// connection.
+    pub(super) async fn accept(&mut self) -> io::Result<AuthenticatedConnection> {
         loop {
             let shaken = tokio::select! {
                 Some(shaken) = self.shaking.next() => shaken,
                 accepted = self.listener.accept() => {
                     let stream = accepted?;
-                    // One that is gone already is nobody.
+                    // Skip a connection that has already closed.
                     let Ok(address) = stream.peer_address() else { continue };
                     let stranger = self.gate.strangers.enter();
-                    let shaking = Arc::clone(&self.gate).shake((stream, address), stranger);
+                    let shaking =
+                        Arc::clone(&self.gate).accept_handshake(stream, address, stranger);
                     self.shaking.push(Box::pin(shaking));
                     continue;
                 }
             };
             match shaken {
                 Ok(proven) => return Ok(proven),
-                Err((fault, address)) => self.gate.note(fault, &address),
+                Err((fault, address)) => self.gate.record_fault(fault, &address),
             }
         }
     }
 }
 
-/// What a dialled connection has to be proven to be.
+/// Connects to a node and verifies its identity.
 pub(super) async fn dial_node(
     gate: &Handshaker,
     peer: PeerId,
     address: &str,
 ) -> io::Result<Protected> {
     let protected = gate.connect(address, &peer.certificate_name()).await.map_err(io_error)?;
-    protected.is(peer).map_err(|fault| {
-        gate.note(fault, &peer);
+    protected.verify_peer(peer).map_err(|fault| {
+        gate.record_fault(fault, &peer);
         io_error(fault)
     })?;
     Ok(protected)

@@ -1,5 +1,5 @@
-//! Connections for Raft messages between nodes, separate from those of the entities, so that no
-//! large message delays a heartbeat.
+//! The transport for Raft messages between nodes. It is separate from entity traffic so that large
+//! messages cannot delay heartbeats.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use crate::peer::{PeerId, PeerStartError};
 
 const NETWORK: NetworkKind = NetworkKind { name: "raft", protocol: b"medulla-raft/1" };
 
-/// Connections between the Raft parts of nodes, in mutual TLS.
+/// Raft connections between nodes, over mutual TLS.
 pub struct RaftTransport {
     gate: Arc<Handshaker>,
     address: SocketAddr,
@@ -24,10 +24,11 @@ pub struct RaftTransport {
 }
 
 impl RaftTransport {
-    /// Binds the address of a node; port 0 takes any free one. Must be called on the runtime.
+    /// Binds the node's address; port 0 selects a free port. Must be called within the runtime.
     ///
     /// # Errors
-    /// [`PeerStartError`] when the configuration, the certificates or the address cannot be used.
+    /// Returns [`PeerStartError`] if the configuration, the certificates or the address cannot be
+    /// used.
     pub async fn bind(
         own: NodeId,
         address: SocketAddr,
@@ -46,7 +47,8 @@ impl RaftTransport {
         self.address
     }
 
-    /// Names and values of the counters: connections that came to nothing, by cause.
+    /// Returns a function that reports the failed-connection counters, one per cause, as names and
+    /// values.
     #[must_use]
     pub fn metrics(&self) -> Arc<dyn Fn() -> Vec<(String, u64)> + Send + Sync> {
         let gate = Arc::clone(&self.gate);
@@ -64,7 +66,7 @@ impl Transport for RaftTransport {
     fn connect<'a>(&'a self, peer: NodeId, address: &'a str) -> Connecting<'a> {
         Box::pin(async move {
             let protected = dial_node(&self.gate, PeerId::from(peer), address).await?;
-            // In plaintext nobody is proven.
+            // A plaintext connection has no authenticated peer.
             let proved_peer = protected.peer().ok().flatten().map(NodeId::from);
             Ok(Connection { stream: protected.stream, proved_peer })
         })

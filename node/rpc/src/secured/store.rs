@@ -1,6 +1,6 @@
-//! The way to the development store: its server shows a certificate for
-//! [`STORE_CERTIFICATE_NAME`], its clients prove that they are nodes of the cluster. A proven node
-//! is trusted to greet under its own client id.
+//! The transport for the development store. The server presents a certificate for
+//! [`STORE_CERTIFICATE_NAME`], and clients authenticate as nodes of the cluster. An authenticated
+//! node is trusted to send its own client id in the greeting.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use node_env::BoxedDuplex;
 use node_store_remote::{Acceptor, Connector};
+use schema_env::BoxedDuplex;
 
 use super::listener::{Handshaker, NetworkKind, SecureListener, check_address, listen};
 use super::{SecuredConfig, io_error};
@@ -25,10 +25,10 @@ pub struct StoreConnector {
 }
 
 impl StoreConnector {
-    /// A node's way to `host:port`; the name is looked up again for each connection.
+    /// Creates a connector for `host:port`. The host name is resolved for each connection.
     ///
     /// # Errors
-    /// [`PeerStartError`] when the configuration or the certificates cannot be used.
+    /// Returns [`PeerStartError`] if the configuration or the certificates cannot be used.
     pub fn new(
         own: PeerId,
         address: impl Into<String>,
@@ -49,7 +49,7 @@ impl Connector for StoreConnector {
     }
 }
 
-/// Accepts connections of nodes to the development store.
+/// Accepts connections from nodes to the development store.
 pub struct StoreAcceptor {
     listener: SecureListener,
     gate: Arc<Handshaker>,
@@ -57,10 +57,11 @@ pub struct StoreAcceptor {
 }
 
 impl StoreAcceptor {
-    /// Listens; port 0 is any free one. Must be called on the runtime.
+    /// Starts listening; port 0 selects a free port. Must be called within the runtime.
     ///
     /// # Errors
-    /// [`PeerStartError`] when the configuration, the certificates or the address cannot be used.
+    /// Returns [`PeerStartError`] if the configuration, the certificates or the address cannot be
+    /// used.
     pub async fn bind(address: SocketAddr, config: SecuredConfig) -> Result<Self, PeerStartError> {
         check_address(&config.security, address)?;
         let gate = Handshaker::new(NETWORK, CertificateRole::Store, config)?;
@@ -69,13 +70,14 @@ impl StoreAcceptor {
         Ok(Self { listener, gate, address: bound.address })
     }
 
-    /// Where it listens.
+    /// Returns the listening address.
     #[must_use]
     pub fn local_address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Names and values of the counters: connections that came to nothing, by cause.
+    /// Returns a function that reports the failed-connection counters, one per cause, as names and
+    /// values.
     #[must_use]
     pub fn metrics(&self) -> Arc<dyn Fn() -> Vec<(String, u64)> + Send + Sync> {
         let gate = Arc::clone(&self.gate);

@@ -1,6 +1,6 @@
-//! A push source for the alerts of all patients, or of those that a filter selects. While it is
-//! behind the follower it reads the store, then it listens. Positions count audit records, so the
-//! two join without gap or repeat.
+//! A push source for the alerts of all patients, or of those that match a filter. It reads the
+//! store until it has caught up with the shared audit log reader (`Follower`), then listens to that
+//! reader. Cursors count audit records, so the switch causes no gaps or duplicates.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use actors_patient::{Patient, Withheld};
 use actors_runtime::load;
 use capnp::capability::Promise;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use node_env::squeezed;
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
+use schema_env::squeezed;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
@@ -18,17 +18,17 @@ use schema_types::patient::{Alert, AlertCondition, EncounterStatus, PatientState
 use schema_wire::rpc_capnp as wire;
 use tokio::sync::broadcast;
 
-use super::follower::{AlertRecord, FollowerEvent, LoggedAlertChange};
-use super::in_order::read_on;
 use super::push::PushSource;
-use super::{AlertPosition, StartPosition, heads};
+use super::{AlertPosition, StartPosition};
 use crate::failure::Failure;
 use crate::limits::{FOLLOW_RECORDS_PER_TURN_MAX, PATIENTS_ASKED_AT_ONCE_MAX, PUSH_ITEMS_MAX};
 use crate::patient_ref::PatientRef;
 use crate::service::Service;
-use crate::show;
+use crate::service::follower::{AlertRecord, FollowerEvent, LoggedAlertChange, heads};
+use crate::service::in_order::read_log_page;
+use crate::to_wire;
 
-/// Which patients are wanted.
+/// Selects the patients whose alerts are pushed.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct AlertFilter {
     pub(crate) patient: Option<PatientRef>,
@@ -37,11 +37,11 @@ pub(crate) struct AlertFilter {
 }
 
 impl AlertFilter {
-    fn is_placed(&self) -> bool {
+    fn filters_by_location(&self) -> bool {
         !self.facility.is_empty() || !self.ward.is_empty()
     }
 
-    fn wants_place(&self, state: &PatientState) -> bool {
+    fn matches_location(&self, state: &PatientState) -> bool {
         let matches = |wanted: &str, is: &str| wanted.is_empty() || wanted == is;
         let open = state.encounters.values().filter(|stay| stay.status == EncounterStatus::Open);
         open.filter_map(|stay| stay.location.as_ref()).any(|location| {
@@ -64,12 +64,13 @@ pub(crate) struct AlertSource {
     filter: AlertFilter,
     position: AlertPosition,
     told: broadcast::Receiver<FollowerEvent>,
-    /// Whether everything before what is listened to was read.
+    /// Whether the source has caught up and now listens to the follower.
     is_live: bool,
 }
 
 impl AlertSource {
-    /// Begins at a position. Listening comes first, so that nothing falls between.
+    /// Opens the source at a start position. It subscribes to the follower before reading the
+    /// store, so that no event is missed.
     pub(crate) async fn open(
         service: Arc<Service>,
         caller: Caller,
@@ -92,30 +93,34 @@ impl AlertSource {
         Ok(Self { service, caller, filter, position, told, is_live: false })
     }
 
-    /// Reads a part of the logs; sets `is_live` when it came to their end.
+    /// Reads the next part of the logs, and sets `is_live` on reaching their end.
     async fn catch_up(&mut self) -> Result<Vec<AlertItem>, Failure> {
         let gateway = &self.service.gateway;
         let snapshot = gateway.runtime.snapshot().await?;
         let ends = heads(&*snapshot).await?;
-        self.position.reach(ends.len());
+        self.position.extend_to(ends.len());
         let most = squeezed("follow-records", FOLLOW_RECORDS_PER_TURN_MAX, 64) as u64;
         let next = &mut self.position.0[..ends.len()];
-        let look = read_on(&*snapshot, &gateway.tenant, (next, &ends), most).await?;
+        let look = read_log_page(&*snapshot, &gateway.tenant, next, &ends, most).await?;
         self.is_live = look.is_at_end;
         drop(snapshot);
-        // Each is an access to a patient, which may be on another node.
+        // Process the records concurrently, because each one queries a patient entity, which may be
+        // on another node.
         let looks = stream::iter(look.found.iter().map(|one| self.items_of(one)));
         looks.buffered(PATIENTS_ASKED_AT_ONCE_MAX).try_concat().await
     }
 
-    /// Takes what is told; waits for the first only.
+    /// Processes the available follower events, waiting only for the first.
     async fn listen(&mut self) -> Result<Vec<AlertItem>, Failure> {
         let mut told = self.told.recv().await.ok();
         let mut items = Vec::new();
         while let Some(one) = told {
             match one {
-                FollowerEvent::Found(found) => items.extend(self.take(&found).await?),
-                // It began after our last look into the store: what came between is only there.
+                FollowerEvent::Found(found) => {
+                    items.extend(self.process_alert_record(&found).await?)
+                }
+                // The follower started after the last store read, so the records in between are
+                // only in the store.
                 FollowerEvent::Began(heads) if self.position.is_behind(&heads) => {
                     self.is_live = false;
                     return Ok(items);
@@ -132,15 +137,18 @@ impl AlertSource {
                 Err(_) => None,
             };
         }
-        // Some were lost: the store has them, from the position on.
+        // Some events were missed. Read them from the store, starting at the cursor.
         self.is_live = false;
         Ok(items)
     }
 
-    async fn take(&mut self, found: &AlertRecord) -> Result<Vec<AlertItem>, Failure> {
-        self.position.reach(usize::from(found.shard) + 1);
+    async fn process_alert_record(
+        &mut self,
+        found: &AlertRecord,
+    ) -> Result<Vec<AlertItem>, Failure> {
+        self.position.extend_to(usize::from(found.shard) + 1);
         match self.position.0.get_mut(usize::from(found.shard)) {
-            // Read from the store before.
+            // Already read from the store.
             Some(next) if found.index < *next => Ok(Vec::new()),
             Some(next) => {
                 *next = found.index + 1;
@@ -151,14 +159,14 @@ impl AlertSource {
     }
 
     fn advance(&mut self, heads: &[u64]) {
-        self.position.reach(heads.len());
+        self.position.extend_to(heads.len());
         for (next, head) in self.position.0.iter_mut().zip(heads) {
             *next = (*next).max(*head);
         }
     }
 
-    /// The items of a record that the filter lets through. The look at the patient is audited
-    /// there (AUD-1); nothing is sent of a patient who refuses, or of a withheld alert.
+    /// Returns the items of a record that match the filter. The patient entity audits the access
+    /// (AUD-1). Nothing is sent if the patient's consent denies access or the alert is withheld.
     async fn items_of(&self, found: &AlertRecord) -> Result<Vec<AlertItem>, Failure> {
         if let Some(wanted) = &self.filter.patient
             && wanted.patient(&self.service, (&self.caller, AuditAction::Read)).await?
@@ -166,28 +174,32 @@ impl AlertSource {
         {
             return Ok(Vec::new());
         }
-        if self.filter.is_placed() && !self.is_placed(&found.patient).await? {
+        if self.filter.filters_by_location()
+            && !self.is_at_filtered_location(&found.patient).await?
+        {
             return Ok(Vec::new());
         }
         let read = Command::Read(Read::OpenAlerts);
-        match self.service.ask::<Patient>(&self.caller, found.patient.clone(), read).await {
+        match self.service.query_entity::<Patient>(&self.caller, found.patient.clone(), read).await
+        {
             Ok(_) => {}
             Err(failure) if failure.code == ErrorCode::PatientUnknown => return Ok(Vec::new()),
             Err(failure) => return Err(failure),
         }
         let runtime = &self.service.gateway.runtime;
         let snapshot = runtime.snapshot().await?;
-        let known = Box::pin(runtime.known_state::<Patient>(&*snapshot, &found.patient)).await?;
+        let known = Box::pin(runtime.cached_state::<Patient>(&*snapshot, &found.patient)).await?;
         let record = (&found.patient, &known.state);
-        let labels = runtime.withheld_labels::<Patient>(self.caller.asking(), record);
+        let labels = runtime.withheld_labels::<Patient>(self.caller.access_request(), record);
         let withheld = Withheld::of(&known.state, &labels);
         let reduced = (!withheld.is_empty()).then(|| withheld.without(&known.state));
-        let (request, patient) = (self.caller.asking(), &found.patient);
+        let (request, patient) = (self.caller.access_request(), &found.patient);
         let only_critical =
             runtime.sees_only_critical_alerts::<Patient>(request, patient, &known.state);
         let item = |change: &LoggedAlertChange| {
             let alert = alert_of(reduced.as_ref().unwrap_or(&known.state), &change.condition);
-            // Where something is withheld, an alert that is not in the record may be part of it.
+            // An alert that is not in the visible record may be among the withheld data, so report
+            // its change only if nothing is withheld.
             let is_shown = match &alert {
                 Some(alert) => !only_critical || alert.severity == Severity::Critical,
                 None => !only_critical && reduced.is_none(),
@@ -198,14 +210,14 @@ impl AlertSource {
         Ok(found.changes.iter().filter_map(item).collect())
     }
 
-    async fn is_placed(&self, patient: &EntityId) -> Result<bool, Failure> {
+    async fn is_at_filtered_location(&self, patient: &EntityId) -> Result<bool, Failure> {
         let snapshot = self.service.gateway.runtime.snapshot().await?;
         let loaded = load::load::<Patient>(&*snapshot, patient).await?;
-        Ok(self.filter.wants_place(&loaded.state))
+        Ok(self.filter.matches_location(&loaded.state))
     }
 }
 
-/// The open alert of a condition, or the newest that was resolved.
+/// Returns the open alert for a condition, or else the latest resolved one.
 fn alert_of(state: &PatientState, condition: &AlertCondition) -> Option<Alert> {
     if let Some(open) = state.alerts.get(condition) {
         return Some(open.clone());
@@ -235,16 +247,16 @@ impl PushSource for AlertSource {
         let mut request = subscriber.push_request();
         let mut builder = request.get();
         builder.set_position(position);
-        let mut list = builder.init_items(show::count(items.len()));
+        let mut list = builder.init_items(to_wire::count(items.len()));
         for (place, item) in (0..).zip(items) {
             let mut shown = list.reborrow().get(place);
             shown.set_patient(item.patient.key());
             shown.set_sequence(item.change.sequence);
             shown.set_at_unix_micros(item.change.at.unix_micros());
             shown.set_change(item.change.kind);
-            shown.set_condition(&show::condition(&item.change.condition)[..]);
+            shown.set_condition(&to_wire::condition(&item.change.condition)[..]);
             if let Some(alert) = &item.alert {
-                show::alert(shown.init_alert(), alert);
+                to_wire::alert(shown.init_alert(), alert);
             }
         }
         let sent = request.send().promise;

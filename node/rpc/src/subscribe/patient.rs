@@ -1,4 +1,4 @@
-//! Everything that happens to one patient, in journal order, as a source of pushes.
+//! A push source for all events of one patient, in journal order.
 
 use std::sync::Arc;
 
@@ -6,19 +6,21 @@ use actors_patient::Patient;
 use actors_patient::command::{Command, Read};
 use actors_runtime::load::{self, JournalReader};
 use capnp::capability::Promise;
-use node_ingest::gateway::Caller;
+use node_gateway::context::Caller;
 use schema_types::ids::{EntityId, ShardId};
 use schema_wire::rpc_capnp as wire;
-use tokio::sync::broadcast::{self, error::RecvError};
+use tokio::sync::broadcast;
+use tokio::sync::broadcast::error::RecvError;
 
-use super::follower::FollowerEvent;
 use super::push::PushSource;
-use super::{OnePage, PatientPosition, StartPosition};
+use super::{PatientPosition, StartPosition};
 use crate::failure::Failure;
 use crate::limits::PUSH_ITEMS_MAX;
 use crate::service::Service;
-use crate::show;
+use crate::service::follower::FollowerEvent;
+use crate::service::one_page::OnePage;
 use crate::timeline::{self, JournalItem};
+use crate::to_wire;
 
 /// The source of one subscription.
 pub(crate) struct PatientSource {
@@ -27,14 +29,14 @@ pub(crate) struct PatientSource {
     patient: EntityId,
     position: PatientPosition,
     told: broadcast::Receiver<FollowerEvent>,
-    /// Whether the journal may hold more than was read.
+    /// Whether the journal may contain unread events.
     has_news: bool,
-    /// The shard and the length of its audit log when it was last read.
+    /// The shard and the length of its audit log at the last read.
     seen: Option<(ShardId, u64)>,
 }
 
 impl PatientSource {
-    /// Begins at a position. The look at the patient is audited there, and refused there.
+    /// Opens the source at a start position. The patient entity authorises and audits the access.
     pub(crate) async fn open(
         service: Arc<Service>,
         caller: Caller,
@@ -44,7 +46,7 @@ impl PatientSource {
         let gateway = &service.gateway;
         let told = service.follower.listen(&gateway.runtime, &gateway.tenant);
         let read = Command::Read(Read::OpenAlerts);
-        service.ask::<Patient>(&caller, patient.clone(), read).await?;
+        service.query_entity::<Patient>(&caller, patient.clone(), read).await?;
         let snapshot = gateway.runtime.snapshot().await?;
         let last = load::load::<Patient>(&*snapshot, &patient).await?.sequence;
         drop(snapshot);
@@ -56,11 +58,12 @@ impl PatientSource {
         Ok(Self { service, caller, patient, position, told, has_news: true, seen: None })
     }
 
-    async fn wait_for_news(&mut self) {
+    async fn wait_for_changes(&mut self) {
         loop {
             match self.told.recv().await {
                 Ok(FollowerEvent::Began(heads) | FollowerEvent::Advanced(heads)) => {
-                    // A shard that nobody knows is between two owners: look, to be sure.
+                    // The patient's shard is unknown while it moves between owners. In that case,
+                    // read the journal to be safe.
                     let shard = self.service.gateway.runtime.shard_at(self.patient.hash());
                     let head = shard.and_then(|shard| heads.get(usize::from(shard.0)));
                     let seen = shard.zip(head.copied());
@@ -104,14 +107,15 @@ impl PushSource for PatientSource {
 
     async fn next(&mut self) -> Result<Vec<JournalItem>, Failure> {
         if !self.has_news {
-            self.wait_for_news().await;
+            self.wait_for_changes().await;
             self.has_news = true;
         }
         let items = self.read().await?;
         if !items.is_empty() {
-            // Asked each time: consent, policies and stays change while somebody listens.
+            // Authorise every push: consent, policies and encounters can change during a
+            // subscription.
             let read = Command::Read(Read::OpenAlerts);
-            self.service.ask::<Patient>(&self.caller, self.patient.clone(), read).await?;
+            self.service.query_entity::<Patient>(&self.caller, self.patient.clone(), read).await?;
         }
         Ok(items)
     }
@@ -128,7 +132,7 @@ impl PushSource for PatientSource {
         let mut request = subscriber.push_request();
         let mut builder = request.get();
         builder.set_position(position);
-        let mut list = builder.init_items(show::count(items.len()));
+        let mut list = builder.init_items(to_wire::count(items.len()));
         for (place, item) in (0..).zip(items) {
             timeline::write(list.reborrow().get(place), item);
         }

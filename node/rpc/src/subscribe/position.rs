@@ -1,13 +1,13 @@
-//! Durable positions as opaque bytes: for alerts the next audit record of each shard, for a patient
-//! the last journal sequence that was seen. Both are numbers of the store, so they mean the same
-//! after a restart.
+//! Durable subscription cursors, encoded as opaque bytes. An alert cursor holds the next audit
+//! record of each shard; a patient cursor holds the last journal sequence seen. Both come from the
+//! store, so they remain valid after a restart.
 
 use crate::failure::Failure;
 
 const ALERTS: u8 = 1;
 const PATIENT: u8 = 2;
 
-/// The next audit record to look at, by shard.
+/// The index of the next audit record to read, per shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct AlertPosition(pub(crate) Vec<u64>);
 
@@ -15,11 +15,12 @@ pub(crate) struct AlertPosition(pub(crate) Vec<u64>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PatientPosition(pub(crate) u64);
 
-const NOT_ONE: Failure = Failure::bad_request("the position is not one of this data directory");
+const INVALID_POSITION: Failure =
+    Failure::bad_request("the position is not valid for this data directory");
 
 fn numbers(kind: u8, bytes: &[u8]) -> Result<Vec<u64>, Failure> {
-    let rest = bytes.strip_prefix(&[kind]).ok_or(NOT_ONE)?;
-    let (words, []) = rest.as_chunks::<8>() else { return Err(NOT_ONE) };
+    let rest = bytes.strip_prefix(&[kind]).ok_or(INVALID_POSITION)?;
+    let (words, []) = rest.as_chunks::<8>() else { return Err(INVALID_POSITION) };
     Ok(words.iter().map(|word| u64::from_be_bytes(*word)).collect())
 }
 
@@ -31,24 +32,24 @@ fn bytes(kind: u8, numbers: &[u64]) -> Vec<u8> {
 }
 
 impl AlertPosition {
-    /// Reads a position; `heads` are the lengths of the audit logs now. Shards that came to be
-    /// since are read from their beginning.
+    /// Parses a cursor. `heads` are the current lengths of the audit logs. Shards created after the
+    /// cursor was issued are read from the start.
     pub(crate) fn read(position: &[u8], heads: &[u64]) -> Result<Self, Failure> {
         let next = numbers(ALERTS, position)?;
         let is_known = !next.is_empty()
             && next.len() <= heads.len()
             && next.iter().zip(heads).all(|(a, b)| a <= b);
-        if is_known { Ok(Self(next)) } else { Err(NOT_ONE) }
+        if is_known { Ok(Self(next)) } else { Err(INVALID_POSITION) }
     }
 
-    /// Makes room for shards that came to be.
-    pub(crate) fn reach(&mut self, shards: usize) {
+    /// Extends the cursor to cover newly created shards.
+    pub(crate) fn extend_to(&mut self, shards: usize) {
         if self.0.len() < shards {
             self.0.resize(shards, 0);
         }
     }
 
-    /// Whether some log is longer than what was looked at.
+    /// Returns whether any log has records beyond this cursor.
     pub(crate) fn is_behind(&self, heads: &[u64]) -> bool {
         let known = self.0.iter().copied().chain(std::iter::repeat(0));
         heads.iter().zip(known).any(|(head, next)| next < *head)
@@ -60,11 +61,11 @@ impl AlertPosition {
 }
 
 impl PatientPosition {
-    /// Reads a position; `last` is the patient's journal sequence now.
+    /// Parses a cursor. `last` is the patient's current journal sequence.
     pub(crate) fn read(position: &[u8], last: u64) -> Result<Self, Failure> {
         match numbers(PATIENT, position)?[..] {
             [sequence] if sequence <= last => Ok(Self(sequence)),
-            _ => Err(NOT_ONE),
+            _ => Err(INVALID_POSITION),
         }
     }
 
@@ -78,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_position_is_behind_what_it_has_not_looked_at() {
+    fn a_position_is_behind_logs_with_unread_records() {
         let position = AlertPosition(vec![2, 5]);
         for (heads, is_behind) in [
             (&[2, 5][..], false),
@@ -94,12 +95,12 @@ mod tests {
     }
 
     #[test]
-    fn positions_come_back_and_foreign_ones_are_refused() {
+    fn positions_round_trip_and_foreign_ones_are_rejected() {
         let position = AlertPosition(vec![0, 7, u64::MAX]);
         let heads = [1, 7, u64::MAX];
         assert_eq!(AlertPosition::read(&position.to_bytes(), &heads), Ok(position.clone()));
         let mut grown = AlertPosition::read(&position.to_bytes(), &[1, 7, u64::MAX, 5]).unwrap();
-        grown.reach(4);
+        grown.extend_to(4);
         assert_eq!(grown.0, [0, 7, u64::MAX, 0], "a new shard from its beginning");
         let patient = PatientPosition(9);
         assert_eq!(PatientPosition::read(&patient.to_bytes(), 9), Ok(patient));

@@ -1,6 +1,6 @@
-//! Pushes with a bounded number of unacknowledged items (LIM-1): the return of a push is its
-//! acknowledgement. A subscriber that acknowledges too slowly is told and disconnected; a revoked
-//! or expired capability ends its subscriptions too.
+//! Push delivery with a bounded number of unacknowledged items (LIM-1). The return of a push is its
+//! acknowledgement. A subscriber that acknowledges too slowly is notified and disconnected.
+//! Revocation or expiry of a capability also ends its subscriptions.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -18,46 +18,47 @@ use crate::failure::Failure;
 use crate::limits::{FAREWELL_MS, PUSHES_UNACKNOWLEDGED_MAX};
 use crate::service::Counters;
 
-/// How often a quiet subscription looks whether its capability still holds.
+/// How often an idle subscription checks that its capability is still valid.
 const CHECK_MS: u64 = 1_000;
 
-/// Where items come from and how they are written.
+/// Produces the items of a subscription and serialises them.
 pub(crate) trait PushSource: 'static {
     type Item: 'static;
     type Subscriber: Clone + 'static;
 
-    /// The next items, none when only the position moved. Durable facts only (ACK-1). Not to be
-    /// called again after it was dropped half-way.
+    /// Returns the next items, or none if only the cursor advanced. Only durable events are
+    /// returned (ACK-1). Not cancel safe: do not call again after dropping the future before
+    /// completion.
     async fn next(&mut self) -> Result<Vec<Self::Item>, Failure>;
 
-    /// Where everything given out by `next` lies behind.
+    /// Returns the cursor after all items returned by `next`.
     fn position(&self) -> Vec<u8>;
 
-    /// Sends items at once; the promise is kept when they are acknowledged.
+    /// Sends items immediately. The promise resolves when they are acknowledged.
     fn push(
         subscriber: &Self::Subscriber,
         items: &[Self::Item],
         position: &[u8],
     ) -> Promise<(), capnp::Error>;
 
-    /// Says why nothing more comes.
+    /// Notifies the subscriber of the reason why the subscription ended.
     async fn end(subscriber: &Self::Subscriber, failure: &Failure);
 }
 
-/// A push that is on its way.
+/// A push in flight.
 struct PendingPush {
     position: Vec<u8>,
     is_acknowledged: bool,
 }
 
-/// What the pushing side and the subscription's handle share.
+/// The state shared by the push task and the subscription handle.
 struct PushWindow {
     connection: Rc<RpcConnection>,
-    /// Oldest first; the number of the first is `first`.
+    /// Pushes in flight, oldest first. `first` is the number of the oldest.
     pushed: RefCell<VecDeque<PendingPush>>,
     first: Cell<u64>,
     acknowledged: RefCell<Vec<u8>>,
-    /// Why nothing more can be pushed.
+    /// Set when the subscription has ended, with the reason if there is one.
     broken: RefCell<Option<Option<Failure>>>,
     changed: Notify,
     cancelled: Notify,
@@ -81,13 +82,13 @@ impl PushWindow {
         self.changed.notify_one();
     }
 
-    fn break_off(&self, reason: Option<Failure>) {
+    fn terminate(&self, reason: Option<Failure>) {
         self.broken.borrow_mut().get_or_insert(reason);
         self.changed.notify_one();
     }
 
     /// Waits until another push may be sent.
-    async fn room(&self) -> Result<(), Option<Failure>> {
+    async fn wait_for_capacity(&self) -> Result<(), Option<Failure>> {
         loop {
             if let Some(reason) = self.broken.borrow().clone() {
                 return Err(reason);
@@ -99,8 +100,8 @@ impl PushWindow {
         }
     }
 
-    /// Waits until nothing can be pushed any more.
-    async fn broken(&self) -> Option<Failure> {
+    /// Waits until the subscription ends.
+    async fn wait_until_terminated(&self) -> Option<Failure> {
         loop {
             if let Some(reason) = self.broken.borrow().clone() {
                 return reason;
@@ -110,7 +111,7 @@ impl PushWindow {
     }
 }
 
-/// Starts a subscription and gives its handle.
+/// Starts a subscription and returns its handle.
 pub(crate) fn start<S: PushSource>(
     permit: Permit,
     (access, need): (AccessRights, Permission),
@@ -129,7 +130,7 @@ pub(crate) fn start<S: PushSource>(
     let server = SubscriptionServer { window: Rc::clone(&window) };
     tokio::task::spawn_local(async move {
         let _permit = permit;
-        let work = run(&window, (access, need), source, &subscriber);
+        let work = run(&window, access, need, source, &subscriber);
         let reason = tokio::select! {
             () = window.cancelled.notified() => None,
             reason = work => reason,
@@ -142,10 +143,12 @@ pub(crate) fn start<S: PushSource>(
     capnp_rpc::new_client(server)
 }
 
-/// Pushes until there is a reason not to; no reason: the subscriber is gone.
+/// Pushes until the subscription ends, and returns the reason. `None` means that the subscriber is
+/// gone.
 async fn run<S: PushSource>(
     window: &Rc<PushWindow>,
-    (access, need): (AccessRights, Permission),
+    access: AccessRights,
+    need: Permission,
     mut source: S,
     subscriber: &S::Subscriber,
 ) -> Option<Failure> {
@@ -154,15 +157,15 @@ async fn run<S: PushSource>(
         if let Err(failure) = access.check(need) {
             return Some(failure);
         }
-        if let Err(reason) = window.room().await {
+        if let Err(reason) = window.wait_for_capacity().await {
             return reason;
         }
         let next = {
-            let mut next = std::pin::pin!(service.inside(source.next()));
+            let mut next = std::pin::pin!(service.in_entity_runtime(source.next()));
             loop {
                 tokio::select! {
                     next = &mut next => break next,
-                    reason = window.broken() => return reason,
+                    reason = window.wait_until_terminated() => return reason,
                     () = tokio::time::sleep(Duration::from_millis(CHECK_MS)) => {
                         if let Err(failure) = access.check(need) {
                             return Some(failure);
@@ -179,7 +182,7 @@ async fn run<S: PushSource>(
                 tokio::task::yield_now().await;
             }
             Ok(items) => push::<S>(window, subscriber, &items, source.position()),
-            // Items read and not pushed would be lost to a second try from this source.
+            // Do not retry: this source would skip items that it has read but not pushed.
             Err(failure) => return Some(failure),
         }
     }
@@ -204,18 +207,18 @@ fn push<S: PushSource>(
         let limit = Duration::from_millis(service.limits.subscriber_stall_ms_max);
         match tokio::time::timeout(limit, sent).await {
             Ok(Ok(())) => window.acknowledge(number),
-            // It refused, or the connection is gone.
-            Ok(Err(_)) => window.break_off(None),
+            // The subscriber rejected the push, or the connection closed.
+            Ok(Err(_)) => window.terminate(None),
             Err(_) => {
                 Counters::add(&service.counters.slow_subscribers);
                 let reason = "the subscriber did not acknowledge in time";
-                window.break_off(Some(Failure::new(ErrorCode::SubscriberSlow, reason)));
+                window.terminate(Some(Failure::new(ErrorCode::SubscriberSlow, reason)));
             }
         }
     });
 }
 
-/// The handle that a subscriber holds; dropping it cancels.
+/// The subscriber's handle. Dropping it cancels the subscription.
 struct SubscriptionServer {
     window: Rc<PushWindow>,
 }

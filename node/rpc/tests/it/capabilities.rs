@@ -1,4 +1,5 @@
-//! Capabilities are only ever weakened, end when they should, and are checked at every call.
+//! Tests that capabilities can only be attenuated, end on expiry or revocation, and are checked on
+//! every call.
 
 use std::time::Duration;
 
@@ -66,7 +67,7 @@ async fn a_weaker_capability_never_becomes_stronger() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn purposes_are_those_that_were_granted() {
+async fn only_granted_purposes_are_allowed() {
     let node = World::new().start().await;
     raw(node.address, |gateway| async move {
         let session = log_in(&gateway);
@@ -94,7 +95,7 @@ async fn purposes_are_those_that_were_granted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_capability_takes_with_it_what_came_from_it() {
+async fn revoking_a_capability_revokes_derived_capabilities() {
     let node = World::new().start().await;
     raw(node.address, |gateway| async move {
         let session = log_in(&gateway);
@@ -112,7 +113,8 @@ async fn a_revoked_capability_takes_with_it_what_came_from_it() {
         assert_eq!(observe(&own).await, "MED-AUTH-003");
     })
     .await;
-    // AUD-1: two observations were taken, two refused; the refused renewal stands at the desk.
+    // AUD-1: two observations were accepted and two denied. The denied renewal is audited under the
+    // `sessions` facility.
     let revoked = AuditOutcome::Denied(ErrorCode::CapabilityRevoked);
     let done = AuditOutcome::Done;
     let patient = node.gateway.patient("p1");
@@ -123,7 +125,7 @@ async fn a_revoked_capability_takes_with_it_what_came_from_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn capabilities_expire_and_a_longer_one_cannot_be_made_of_a_shorter() {
+async fn capabilities_expire_and_cannot_be_extended_by_derivation() {
     let mut world = World::new();
     world.limits.session_ms = 60_000;
     let node = world.start().await;
@@ -150,7 +152,7 @@ async fn capabilities_expire_and_a_longer_one_cannot_be_made_of_a_shorter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cursor_is_one_that_the_listing_gave() {
+async fn only_cursors_from_a_listing_are_accepted() {
     use super::world::potassium;
     let node = World::new().start().await;
     let client = node.client().await;

@@ -1,15 +1,16 @@
-//! Bytes that no client sends: the connection ends, the node goes on, memory stays bounded.
+//! Tests with malformed input: the connection closes, the node keeps running, and memory stays
+//! bounded.
 
 use std::time::Duration;
 
-use node_env::Rng;
-use node_env::fake::SeededRng;
+use schema_env::Rng;
+use schema_env::fake::SeededRng;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::world::{World, heart_rate};
 
-/// A message header: one segment of so many words.
+/// Builds a message header for one segment of `words` words.
 fn header(words: u32) -> Vec<u8> {
     [0_u32.to_le_bytes(), words.to_le_bytes()].concat()
 }
@@ -23,7 +24,7 @@ const fn pointer(offset: i32, data: u64, pointers: u64) -> u64 {
     ((offset.cast_unsigned() << 2) as u64) | (data << 32) | (pointers << 48)
 }
 
-/// Root, then the rest; as one message.
+/// Frames `body`, which starts with the root pointer, as one message.
 fn message(body: &[u64]) -> Vec<u8> {
     [header(u32::try_from(body.len()).unwrap()), words(body)].concat()
 }
@@ -50,14 +51,14 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         ("an empty root", message(&[0])),
         ("a list of a billion voids", message(&[0b01, (0x1FFF_FFFF << 35) | 1])),
     ];
-    // Every message of the protocol's first level, with nothing in it.
+    // Each top-level protocol message type, with an empty body.
     for kind in 0..20 {
         samples.push(("an empty message of each kind", message(&[pointer(0, 1, 1), kind, 0])));
     }
     // A chain of pointers deeper than any limit.
     let deep: Vec<u64> = std::iter::repeat_n(pointer(0, 0, 1), 4_000).collect();
     samples.push(("deep nesting", message(&deep)));
-    // A call whose content is one list of structs that all point to the same place.
+    // A call whose content is a list of structs that all point to the same address.
     let mut wide = vec![pointer(0, 1, 1), 2, pointer(0, 3, 3), 0, 0, 0, 0, 0, 0];
     wide.extend(std::iter::repeat_n(pointer(-1, 0, 1), 10_000));
     samples.push(("amplification", message(&wide)));
@@ -75,14 +76,14 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hostile_bytes_end_their_own_connection_only() {
+async fn malformed_input_closes_only_its_own_connection() {
     let mut world = World::new();
     world.limits.login_ms_max = 500;
     let node = world.start().await;
     let client = node.client().await;
     let sent = samples().into_iter().map(|(name, bytes)| async move {
         let mut stream = TcpStream::connect(node.address).await.unwrap();
-        // The other side may have gone before everything was written.
+        // The server may close the connection before everything is written.
         drop(stream.write_all(&bytes).await);
         drop(stream.shutdown().await);
         let mut answer = Vec::new();

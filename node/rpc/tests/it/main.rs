@@ -1,7 +1,9 @@
-//! The RPC server over real sockets, on the in-memory store, met by its Rust client and by bytes
-//! that no client sends. The store outlives the server: a new server over it is a restarted node.
+//! Tests of the RPC server over real sockets with the in-memory store, using the Rust client and
+//! malformed input. The store outlives the server, so a new server on the same store simulates a
+//! node restart.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod authenticated;
 mod capabilities;
 mod hostile;
 mod names;
@@ -9,7 +11,6 @@ mod objects;
 mod once;
 mod overload;
 mod peer;
-mod proven;
 mod python;
 mod schema;
 mod secured;

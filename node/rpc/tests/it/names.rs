@@ -1,18 +1,18 @@
-//! Names and numbers that callers state: a record number leads to the person whose it is, for
-//! writes as for reads, and a number that cannot be meant is refused by name.
+//! Tests of identifiers and numbers from callers. A medical record number resolves to its patient
+//! for both reads and writes, and an implausible number is rejected with the field name.
 
 use actors_runtime::query;
 use capnp::struct_list;
 use node_client::{ClientError, NewObservation};
-use node_ingest::gateway::Caller;
-use node_ingest::hl7;
+use node_gateway::context::Caller;
+use node_hl7::message;
 use schema_types::error_code::ErrorCode;
 use schema_wire::journal::StoredBody;
 use schema_wire::rpc_capnp::{new_observation, observe_result, patient_observation};
 
 use super::world::{NOW, Node, SECOND, World, code, heart_rate, log_in, potassium, raw};
 
-/// Admits somebody with a number of an authority.
+/// Admits a patient with a record number from an assigning authority.
 async fn admit(node: &Node, number: &str, authority: &str, name: &str) {
     let message = format!(
         "MSH|^~\\&|ADT|{authority}|MED|MED|20261122090000||ADT^A01^ADT_A01\
@@ -22,12 +22,12 @@ async fn admit(node: &Node, number: &str, authority: &str, name: &str) {
          PV1|1|I|W1^1^1^{authority}||||||||||||||||V7^^^{authority}^VN\r"
     );
     let caller = Caller::unproven("adt", "TREAT");
-    let received = hl7::receive(&node.gateway, &caller, message.as_bytes(), "mllp").await;
-    assert_eq!(received.disposition, hl7::Disposition::Accepted);
+    let received = message::receive(&node.gateway, &caller, message.as_bytes(), "mllp").await;
+    assert_eq!(received.disposition, message::Disposition::Accepted);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_number_leads_to_one_record_in_every_call() {
+async fn a_record_number_resolves_to_one_record_in_every_call() {
     let node = World::new().start().await;
     admit(&node, "N12", "NORTH", "Brandt^Greta").await;
     let client = node.client().await;
@@ -64,7 +64,7 @@ async fn a_record_number_leads_to_one_record_in_every_call() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_visit_number_leads_to_the_stay() {
+async fn a_visit_number_resolves_to_the_encounter() {
     let node = World::new().start().await;
     admit(&node, "N12", "NORTH", "Brandt^Greta").await;
     let stated = NewObservation { encounter: Some("V7".to_owned()), ..heart_rate(80, 1) };
@@ -79,7 +79,7 @@ async fn a_visit_number_leads_to_the_stay() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_number_of_two_people_is_refused_in_every_call() {
+async fn an_ambiguous_record_number_is_rejected_in_every_call() {
     let node = World::new().start().await;
     admit(&node, "N12", "NORTH", "Brandt^Greta").await;
     admit(&node, "N12", "SOUTH", "Okafor^Chidi").await;
@@ -97,7 +97,7 @@ async fn a_number_of_two_people_is_refused_in_every_call() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_was_observed_before_the_admission_stays_one_person() {
+async fn a_patient_observed_before_admission_keeps_one_record() {
     let node = World::new().start().await;
     let client = node.client().await;
     client.observe("N12", heart_rate(80, 2)).await.unwrap();
@@ -117,7 +117,7 @@ fn pulse(mut observation: new_observation::Builder<'_>, at: i64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_time_in_another_unit_is_refused_and_says_which_is_meant() {
+async fn a_time_in_another_unit_is_rejected_with_the_expected_unit() {
     let node = World::new().start().await;
     let client = node.client().await;
     let wrong = [
@@ -157,7 +157,7 @@ async fn a_time_in_another_unit_is_refused_and_says_which_is_meant() {
     node.stop().await;
 }
 
-/// A heart rate without a value at a place of a batch.
+/// Initialises the batch item at an index as a heart rate without a value.
 fn nth<'a>(
     items: &'a mut struct_list::Builder<'_, patient_observation::Owned>,
     place: u32,
@@ -171,7 +171,7 @@ fn nth<'a>(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_never_set_is_no_value_of_zero() {
+async fn an_unset_value_is_not_treated_as_zero() {
     let node = World::new().start().await;
     let codes = raw(node.address, |gateway| async move {
         let session = log_in(&gateway);
@@ -183,7 +183,7 @@ async fn what_was_never_set_is_no_value_of_zero() {
         let mut zero = nth(&mut items, 3).init_value().init_quantity();
         zero.set_unit("/min");
         zero.init_value().set_low(0);
-        // 4.1 can be a normal glucose in one usual unit and a shock in the other.
+        // A glucose of 4.1 is normal in one common unit and critically low in the other.
         let mut glucose = nth(&mut items, 4);
         glucose.reborrow().init_code().set_code("2345-7");
         let mut value = glucose.init_value().init_quantity().init_value();

@@ -1,4 +1,5 @@
-//! What applications do on a good day: observe, read, explain, page, stream, operate.
+//! Tests of normal application use: observing, reading, explaining, paging, streaming and
+//! administration.
 
 use node_client::{AlertChange, NewObservation};
 use schema_types::Decimal;
@@ -64,7 +65,7 @@ async fn unknown_patients_and_facilities_have_stable_codes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_timeline_is_paged_without_gap_or_repeat() {
+async fn a_timeline_is_paged_without_gaps_or_duplicates() {
     let node = World::new().start().await;
     let client = node.client().await;
     for value in 0..9 {
@@ -90,7 +91,7 @@ async fn a_timeline_is_paged_without_gap_or_repeat() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_alert_is_taken_once() {
+async fn an_alert_is_acknowledged_once() {
     let node = World::new().start().await;
     let client = node.client().await;
     let mut stream = client.subscribe_alerts(None).await.unwrap();
@@ -110,7 +111,7 @@ async fn an_alert_is_taken_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_takes_loads_larger_than_its_window() {
+async fn a_stream_accepts_loads_larger_than_its_window() {
     let node = World::new().start().await;
     let (recorded, failed) = raw(node.address, |gateway| async move {
         let session = log_in(&gateway);
@@ -145,7 +146,7 @@ async fn a_stream_takes_loads_larger_than_its_window() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operators_see_the_node() {
+async fn operators_can_read_node_status() {
     let node = World::new().start().await;
     let client = node.client().await;
     client.observe("p1", heart_rate(80, 1)).await.unwrap();
@@ -157,7 +158,7 @@ async fn operators_see_the_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_round_trip_reaches_from_login_to_receipt() {
+async fn login_and_observation_take_one_round_trip() {
     let node = World::new().start().await;
     raw(node.address, |gateway| async move {
         let session = log_in(&gateway);

@@ -1,4 +1,4 @@
-//! Retries have one effect (ONCE-1), whatever happens to the connection between.
+//! Tests that retries take effect once (ONCE-1), regardless of connection failures.
 
 use std::net::SocketAddr;
 
@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::world::{Node, World, heart_rate};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeat_has_no_second_effect_and_other_content_is_refused() {
+async fn a_duplicate_has_no_effect_and_changed_content_is_rejected() {
     let node = World::new().start().await;
     let client = node.client().await;
     let named = |value| heart_rate(value, 1).with_command_id("c1");
@@ -28,8 +28,8 @@ async fn a_repeat_has_no_second_effect_and_other_content_is_refused() {
     node.stop().await;
 }
 
-/// Passes bytes to the node, and cuts the first connections behind the answer's beginning: the
-/// server did the work, the client does not know.
+/// Starts a proxy to the node that drops the first `cuts` connections partway through the
+/// responses, so the server does the work without the client learning the result.
 async fn cutting_proxy(node: &Node, cuts: usize) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (address, target) = (listener.local_addr().unwrap(), node.address);
@@ -46,7 +46,7 @@ async fn cutting_proxy(node: &Node, cuts: usize) -> SocketAddr {
                 let (mut far_read, mut far_write) = far.into_split();
                 let up = async { drop(tokio::io::copy(&mut near_read, &mut far_write).await) };
                 let down = async {
-                    // The first login passes, and some answers; then none does.
+                    // Forward the first login and some responses, then stop.
                     let passes = if connection == 0 { 2_000 } else { 200 };
                     let mut passed = 0;
                     let mut buffer = [0; 4_096];
@@ -67,7 +67,7 @@ async fn cutting_proxy(node: &Node, cuts: usize) -> SocketAddr {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cut_connection_and_a_retry_have_one_effect() {
+async fn a_retry_after_a_dropped_connection_takes_effect_once() {
     let node = World::new().start().await;
     let proxy = cutting_proxy(&node, 3).await;
     let config = ClientConfig { address: proxy.to_string(), ..node.config() };
@@ -87,7 +87,7 @@ async fn a_cut_connection_and_a_retry_have_one_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_goes_on_with_a_restarted_node() {
+async fn a_client_reconnects_to_a_restarted_node() {
     let world = World::new();
     let node = world.start().await;
     let client = node.client().await;

@@ -1,4 +1,5 @@
-//! Past every limit callers get `Overloaded` with a hint or are cut, and the node goes on (LIM-1).
+//! Tests that exceeding a limit returns `Overloaded` with a retry hint or closes the connection,
+//! and that the node keeps running (LIM-1).
 
 use std::time::Duration;
 
@@ -53,7 +54,7 @@ async fn calls_items_and_capabilities_have_limits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_calls_at_once_are_refused_and_retries_bring_all_through() {
+async fn excess_concurrent_calls_are_rejected_and_succeed_on_retry() {
     let mut world = World::new();
     world.limits.calls_in_flight_max = 4;
     let node = world.start().await;
@@ -79,7 +80,7 @@ async fn many_calls_at_once_are_refused_and_retries_bring_all_through() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_caller_that_waits_no_longer_learns_the_outcome_by_its_command_id() {
+async fn a_timed_out_caller_gets_the_outcome_by_command_id() {
     const CALLS: u64 = 200;
     let mut world = World::new();
     world.runtime.entity_in_flight_max = 100_000;
@@ -146,7 +147,7 @@ async fn is_closed(stream: &mut TcpStream) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn silent_and_surplus_connections_are_closed() {
+async fn idle_and_excess_connections_are_closed() {
     let mut world = World::new();
     world.limits.login_ms_max = 50;
     world.limits.idle_ms_max = 50;
@@ -159,7 +160,7 @@ async fn silent_and_surplus_connections_are_closed() {
     let mut surplus = TcpStream::connect(node.address).await.unwrap();
     assert!(is_closed(&mut surplus).await, "a connection too many");
     assert!(is_closed(&mut filler).await);
-    // The idle connection is closed meanwhile; the client mends that by itself.
+    // The idle connection has been closed by now; the client reconnects automatically.
     client.observe("p1", heart_rate(80, 1)).await.unwrap();
     node.stop().await;
 }

@@ -1,5 +1,5 @@
-//! The node-to-node transport over real sockets with TLS: calls in both directions, faults,
-//! strangers, and peers in processes of their own that are killed and stopped.
+//! Tests of the node-to-node transport over real sockets with TLS: calls in both directions,
+//! faults, untrusted clients, and peer processes that are killed or suspended.
 
 mod calls;
 mod child;

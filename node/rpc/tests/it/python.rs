@@ -1,5 +1,5 @@
-//! The Python quickstart against a node: with the schema of today, and with the first one, which
-//! must work for ever. Skipped where Python has no pycapnp.
+//! Runs the Python quickstart against a node, with the current schema and with the first version,
+//! which must always keep working. Skipped if pycapnp is not installed.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +9,7 @@ use super::world::World;
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_quickstart_works_with_the_newest_and_the_first_schema() {
+async fn the_quickstart_works_with_the_latest_and_the_first_schema() {
     let python = |arguments: &[&str]| Command::new("python3").args(arguments).output();
     if !python(&["-c", "import capnp"]).is_ok_and(|output| output.status.success()) {
         println!("skipped: python3 has no pycapnp");

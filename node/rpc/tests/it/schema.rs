@@ -1,5 +1,5 @@
-//! The schema only grows: everything that the first version says is still said, word for word, in
-//! the same place. Comments may change; names, ordinals and types may not.
+//! Tests that the schema is only extended: every declaration of the first version is still present,
+//! unchanged and in the same scope. Comments may change; names, ordinals and types may not.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +7,7 @@ use std::fs;
 const NEWEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../schema/wire/schema/rpc.capnp");
 const FIRST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../schema/wire/golden/rpc-v1.capnp");
 
-/// Statements with the path of the blocks that they stand in.
+/// Returns each statement prefixed with the path of its enclosing blocks.
 fn statements(text: &str) -> BTreeSet<String> {
     let bare: String = text.lines().map(|line| line.split('#').next().unwrap_or("")).fold(
         String::new(),
@@ -38,13 +38,13 @@ fn statements(text: &str) -> BTreeSet<String> {
     found
 }
 
-/// What the first version says and the newest does not.
+/// Returns the statements of the first version that are missing from the latest.
 fn lost(first: &str, newest: &str) -> Vec<String> {
     statements(first).difference(&statements(newest)).cloned().collect()
 }
 
 #[test]
-fn the_newest_schema_says_everything_that_the_first_one_said() {
+fn the_latest_schema_keeps_every_declaration_of_the_first() {
     let (first, newest) = (fs::read_to_string(FIRST).unwrap(), fs::read_to_string(NEWEST).unwrap());
     assert!(statements(&first).len() > 200, "the first schema was not read");
     assert_eq!(lost(&first, &newest), Vec::<String>::new());

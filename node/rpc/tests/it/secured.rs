@@ -1,15 +1,15 @@
-//! Mutual TLS under Raft and under the development store, over real sockets: who gets in, who does
-//! not, and that those keep nobody else out.
+//! Tests of mutual TLS for Raft and the development store over real sockets: which clients are
+//! accepted or rejected, and that rejected clients do not block others.
 
 mod raft;
 mod store;
 
 use std::sync::Arc;
 
-use node_env::real::{RealClock, TcpNetwork};
-use node_env::{Clock, Network};
 use node_rpc::peer::{PeerSecurity, TlsFiles};
 use node_rpc::secured::SecuredConfig;
+use schema_env::real::{RealClock, TcpNetwork};
+use schema_env::{Clock, Network};
 
 use crate::peer::world::{Authority, soon, until};
 

@@ -1,5 +1,5 @@
-//! Subscriptions: every durable change once and in order, over lost connections and restarts; who
-//! is too slow is told and loses nothing (ACK-1, LIM-1).
+//! Tests that subscriptions deliver every durable change once and in order, across lost connections
+//! and restarts, and that a slow subscriber is notified and loses nothing (ACK-1, LIM-1).
 
 use std::cell::RefCell;
 use std::future::Future;
@@ -14,7 +14,7 @@ use super::world::{Node, World, code, heart_rate, log_in, potassium, raw};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Each makes one alert.
+/// Raises one alert for each patient.
 async fn raise(client: &Client, patients: std::ops::Range<u32>) -> Vec<String> {
     let names: Vec<String> = patients.map(|number| format!("p{number}")).collect();
     for name in &names {
@@ -24,7 +24,7 @@ async fn raise(client: &Client, patients: std::ops::Range<u32>) -> Vec<String> {
     names
 }
 
-/// The patients of the next changes.
+/// Returns the patients of the next `count` changes.
 async fn take(stream: &mut AlertStream, count: usize) -> Vec<String> {
     let mut patients = Vec::new();
     for _ in 0..count {
@@ -40,7 +40,7 @@ fn sorted(mut names: Vec<String>) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_position_outlives_connection_and_node() {
+async fn a_position_survives_reconnects_and_restarts() {
     let world = World::new();
     let node = world.start().await;
     let client = node.client().await;
@@ -64,7 +64,7 @@ async fn a_position_outlives_connection_and_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_mends_itself_without_gap_or_repeat() {
+async fn a_stream_reconnects_without_gaps_or_duplicates() {
     let world = World::new();
     let mut node = world.start().await;
     let client = node.client().await;
@@ -84,7 +84,7 @@ async fn a_stream_mends_itself_without_gap_or_repeat() {
     node.stop().await;
 }
 
-/// Remembers what it was told; acknowledges only when it is let go on.
+/// A subscriber that records pushes, and acknowledges them unless it is set to stall.
 #[derive(Default)]
 struct Recorder {
     told: RefCell<Vec<(String, u64)>>,
@@ -166,7 +166,7 @@ impl patient_subscriber::Server for Recorder {
     }
 }
 
-/// Subscribes from the beginning; the handle keeps the subscription.
+/// Subscribes from the beginning. The subscription lasts as long as the returned handle.
 async fn follow(
     session: &session::Client,
     recorder: &Rc<Recorder>,
@@ -189,7 +189,7 @@ async fn alerts_of(node: &Node, count: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_subscriber_is_told_and_cut_and_others_are_not() {
+async fn only_the_slow_subscriber_is_notified_and_disconnected() {
     let mut world = World::new();
     world.limits.subscriber_stall_ms_max = 200;
     let node = world.start().await;
@@ -214,7 +214,7 @@ async fn a_slow_subscriber_is_told_and_cut_and_others_are_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_session_ends_its_subscriptions_and_a_ward_hides_other_wards() {
+async fn revocation_ends_subscriptions_and_ward_filters_apply() {
     let node = World::new().start().await;
     alerts_of(&node, 3).await;
     raw(node.address, |gateway| async move {
@@ -267,7 +267,7 @@ async fn a_patient_is_followed_in_journal_order() {
         };
         let first = subscribe(&recorder, None).promise.await.unwrap();
         recorder.wait(|recorder| observations(recorder) == 5).await;
-        // What comes before the server has heard of the end is told again below.
+        // Events pushed before the server notices the cancellation are delivered again below.
         let mut told = recorder.told.borrow().clone();
         let position = recorder.position.borrow().clone();
         drop(first);

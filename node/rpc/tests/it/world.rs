@@ -11,14 +11,14 @@ use capnp_rpc::{RpcSystem, rpc_twoparty_capnp, twoparty};
 use futures::AsyncReadExt;
 use node_auth::{ClientCertificate, DEFAULT_POLICIES, Policies, Security, ServerTls};
 use node_client::{Client, ClientConfig, Credentials, NewObservation, RetryPolicy};
-use node_env::fake::{ManualClock, SeededRng};
-use node_env::real::{TcpNetwork, ThreadSpawner};
-use node_env::{Network, Offload};
-use node_ingest::gateway::Gateway;
-use node_ingest::limits::IngestLimits;
+use node_gateway::config::IngestLimits;
+use node_gateway::context::Gateway;
 use node_rpc::{
     DevelopmentAuthenticator, RpcExecution, RpcLimits, RpcParts, RpcServer, TokenAuthenticator,
 };
+use schema_env::fake::{ManualClock, SeededRng};
+use schema_env::real::{TcpNetwork, ThreadSpawner};
+use schema_env::{Network, Offload};
 use schema_types::audit::AuditOutcome;
 use schema_types::ids::{EntityId, TenantId};
 use schema_wire::rpc_capnp::{gateway, session};
@@ -31,17 +31,17 @@ use tokio_util::compat::TokioAsyncReadCompatExt;
 pub(crate) const NOW: i64 = 1_795_392_000_000_000;
 pub(crate) const SECOND: i64 = 1_000_000;
 
-/// What outlives a server.
+/// The state that outlives a server.
 pub(crate) struct World {
     pub(crate) clock: Arc<ManualClock>,
     store: Arc<MemoryStore>,
     pub(crate) runtime: RuntimeConfig,
     pub(crate) limits: RpcLimits,
-    /// Who must prove themselves, and how; nobody when absent.
+    /// The authentication setup; `None` disables authentication.
     pub(crate) guard: Option<Guard>,
 }
 
-/// What stands before callers outside development.
+/// The authentication and TLS settings used outside development mode.
 pub(crate) struct Guard {
     pub(crate) security: Arc<Security>,
     pub(crate) tls: ServerTls,
@@ -74,7 +74,7 @@ impl World {
         Self { clock, store, runtime, limits: RpcLimits::default(), guard: None }
     }
 
-    /// Starts a server; `address` to listen where an earlier one did.
+    /// Starts a server. Pass `address` to reuse the address of an earlier server.
     pub(crate) async fn start_at(&self, address: Option<SocketAddr>) -> Node {
         let runtime = Runtime::start(RuntimeParts {
             store: self.store.clone(),
@@ -89,10 +89,12 @@ impl World {
             rng: Arc::new(SeededRng::new(11)),
             offload: Offload::Pool,
             security: self.guard.as_ref().map(|guard| Arc::clone(&guard.security)),
-            registry: Arc::default(),
+            shared: Arc::default(),
         };
         if self.guard.is_some() {
-            gateway.runtime.judge_by(Arc::new(Policies::new(DEFAULT_POLICIES).unwrap()));
+            gateway
+                .runtime
+                .set_policy_evaluator(Arc::new(Policies::new(DEFAULT_POLICIES).unwrap()));
         }
         let parts = RpcParts {
             gateway: gateway.clone(),
@@ -128,9 +130,9 @@ impl Node {
         ClientConfig {
             address: self.address.to_string(),
             credentials: Credentials::unproven("nurse:ada"),
-            // A busy machine is no reason to fail; tests of deadlines set their own.
+            // A busy machine must not cause failures. Deadline tests set their own value.
             deadline_ms: 100_000,
-            rng: Arc::new(node_env::real::RealRng),
+            rng: Arc::new(schema_env::real::RealRng),
             ..ClientConfig::default()
         }
     }
@@ -139,7 +141,7 @@ impl Node {
         Client::connect(self.config()).await.unwrap()
     }
 
-    /// A client that never tries again.
+    /// Returns a client that never retries.
     pub(crate) async fn impatient(&self) -> Client {
         let retry = RetryPolicy::NEVER;
         Client::connect(ClientConfig { retry, ..self.config() }).await.unwrap()
@@ -153,7 +155,7 @@ impl Node {
         self.address
     }
 
-    /// How many observations of a patient are recorded.
+    /// Returns the number of recorded observations of a patient.
     pub(crate) async fn recorded(&self, client: &Client, patient: &str) -> u64 {
         client.read(patient).await.unwrap().observations_total
     }
@@ -164,13 +166,13 @@ pub(crate) fn heart_rate(value: i64, seconds: i64) -> NewObservation {
     NewObservation::quantity("8867-4", value.into(), "/min", NOW - seconds * SECOND)
 }
 
-/// A potassium, `seconds` before now; from 6.5 on it is critical by itself.
+/// A potassium result, `seconds` before now. Values of 6.5 and above are critical.
 pub(crate) fn potassium(tenths: i64, seconds: i64) -> NewObservation {
     let value = schema_types::Decimal::new(tenths, 1);
     NewObservation::quantity("2823-3", value, "mmol/L", NOW - seconds * SECOND)
 }
 
-/// Speaks the protocol itself: for what the client crate keeps from happening.
+/// Runs `work` on a raw protocol connection, to test requests that the client crate prevents.
 pub(crate) async fn raw<T, F>(address: SocketAddr, work: impl FnOnce(gateway::Client) -> F) -> T
 where
     F: Future<Output = T>,
@@ -197,7 +199,7 @@ where
         .await
 }
 
-/// Logs in with development credentials; nothing is awaited.
+/// Logs in with development credentials, without awaiting the response.
 pub(crate) fn log_in(gateway: &gateway::Client) -> session::Client {
     let mut login = gateway.login_request();
     let mut development = login.get().init_credentials().init_development();

@@ -1,5 +1,5 @@
-//! Entries of a run in either direction, block by block, without taking them apart further than
-//! their positions.
+//! A cursor over the entries of a run in either direction. It reads block by block and parses only
+//! the entry offsets.
 
 use std::ops::Range;
 
@@ -9,10 +9,10 @@ use bytes::Bytes;
 use super::CLEARED;
 use super::reader::{Run, RunDamage};
 use crate::codec::{Fields, index};
-use crate::merge::{Direction, Entry};
+use crate::entry::{Direction, Entry};
 use crate::row::Prefix;
 
-/// Where an entry lies in its block.
+/// The position of an entry in its block.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct EntrySpan {
     key_at: usize,
@@ -31,7 +31,7 @@ impl EntrySpan {
     }
 }
 
-/// Finds the entries of a block; nothing when they do not fill it exactly.
+/// Locates the entries of a block. Returns `None` if they do not fill it exactly.
 pub(super) fn parse(block: &[u8], spans: &mut Vec<EntrySpan>) -> Option<()> {
     spans.clear();
     let mut fields = Fields::new(block, 0);
@@ -49,14 +49,14 @@ pub(super) fn parse(block: &[u8], spans: &mut Vec<EntrySpan>) -> Option<()> {
 pub(crate) struct RunCursor<'a> {
     run: &'a Run,
     range: &'a KeyRange,
-    /// Leave damaged blocks out instead of failing.
+    /// Whether to skip corrupt blocks instead of failing.
     lenient: bool,
-    /// Blocks not looked at.
+    /// The blocks not yet visited.
     blocks: Range<usize>,
-    /// The present block; empty before the first.
+    /// The current block; empty before the first is loaded.
     block: Bytes,
     spans: Vec<EntrySpan>,
-    /// Entries of the present block that are not done, the present one included.
+    /// The remaining entries of the current block.
     left: Range<usize>,
     present: Option<(Prefix, EntrySpan)>,
 }
@@ -72,18 +72,18 @@ impl<'a> RunCursor<'a> {
         Self { run, range, lenient, blocks, block, spans, left: 0..0, present: None }
     }
 
-    /// Prefix of the present key.
+    /// Returns the prefix of the current key.
     pub(crate) fn prefix(&self) -> Option<Prefix> {
         self.present.as_ref().map(|(prefix, _)| *prefix)
     }
 
-    /// The present entry.
+    /// Returns the current entry.
     pub(crate) fn entry(&self) -> Option<Entry<'_>> {
         let (_, span) = self.present.as_ref()?;
         Some((span.key(&self.block), span.value(&self.block)))
     }
 
-    /// Goes to the next entry; after a damaged block there is none.
+    /// Advances to the next entry. After a corrupt block fails the read, the cursor is exhausted.
     pub(crate) fn advance(&mut self, direction: Direction) -> Result<(), ReadError> {
         loop {
             let next = match direction {
@@ -115,9 +115,10 @@ impl<'a> RunCursor<'a> {
 
     fn load(&mut self, position: usize) -> Result<(), RunDamage> {
         self.left = 0..0;
-        // Most scans are short and end where they begin: at the newest head of a log, at a timer.
+        // Cache the first block: most scans, such as for the latest log head or a timer, stay
+        // within it.
         self.block = match self.block.is_empty() {
-            true => self.run.kept(position)?,
+            true => self.run.cached_block(position)?,
             false => self.run.payload(position)?,
         };
         let block: &[u8] = &self.block;

@@ -1,19 +1,19 @@
-//! A Bloom filter per run, so that a key that is not in a run costs no read of it. All bits of a
-//! key lie in one block, so it costs one access of memory. Runs of the first format have bits
-//! anywhere; those are read, not written.
+//! A Bloom filter per run, which avoids disk reads for absent keys. All bits of a key are in one
+//! block, so a lookup costs one memory access. Runs in format version 1 spread the bits over the
+//! entire filter; that layout is read but no longer written.
 
 use bytes::Bytes;
 
 use crate::codec::{hash64, length32};
 
-/// Bits of a filter per key: one wrong answer in some hundred.
+/// The number of filter bits per key, which gives one false positive in several hundred lookups.
 const BITS_PER_KEY: usize = 14;
-/// Words of a block, each with one bit of a key.
+/// The number of words in a block. A key sets one bit in each.
 const WORDS: usize = 8;
 const WORD_BYTES: usize = 4;
 const BLOCK_BYTES: usize = WORDS * WORD_BYTES;
-/// Odd numbers that draw the bit of each word from a hash.
-const DRAWS: [u32; WORDS] = [
+/// Odd multipliers that derive each word's bit from a hash.
+const BIT_MULTIPLIERS: [u32; WORDS] = [
     0x9E37_79B1,
     0x85EB_CA77,
     0xC2B2_AE3D,
@@ -23,13 +23,13 @@ const DRAWS: [u32; WORDS] = [
     0xFD70_46C5,
     0xB55A_4F09,
 ];
-/// Bits of a key in a filter of the first format.
+/// The number of bits per key in a format version 1 filter.
 const SCATTERED_PROBES: u64 = 6;
 
-/// How the bits of a filter lie.
+/// The bit layout of a filter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layout {
-    /// Anywhere; the first format of runs.
+    /// Bits spread over the entire filter, as in format version 1.
     Scattered,
     /// All bits of a key in one block.
     Blocked,
@@ -66,10 +66,10 @@ fn block_of(hash: u64, blocks: usize) -> usize {
 
 fn masks(hash: u64) -> [u32; WORDS] {
     let low = u32::try_from(hash & u64::from(u32::MAX)).unwrap_or(0);
-    DRAWS.map(|draw| 1 << (low.wrapping_mul(draw) >> 27))
+    BIT_MULTIPLIERS.map(|draw| 1 << (low.wrapping_mul(draw) >> 27))
 }
 
-/// Whether the run may hold a key of this hash.
+/// Returns whether the run may contain a key with this hash.
 pub(super) fn may_contain(filter: &Bytes, layout: Layout, hash: u64) -> bool {
     match layout {
         Layout::Blocked => {
@@ -107,7 +107,7 @@ mod tests {
         hash64(format!("key {number}").as_bytes())
     }
 
-    /// A filter as the first format has it.
+    /// Builds a filter in format version 1.
     fn of_first_format(hashes: impl ExactSizeIterator<Item = u64>) -> Vec<u8> {
         let bits = (hashes.len() * 10).next_multiple_of(8);
         let mut filter = vec![0; bits / 8];
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn holds_every_key_and_few_others() {
+    fn contains_every_key_and_few_false_positives() {
         let mut builder = FilterBuilder::default();
         (0..10_000).for_each(|number| builder.add(format!("key {number}").as_bytes()));
         for (layout, filter, wrong_max) in [
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_filter_excludes_nothing_or_everything_without_harm() {
+    fn empty_filters_are_handled_safely() {
         let none = Bytes::from(FilterBuilder::default().finish());
         assert!(!may_contain(&none, Layout::Blocked, hash(1)));
         assert!(may_contain(&Bytes::new(), Layout::Blocked, hash(1)));

@@ -1,6 +1,6 @@
-//! Reading a run: one key, or entries in either direction. Index and filter stay in memory, and a
-//! few blocks in which single keys were looked for or scans began; the others are read and verified
-//! each time (the system's page cache keeps the hot ones).
+//! Reads a run, by key or as a scan in either direction. The index and filter stay in memory, along
+//! with a few blocks recently used for key lookups or the start of scans. Other blocks are read and
+//! verified on each access, relying on the OS page cache.
 
 use std::cmp::Ordering;
 use std::path::Path;
@@ -8,28 +8,28 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use actors_store::{KeyRange, ReadError};
 use bytes::Bytes;
-use node_env::{Disk, DiskError, DiskFile, OpenMode};
+use schema_env::{Disk, DiskError, DiskFile, OpenMode};
 
 use super::cursor::{self, RunCursor};
 use super::filter::{self, Layout};
 use super::{CLEARED, MAGIC, MAGIC_FIRST, TRAILER_BYTES, file_name, part_checksum};
 use crate::codec::{Fields, Reader, index, to_usize};
+use crate::entry::Direction;
 use crate::limits::RUN_BLOCKS_KEPT;
-use crate::merge::Direction;
 use crate::row::{Prefix, SearchKey};
 
 const CRC_BYTES: usize = 4;
 
-/// What is wrong with a run, and where.
+/// The cause and location of a failure to read a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RunDamage {
     /// The disk failed.
     Disk(DiskError),
-    /// Bytes are not what was written.
+    /// The data is corrupt.
     Bytes {
         /// Offset in the file.
         offset: u64,
-        /// What is wrong.
+        /// A description of the corruption.
         what: &'static str,
     },
 }
@@ -43,8 +43,8 @@ struct BlockEntry {
 }
 
 impl BlockEntry {
-    /// How its first key compares to a key.
-    fn starts(&self, prefix: Prefix, key: &[u8]) -> Ordering {
+    /// Compares the block's first key with `key`.
+    fn compare_first_key(&self, prefix: Prefix, key: &[u8]) -> Ordering {
         self.prefix.cmp(&prefix).then_with(|| (*self.first_key).cmp(key))
     }
 }
@@ -58,8 +58,8 @@ pub(crate) struct Run {
     blocks: Vec<BlockEntry>,
     filter: Bytes,
     layout: Layout,
-    /// Blocks with their positions, each in the one place that is its own: every batch of commits
-    /// looks for the same rows of ownership.
+    /// A direct-mapped cache of blocks with their positions. It helps because every batch of
+    /// commits looks up the same shard ownership rows.
     kept: [Mutex<Option<(usize, Bytes)>>; RUN_BLOCKS_KEPT],
 }
 
@@ -73,7 +73,7 @@ impl Run {
         let at = bytes
             .checked_sub(stored)
             .ok_or(RunDamage::Bytes { offset: bytes, what: "the run is too short" })?;
-        let part = |offset, length| read_part(file.as_ref(), (id, bytes), offset, length);
+        let part = |offset, length| read_part(file.as_ref(), id, bytes, offset, length);
         let trailer = part(at, TRAILER_BYTES - CRC_BYTES)?;
         let mut reader = Reader::new(trailer);
         let mut number = || {
@@ -94,25 +94,27 @@ impl Run {
         let index_part = part(index_at, to_usize(index_bytes))?;
         let filter = part(filter_at, to_usize(filter_bytes))?;
         let blocks = parse_index(index_part)
-            .ok_or(RunDamage::Bytes { offset: index_at, what: "the index makes no sense" })?;
+            .ok_or(RunDamage::Bytes { offset: index_at, what: "the index is malformed" })?;
         let kept = std::array::from_fn(|_| Mutex::default());
         Ok(Self { id, bytes, count, file, blocks, filter, layout, kept })
     }
 
-    /// Newest entry for a key in this run; the inner `None` is a cleared key.
+    /// Returns the latest entry for a key in this run. An inner `None` means that the key was
+    /// cleared.
     pub(crate) fn get(&self, wanted: &SearchKey<'_>) -> Result<Option<Option<Bytes>>, ReadError> {
         if !filter::may_contain(&self.filter, self.layout, wanted.hash) {
             return Ok(None);
         }
-        let after =
-            self.blocks.partition_point(|block| block.starts(wanted.prefix, wanted.key).is_le());
+        let after = self
+            .blocks
+            .partition_point(|block| block.compare_first_key(wanted.prefix, wanted.key).is_le());
         let Some(position) = after.checked_sub(1) else { return Ok(None) };
-        let payload = self.kept(position).map_err(|damage| self.read_error(damage))?;
+        let payload = self.cached_block(position).map_err(|damage| self.read_error(damage))?;
         find(&payload, wanted.key).map_err(|()| self.read_error(self.inconsistent(position)))
     }
 
-    /// Entries of a range, cleared keys included, from the first one on. A damaged block is an
-    /// error; with `lenient` it is left out.
+    /// Returns a cursor on the first entry of a range, including tombstones. A corrupt block is an
+    /// error, or is skipped if `lenient` is set.
     pub(crate) fn cursor<'a>(
         &'a self,
         range: &'a KeyRange,
@@ -120,21 +122,24 @@ impl Run {
         lenient: bool,
     ) -> Result<RunCursor<'a>, ReadError> {
         let (first, last) = (Prefix::of(&range.begin), Prefix::of(&range.end));
-        let begin = self.blocks.partition_point(|block| block.starts(first, &range.begin).is_le());
-        let end = self.blocks.partition_point(|block| block.starts(last, &range.end).is_lt());
+        let begin = self
+            .blocks
+            .partition_point(|block| block.compare_first_key(first, &range.begin).is_le());
+        let end =
+            self.blocks.partition_point(|block| block.compare_first_key(last, &range.end).is_lt());
         let begin = begin.saturating_sub(1);
         let mut cursor = RunCursor::new(self, range, begin..end.max(begin), lenient);
         cursor.advance(direction)?;
         Ok(cursor)
     }
 
-    /// Verifies every block; gives each damaged one.
+    /// Verifies every block and returns the failures.
     pub(crate) fn verify(&self) -> Vec<RunDamage> {
         (0..self.blocks.len()).filter_map(|position| self.check_block(position).err()).collect()
     }
 
-    /// A block that is wanted again and again, as a rule.
-    pub(super) fn kept(&self, position: usize) -> Result<Bytes, RunDamage> {
+    /// Reads a block through the cache. Used for blocks that are likely to be read again.
+    pub(super) fn cached_block(&self, position: usize) -> Result<Bytes, RunDamage> {
         let place = &self.kept[position % RUN_BLOCKS_KEPT];
         if let Some((kept, payload)) = &*place.lock().unwrap_or_else(PoisonError::into_inner)
             && *kept == position
@@ -150,7 +155,7 @@ impl Run {
     pub(super) fn payload(&self, position: usize) -> Result<Bytes, RunDamage> {
         let block = &self.blocks[position];
         let length = usize::try_from(block.length).unwrap_or(usize::MAX);
-        read_part(self.file.as_ref(), (self.id, self.bytes), block.offset, length)
+        read_part(self.file.as_ref(), self.id, self.bytes, block.offset, length)
     }
 
     fn check_block(&self, position: usize) -> Result<(), RunDamage> {
@@ -158,9 +163,9 @@ impl Run {
         cursor::parse(&payload, &mut Vec::new()).ok_or_else(|| self.inconsistent(position))
     }
 
-    /// A block whose checksum holds although it is none.
+    /// Returns the error for a block that is malformed despite a valid checksum.
     pub(super) fn inconsistent(&self, position: usize) -> RunDamage {
-        RunDamage::Bytes { offset: self.blocks[position].offset, what: "a block makes no sense" }
+        RunDamage::Bytes { offset: self.blocks[position].offset, what: "a block is malformed" }
     }
 
     pub(super) fn read_error(&self, damage: RunDamage) -> ReadError {
@@ -174,12 +179,13 @@ impl Run {
 }
 
 fn not_of_this_run(offset: u64) -> RunDamage {
-    RunDamage::Bytes { offset, what: "the trailer is not of this run" }
+    RunDamage::Bytes { offset, what: "the trailer does not belong to this run" }
 }
 
 fn read_part(
     file: &dyn DiskFile,
-    (id, file_bytes): (u64, u64),
+    id: u64,
+    file_bytes: u64,
     offset: u64,
     length: usize,
 ) -> Result<Bytes, RunDamage> {
@@ -214,7 +220,7 @@ fn parse_index(index: Bytes) -> Option<Vec<BlockEntry>> {
     Some(blocks)
 }
 
-/// Entry of a key in a block, found without taking the other entries apart.
+/// Finds the entry for a key in a block without fully parsing the other entries.
 fn find(block: &Bytes, key: &[u8]) -> Result<Option<Option<Bytes>>, ()> {
     let mut fields = Fields::new(block, 0);
     while !fields.is_empty() {

@@ -1,21 +1,22 @@
-//! Writing a run: blocks in key order, then index, filter and trailer, then one sync. The file
-//! is not part of the store before the manifest names it.
+//! Writes a run: blocks in key order, then the index, filter and trailer, followed by a sync. The
+//! file only becomes part of the store when the manifest lists it.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use actors_store::ReadError;
-use node_env::{Disk, DiskError, DiskFile, OpenMode};
+use schema_env::{Disk, DiskError, DiskFile, OpenMode};
 
 use super::filter::FilterBuilder;
 use super::{CLEARED, MAGIC, TRAILER_BYTES, file_name, part_checksum};
 use crate::codec::length32;
 use crate::limits::RUN_BLOCK_BYTES;
-use crate::merge::Merge;
+use crate::run::merge::Merge;
 
-/// Bytes gathered before they are handed to the disk.
+/// The number of bytes buffered before a disk write.
 const WRITE_BYTES: usize = 1 << 20;
-/// Bytes written between two syncs, so that the last one does not hold up the log for long.
+/// The number of bytes written between syncs, so that the final sync does not stall the log for
+/// long.
 const SYNC_EVERY_BYTES: u64 = 16 << 20;
 
 /// Why a run could not be written.
@@ -40,7 +41,7 @@ impl RunWriter {
         self.written + self.buffer.len() as u64
     }
 
-    /// Appends a part and its checksum.
+    /// Appends a section of the run file, such as a block, and its checksum.
     fn part(&mut self, payload: &[u8]) -> Result<u64, DiskError> {
         let offset = self.position();
         let crc = part_checksum(self.id, offset, payload);
@@ -64,9 +65,9 @@ impl RunWriter {
     }
 }
 
-/// Writes and syncs a run of all entries of a merge that are left, with or without the marks of
-/// cleared keys. The directory is not synced. Gives the length of the file; nothing when there
-/// was no entry (and no file is left then). After an error the file may be there, unfinished.
+/// Writes all remaining entries of a merge to a run, with or without tombstones, and syncs the file
+/// but not the directory. Returns the file size, or `None` without creating a file if there are no
+/// entries. An error may leave an incomplete file.
 pub(crate) fn write_run(
     disk: &dyn Disk,
     directory: &Path,

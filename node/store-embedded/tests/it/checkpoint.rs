@@ -1,5 +1,5 @@
-//! Checkpoints and merges under load: readers keep their snapshots, nothing is lost or comes
-//! back, segments are reused, and the fsync count shows the group commit.
+//! Tests of checkpoints and merges under load: readers keep their snapshots, no data is lost or
+//! resurrected, segments are reused, and the fsync count demonstrates group commit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,16 +8,16 @@ use std::thread;
 
 use actors_store::{CommitRequest, KeyRange, Mutation, Store};
 use futures::executor::block_on;
-use node_env::Rng;
-use node_env::fake::{FakeDisk, SeededRng};
 use node_store_embedded::{EmbeddedStore, Execution, Options};
+use schema_env::Rng;
+use schema_env::fake::{FakeDisk, SeededRng};
 
 use crate::world::{
     DIRECTORY, all, faked, files, get, open, open_inline, read, set, set_request, small, threads,
 };
 
 #[test]
-fn data_is_the_same_after_many_checkpoints_merges_and_openings() {
+fn data_survives_many_checkpoints_merges_and_reopens() {
     let disk = FakeDisk::new(1);
     let rng = SeededRng::new(1);
     let mut model: BTreeMap<String, String> = BTreeMap::new();
@@ -101,7 +101,7 @@ fn readers_keep_their_snapshot_while_checkpoints_run() {
 }
 
 #[test]
-fn commits_that_wait_share_a_sync() {
+fn queued_commits_share_a_sync() {
     let disk = FakeDisk::new(3);
     let store = open(&disk, threads()).unwrap();
     let commits: Vec<_> = (0..2_000)
@@ -117,7 +117,7 @@ fn commits_that_wait_share_a_sync() {
 }
 
 #[test]
-fn an_inline_store_is_the_same_each_time() {
+fn an_inline_store_is_deterministic() {
     let run = || {
         let disk = FakeDisk::new(4);
         let store = open(&disk, Execution::Inline).unwrap();
@@ -133,9 +133,10 @@ fn an_inline_store_is_the_same_each_time() {
     assert!(run() == run(), "two runs differ");
 }
 
-/// Batches so large that their records stay in memory as they are, overwriting each other.
+/// Uses batches that overwrite each other and are large enough for their records to be kept in
+/// memory without copying.
 #[test]
-fn large_batches_are_the_same_after_merges_checkpoints_and_openings() {
+fn large_batches_survive_merges_checkpoints_and_reopens() {
     const ROWS: u64 = 400;
     let disk = FakeDisk::new(5);
     let rng = SeededRng::new(5);
@@ -170,7 +171,7 @@ fn large_batches_are_the_same_after_merges_checkpoints_and_openings() {
 }
 
 #[test]
-fn what_recovery_found_is_written_to_the_index_and_read_from_the_log_only_once() {
+fn recovered_data_is_checkpointed_and_replayed_only_once() {
     let disk = FakeDisk::new(6);
     let options = Options { overlay_bytes: 64 << 10, ..small(DIRECTORY) };
     let open = || EmbeddedStore::open(faked(&disk, Execution::Inline), &options).unwrap();

@@ -8,12 +8,12 @@ use actors_store::Store;
 use actors_store::conformance::{Subject, run_all};
 use actors_store::limits::TRANSACTION_WINDOW_MICROS_MAX;
 use futures::executor::block_on;
-use node_env::Disk;
-use node_env::fake::{FakeDisk, ManualClock};
-use node_env::real::RealDisk;
 use node_store_embedded::{
     Driver, EmbeddedStore, Environment, Execution, Options, Stage, Stages, Wake,
 };
+use schema_env::Disk;
+use schema_env::fake::{FakeDisk, ManualClock};
+use schema_env::real::RealDisk;
 
 use crate::world::{DIRECTORY, faked, small, threads};
 
@@ -61,7 +61,7 @@ fn conforms_inline_on_a_faked_disk() {
     });
 }
 
-/// Steps whatever was woken, on the thread that woke it, until nothing is left.
+/// A driver that steps woken stages on the waking thread until no work remains.
 #[derive(Default)]
 struct AtOnce;
 

@@ -1,20 +1,20 @@
-//! Copies that are made while somebody writes: each is the store after some commit, with everything
-//! that was acknowledged before the copy began.
+//! Tests of online backups taken during writes. Each copy is the store after some commit, and
+//! includes everything acknowledged before the copy started.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use node_env::Spawner;
-use node_env::fake::FakeDisk;
-use node_env::real::{RealDisk, ThreadSpawner};
 use node_store_embedded::{EmbeddedStore, copy, inspect};
+use schema_env::Spawner;
+use schema_env::fake::FakeDisk;
+use schema_env::real::{RealDisk, ThreadSpawner};
 
 use crate::world::{all, get, open_inline, real, set, small};
 
 const COPIES: usize = 12;
 
 #[test]
-fn a_copy_beside_commits_and_checkpoints_is_a_prefix_of_them_ack_1() {
+fn a_copy_during_commits_and_checkpoints_is_a_prefix_ack_1() {
     let folder = std::env::temp_dir().join(format!("medulla-copy-{}", std::process::id()));
     drop(std::fs::remove_dir_all(&folder));
     let from = folder.join("store");
@@ -59,7 +59,7 @@ fn a_copy_beside_commits_and_checkpoints_is_a_prefix_of_them_ack_1() {
 }
 
 #[test]
-fn a_copy_of_nothing_is_an_error() {
+fn copying_a_missing_store_is_an_error() {
     let disk = FakeDisk::new(1);
     assert!(copy(&disk, "/none".as_ref(), "/copy".as_ref()).is_err());
     let store = open_inline(&disk);

@@ -1,5 +1,6 @@
-//! Power cuts (ACK-1, ONCE-1): at every operation and with many committers, every acknowledged
-//! commit is there after recovery, no commit is there in part, and versions go on.
+//! Power failure tests (ACK-1, ONCE-1), at every disk operation and with many committers. After
+//! recovery, every acknowledged commit is present, no commit is partial, and versions keep
+//! increasing.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -7,9 +8,9 @@ use std::thread;
 
 use actors_store::{CommitError, CommitLane, CommitRequest, Committed, Store};
 use futures::executor::block_on;
-use node_env::Rng;
-use node_env::fake::{FakeDisk, SeededRng};
 use node_store_embedded::{EmbeddedStore, Execution};
+use schema_env::Rng;
+use schema_env::fake::{FakeDisk, SeededRng};
 
 use crate::world::{all, get, open, set, set_request, threads};
 
@@ -20,7 +21,8 @@ fn pairs(worker: u64, number: u64) -> Vec<(String, String)> {
         .to_vec()
 }
 
-/// Checks a recovered store: all acknowledged commits whole, all others whole or absent.
+/// Checks a recovered store: acknowledged commits are complete, and all others are either complete
+/// or absent.
 fn check_recovered(store: &EmbeddedStore, acknowledged: &[(u64, u64)], what: &str) {
     let snapshot = block_on(store.begin()).unwrap();
     let mut seen: BTreeMap<(u64, u64), usize> = BTreeMap::new();
@@ -38,7 +40,7 @@ fn check_recovered(store: &EmbeddedStore, acknowledged: &[(u64, u64)], what: &st
     }
 }
 
-/// Commits one after the other until the power goes; gives what was acknowledged.
+/// Commits sequentially until the power fails, and returns the acknowledged commits.
 fn commit_until_the_cut(disk: &FakeDisk, first: u64, last_version: &mut u64) -> Vec<(u64, u64)> {
     let mut acknowledged = Vec::new();
     let Ok(store) = open(disk, Execution::Inline) else { return acknowledged };
@@ -57,7 +59,7 @@ fn commit_until_the_cut(disk: &FakeDisk, first: u64, last_version: &mut u64) -> 
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_operation() {
+fn no_acknowledged_commit_is_lost_on_power_failure_at_any_point() {
     for cut in 1..280 {
         let disk = FakeDisk::new(cut);
         disk.set_garbage(cut % 2 == 0);
@@ -137,8 +139,8 @@ fn a_killed_process_loses_nothing_acknowledged() {
     }
 }
 
-/// Sends commits of three lanes, some always under way, until the power goes; gives per lane
-/// how many were acknowledged.
+/// Sends pipelined commits in three lanes until the power fails, and returns the number
+/// acknowledged in each lane.
 fn pipelined(disk: &FakeDisk, seed: u64, life: u64) -> Vec<usize> {
     const UNDER_WAY: usize = 9;
     let Ok(store) = open(disk, threads()) else { return vec![0; 3] };
@@ -167,7 +169,7 @@ fn pipelined(disk: &FakeDisk, seed: u64, life: u64) -> Vec<usize> {
 }
 
 #[test]
-fn what_takes_effect_of_a_lane_is_a_prefix_when_the_power_goes() {
+fn a_prefix_of_each_lane_survives_a_power_failure() {
     let (mut total, mut partly) = (0, 0);
     for seed in 0..40 {
         let disk = FakeDisk::new(seed);

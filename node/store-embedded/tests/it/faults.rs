@@ -1,18 +1,18 @@
-//! Trouble with the disk while the store runs: failed syncs and writes stop it, a full disk
-//! refuses commits until there is space again, locks and rights give clear errors.
+//! Tests of disk faults at run time: failed syncs and writes stop the store, a full disk rejects
+//! commits until space is freed, and lock and permission failures give clear errors.
 
 use actors_store::{CommitError, CommitLane, CommitRequest, Mutation, Store, keys};
 use futures::executor::block_on;
-use node_env::fake::{FakeDisk, Fault};
-use node_env::{Disk, DiskOperation};
 use node_store_embedded::{EmbeddedStore, Execution, OpenError, Options};
+use schema_env::fake::{FakeDisk, Fault};
+use schema_env::{Disk, DiskOperation};
 
 use crate::world::{
     DIRECTORY, all, faked, get, open, open_inline, real, set, set_request, small, threads,
 };
 
 #[test]
-fn a_failed_sync_or_write_stops_the_store_for_good() {
+fn a_failed_sync_or_write_stops_the_store_permanently() {
     for operation in [DiskOperation::SyncData, DiskOperation::Write] {
         for execution in [Execution::Inline, threads()] {
             let disk = FakeDisk::new(1);
@@ -37,10 +37,11 @@ fn a_failed_sync_or_write_stops_the_store_for_good() {
     }
 }
 
-/// After a failed sync the system's cache may show what the disk never got, and a further sync
-/// may succeed without doing anything. A disk that fails so may take no note of it either.
+/// After a failed sync, the OS page cache may show data that never reached the disk, and a later
+/// sync may succeed without writing anything. The failing disk may also be unable to record the
+/// failure.
 #[test]
-fn what_a_restart_finds_after_a_failed_sync_is_durable_again_ack_1() {
+fn data_recovered_after_a_failed_sync_is_made_durable_ack_1() {
     for seed in 0..200 {
         let disk = FakeDisk::new(seed);
         let store = open_large(&disk);
@@ -64,9 +65,10 @@ fn what_a_restart_finds_after_a_failed_sync_is_durable_again_ack_1() {
     }
 }
 
-/// Whoever reads that data is damaged restores a backup, and loses what came after it.
+/// A transient error must not be reported as corruption: an operator who is told that data is
+/// corrupt will restore a backup and lose all later data.
 #[test]
-fn a_disk_that_cannot_be_read_for_a_moment_is_not_called_damaged() {
+fn a_transient_read_error_is_not_reported_as_corruption() {
     let disk = FakeDisk::new(3);
     let store = open_large(&disk);
     set(&store, "a", "1").unwrap();
@@ -87,7 +89,7 @@ fn a_disk_that_cannot_be_read_for_a_moment_is_not_called_damaged() {
     assert!((2..100).contains(&failed), "{failed} starts failed");
 }
 
-/// Nothing is written beside the log.
+/// Opens a store whose overlay is large enough that only the log is written.
 fn open_large(disk: &FakeDisk) -> EmbeddedStore {
     try_large(disk).unwrap()
 }
@@ -98,7 +100,7 @@ fn try_large(disk: &FakeDisk) -> Result<EmbeddedStore, OpenError> {
 }
 
 #[test]
-fn a_full_disk_refuses_commits_and_serves_reads_until_there_is_space() {
+fn a_full_disk_rejects_commits_but_serves_reads() {
     for execution in [Execution::Inline, threads()] {
         let disk = FakeDisk::new(2);
         let store = open(&disk, execution).unwrap();
@@ -122,7 +124,8 @@ fn a_full_disk_refuses_commits_and_serves_reads_until_there_is_space() {
         disk.restart();
         let store = open_inline(&disk);
         assert_eq!(get(&store, "after").as_deref(), Some("1"));
-        // A store that knows already that it can make no segment refuses the first one.
+        // `taken` can be 0, because a store that has already failed to create a segment rejects
+        // even the first commit.
         if let Some(last) = taken.checked_sub(1) {
             assert_eq!(get(&store, &format!("k{last}")).as_deref(), Some("v"));
         }
@@ -130,11 +133,12 @@ fn a_full_disk_refuses_commits_and_serves_reads_until_there_is_space() {
     }
 }
 
-/// Whoever reads is written down before he is answered: without room for that, nobody could read.
+/// Every read is audited before its response, so without space for audit records no reads would be
+/// possible.
 #[test]
-fn a_full_disk_still_takes_records_of_reading_aud_1() {
+fn a_full_disk_still_accepts_audit_records_of_reads_aud_1() {
     let disk = FakeDisk::new(8);
-    // Step by step: how much of a segment is left is known then.
+    // Inline execution makes the remaining segment space predictable.
     let store = open(&disk, Execution::Inline).unwrap();
     disk.set_capacity_bytes(Some(disk.used_bytes()));
     let refused = (0..1_000).find_map(|number| set(&store, &format!("k{number}"), "v").err());
@@ -147,7 +151,7 @@ fn a_full_disk_still_takes_records_of_reading_aud_1() {
     let [read, written] = both.map(block_on);
     assert!(read.is_ok(), "{read:?}");
     assert_eq!(written, Err(CommitError::NoSpace), "no room is kept for this");
-    // What is kept ends too, and says so.
+    // The reserve also runs out, and that is reported.
     let taken = (1..10_000).take_while(|index| block_on(store.commit(record(*index))).is_ok());
     assert!((3..9_999).contains(&taken.count()));
     assert_eq!(block_on(store.commit(record(10_000))), Err(CommitError::NoSpace));
@@ -157,7 +161,7 @@ fn a_full_disk_still_takes_records_of_reading_aud_1() {
 }
 
 #[test]
-fn a_second_store_on_the_same_directory_is_refused() {
+fn a_second_store_on_the_same_directory_is_rejected() {
     let disk = FakeDisk::new(3);
     let first = open_inline(&disk);
     assert!(matches!(open(&disk, Execution::Inline), Err(OpenError::Locked { .. })));
@@ -187,7 +191,7 @@ fn a_read_only_or_full_disk_at_the_start_is_a_clear_error() {
 }
 
 #[test]
-fn a_closed_store_takes_no_commits_and_keeps_those_it_took() {
+fn a_closed_store_rejects_commits_and_keeps_accepted_ones() {
     let disk = FakeDisk::new(6);
     let store = open(&disk, threads()).unwrap();
     let waiting: Vec<_> = (0..100)
@@ -209,7 +213,7 @@ fn a_closed_store_takes_no_commits_and_keeps_those_it_took() {
 }
 
 #[test]
-fn what_takes_effect_of_a_lane_is_a_prefix_even_when_the_disk_is_full() {
+fn a_prefix_of_each_lane_takes_effect_when_the_disk_is_full() {
     for execution in [Execution::Inline, threads()] {
         let disk = FakeDisk::new(7);
         let options = Options { overlay_bytes: 1 << 20, ..small(DIRECTORY) };

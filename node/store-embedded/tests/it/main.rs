@@ -1,14 +1,15 @@
-//! The embedded store against its port's conformance suite, power cuts, damage and full disks.
+//! Tests of the embedded store: the store conformance suite, power failures, corruption and full
+//! disks.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
 
 mod checkpoint;
 mod conform;
 mod copy;
+mod corruption;
 mod crash;
-mod damage;
 mod faults;
 mod pipeline;
-mod sequel;
 mod stepped;
+mod wal_archive;
 mod world;

@@ -1,5 +1,5 @@
-//! The two stages of a commit: while one batch is being synced the next one is written, nothing
-//! of either is seen before its sync, and batches that wait share one.
+//! Tests of the two-stage commit pipeline: the next batch is written while the previous one is
+//! synced, neither is visible before its sync, and waiting batches share a sync.
 
 use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex};
@@ -8,13 +8,13 @@ use std::time::Duration;
 use actors_store::{CommitRequest, Mutation, Store};
 use futures::FutureExt;
 use futures::executor::block_on;
-use node_env::fake::FakeDisk;
-use node_env::{DirectoryLock, Disk, DiskError, DiskFile, OpenMode};
 use node_store_embedded::{EmbeddedStore, Environment, Options};
+use schema_env::fake::FakeDisk;
+use schema_env::{DirectoryLock, Disk, DiskError, DiskFile, OpenMode};
 
 use crate::world::{DIRECTORY, faked, get, small, threads};
 
-/// Longer than any step can take; only a test that fails waits so long.
+/// A timeout longer than any step; only a failing test reaches it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]

@@ -1,5 +1,5 @@
-//! The stages driven by hand: what each step does and does not do, and that no order of steps and
-//! power cuts loses what was acknowledged.
+//! Tests with manually stepped stages: the effect of each step, and that no order of steps and
+//! power failures loses an acknowledged commit.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, Weak};
@@ -7,17 +7,17 @@ use std::sync::{Arc, Mutex, Weak};
 use actors_store::{CommitError, CommitFuture, CommitLane, CommitRequest, KeyRange, Store};
 use futures::FutureExt;
 use futures::executor::block_on;
-use node_env::DiskOperation;
-use node_env::fake::{FakeDisk, Fault, SeededRng};
 use node_store_embedded::{
     Driver, EmbeddedStore, Execution, OpenError, Options, Stage, Stages, Wake,
 };
+use schema_env::DiskOperation;
+use schema_env::fake::{FakeDisk, Fault, SeededRng};
 
 use crate::world::{
     DIRECTORY, all, faked, get, open, open_inline, set, set_request, small, threads,
 };
 
-/// Notes which stages were woken, and steps only when told to.
+/// A driver that records which stages were woken and steps only on request.
 #[derive(Default)]
 pub(crate) struct ByHand {
     stages: Mutex<Weak<Stages>>,
@@ -65,7 +65,7 @@ fn send(store: &EmbeddedStore, key: &str) -> CommitFuture {
 }
 
 #[test]
-fn nothing_is_seen_or_answered_before_the_sync_step_ack_1() {
+fn nothing_is_visible_or_acknowledged_before_the_sync_ack_1() {
     let (driver, store) = open_by_hand(&FakeDisk::new(1));
     let mut commits: Vec<_> = ["a", "b", "c"].iter().map(|key| send(&store, key)).collect();
     let mut none_is_answered = || commits.iter_mut().all(|commit| commit.now_or_never().is_none());
@@ -100,7 +100,7 @@ fn batches_form_while_others_wait_for_their_sync_and_are_bounded_lim_1() {
 }
 
 #[test]
-fn the_power_goes_between_write_and_sync_and_nothing_is_answered() {
+fn a_power_failure_between_write_and_sync_acknowledges_nothing() {
     let mut survived = 0;
     for seed in 0..60 {
         let disk = FakeDisk::new(seed);
@@ -125,7 +125,7 @@ fn the_power_goes_between_write_and_sync_and_nothing_is_answered() {
 }
 
 #[test]
-fn a_commit_that_may_be_written_is_never_called_abandoned_once_1() {
+fn a_possibly_written_commit_is_never_reported_abandoned_once_1() {
     let disk = FakeDisk::new(5);
     let (driver, store) = open_by_hand(&disk);
     let in_lane = |key: &str| CommitRequest {
@@ -133,7 +133,7 @@ fn a_commit_that_may_be_written_is_never_called_abandoned_once_1() {
         ..set_request(&[(key.to_owned(), "v".to_owned())])
     };
     let first = store.commit(in_lane("a"));
-    // Fails by itself, and its lane with it, before the record is written.
+    // This commit fails before the record is written, which also fails its lane.
     let read_conflicts = vec![KeyRange::prefix(b"a")];
     let second = store.commit(CommitRequest { read_conflicts, ..in_lane("b") });
     disk.inject(DiskOperation::Write, 0, Fault::Io);
@@ -145,7 +145,7 @@ fn a_commit_that_may_be_written_is_never_called_abandoned_once_1() {
 }
 
 #[test]
-fn a_failed_sync_stops_the_store_and_refuses_what_waits() {
+fn a_failed_sync_stops_the_store_and_rejects_queued_commits() {
     let disk = FakeDisk::new(3);
     let (driver, store) = open_by_hand(&disk);
     let written = send(&store, "written");
@@ -162,7 +162,7 @@ fn a_failed_sync_stops_the_store_and_refuses_what_waits() {
 }
 
 #[test]
-fn closing_finishes_what_waits_without_the_driver() {
+fn closing_completes_queued_commits_without_the_driver() {
     let disk = FakeDisk::new(4);
     let (driver, store) = open_by_hand(&disk);
     let written = send(&store, "written");
@@ -203,7 +203,7 @@ fn the_writer_waits_for_a_checkpoint_that_is_due() {
     assert!(commits.into_iter().chain([held]).all(|commit| block_on(commit).is_ok()));
 }
 
-/// Steps stages as they come by lot, until the power goes; gives what was acknowledged.
+/// Steps stages in random order until the power fails, and returns the acknowledged keys.
 fn until_the_cut(disk: &FakeDisk, draws: &SeededRng, life: u64) -> Vec<String> {
     let (driver, execution) = by_hand();
     let opened: Result<EmbeddedStore, OpenError> = open(disk, execution);
@@ -220,7 +220,7 @@ fn until_the_cut(disk: &FakeDisk, draws: &SeededRng, life: u64) -> Vec<String> {
             if !driver.step(stage) {
                 continue;
             }
-            // There may be more to do; the lot decides when.
+            // The stage may have more work, so keep it eligible for a later random pick.
             driver.woken.lock().unwrap().insert(stage);
         }
         waiting.retain_mut(|(key, commit)| match commit.now_or_never() {
@@ -240,7 +240,7 @@ fn until_the_cut(disk: &FakeDisk, draws: &SeededRng, life: u64) -> Vec<String> {
 }
 
 #[test]
-fn no_order_of_steps_and_cuts_loses_what_was_acknowledged_ack_1() {
+fn no_order_of_steps_and_cuts_loses_acknowledged_data_ack_1() {
     let mut total = 0;
     for seed in 0..120 {
         let disk = FakeDisk::new(seed);
@@ -262,7 +262,7 @@ fn no_order_of_steps_and_cuts_loses_what_was_acknowledged_ack_1() {
 }
 
 #[test]
-fn what_one_execution_leaves_the_others_read() {
+fn all_execution_modes_read_each_others_data() {
     let disk = FakeDisk::new(6);
     for (number, execution) in [threads(), by_hand().1, Execution::Inline].into_iter().enumerate() {
         let store = open(&disk, execution).unwrap();

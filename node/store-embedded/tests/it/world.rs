@@ -1,4 +1,4 @@
-//! What the tests share: environments over the faked and the real disk, and small commits.
+//! Shared test fixtures: environments on the fake and the real disk, and small commits.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use actors_store::{
     CommitError, CommitRequest, Committed, KeyRange, Mutation, RangeQuery, Snapshot, Store,
 };
 use futures::executor::block_on;
-use node_env::fake::{FakeDisk, ManualClock, SeededRng};
-use node_env::real::{RealClock, RealDisk, RealRng, ThreadSpawner};
 use node_store_embedded::{EmbeddedStore, Environment, Execution, OpenError, Options};
+use schema_env::fake::{FakeDisk, ManualClock, SeededRng};
+use schema_env::real::{RealClock, RealDisk, RealRng, ThreadSpawner};
 
 pub(crate) const DIRECTORY: &str = "/data";
 
@@ -68,7 +68,7 @@ pub(crate) fn read(snapshot: &dyn Snapshot, key: &str) -> Option<String> {
     Some(String::from_utf8(value.to_vec()).unwrap())
 }
 
-/// Everything in a snapshot.
+/// Returns all keys and values in a snapshot.
 pub(crate) fn all(snapshot: &dyn Snapshot) -> Vec<(String, String)> {
     let mut next = Some(RangeQuery::forward(KeyRange::prefix(b""), 1_000));
     let mut found = Vec::new();
@@ -83,7 +83,7 @@ pub(crate) fn all(snapshot: &dyn Snapshot) -> Vec<(String, String)> {
 
 /// Names of the files of the store that start with a prefix, in order.
 pub(crate) fn files(disk: &FakeDisk, prefix: &str) -> Vec<PathBuf> {
-    let names = node_env::Disk::list(disk, Path::new(DIRECTORY)).unwrap();
+    let names = schema_env::Disk::list(disk, Path::new(DIRECTORY)).unwrap();
     let wanted = names.into_iter().filter(|name| name.starts_with(prefix));
     wanted.map(|name| Path::new(DIRECTORY).join(name)).collect()
 }

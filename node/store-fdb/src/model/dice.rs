@@ -1,10 +1,10 @@
-//! Chance, from the randomness that the test hands in.
+//! Random choices, drawn from the generator that the test supplies.
 
 use std::sync::Arc;
 
-use node_env::Rng;
+use schema_env::Rng;
 
-/// Draws numbers.
+/// A source of random numbers.
 #[derive(Clone)]
 pub(super) struct Dice(pub(super) Arc<dyn Rng>);
 
@@ -14,7 +14,7 @@ impl Dice {
         self.0.next_u64().checked_rem(bound).unwrap_or(0)
     }
 
-    /// Whether something of this probability happens.
+    /// Returns `true` with the given probability, in per mille.
     pub(super) fn chance_permille(&self, permille: u64) -> bool {
         self.below(1_000) < permille
     }

@@ -1,5 +1,5 @@
-//! What the cluster holds and how it decides: many versions of each key, the conflict window, and
-//! the commits that have been sent and not decided.
+//! The state and commit logic of the model cluster: multiple versions of each key, the conflict
+//! window, and pending commits.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -10,7 +10,7 @@ use actors_store::{KeyRange, Mutation, Versionstamp};
 use bytes::Bytes;
 
 use super::dice::Dice;
-use super::{Faults, LandedCommit, Mishap};
+use super::{Faults, LandedCommit, ScriptedOutcome};
 use crate::client::{Atomic, CommittedAt};
 use crate::code::Code;
 use crate::layout::Layout;
@@ -20,7 +20,7 @@ const WINDOW_VERSIONS: i64 = 5_000_000;
 const RECOVERY_VERSIONS: i64 = 100_000_000;
 const FIRST_VERSION: i64 = 1_000_000_000;
 const TRANSACTION_BYTES_MAX: usize = 10_000_000;
-/// What FoundationDB reckons for each mutation and for each conflict range beside its bytes.
+/// The overhead in bytes that FoundationDB counts for each mutation and each conflict range.
 const MUTATION_BYTES: usize = 56;
 const RANGE_BYTES: usize = 24;
 
@@ -44,11 +44,11 @@ pub(super) struct SentCommit {
 
 pub(super) struct ClusterState {
     data: BTreeMap<Bytes, BTreeMap<i64, Option<Bytes>>>,
-    /// Keys that were cleared, with the version, until nobody can read what was before.
+    /// Cleared keys with their versions, retained until no reader can see the earlier value.
     cleared: VecDeque<(i64, Bytes)>,
     version: i64,
     order: u16,
-    /// Versions up to this were shown to somebody: no further commit can have them.
+    /// The highest version returned to a client. Later commits must have a higher version.
     shown: i64,
     jumped: i64,
     recovered_at: i64,
@@ -58,7 +58,7 @@ pub(super) struct ClusterState {
     pub(super) landed: Vec<LandedCommit>,
     next_id: u64,
     pub(super) faults: Faults,
-    pub(super) mishaps: VecDeque<Mishap>,
+    pub(super) mishaps: VecDeque<ScriptedOutcome>,
     pub(super) is_out: bool,
     pub(super) rng: Dice,
 }
@@ -89,7 +89,7 @@ impl ClusterState {
         permille > 0 && self.rng.chance_permille(permille)
     }
 
-    /// The newest version at this time.
+    /// Returns the latest version at time `now`.
     fn newest(&self, now: i64) -> i64 {
         self.version.max(self.jumped + now)
     }
@@ -98,7 +98,7 @@ impl ClusterState {
         (self.newest(now) - WINDOW_VERSIONS).max(self.recovered_at)
     }
 
-    pub(super) fn show(&mut self, now: i64) -> i64 {
+    pub(super) fn issue_read_version(&mut self, now: i64) -> i64 {
         let version = self.newest(now);
         self.shown = self.shown.max(version);
         self.version = version;
@@ -144,15 +144,15 @@ impl ClusterState {
         self.put(key.clone(), Some(value.clone()));
     }
 
-    /// Takes a commit in; somebody decides about it later.
-    pub(super) fn take(&mut self, sent: SentCommit) -> u64 {
+    /// Registers a commit as pending and returns its id.
+    pub(super) fn add_pending(&mut self, sent: SentCommit) -> u64 {
         let id = self.next_id;
         self.next_id += 1;
         self.pending.insert(id, sent);
         id
     }
 
-    /// Nobody waits for it any more; it is still on its way.
+    /// Marks a commit as abandoned by its caller. It remains in flight.
     pub(super) fn give_up(&mut self, id: u64) {
         if self.pending.contains_key(&id) && !self.late.contains(&id) {
             self.late.push(id);
@@ -166,12 +166,12 @@ impl ClusterState {
         let count = u64::try_from(self.late.len()).unwrap();
         let chosen = usize::try_from(self.rng.below(count)).unwrap();
         let id = self.late.swap_remove(chosen);
-        // Whether it took effect is for whoever looks.
+        // The result is discarded; only a later read can reveal it.
         let _unheard = self.decide(id, now).is_ok();
         true
     }
 
-    /// Decides about a commit, once.
+    /// Resolves a pending commit. Each commit is resolved once.
     pub(super) fn decide(&mut self, id: u64, now: i64) -> Result<CommittedAt, Code> {
         if self.chance(self.faults.recovery) {
             self.recover(now);
@@ -183,7 +183,8 @@ impl ClusterState {
         if read_version <= 0 {
             return Err(Code::VERSION_INVALID);
         }
-        // FoundationDB takes it and checks nothing then: it is for the adapter to refuse.
+        // FoundationDB accepts a future read version and then skips conflict checks, so the adapter
+        // must reject such a version itself.
         assert!(read_version <= self.newest(now), "a commit with a read version in the future");
         if !sent.reads.is_empty() && read_version < oldest {
             return Err(Code::TRANSACTION_TOO_OLD);
@@ -193,12 +194,12 @@ impl ClusterState {
         if written.any(|written| sent.reads.iter().any(|read| read.intersects(written))) {
             return Err(Code::NOT_COMMITTED);
         }
-        Ok(self.land(sent, now))
+        Ok(self.apply_commit(sent, now))
     }
 
-    fn land(&mut self, sent: SentCommit, now: i64) -> CommittedAt {
+    fn apply_commit(&mut self, sent: SentCommit, now: i64) -> CommittedAt {
         if self.version > self.shown && self.chance(500) {
-            // Another one of the same batch.
+            // Another commit in the same batch.
             self.order += 1;
         } else {
             let step = i64::try_from(self.rng.below(20)).unwrap();
@@ -252,7 +253,7 @@ impl ClusterState {
         self.put(key, Some(value));
     }
 
-    /// Scans would go over them for ever.
+    /// Removes expired tombstones, which scans would otherwise traverse forever.
     fn forget_cleared(&mut self, oldest: i64) {
         while let Some((version, key)) = self.cleared.pop_front_if(|(at, _)| *at <= oldest) {
             let versions = self.data.get(&key);
@@ -267,7 +268,7 @@ impl ClusterState {
     }
 }
 
-/// A write in the terms of the port, if it is one of its data.
+/// Converts a write to a `Mutation`, if it affects application data.
 fn as_mutation(write: &SentWrite) -> Option<Mutation> {
     match write {
         SentWrite::Set(key, value) => {
@@ -275,7 +276,7 @@ fn as_mutation(write: &SentWrite) -> Option<Mutation> {
         }
         SentWrite::ClearRange(range) => {
             let begin = Layout::data_key(&range.begin)?;
-            // An end beyond all data has no key.
+            // A range end beyond all application data has no application key.
             let end = Layout::data_key(&range.end);
             Some(match end {
                 Some(end) if KeyRange::single(&begin).end == end => Mutation::Clear { key: begin },
@@ -293,7 +294,7 @@ fn newest(versions: &BTreeMap<i64, Option<Bytes>>, version: i64) -> Option<Bytes
     versions.range(..=version).next_back().and_then(|(_, value)| value.clone())
 }
 
-/// The last four bytes say where the versionstamp goes, and are dropped.
+/// Inserts the versionstamp at the offset given by the last four bytes, and removes those bytes.
 fn stamped(operand: &[u8], stamp: &Versionstamp) -> Bytes {
     let (bytes, offset) = operand.split_at(operand.len() - 4);
     let offset = usize::try_from(u32::from_le_bytes(offset.try_into().unwrap())).unwrap();
@@ -302,10 +303,11 @@ fn stamped(operand: &[u8], stamp: &Versionstamp) -> Bytes {
     Bytes::from(filled)
 }
 
-/// What the client checks before it sends.
+/// Performs the checks that the client library makes before sending.
 fn check(sent: &SentCommit) -> Result<(), Code> {
-    // Such a commit would be a success that never reaches the cluster.
-    assert!(!sent.changes.is_empty() || !sent.writes.is_empty(), "a commit that is no commit");
+    // A commit without writes would succeed without reaching the cluster, so the adapter must not
+    // send one.
+    assert!(!sent.changes.is_empty() || !sent.writes.is_empty(), "a commit has no writes");
     let mut bytes = 0;
     for range in sent.reads.iter().chain(&sent.writes) {
         assert!(range.begin < range.end, "an empty or inverted range");

@@ -1,5 +1,5 @@
-//! A transaction of the cluster in memory: calls are collected, answers come some turns later, and
-//! what goes wrong is drawn.
+//! A transaction of the model cluster. Calls are buffered, responses arrive after a random number
+//! of polls, and faults are injected at random.
 
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
@@ -10,14 +10,14 @@ use futures::FutureExt;
 
 use super::dice::Dice;
 use super::state::{SentCommit, SentWrite};
-use super::{Mishap, ModelShared};
+use super::{ModelShared, ScriptedOutcome};
 use crate::client::{
     Atomic, ClientFuture, ClientTransaction, CommittedAt, ConflictSide, RangeRead, Rows,
     TransactionPurpose,
 };
 use crate::code::Code;
 
-/// Errors of read versions and reads that FoundationDB gives in bad times.
+/// Errors that FoundationDB returns for read versions and reads when it is degraded.
 const READ_ERRORS: [Code; 5] = [
     Code::FUTURE_VERSION,
     Code::PROCESS_BEHIND,
@@ -32,7 +32,8 @@ const COMMIT_ERRORS: [Code; 4] = [
     Code::TAG_THROTTLED,
     Code::PROXY_TAG_THROTTLED,
 ];
-/// Errors of commits that say nothing about their effect; broken promise is one nobody expects.
+/// Commit errors that leave the outcome unknown, including code 1100 (broken promise), which the
+/// adapter does not list.
 const UNKNOWN_ERRORS: [Code; 5] = [
     Code::COMMIT_UNKNOWN_RESULT,
     Code::CLUSTER_VERSION_CHANGED,
@@ -40,7 +41,7 @@ const UNKNOWN_ERRORS: [Code; 5] = [
     Code::TRANSACTION_CANCELLED,
     Code(1_100),
 ];
-const TURNS_MAX: u64 = 6;
+const YIELDS_MAX: u64 = 6;
 
 pub(super) struct ModelTransaction {
     shared: Arc<ModelShared>,
@@ -48,8 +49,8 @@ pub(super) struct ModelTransaction {
     sent: Arc<Mutex<SentCommit>>,
 }
 
-/// Lets others go first, whatever executor runs this.
-async fn turns(mut count: u64) {
+/// Yields `count` times, on any executor.
+async fn yield_times(mut count: u64) {
     std::future::poll_fn(|context| {
         if count == 0 {
             return Poll::Ready(());
@@ -68,16 +69,24 @@ impl ModelTransaction {
     }
 
     fn change(&self, change: SentWrite) {
-        assert_eq!(self.purpose, TransactionPurpose::Commit, "a transaction for reading writes");
+        assert_eq!(
+            self.purpose,
+            TransactionPurpose::Commit,
+            "a read-only transaction attempted a write"
+        );
         self.sent.lock().unwrap().changes.push(change);
     }
 }
 
-/// What every call meets: turns, outages, late commits that arrive, faults.
-async fn weather(shared: &ModelShared, permille: impl Fn(&ModelShared) -> u64) -> Result<(), Code> {
-    let count = shared.state().rng.below(TURNS_MAX);
-    turns(count).await;
-    shared.reachable().await;
+/// Applies the conditions common to all calls: delays, outages, delivery of delayed commits, and
+/// faults.
+async fn simulate_conditions(
+    shared: &ModelShared,
+    permille: impl Fn(&ModelShared) -> u64,
+) -> Result<(), Code> {
+    let count = shared.state().rng.below(YIELDS_MAX);
+    yield_times(count).await;
+    shared.wait_until_available().await;
     let now = shared.now();
     let permille = permille(shared);
     let mut state = shared.state();
@@ -99,8 +108,8 @@ async fn version_of(shared: &ModelShared, sent: &Mutex<SentCommit>) -> Result<i6
     if let Some(version) = sent.lock().unwrap().read_version {
         return Ok(version);
     }
-    weather(shared, |shared| shared.state().faults.read_version).await?;
-    let version = shared.state().show(shared.now());
+    simulate_conditions(shared, |shared| shared.state().faults.read_version).await?;
+    let version = shared.state().issue_read_version(shared.now());
     Ok(*sent.lock().unwrap().read_version.get_or_insert(version))
 }
 
@@ -120,7 +129,7 @@ impl ClientTransaction for ModelTransaction {
         let key = Bytes::copy_from_slice(key);
         let reading = async move {
             let version = version_of(&shared, &sent).await?;
-            weather(&shared, |shared| shared.state().faults.read).await?;
+            simulate_conditions(&shared, |shared| shared.state().faults.read).await?;
             let now = shared.now();
             let state = shared.state();
             state.readable(version, now)?;
@@ -130,18 +139,21 @@ impl ClientTransaction for ModelTransaction {
     }
 
     fn get_range(&self, read: &RangeRead) -> ClientFuture<Rows> {
-        assert!(read.limit > 0 && read.begin < read.end, "a read of nothing");
+        assert!(
+            read.limit > 0 && read.begin < read.end,
+            "a range read has a zero limit or an empty range"
+        );
         let (shared, sent) = (Arc::clone(&self.shared), Arc::clone(&self.sent));
         let read = read.clone();
         let reading = async move {
             let version = version_of(&shared, &sent).await?;
-            weather(&shared, |shared| shared.state().faults.read).await?;
+            simulate_conditions(&shared, |shared| shared.state().faults.read).await?;
             let now = shared.now();
             let state = shared.state();
             state.readable(version, now)?;
             let range = KeyRange::new(read.begin, read.end);
             let found = state.rows(&range, version);
-            // One more, to know whether there are more.
+            // Fetch one extra row to detect whether more follow.
             let wanted = read.limit.saturating_add(1);
             let mut rows: Vec<_> = match read.reverse {
                 true => found.rev().take(wanted).collect(),
@@ -151,7 +163,7 @@ impl ClientTransaction for ModelTransaction {
             if state.chance(state.faults.short_page) {
                 limit = limit.min(1 + usize::try_from(state.rng.below(3)).unwrap());
             }
-            // FoundationDB may say that there is more when the limit was met exactly.
+            // FoundationDB may report more rows when the limit is met exactly.
             let more = rows.len() > limit || (rows.len() == limit && state.chance(500));
             rows.truncate(limit);
             Ok(Rows { items: rows, more })
@@ -188,10 +200,10 @@ impl ClientTransaction for ModelTransaction {
         let now = shared.now();
         let (id, mishap) = {
             let mut state = shared.state();
-            let newest = state.show(now);
+            let newest = state.issue_read_version(now);
             sent.read_version.get_or_insert(newest);
             let is_blind = sent.reads.len() <= 1;
-            let id = state.take(sent);
+            let id = state.add_pending(sent);
             let drawn = state.mishaps.pop_front();
             let mishap = drawn.unwrap_or_else(|| draw_mishap(&state, is_blind));
             (id, mishap)
@@ -201,7 +213,7 @@ impl ClientTransaction for ModelTransaction {
     }
 }
 
-/// A commit that somebody waits for; given up when dropped.
+/// A commit that a caller is awaiting. Dropping it abandons the commit.
 struct PendingModelCommit {
     shared: Arc<ModelShared>,
     id: u64,
@@ -209,53 +221,53 @@ struct PendingModelCommit {
 
 impl Drop for PendingModelCommit {
     fn drop(&mut self) {
-        // Not while a test fails with the lock held.
+        // Skip this during a panic, when the lock may be held.
         if !std::thread::panicking() {
             self.shared.state().give_up(self.id);
         }
     }
 }
 
-fn draw_mishap(state: &super::ClusterState, is_blind: bool) -> Mishap {
+fn draw_mishap(state: &super::ClusterState, is_blind: bool) -> ScriptedOutcome {
     let faults = state.faults;
     if state.chance(faults.commit) {
-        return Mishap::Lost(draw(&state.rng, &COMMIT_ERRORS));
+        return ScriptedOutcome::Lost(draw(&state.rng, &COMMIT_ERRORS));
     }
     if state.chance(faults.false_conflict) || (is_blind && state.chance(faults.commit)) {
-        return Mishap::Lost(Code::NOT_COMMITTED);
+        return ScriptedOutcome::Lost(Code::NOT_COMMITTED);
     }
     if !state.chance(faults.unknown) {
-        return Mishap::Nothing;
+        return ScriptedOutcome::Nothing;
     }
     let code = draw(&state.rng, &UNKNOWN_ERRORS);
     match state.rng.below(3) {
-        0 => Mishap::Landed(code),
-        1 => Mishap::Lost(code),
-        _later => Mishap::Late(code),
+        0 => ScriptedOutcome::Landed(code),
+        1 => ScriptedOutcome::Lost(code),
+        _later => ScriptedOutcome::Late(code),
     }
 }
 
 async fn decide(
     shared: &ModelShared,
     guard: PendingModelCommit,
-    mishap: Mishap,
+    mishap: ScriptedOutcome,
 ) -> Result<CommittedAt, Code> {
-    weather(shared, |_| 0).await?;
+    simulate_conditions(shared, |_| 0).await?;
     let now = shared.now();
     let mut state = shared.state();
     let result = match mishap {
-        Mishap::Nothing => state.decide(guard.id, now),
-        // What the cluster refuses it refuses, reply or not.
-        Mishap::Landed(code) => state.decide(guard.id, now).and(Err(code)),
-        Mishap::Lost(code) => {
+        ScriptedOutcome::Nothing => state.decide(guard.id, now),
+        // The cluster may still reject the commit, even though the reply is lost.
+        ScriptedOutcome::Landed(code) => state.decide(guard.id, now).and(Err(code)),
+        ScriptedOutcome::Lost(code) => {
             state.pending.remove(&guard.id);
             Err(code)
         }
-        Mishap::Late(code) => Err(code),
+        ScriptedOutcome::Late(code) => Err(code),
     };
     let version = result.map_or(0, |landed| landed.version);
     if version > 0 {
-        state.show(now);
+        state.issue_read_version(now);
     }
     drop(state);
     drop(guard);

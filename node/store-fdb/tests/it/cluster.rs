@@ -1,12 +1,12 @@
-//! The cluster in memory with a clock that tests turn.
+//! The in-memory cluster with a manual clock.
 
 use std::ops::Deref;
 use std::sync::Arc;
 
-use node_env::fake::{ManualClock, SeededRng};
 use node_store_fdb::model;
+use schema_env::fake::{ManualClock, SeededRng};
 
-pub(crate) use node_store_fdb::model::{Faults, Mishap};
+pub(crate) use node_store_fdb::model::{Faults, ScriptedOutcome};
 
 #[derive(Clone)]
 pub(crate) struct Cluster {

@@ -1,5 +1,5 @@
-//! The conformance suite of the port: over a cluster that behaves, with several threads, and over
-//! one that does its worst, where every fault must stay inside the adapter.
+//! Runs the store conformance suite on a healthy cluster with several threads, and on a
+//! fault-injecting cluster, where the adapter must hide every fault.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,7 +23,7 @@ impl Subject for OverCluster {
         self.store.clone()
     }
 
-    /// Versions may be a little ahead of the clock.
+    /// Adds a second to the window, because versions may be a little ahead of the clock.
     fn pass_window(&self) {
         let micros = u32::try_from(TRANSACTION_WINDOW_MICROS_MAX).unwrap() + 1_000_000;
         self.cluster.clock.advance_micros(micros);
@@ -34,7 +34,7 @@ async fn check(faults: Faults, first_seed: u64) {
     let seeds = AtomicU64::new(first_seed);
     let factory = || -> Box<dyn Subject> {
         let cluster = Cluster::new(seeds.fetch_add(1, Ordering::Relaxed));
-        // Nothing waits for anything here, so it may block.
+        // Blocking is safe here because opening does not wait for anything.
         let store = block_on(open(&cluster, 1));
         cluster.set_faults(faults);
         Box::new(OverCluster { cluster, store })
@@ -44,12 +44,12 @@ async fn check(faults: Faults, first_seed: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn conforms_over_a_calm_cluster() {
+async fn conforms_over_a_healthy_cluster() {
     check(Faults::default(), 1).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn conforms_over_a_hostile_cluster() {
+async fn conforms_over_a_faulty_cluster() {
     for seed in 0..20 {
         check(Faults::HOSTILE, 1_000 * seed).await;
     }

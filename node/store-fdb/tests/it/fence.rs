@@ -1,4 +1,5 @@
-//! Two owners of one shard (OWN-1): who has claimed last commits, whatever the other one does.
+//! Fencing tests with two owners of one shard (OWN-1): only the latest claimant can commit,
+//! whatever the other does.
 
 use std::sync::Arc;
 
@@ -51,8 +52,8 @@ impl Owner {
         }
     }
 
-    /// A batch as the node's committer makes it: the owner row is read, compared, and in the read
-    /// set. `None` when the row is another's.
+    /// Builds a batch like the node's committer does: the owner row is read, compared, and added to
+    /// the read set. Returns `None` if another owner holds the row.
     async fn batch(&self) -> Option<CommitRequest> {
         let snapshot = self.store.begin().await.unwrap();
         let stored = snapshot.get(&owner_key()).await.unwrap();
@@ -79,25 +80,25 @@ async fn epochs_in_order(store: &FdbStore) -> Vec<Bytes> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn own_1_a_zombie_with_a_fresh_read_version_is_refused_by_the_comparison() {
+async fn own_1_a_zombie_with_a_fresh_read_version_fails_the_comparison() {
     let cluster = Cluster::new(1);
     let (mut zombie, mut successor) =
         (Owner::new(&cluster, 1).await, Owner::new(&cluster, 2).await);
     zombie.claim().await;
     let stale = zombie.batch().await.unwrap();
     successor.claim().await;
-    // From before the takeover: the conflict range refuses it.
+    // With a read version from before the takeover, the conflict range rejects the commit.
     assert_eq!(zombie.store.commit(stale.clone()).await, Err(CommitError::Conflict));
-    // With a fresh read version: the comparison does.
+    // With a fresh read version, the comparison rejects it.
     assert!(zombie.batch().await.is_none());
-    // The conflict range alone would not. This is why the comparison is there.
+    // The conflict range alone would not reject it, which is why the comparison is needed.
     let read_version = zombie.store.begin().await.unwrap().version();
     let fresh = CommitRequest { read_version, lane: None, ..stale };
     assert!(zombie.store.commit(fresh).await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
-async fn own_1_a_zombie_that_wakes_late_is_refused() {
+async fn own_1_a_zombie_that_wakes_late_is_rejected() {
     let cluster = Cluster::new(1);
     let (mut zombie, mut successor) =
         (Owner::new(&cluster, 1).await, Owner::new(&cluster, 2).await);

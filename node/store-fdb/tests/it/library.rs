@@ -1,19 +1,20 @@
-//! The client library at run time: a program built with the feature starts without it, says
-//! clearly that it is not there, and uses one that is; here one of a few lines, built by the test.
-//! Each case runs in a process of its own, because a library is loaded once.
+//! Tests of loading the client library at run time. A program built with the feature starts without
+//! the library, reports clearly that it is missing, and uses it if present. The tests build a
+//! minimal fake library. Each case runs in its own process because a library can only be loaded
+//! once.
 
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use node_env::fake::SeededRng;
-use node_env::real::RealClock;
 use node_store_fdb::{Environment, FdbConfig, FdbError, FdbStore, stop_network};
+use schema_env::fake::SeededRng;
+use schema_env::real::RealClock;
 
-/// Names the case to the process that plays it.
+/// The environment variable that tells the child process which case to run.
 const CASE: &str = "MEDULLA_TEST_FDB_LIBRARY_CASE";
 
-/// Enough of a client to be asked for its version and to run a network thread.
+/// A minimal client library that reports its version and runs a network thread.
 const FAKE: &str = r#"
 #include <semaphore.h>
 #include <stdio.h>
@@ -52,7 +53,7 @@ fn build_fake(folder: &Path, version: u32, takes_down_late: bool) {
     assert!(built.unwrap().success());
 }
 
-/// Plays a case in a process of its own; gives what it wrote to stderr.
+/// Runs a case in a child process and returns its stderr.
 fn play(case: &str, variable: &str, value: &Path) -> String {
     let output = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "library::the_process_of_a_case", "--nocapture"])
@@ -85,7 +86,7 @@ fn the_process_of_a_case() {
                 panic!("{found:?}");
             };
             assert!(reason.contains("no such library.so"), "{reason}");
-            // It is looked for again, not remembered as missing.
+            // A missing library is not cached; the next attempt searches again.
             assert_eq!(open(), found);
         }
         "old" => assert_eq!(found, Err(FdbError::ClientLibraryTooOld { found: 710, needed: 730 })),
@@ -103,14 +104,14 @@ fn the_process_of_a_case() {
 }
 
 #[test]
-fn a_missing_library_is_said_clearly() {
+fn a_missing_library_is_reported_clearly() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("no such library.so");
     play("missing", "FDB_LOCAL_CLIENT_LIBRARY_PATH", &file);
 }
 
 #[test]
-fn a_library_that_is_too_old_is_said_clearly() {
+fn an_outdated_library_is_reported_clearly() {
     let folder = tempfile::tempdir().unwrap();
     build_fake(folder.path(), 710, false);
     play("old", "FDB_CLIENT_LIB_PATH", folder.path());
@@ -127,7 +128,7 @@ fn the_network_runs_once_and_is_stopped() {
 }
 
 #[test]
-fn a_process_that_forgets_to_stop_the_network_ends_well() {
+fn a_process_that_does_not_stop_the_network_exits_cleanly() {
     let folder = tempfile::tempdir().unwrap();
     build_fake(folder.path(), 740, false);
     let said =

@@ -1,4 +1,4 @@
-//! LIM-1: what is too large or too much is refused by name, and pages are bounded.
+//! LIM-1: oversized or excess requests are rejected with a specific error, and pages are bounded.
 
 use actors_store::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use actors_store::{CommitError, CommitRequest, KeyRange, Mutation, RangeQuery, ReadError, Store};
@@ -7,7 +7,7 @@ use futures::future::join_all;
 use node_store_fdb::limits::{PAGE_BYTES_MAX, STAMP_OFFSET_BYTES};
 use node_store_fdb::{Code, FdbConfig};
 
-use crate::cluster::{Cluster, Mishap};
+use crate::cluster::{Cluster, ScriptedOutcome};
 use crate::world::{config, count, get, lane, open, set, set_after_read, try_open};
 
 fn request(mutations: Vec<Mutation>) -> CommitRequest {
@@ -45,10 +45,10 @@ async fn lim_1_bytes_beyond_the_limit_are_overloaded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_cluster_finds_too_large_is_said() {
+async fn a_transaction_too_large_for_the_cluster_is_reported() {
     let cluster = Cluster::new(1);
     let store = open(&cluster, 1).await;
-    // 9 MB for the port; more than 10 MB with what FoundationDB reckons beside keys and values.
+    // This is 9 MB for the store interface, but over 10 MB including FoundationDB's overhead.
     let set = |number: u32| Mutation::set(number.to_be_bytes().to_vec(), vec![0; 86]);
     let found = store.commit(request((0..100_000).map(set).collect())).await;
     assert!(matches!(found, Err(CommitError::TooLarge { .. })), "{found:?}");
@@ -56,7 +56,7 @@ async fn what_the_cluster_finds_too_large_is_said() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn versionstamped_things_are_a_little_shorter() {
+async fn versionstamped_keys_and_values_have_lower_limits() {
     let cluster = Cluster::new(1);
     let store = open(&cluster, 1).await;
     for (over, fits) in [(0, true), (1, false)] {
@@ -75,7 +75,7 @@ async fn versionstamped_things_are_a_little_shorter() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pages_are_bounded_by_bytes_and_join_up() {
+async fn pages_are_bounded_by_bytes_and_contiguous() {
     let cluster = Cluster::new(1);
     let store = open(&cluster, 1).await;
     let value = vec![b'v'; VALUE_BYTES_MAX];
@@ -111,16 +111,16 @@ async fn a_recovery_makes_old_versions_too_old_and_nothing_else() {
     assert_eq!(snapshot.get(b"a").await, Err(ReadError::TooOld));
     let stale = store.commit(set_after_read(snapshot.version(), "b", "x")).await;
     assert_eq!(stale, Err(CommitError::TooOld));
-    // What has read nothing had a version from before, too.
+    // The version cached for commits without reads also predates the recovery.
     store.commit(set("a", "2")).await.unwrap();
     assert_eq!(get(&*store, "a").await.as_deref(), Some(b"2".as_ref()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_client_refuses_stops_the_commit() {
+async fn a_client_library_error_stops_the_commit() {
     let cluster = Cluster::new(1);
     let store = open(&cluster, 1).await;
-    cluster.mishap(Mishap::Lost(Code(2_130)));
+    cluster.script_outcome(ScriptedOutcome::Lost(Code(2_130)));
     let found = store.commit(set("a", "1")).await;
     assert!(matches!(found, Err(CommitError::Stopped { .. })), "{found:?}");
 }

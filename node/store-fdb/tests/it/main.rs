@@ -1,6 +1,6 @@
-//! The FoundationDB adapter against its port's conformance suite, unknown outcomes, zombies,
-//! outages and full limits: over a hostile cluster in memory always, over a real one when
-//! `MEDULLA_FDB_CLUSTER_FILE` names one.
+//! Tests of the FoundationDB adapter: the store conformance suite, unknown outcomes, zombies,
+//! outages and limits. They always run on a fault-injecting in-memory cluster, and also on a real
+//! one if `MEDULLA_FDB_CLUSTER_FILE` is set.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
 

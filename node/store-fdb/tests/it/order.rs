@@ -1,4 +1,4 @@
-//! The order of commits without a lane, and that lines of commits do not wait for each other.
+//! Tests the order of commits without a lane, and that commit queues do not block each other.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use node_store_fdb::Code;
 
-use crate::cluster::{Cluster, Mishap};
+use crate::cluster::{Cluster, ScriptedOutcome};
 use crate::world::{count, lane, open, set};
 
 #[tokio::test(start_paused = true)]
@@ -45,13 +45,13 @@ async fn tasks_do_not_wait_for_each_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lane_that_is_stuck_holds_up_no_other() {
+async fn a_stuck_lane_does_not_block_others() {
     let cluster = Cluster::new(2);
     let store = open(&cluster, 1).await;
-    // The first try of the first commit hangs in doubt for a while.
-    cluster.mishap(Mishap::Late(Code::COMMIT_UNKNOWN_RESULT));
+    // The first attempt of the first commit stays in doubt for a while.
+    cluster.script_outcome(ScriptedOutcome::Late(Code::COMMIT_UNKNOWN_RESULT));
     for _ in 0..30 {
-        cluster.mishap(Mishap::Lost(Code::COMMIT_PROXY_MEMORY_LIMIT));
+        cluster.script_outcome(ScriptedOutcome::Lost(Code::COMMIT_PROXY_MEMORY_LIMIT));
     }
     let stuck = tokio::spawn(store.commit(count("stuck", lane(1, 1))));
     while store.stats().unknown == 0 {
@@ -64,7 +64,7 @@ async fn a_lane_that_is_stuck_holds_up_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn versionstamped_keys_are_filled_in_behind_the_prefix() {
+async fn versionstamped_keys_are_filled_in_after_the_prefix() {
     let cluster = Cluster::new(2);
     let store = open(&cluster, 1).await;
     let mutations = vec![Mutation::SetVersionstampedKey {

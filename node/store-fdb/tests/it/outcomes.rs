@@ -1,10 +1,10 @@
-//! Commits of which the cluster does not say what became of them, one way at a time.
+//! Tests of commits with unknown outcomes, one failure mode at a time.
 
 use actors_store::{CommitError, Mutation, ReadError, Store};
 use bytes::Bytes;
 use node_store_fdb::{Code, FdbConfig};
 
-use crate::cluster::{Cluster, Mishap};
+use crate::cluster::{Cluster, ScriptedOutcome};
 use crate::world::{config, count, get, lane, number, open, set, set_after_read, try_open};
 
 const UNKNOWN: [Code; 5] = [
@@ -15,12 +15,12 @@ const UNKNOWN: [Code; 5] = [
     Code(1_101),
 ];
 
-/// The whole life of a commit under one mishap: it takes effect once, and is answered with the
-/// versionstamp that it has.
-async fn check(mishap: Mishap, lane_id: Option<u64>) {
+/// Runs a commit with one scripted outcome, and checks that it takes effect once and returns its
+/// actual versionstamp.
+async fn check(mishap: ScriptedOutcome, lane_id: Option<u64>) {
     let cluster = Cluster::new(7);
     let store = open(&cluster, 1).await;
-    cluster.mishap(mishap);
+    cluster.script_outcome(mishap);
     let mut request = count("n", lane_id.and_then(|id| lane(id, 1)));
     let value = Bytes::from_static(b"<0123456789>");
     request.mutations.push(Mutation::SetVersionstampedValue {
@@ -40,9 +40,13 @@ async fn check(mishap: Mishap, lane_id: Option<u64>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn once_1_an_unknown_outcome_is_found_out() {
+async fn once_1_an_unknown_outcome_is_resolved() {
     for code in UNKNOWN {
-        for mishap in [Mishap::Landed(code), Mishap::Lost(code), Mishap::Late(code)] {
+        for mishap in [
+            ScriptedOutcome::Landed(code),
+            ScriptedOutcome::Lost(code),
+            ScriptedOutcome::Late(code),
+        ] {
             check(mishap, None).await;
             check(mishap, Some(3)).await;
         }
@@ -50,20 +54,22 @@ async fn once_1_an_unknown_outcome_is_found_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn finding_out_meets_mishaps_of_its_own() {
+async fn outcome_resolution_tolerates_its_own_failures() {
     let code = Code::COMMIT_UNKNOWN_RESULT;
     let each = [
-        Mishap::Landed(code),
-        Mishap::Lost(code),
-        Mishap::Late(code),
-        Mishap::Lost(Code::NOT_COMMITTED),
+        ScriptedOutcome::Landed(code),
+        ScriptedOutcome::Lost(code),
+        ScriptedOutcome::Late(code),
+        ScriptedOutcome::Lost(Code::NOT_COMMITTED),
     ];
     for first in &each[..3] {
         for second in each {
             for third in each {
                 let cluster = Cluster::new(11);
                 let store = open(&cluster, 1).await;
-                [*first, second, third].into_iter().for_each(|mishap| cluster.mishap(mishap));
+                [*first, second, third]
+                    .into_iter()
+                    .for_each(|mishap| cluster.script_outcome(mishap));
                 store.commit(count("n", lane(1, 1))).await.unwrap();
                 cluster.deliver_late();
                 let found = get(&*store, "n").await;
@@ -79,21 +85,21 @@ async fn a_conflict_stays_a_conflict_after_an_unknown_outcome() {
     let store = open(&cluster, 1).await;
     let before = store.begin().await.unwrap().version();
     store.commit(set("read", "new")).await.unwrap();
-    cluster.mishap(Mishap::Lost(Code::COMMIT_UNKNOWN_RESULT));
+    cluster.script_outcome(ScriptedOutcome::Lost(Code::COMMIT_UNKNOWN_RESULT));
     let found = store.commit(set_after_read(before, "read", "x")).await;
     assert_eq!(found, Err(CommitError::Conflict));
-    // And one that took effect is not its own conflict.
+    // A commit that took effect does not conflict with itself.
     let now = store.begin().await.unwrap().version();
-    cluster.mishap(Mishap::Landed(Code::COMMIT_UNKNOWN_RESULT));
+    cluster.script_outcome(ScriptedOutcome::Landed(Code::COMMIT_UNKNOWN_RESULT));
     assert!(store.commit(set_after_read(now, "x", "x")).await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lane_waits_for_what_is_unknown() {
+async fn a_lane_waits_for_an_unknown_outcome() {
     let cluster = Cluster::new(5);
     let store = open(&cluster, 1).await;
     for generation in 1..50 {
-        cluster.mishap(Mishap::Late(Code::COMMIT_UNKNOWN_RESULT));
+        cluster.script_outcome(ScriptedOutcome::Late(Code::COMMIT_UNKNOWN_RESULT));
         let request = |name: &str| {
             let mut request = set("last", name);
             request.lane = lane(1, generation);
@@ -119,19 +125,19 @@ fn impatient() -> FdbConfig {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_told_unknown_sees_the_truth_at_the_next_begin() {
+async fn the_next_snapshot_after_unknown_result_shows_the_outcome() {
     let mut seen = [0_usize; 2];
     for seed in 0..40 {
         let cluster = Cluster::new(seed);
         let store = try_open(&cluster, impatient(), 1).await.unwrap();
-        cluster.set_out(true);
+        cluster.set_outage(true);
         let answer = store.commit(count("n", lane(1, 1))).await;
         assert!(matches!(answer, Err(CommitError::UnknownResult { .. })), "{answer:?}");
         let behind = store.commit(count("behind", lane(1, 1))).await;
         assert_eq!(behind, Err(CommitError::Abandoned));
-        // Nobody can look before the cluster is back.
+        // No snapshot can be opened until the cluster is back.
         assert!(matches!(store.begin().await, Err(ReadError::Failed { .. })));
-        cluster.set_out(false);
+        cluster.set_outage(false);
         let found = get(&*store, "n").await;
         cluster.deliver_late();
         assert_eq!(get(&*store, "n").await, found, "seed {seed}: it changed its fate");
@@ -143,11 +149,11 @@ async fn who_is_told_unknown_sees_the_truth_at_the_next_begin() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_had_no_effect_by_the_deadline_is_overloaded() {
+async fn a_commit_without_effect_at_the_deadline_is_overloaded() {
     let cluster = Cluster::new(1);
     let store = try_open(&cluster, impatient(), 1).await.unwrap();
     for _ in 0..1_000 {
-        cluster.mishap(Mishap::Lost(Code::DATABASE_LOCKED));
+        cluster.script_outcome(ScriptedOutcome::Lost(Code::DATABASE_LOCKED));
     }
     let found = store.commit(set("x", "1")).await;
     assert!(matches!(found, Err(CommitError::Overloaded { .. })), "{found:?}");
@@ -155,7 +161,7 @@ async fn what_had_no_effect_by_the_deadline_is_overloaded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_commit_goes_on_when_nobody_waits_for_it() {
+async fn a_commit_continues_after_its_future_is_dropped() {
     let cluster = Cluster::new(1);
     let store = open(&cluster, 1).await;
     drop(store.commit(set("x", "1")));

@@ -1,7 +1,8 @@
-//! Random interleavings of two processes over one hostile cluster, with outages, recoveries, lost
-//! replies and commits that land late. Whatever happens: nothing acknowledged is lost (ACK-1),
-//! nothing takes effect twice (ONCE-1), what failed has no effect, lanes keep their order without
-//! gaps, and what a snapshot has once shown of a decided commit stays so.
+//! Property tests with random interleavings of two processes on one fault-injecting cluster, with
+//! outages, recoveries, lost replies and delayed commits. In all cases, no acknowledged commit is
+//! lost (ACK-1), no commit takes effect twice (ONCE-1), failed commits have no effect, lanes keep
+//! their order without gaps, and the outcome of a finished commit never changes once a snapshot has
+//! shown it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,18 +23,18 @@ const LANES: usize = 2;
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// Commits, in a lane or in none; perhaps in a new generation, perhaps behind a read.
+    /// Commits, with or without a lane, optionally in a new generation or after a read.
     Commit {
         store: usize,
         lane: Option<usize>,
         is_new: bool,
         has_read: bool,
     },
-    /// Looks at everything that the store has sent.
+    /// Reads the effects of all commits that the store has sent.
     Look {
         store: usize,
     },
-    /// A new process takes the place of one; the old one's commits are forgotten by nobody.
+    /// Replaces a process with a new one. The old process's commits are still tracked.
     Restart {
         store: usize,
     },
@@ -82,14 +83,15 @@ struct Sent {
     lane: Option<CommitLane>,
     waiting: Option<JoinHandle<Outcome>>,
     outcome: Option<Outcome>,
-    /// What a snapshot showed after the outcome was known; from then on it must not change.
+    /// Whether a snapshot showed the commit after its result was returned. This must not change
+    /// afterwards.
     seen: Option<bool>,
 }
 
 struct Play {
     cluster: Cluster,
     processes: Vec<Process>,
-    /// Processes that were replaced; they go on until they end.
+    /// Replaced processes, which keep running until they finish.
     replaced: Vec<Process>,
     started: usize,
     sent: Vec<Sent>,
@@ -149,7 +151,7 @@ impl Play {
         self.sent.push(Sent { process, lane, waiting, outcome: None, seen: None });
     }
 
-    /// Takes the results that are there.
+    /// Collects the available results.
     async fn gather(&mut self, all: bool) {
         for sent in &mut self.sent {
             let is_there =
@@ -160,7 +162,7 @@ impl Play {
         }
     }
 
-    /// What a process sees of its own decided commits: the last word about them.
+    /// Reads the effects of a process's own finished commits, which are final.
     async fn look(&mut self, store: usize) -> bool {
         self.gather(false).await;
         let process = &mut self.processes[store];
@@ -200,8 +202,8 @@ impl Play {
                     self.replaced.push(old);
                 }
             }
-            Step::Out => self.cluster.set_out(true),
-            Step::Back => self.cluster.set_out(false),
+            Step::Out => self.cluster.set_outage(true),
+            Step::Back => self.cluster.set_outage(false),
             Step::Recover => self.cluster.recover(),
             Step::Wait { ms } => {
                 let never = std::future::pending::<()>();
@@ -211,13 +213,13 @@ impl Play {
         }
     }
 
-    /// Everything is mended; then everything must hold.
+    /// Removes all faults, then checks all invariants.
     async fn finish(mut self) {
-        self.cluster.set_out(false);
+        self.cluster.set_outage(false);
         self.cluster.set_faults(Faults::default());
         self.gather(true).await;
         for store in 0..STORES {
-            // LIVE-1: once nothing is in the way, each process gets on.
+            // LIVE-1: once the faults stop, each process makes progress.
             while !self.look(store).await {}
         }
         for process in self.replaced.iter().chain(&self.processes) {
@@ -261,7 +263,7 @@ impl Play {
         let mut last = BTreeMap::new();
         for &id in order {
             let sent = &self.sent[id];
-            // Without a lane a thread is a line of its own, too.
+            // Commits without a lane are ordered per thread.
             let before = last.insert((sent.process, sent.lane.map(|lane| lane.id)), id);
             assert!(before < Some(id), "commit {id} overtook {before:?}");
         }

@@ -1,6 +1,6 @@
-//! Against a real cluster, when `MEDULLA_FDB_CLUSTER_FILE` names its cluster file: the conformance
-//! suite, two owners, lanes that meet unknown outcomes, and the client's own list of errors against
-//! ours. Each test has stores of its own and removes them.
+//! Tests against a real cluster, run when `MEDULLA_FDB_CLUSTER_FILE` is set: the conformance suite,
+//! two owners, lanes with unknown outcomes, and a comparison of the client's error list with ours.
+//! Each test creates and removes its own stores.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,15 +10,15 @@ use actors_store::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use actors_store::{CommitError, CommitRequest, KeyRange, Mutation, RangeQuery, Store, Version};
 use bytes::Bytes;
 use futures::future::join_all;
-use node_env::real::{RealClock, RealRng};
-use node_env::{Clock, Rng};
 use node_store_fdb::{Environment, FdbConfig, FdbStore};
+use schema_env::real::{RealClock, RealRng};
+use schema_env::{Clock, Rng};
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
 use crate::world::{count, get, lane, number, set, set_after_read};
 
-/// Versions by which a snapshot is certainly outside of the window.
+/// The number of versions after which a snapshot is certainly outside the window.
 const WINDOW_VERSIONS: Version = 5_000_000;
 
 #[expect(clippy::print_stderr, reason = "says that nothing was tested")]
@@ -58,7 +58,7 @@ impl Subject for Real {
         self.0.clone()
     }
 
-    /// Versions follow time: asks until they have passed.
+    /// Polls until enough versions have passed; versions advance with time.
     fn pass_window(&self) {
         now(async {
             let clock = RealClock::new();
@@ -67,7 +67,7 @@ impl Subject for Real {
             while self.0.begin().await.unwrap().version() < first + WINDOW_VERSIONS * 6 / 5
                 || clock.monotonic_micros() - begun_at < WINDOW_VERSIONS * 6 / 5
             {
-                // The cluster makes versions when it is written to.
+                // The cluster advances its version on writes, so keep writing.
                 self.0.commit(set("\u{ff}clock", "1")).await.unwrap();
                 self.0
                     .commit(CommitRequest {
@@ -84,7 +84,7 @@ impl Subject for Real {
 impl Drop for Real {
     fn drop(&mut self) {
         now(async {
-            // What is left behind has a name of its own and hurts nobody.
+            // Any leftover data has a unique store name and is harmless.
             let is_erased = self.0.erase().await.is_ok();
             self.0.close().await;
             assert!(is_erased || std::thread::panicking());
@@ -112,7 +112,7 @@ async fn own_1_two_owners_over_a_real_cluster() {
     successor.commit(set("own", "successor")).await.unwrap();
     let refused = zombie.commit(set_after_read(stale.version(), "own", "x")).await;
     assert_eq!(refused, Err(CommitError::Conflict));
-    // A fresh read version sees the successor, so the comparison refuses.
+    // A fresh read version sees the successor, so the comparison fails.
     assert_eq!(get(&*zombie, "own").await.as_deref(), Some(b"successor".as_ref()));
     zombie.close().await;
 }
@@ -144,7 +144,7 @@ async fn many_lanes_count_exactly_over_a_real_cluster() {
     }
 }
 
-/// The slowest of a few commits alone, in whole milliseconds.
+/// Returns the latency of the slowest of a few sequential commits, in milliseconds, rounded up.
 async fn slowest_ms(store: &FdbStore) -> u64 {
     let clock = RealClock::new();
     let mut slowest = 0;
@@ -157,15 +157,15 @@ async fn slowest_ms(store: &FdbStore) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn once_1_commits_cut_short_are_found_out_over_a_real_cluster() {
+async fn once_1_timed_out_commits_are_resolved_over_a_real_cluster() {
     const LANES: u64 = 32;
     const COMMITS: u64 = 15;
     let Some(file) = cluster_file() else { return };
     let config = new_config(file);
     let reader = open(config.clone()).await;
     let _cleanup = Real(Arc::clone(&reader));
-    // Little more than a commit takes alone, so that many tries end while the cluster still works
-    // on them.
+    // Only slightly longer than an uncontended commit, so that many attempts time out while the
+    // cluster is still processing them.
     let commit_try_ms_max = slowest_ms(&reader).await + 3;
     let hasty = FdbConfig { commit_try_ms_max, commit_ms_max: 10_000, ..config };
     let hasty = open(hasty).await;
@@ -174,9 +174,10 @@ async fn once_1_commits_cut_short_are_found_out_over_a_real_cluster() {
         tokio::spawn(async move {
             for commit in 0..COMMITS {
                 let key = format!("n/{id}/{commit}");
-                // A generation for each: an earlier failure must not end this lane.
+                // Use a new generation for each commit, so that an earlier failure does not end
+                // this lane.
                 let outcome = hasty.commit(count(&key, lane(id, commit))).await;
-                // The first look of the store that was told so shows what became of it.
+                // The next read through the same store shows the final outcome.
                 let found = get(&*hasty, &key).await;
                 match outcome {
                     Ok(_) => assert_eq!(found, number(1), "ACK-1: {key}"),
@@ -201,7 +202,7 @@ async fn once_1_commits_cut_short_are_found_out_over_a_real_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn large_things_fit_a_real_cluster() {
+async fn large_requests_fit_a_real_cluster() {
     let Some(file) = cluster_file() else { return };
     let store = open(new_config(file)).await;
     let _cleanup = Real(Arc::clone(&store));

@@ -1,11 +1,11 @@
-//! Stores beside each other in one cluster: names, headers, markers, opening and closing.
+//! Tests of several stores in one cluster: names, headers, markers, opening and closing.
 
 use actors_store::{CommitError, ReadError, Store};
 use node_store_fdb::Code;
 use node_store_fdb::limits::MARKER_VERSIONS_MAX;
 use node_store_fdb::{FdbConfig, FdbError, FdbStore};
 
-use crate::cluster::{Cluster, Faults, Mishap};
+use crate::cluster::{Cluster, Faults, ScriptedOutcome};
 use crate::world::{config, count, environment, get, lane, open, set, try_open};
 
 fn markers(cluster: &Cluster) -> usize {
@@ -14,7 +14,7 @@ fn markers(cluster: &Cluster) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stores_of_different_names_do_not_meet() {
+async fn stores_with_different_names_are_isolated() {
     let cluster = Cluster::new(1);
     let one = try_open(&cluster, config("one"), 1).await.unwrap();
     let two = try_open(&cluster, config("two"), 2).await.unwrap();
@@ -50,7 +50,7 @@ async fn keys_of_others_are_left_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn closing_takes_the_markers_along_and_stops_callers() {
+async fn closing_removes_the_markers_and_stops_callers() {
     let cluster = Cluster::new(1);
     let store = open(&cluster, 1).await;
     store.commit(set("a", "1")).await.unwrap();
@@ -82,7 +82,7 @@ async fn few_markers_exist_and_old_ones_are_swept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn opening_meets_bad_weather() {
+async fn opening_succeeds_despite_faults() {
     for seed in 0..50 {
         let cluster = Cluster::new(seed);
         cluster.set_faults(Faults { unknown: 300, ..Faults::HOSTILE });
@@ -93,9 +93,9 @@ async fn opening_meets_bad_weather() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_that_does_not_answer_is_said() {
+async fn an_unresponsive_cluster_is_reported() {
     let cluster = Cluster::new(1);
-    cluster.set_out(true);
+    cluster.set_outage(true);
     let refused = try_open(&cluster, config("test"), 1).await.map(drop);
     let waited_ms = FdbConfig::default().open_ms_max;
     assert!(
@@ -106,21 +106,21 @@ async fn a_cluster_that_does_not_answer_is_said() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn erasing_is_repeated_until_it_is_done() {
+async fn erasing_is_retried_until_it_succeeds() {
     let cluster = Cluster::new(1);
     let store = open(&cluster, 1).await;
     store.commit(set("a", "1")).await.unwrap();
-    cluster.mishap(Mishap::Late(Code::COMMIT_UNKNOWN_RESULT));
+    cluster.script_outcome(ScriptedOutcome::Late(Code::COMMIT_UNKNOWN_RESULT));
     store.erase().await.unwrap();
     store.commit(set("b", "1")).await.unwrap();
     cluster.deliver_late();
-    // The first try, late, does not take what came afterwards.
+    // The delayed first attempt does not erase later writes.
     assert!(get(&*store, "b").await.is_some());
 }
 
 #[cfg(not(feature = "fdb"))]
 #[tokio::test]
-async fn without_the_feature_opening_says_so() {
+async fn opening_without_the_feature_reports_not_built() {
     let cluster = Cluster::new(1);
     let refused = FdbStore::open(config("test"), environment(&cluster, 1)).await.map(drop);
     assert_eq!(refused, Err(FdbError::NotBuilt));
@@ -129,7 +129,7 @@ async fn without_the_feature_opening_says_so() {
 
 #[cfg(feature = "fdb")]
 #[tokio::test]
-async fn a_cluster_file_that_is_not_there_is_said() {
+async fn a_missing_cluster_file_is_reported() {
     let cluster = Cluster::new(1);
     let cluster_file = Some("/nowhere/fdb.cluster".into());
     let config = FdbConfig { cluster_file, ..config("test") };

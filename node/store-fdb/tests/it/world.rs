@@ -1,11 +1,11 @@
-//! What the tests share: stores over the cluster in memory, and small requests.
+//! Shared test fixtures: stores on the in-memory cluster, and small requests.
 
 use std::sync::Arc;
 
 use actors_store::{CommitLane, CommitRequest, KeyRange, Mutation, Store};
 use bytes::Bytes;
-use node_env::fake::SeededRng;
 use node_store_fdb::{Environment, FdbConfig, FdbError, FdbStore};
+use schema_env::fake::SeededRng;
 
 use crate::cluster::Cluster;
 
@@ -59,7 +59,7 @@ pub(crate) fn number(value: i64) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(&value.to_le_bytes()))
 }
 
-/// Runs to the end on a thread of its own time, for tests that are no `async` functions.
+/// Runs a future on a current-thread runtime with paused time, for tests that are not `async`.
 pub(crate) fn block_on<T>(test: impl Future<Output = T>) -> T {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder.enable_time().start_paused(true).build().unwrap().block_on(test)

@@ -1,9 +1,10 @@
-//! The connection of a client: made, greeted, used until it is lost, and made again.
+//! The client's connection lifecycle: connect, exchange greetings, run until the connection is
+//! lost, and reconnect.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_env::BoxedDuplex;
+use schema_env::BoxedDuplex;
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -16,7 +17,7 @@ use crate::message::{self, Greeting, Hello, PROTOCOL_VERSION, Welcome};
 use crate::silence::SilenceTimer;
 use crate::stream::Connector;
 
-/// A connection that the server has greeted.
+/// A connection that has completed the greeting.
 struct GreetedConnection {
     input: ReadHalf<BoxedDuplex>,
     output: WriteHalf<BoxedDuplex>,
@@ -24,8 +25,8 @@ struct GreetedConnection {
     welcome: Welcome,
 }
 
-/// Keeps a connection, until the server refuses this client for good.
-pub(crate) async fn keep(shared: Arc<ClientShared>, connector: Arc<dyn Connector>) {
+/// Maintains a connection until the server rejects this client permanently.
+pub(crate) async fn maintain_connection(shared: Arc<ClientShared>, connector: Arc<dyn Connector>) {
     let instance = shared.config.rng.next_u64();
     let mut pause_ms = shared.config.backoff_ms_min;
     let mut connection = 0;
@@ -43,18 +44,18 @@ pub(crate) async fn keep(shared: Arc<ClientShared>, connector: Arc<dyn Connector
                 pause_ms = shared.config.backoff_ms_min;
                 shared.connected(connection, &greeted.welcome);
                 tracing::info!(connection, "connected to the store server");
-                converse(&shared, connection, greeted).await
+                run_connection(&shared, connection, greeted).await
             }
             Err(error) => error,
         };
         let reason: Arc<str> = error.to_string().into();
         if error.is_final() {
-            tracing::error!(reason = %reason, "the store server refuses this client");
+            tracing::error!(reason = %reason, "the store server rejected this client");
             return shared.disconnected(LinkState::Stopped(reason));
         }
         tracing::warn!(reason = %reason, connection, "no connection to the store server");
         shared.disconnected(LinkState::Down(reason));
-        // Half of the pause, and up to as much again: clients do not come back all at once.
+        // Add jitter (half to the full backoff) so that clients do not all reconnect at once.
         let spread = shared.config.rng.next_u64() % pause_ms.max(1);
         tokio::time::sleep(Duration::from_millis((pause_ms + spread) / 2)).await;
         pause_ms = pause_ms.saturating_mul(2).min(shared.config.backoff_ms_max);
@@ -86,7 +87,7 @@ async fn greet(connector: &dyn Connector, hello: &Hello) -> Result<GreetedConnec
             return Err(LinkError::Closed);
         }
     };
-    match message::welcome(frame)? {
+    match message::parse_welcome(frame)? {
         Greeting::Understood(welcome) => {
             reader.allow(FRAME_BYTES_MAX);
             Ok(GreetedConnection { input, output, reader, welcome })
@@ -98,8 +99,8 @@ async fn greet(connector: &dyn Connector, hello: &Hello) -> Result<GreetedConnec
     }
 }
 
-/// Uses a connection until it is lost; gives why.
-async fn converse(
+/// Runs a connection until it is lost, and returns the reason.
+async fn run_connection(
     shared: &Arc<ClientShared>,
     connection: u64,
     greeted: GreetedConnection,
@@ -141,7 +142,7 @@ async fn listen(
             }
             read = reader.fill(input) => match read {
                 Ok(0) => return LinkError::Closed,
-                Ok(_) => silence.heard(),
+                Ok(_) => silence.record_activity(),
                 Err(error) => return error.into(),
             },
         }

@@ -1,4 +1,4 @@
-//! Requests that wait for their replies, and what becomes of them when the connection is lost.
+//! Pending requests, and how they complete when the connection is lost.
 
 use std::sync::Arc;
 
@@ -10,50 +10,54 @@ use crate::client::snapshot::RemoteSnapshot;
 use crate::error::ProtocolError;
 use crate::message::Reply;
 
-/// Why a read has no answer.
+/// The reason why a read failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ReadFailure {
-    /// The server says why.
+    /// The server returned an error.
     Read(ReadError),
-    /// The connection was lost, or is not there.
+    /// The connection was lost or is not established.
     Lost,
 }
 
-pub(crate) type ReadAnswer<T> = Result<T, ReadFailure>;
-pub(crate) type CommitAnswer = Result<Committed, CommitError>;
+pub(crate) type ReadResponse<T> = Result<T, ReadFailure>;
+pub(crate) type CommitResponse = Result<Committed, CommitError>;
 
-/// A read that waits; it keeps its place among the reads in flight until it is answered.
+/// A pending read. It holds its read permit until it completes.
 pub(crate) struct PendingRead<T> {
-    pub(crate) reply: oneshot::Sender<ReadAnswer<T>>,
+    pub(crate) reply: oneshot::Sender<ReadResponse<T>>,
     pub(crate) _place: OwnedSemaphorePermit,
 }
 
-/// One request without a reply.
+/// A request awaiting its reply.
 pub(crate) enum PendingRequest {
     /// Calls that share one snapshot.
-    Begin(Vec<oneshot::Sender<ReadAnswer<Arc<RemoteSnapshot>>>>),
+    Begin(Vec<oneshot::Sender<ReadResponse<Arc<RemoteSnapshot>>>>),
     Get(PendingRead<Option<Bytes>>),
     Range(PendingRead<RangePage>),
     Commit(PendingCommit),
 }
 
 pub(crate) struct PendingCommit {
-    pub(crate) reply: oneshot::Sender<CommitAnswer>,
+    pub(crate) reply: oneshot::Sender<CommitResponse>,
     pub(crate) lane: Option<CommitLane>,
     pub(crate) bytes: usize,
 }
 
-/// An answer and whom it is for. Given outside of all locks: what nobody wants is dropped there.
-pub(crate) enum AnsweredRequest {
-    Begin(Vec<oneshot::Sender<ReadAnswer<Arc<RemoteSnapshot>>>>, ReadAnswer<Arc<RemoteSnapshot>>),
-    Get(PendingRead<Option<Bytes>>, ReadAnswer<Option<Bytes>>),
-    Range(PendingRead<RangePage>, ReadAnswer<RangePage>),
-    Commit(oneshot::Sender<CommitAnswer>, CommitAnswer),
+/// A result and its recipient. It is delivered outside all locks: a result whose caller has gone is
+/// dropped during delivery, and dropping a snapshot takes the client's state lock.
+pub(crate) enum CompletedRequest {
+    Begin(
+        Vec<oneshot::Sender<ReadResponse<Arc<RemoteSnapshot>>>>,
+        ReadResponse<Arc<RemoteSnapshot>>,
+    ),
+    Get(PendingRead<Option<Bytes>>, ReadResponse<Option<Bytes>>),
+    Range(PendingRead<RangePage>, ReadResponse<RangePage>),
+    Commit(oneshot::Sender<CommitResponse>, CommitResponse),
 }
 
-impl AnsweredRequest {
-    /// Tells whoever still waits.
-    pub(crate) fn tell(self) {
+impl CompletedRequest {
+    /// Sends the result to the callers that are still waiting.
+    pub(crate) fn deliver(self) {
         match self {
             Self::Begin(waiting, answer) => {
                 for reply in waiting {
@@ -68,41 +72,41 @@ impl AnsweredRequest {
 }
 
 const MISMATCH: ProtocolError =
-    ProtocolError::Malformed { what: "a reply does not fit its request" };
+    ProtocolError::Malformed { what: "a reply does not match its request" };
 
 impl PendingRequest {
     /// Pairs a request with its reply.
-    pub(crate) fn answered(
+    pub(crate) fn complete_with(
         self,
         reply: Reply,
         snapshot: impl FnOnce(u64) -> Arc<RemoteSnapshot>,
-    ) -> Result<AnsweredRequest, ProtocolError> {
+    ) -> Result<CompletedRequest, ProtocolError> {
         Ok(match (self, reply) {
             (Self::Begin(waiting), Reply::Began { version }) => {
-                AnsweredRequest::Begin(waiting, Ok(snapshot(version)))
+                CompletedRequest::Begin(waiting, Ok(snapshot(version)))
             }
-            (Self::Get(waiting), Reply::Value(value)) => AnsweredRequest::Get(waiting, Ok(value)),
-            (Self::Range(waiting), Reply::Page(page)) => AnsweredRequest::Range(waiting, Ok(page)),
+            (Self::Get(waiting), Reply::Value(value)) => CompletedRequest::Get(waiting, Ok(value)),
+            (Self::Range(waiting), Reply::Page(page)) => CompletedRequest::Range(waiting, Ok(page)),
             (Self::Commit(commit), Reply::Committed(committed)) => {
-                AnsweredRequest::Commit(commit.reply, Ok(committed))
+                CompletedRequest::Commit(commit.reply, Ok(committed))
             }
             (Self::Commit(commit), Reply::CommitFailed(error)) => {
-                AnsweredRequest::Commit(commit.reply, Err(error))
+                CompletedRequest::Commit(commit.reply, Err(error))
             }
             (Self::Commit(_), _) => return Err(MISMATCH),
             (read, Reply::ReadFailed(error)) => {
-                read.unanswered(ReadFailure::Read(error)).ok_or(MISMATCH)?
+                read.fail_read(ReadFailure::Read(error)).ok_or(MISMATCH)?
             }
             (_, _) => return Err(MISMATCH),
         })
     }
 
-    /// A read that gets no answer; nothing for a commit.
-    pub(crate) fn unanswered(self, why: ReadFailure) -> Option<AnsweredRequest> {
+    /// Fails a read. Returns `None` for a commit.
+    pub(crate) fn fail_read(self, why: ReadFailure) -> Option<CompletedRequest> {
         match self {
-            Self::Begin(waiting) => Some(AnsweredRequest::Begin(waiting, Err(why))),
-            Self::Get(waiting) => Some(AnsweredRequest::Get(waiting, Err(why))),
-            Self::Range(waiting) => Some(AnsweredRequest::Range(waiting, Err(why))),
+            Self::Begin(waiting) => Some(CompletedRequest::Begin(waiting, Err(why))),
+            Self::Get(waiting) => Some(CompletedRequest::Get(waiting, Err(why))),
+            Self::Range(waiting) => Some(CompletedRequest::Range(waiting, Err(why))),
             Self::Commit(_) => None,
         }
     }

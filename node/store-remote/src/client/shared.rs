@@ -1,6 +1,6 @@
-//! What calls and connections of a client share: the requests in flight, the bytes that wait for
-//! the socket, and the lanes. All under one lock, so that the order of calls is the order on the
-//! wire, and a lost connection is one event for everything that was in flight.
+//! The state shared by a client's calls and connections: requests in flight, buffered outgoing
+//! bytes, and lanes. A single lock protects it, so that call order matches wire order and a lost
+//! connection fails all requests in flight atomically.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -12,59 +12,59 @@ use actors_store::{CommitError, CommitRequest, Lanes, ReadError};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot, watch};
 
 use crate::client::pending::{
-    AnsweredRequest, CommitAnswer, PendingCommit, PendingRequest, ReadAnswer, ReadFailure,
+    CommitResponse, CompletedRequest, PendingCommit, PendingRequest, ReadFailure, ReadResponse,
 };
 use crate::client::snapshot::RemoteSnapshot;
 use crate::config::ClientConfig;
-use crate::error::{Farewell, ProtocolError};
+use crate::error::{CloseReason, ProtocolError};
 use crate::frame::FrameReader;
 use crate::gather::{ByteSource, NextBytes};
 use crate::limits::{FRAME_BYTES_MAX, ITEMS_MAX, READS_IN_FLIGHT_MAX, RETRY_AFTER_MS};
 use crate::message::{self, Reply, Welcome};
 use crate::server::{item_count, memory_bytes};
 
-/// Whether there is a server to talk to.
+/// The state of the connection to the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LinkState {
-    /// No connection; one is being made. The reason of the last loss.
+    /// Disconnected and reconnecting, with the reason for the last disconnect.
     Down(Arc<str>),
-    /// Greeted. Counts the connections of this client.
+    /// Connected, with the sequence number of this client's connection.
     Up(u64),
-    /// For good.
+    /// Stopped permanently, with the reason.
     Stopped(Arc<str>),
 }
 
-/// Which snapshot of which connection.
+/// Identifies a snapshot and the connection that it belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SnapshotName {
     pub(crate) connection: u64,
-    /// Id of the request that began it.
+    /// The id of the request that opened the snapshot.
     pub(crate) id: u64,
 }
 
 struct ClientState {
     link: LinkState,
     next_id: u64,
-    /// Frames that wait for the socket.
+    /// Frames waiting to be written to the socket.
     outgoing: Vec<u8>,
-    /// Requests below this id were given to the socket, whole or in part.
+    /// Requests below this id have been written to the socket, fully or in part.
     taken_below: u64,
-    /// A `begin` that waits for the socket: later calls may share it.
+    /// A `begin` request that has not been sent yet, which later calls may share.
     begin: Option<u64>,
     pending: BTreeMap<u64, PendingRequest>,
     commits: usize,
     commit_bytes: usize,
     room: Welcome,
     lanes: Lanes,
-    /// Connections that were greeted.
+    /// The number of connections established.
     connections: u64,
 }
 
-/// See the module.
+/// The state shared by a client's calls and connections.
 pub(crate) struct ClientShared {
     pub(crate) config: ClientConfig,
     state: Mutex<ClientState>,
-    /// There are frames for the socket.
+    /// Signalled when there are frames to write.
     ready: Notify,
     link: watch::Sender<LinkState>,
     reads: Arc<Semaphore>,
@@ -103,19 +103,19 @@ impl ClientShared {
         self.link.borrow().clone()
     }
 
-    /// How many connections were greeted so far.
+    /// Returns the number of connections established so far.
     pub(crate) fn connections(&self) -> u64 {
         self.state().connections
     }
 
-    /// Ends when the link is as wanted.
-    pub(crate) async fn link_is(&self, wanted: impl FnMut(&LinkState) -> bool) -> LinkState {
+    /// Waits until the connection state satisfies `wanted`.
+    pub(crate) async fn wait_for_link(&self, wanted: impl FnMut(&LinkState) -> bool) -> LinkState {
         let mut link = self.link.subscribe();
         let found = link.wait_for(wanted).await.map(|link| link.clone());
         found.unwrap_or_else(|_| self.link())
     }
 
-    /// A connection is there and greeted.
+    /// Records that a connection has completed the greeting.
     pub(crate) fn connected(&self, connection: u64, welcome: &Welcome) {
         let mut state = self.state();
         if matches!(state.link, LinkState::Stopped(_)) {
@@ -130,7 +130,8 @@ impl ClientShared {
         self.link.send_replace(state.link.clone());
     }
 
-    /// The connection is lost, or is given up for good. Everything in flight ends here.
+    /// Records that the connection is lost or permanently stopped, and fails all requests in
+    /// flight.
     pub(crate) fn disconnected(&self, link: LinkState) {
         let mut state = self.state();
         if matches!(state.link, LinkState::Stopped(_)) {
@@ -144,22 +145,22 @@ impl ClientShared {
         state.link = link;
         self.link.send_replace(state.link.clone());
         drop(state);
-        // The writer sees that there is no connection.
+        // Wake the writer so that it notices the disconnect.
         self.ready.notify_one();
-        answered.into_iter().for_each(AnsweredRequest::tell);
+        answered.into_iter().for_each(CompletedRequest::deliver);
     }
 
     fn retry_after_ms(&self) -> u64 {
         self.config.backoff_ms_max
     }
 
-    /// A place among the reads in flight (LIM-1).
-    pub(crate) async fn place(&self) -> ReadAnswer<OwnedSemaphorePermit> {
+    /// Acquires a permit for a read in flight (LIM-1).
+    pub(crate) async fn acquire_read_permit(&self) -> ReadResponse<OwnedSemaphorePermit> {
         // The semaphore is never closed.
         Arc::clone(&self.reads).acquire_owned().await.map_err(|_| ReadFailure::Lost)
     }
 
-    /// Gives up on a read after its time.
+    /// Applies the read timeout to a read.
     pub(crate) async fn within_deadline<T>(
         &self,
         read: impl Future<Output = T>,
@@ -167,7 +168,7 @@ impl ClientShared {
         let ms = self.config.read_ms_max;
         tokio::time::timeout(Duration::from_millis(ms), read).await.map_err(|_| {
             let reason = match self.link() {
-                LinkState::Up(_) => format!("no answer within {ms} ms"),
+                LinkState::Up(_) => format!("no response within {ms} ms"),
                 LinkState::Down(reason) | LinkState::Stopped(reason) => {
                     format!("no connection to the store server for {ms} ms: {reason}")
                 }
@@ -176,7 +177,7 @@ impl ClientShared {
         })
     }
 
-    /// What a read is told whose connection is gone.
+    /// Returns the error for a read whose connection was lost.
     pub(crate) fn lost_read(&self) -> ReadError {
         match self.link() {
             LinkState::Stopped(reason) => ReadError::Stopped { reason: reason.as_ref().to_owned() },
@@ -186,11 +187,11 @@ impl ClientShared {
         }
     }
 
-    /// Asks for a snapshot, in a request that is not yet in the socket: one that is may show too
-    /// little.
+    /// Requests a snapshot. It only shares a request that has not been sent yet, since a sent one
+    /// could miss recent commits.
     pub(crate) fn queue_begin(
         &self,
-    ) -> ReadAnswer<oneshot::Receiver<ReadAnswer<Arc<RemoteSnapshot>>>> {
+    ) -> ReadResponse<oneshot::Receiver<ReadResponse<Arc<RemoteSnapshot>>>> {
         let (reply, answer) = oneshot::channel();
         let mut state = self.state();
         let LinkState::Up(_) = state.link else { return Err(ReadFailure::Lost) };
@@ -211,14 +212,14 @@ impl ClientShared {
     pub(crate) fn queue_read<T>(
         &self,
         snapshot: SnapshotName,
-        pending: impl FnOnce(oneshot::Sender<ReadAnswer<T>>) -> PendingRequest,
+        pending: impl FnOnce(oneshot::Sender<ReadResponse<T>>) -> PendingRequest,
         put: impl FnOnce(&mut Vec<u8>, u64),
-    ) -> ReadAnswer<oneshot::Receiver<ReadAnswer<T>>> {
+    ) -> ReadResponse<oneshot::Receiver<ReadResponse<T>>> {
         let (reply, answer) = oneshot::channel();
         let mut state = self.state();
         match &state.link {
             LinkState::Stopped(_) => return Err(ReadFailure::Lost),
-            // The server has forgotten it with the connection.
+            // The server dropped the snapshot when the connection closed.
             LinkState::Down(_) => return Err(ReadFailure::Read(ReadError::TooOld)),
             LinkState::Up(connection) if *connection != snapshot.connection => {
                 return Err(ReadFailure::Read(ReadError::TooOld));
@@ -233,7 +234,7 @@ impl ClientShared {
         Ok(answer)
     }
 
-    /// Gives a snapshot back; leaves with the next request or heartbeat.
+    /// Releases a snapshot. The message is sent with the next request or heartbeat.
     pub(crate) fn release(&self, snapshot: SnapshotName) {
         let mut state = self.state();
         if state.link == LinkState::Up(snapshot.connection) {
@@ -246,11 +247,12 @@ impl ClientShared {
         self.ready.notify_one();
     }
 
-    /// Queues a commit, or refuses it at once; a refusal ends the generation of its lane.
+    /// Queues a commit or rejects it immediately. After a rejection, later commits of the same lane
+    /// generation are rejected too.
     pub(crate) fn queue_commit(
         &self,
         request: &CommitRequest,
-    ) -> Result<oneshot::Receiver<CommitAnswer>, CommitError> {
+    ) -> Result<oneshot::Receiver<CommitResponse>, CommitError> {
         let checked = request.validate().and_then(|()| check_items(request));
         let (lane, bytes) = (request.lane, memory_bytes(request));
         let mut state = self.state();
@@ -258,8 +260,8 @@ impl ClientShared {
             return Err(CommitError::Stopped { reason: reason.as_ref().to_owned() });
         }
         state.lanes.admit(lane)?;
-        let taken = checked.and_then(|()| state.room_for(bytes, self.retry_after_ms()));
-        state.lanes.settle(lane, taken)?;
+        let taken = checked.and_then(|()| state.check_capacity(bytes, self.retry_after_ms()));
+        state.lanes.record_result(lane, taken)?;
         let (reply, answer) = oneshot::channel();
         let id = state.take_id();
         message::put_commit(&mut state.outgoing, id, request);
@@ -271,17 +273,18 @@ impl ClientShared {
         Ok(answer)
     }
 
-    /// Pairs the replies that have come with their requests. Gives the server's farewell, if it
-    /// said one.
+    /// Matches received replies with their requests. Returns the server's close reason, if it sent
+    /// one.
     pub(crate) fn take_replies(
         self: &Arc<Self>,
         connection: u64,
         reader: &mut FrameReader,
-    ) -> Result<Option<Farewell>, ProtocolError> {
+    ) -> Result<Option<CloseReason>, ProtocolError> {
         let mut answered = Vec::new();
         let end = self.pair_replies(connection, reader, &mut answered);
-        // Outside of the lock: a snapshot that nobody waits for any more takes it.
-        answered.into_iter().for_each(AnsweredRequest::tell);
+        // Deliver outside the lock: a snapshot whose caller has gone is dropped here, and dropping
+        // it acquires the lock.
+        answered.into_iter().for_each(CompletedRequest::deliver);
         end
     }
 
@@ -289,8 +292,8 @@ impl ClientShared {
         self: &Arc<Self>,
         connection: u64,
         reader: &mut FrameReader,
-        answered: &mut Vec<AnsweredRequest>,
-    ) -> Result<Option<Farewell>, ProtocolError> {
+        answered: &mut Vec<CompletedRequest>,
+    ) -> Result<Option<CloseReason>, ProtocolError> {
         let mut state = self.state();
         while let Some(frame) = reader.next()? {
             let (id, reply) = message::reply(frame)?;
@@ -304,14 +307,14 @@ impl ClientShared {
                 | Reply::Committed(_)
                 | Reply::CommitFailed(_) => {}
             }
-            let pending = state
-                .take_pending(id)
-                .ok_or(ProtocolError::Malformed { what: "a reply to no request" })?;
-            state.settle(&pending, &reply);
+            let pending = state.take_pending(id).ok_or(ProtocolError::Malformed {
+                what: "a reply does not match any pending request",
+            })?;
+            state.record_lane_failure(&pending, &reply);
             let name = SnapshotName { connection, id };
             let snapshot =
                 |version| Arc::new(RemoteSnapshot { shared: Arc::clone(self), name, version });
-            answered.push(pending.answered(reply, snapshot)?);
+            answered.push(pending.complete_with(reply, snapshot)?);
         }
         Ok(None)
     }
@@ -347,7 +350,7 @@ impl ClientState {
     }
 
     fn take_pending(&mut self, id: u64) -> Option<PendingRequest> {
-        // Nobody answers what was not sent.
+        // A request that has not been sent cannot have a reply.
         if id >= self.taken_below {
             return None;
         }
@@ -359,15 +362,15 @@ impl ClientState {
         Some(pending)
     }
 
-    /// A commit that failed ends the generation of its lane here too: the server forgets it with
-    /// the connection.
-    fn settle(&mut self, pending: &PendingRequest, reply: &Reply) {
+    /// Records on the client too that a commit failed, so that later commits of the same lane
+    /// generation are rejected. The server loses its lane state with the connection.
+    fn record_lane_failure(&mut self, pending: &PendingRequest, reply: &Reply) {
         if let (PendingRequest::Commit(commit), Reply::CommitFailed(_)) = (pending, reply) {
             self.lanes.fail(commit.lane);
         }
     }
 
-    fn room_for(&self, bytes: usize, retry_after_ms: u64) -> Result<(), CommitError> {
+    fn check_capacity(&self, bytes: usize, retry_after_ms: u64) -> Result<(), CommitError> {
         let LinkState::Up(_) = self.link else {
             // Nothing was sent, so nothing was written.
             return Err(CommitError::Overloaded { retry_after_ms });
@@ -379,9 +382,10 @@ impl ClientState {
         Err(CommitError::Overloaded { retry_after_ms: RETRY_AFTER_MS })
     }
 
-    /// Ends everything in flight. A commit of which the socket has seen a byte may take effect;
-    /// one that it has not seen will not. Either way its lane goes on with a higher generation.
-    fn lose_all(&mut self, reason: &str, retry_after_ms: u64) -> Vec<AnsweredRequest> {
+    /// Fails all requests in flight. A commit with any byte written to the socket may take effect;
+    /// an unsent commit will not. In both cases its lane can only continue with a higher
+    /// generation.
+    fn lose_all(&mut self, reason: &str, retry_after_ms: u64) -> Vec<CompletedRequest> {
         self.outgoing.clear();
         self.begin = None;
         self.commits = 0;
@@ -392,12 +396,12 @@ impl ClientState {
                 PendingRequest::Commit(commit) => {
                     let was_sent = id < self.taken_below;
                     let result = self.lose_commit(&commit, was_sent, reason, retry_after_ms);
-                    answered.push(AnsweredRequest::Commit(commit.reply, Err(result)));
+                    answered.push(CompletedRequest::Commit(commit.reply, Err(result)));
                 }
                 read @ (PendingRequest::Begin(_)
                 | PendingRequest::Get(_)
                 | PendingRequest::Range(_)) => {
-                    answered.extend(read.unanswered(ReadFailure::Lost));
+                    answered.extend(read.fail_read(ReadFailure::Lost));
                 }
             }
         }
@@ -421,7 +425,8 @@ impl ClientState {
     }
 }
 
-/// What the port has no limit for, but a frame has.
+/// Checks the number of mutations and conflict ranges. The wire protocol limits this number,
+/// although the store interface does not.
 fn check_items(request: &CommitRequest) -> Result<(), CommitError> {
     let items = item_count(request);
     if items > ITEMS_MAX {

@@ -1,4 +1,4 @@
-//! A snapshot that the server holds for this client. It lives as long as its session.
+//! A snapshot that the server holds for this client. It is valid only within its session.
 
 use std::sync::Arc;
 
@@ -6,11 +6,12 @@ use actors_store::{RangePage, RangeQuery, ReadError, ReadFuture, Snapshot, Versi
 use bytes::Bytes;
 use futures::FutureExt;
 
-use crate::client::pending::{PendingRead, PendingRequest, ReadAnswer, ReadFailure};
+use crate::client::pending::{PendingRead, PendingRequest, ReadFailure, ReadResponse};
 use crate::client::shared::{ClientShared, SnapshotName};
 use crate::message;
 
-/// See the module. Dropping it gives it back, with whatever is sent next.
+/// A handle to a server-side snapshot. Dropping it releases the snapshot with the next message
+/// sent.
 pub(crate) struct RemoteSnapshot {
     pub(crate) shared: Arc<ClientShared>,
     pub(crate) name: SnapshotName,
@@ -18,20 +19,20 @@ pub(crate) struct RemoteSnapshot {
 }
 
 impl RemoteSnapshot {
-    /// Sends a read and waits for its answer, for a bounded time in all.
+    /// Sends a read and waits for its response, within the overall read timeout.
     async fn read<T>(
         &self,
         wrap: fn(PendingRead<T>) -> PendingRequest,
         put: impl FnOnce(&mut Vec<u8>, u64) + Send,
     ) -> Result<T, ReadError> {
         let answer = async {
-            let place = self.shared.place().await?;
+            let place = self.shared.acquire_read_permit().await?;
             let answer = self.shared.queue_read(
                 self.name,
                 |reply| wrap(PendingRead { reply, _place: place }),
                 put,
             )?;
-            answer.await.unwrap_or(Err(ReadFailure::Lost)) as ReadAnswer<T>
+            answer.await.unwrap_or(Err(ReadFailure::Lost)) as ReadResponse<T>
         };
         match self.shared.within_deadline(answer).await? {
             Ok(found) => Ok(found),

@@ -1,17 +1,17 @@
-//! One connection: the greeting, the wait until the client's last session is settled, the
-//! session, and the farewell.
+//! The server side of one connection: the greeting, waiting for the client's previous session to
+//! drain, the session, and the close message.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use node_env::BoxedDuplex;
+use schema_env::BoxedDuplex;
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use crate::error::{Farewell, LinkError};
+use crate::error::{CloseReason, LinkError};
 use crate::frame::{Frame, FrameReader};
 use crate::gather::{Replies, write_gathered};
 use crate::limits::FRAME_BYTES_MAX;
@@ -25,15 +25,15 @@ use crate::silence::SilenceTimer;
 type Input = ReadHalf<BoxedDuplex>;
 type Output = WriteHalf<BoxedDuplex>;
 
-/// Tells a client that there is no room for it, as far as that needs no waiting.
-pub(crate) fn refuse_connection(shared: &ServerShared, mut stream: BoxedDuplex) {
+/// Notifies a client that the session limit is reached, if that is possible without blocking.
+pub(crate) fn reject_at_session_limit(shared: &ServerShared, mut stream: BoxedDuplex) {
     add(&shared.counters.refused);
     let mut out = Vec::new();
-    message::put_farewell(&mut out, Farewell::TooManySessions);
+    message::put_close_reason(&mut out, CloseReason::TooManySessions);
     drop(stream.write_all(&out).now_or_never());
 }
 
-/// Serves a connection until it ends, and its commits until they are answered.
+/// Serves a connection until it ends and all its commits have completed.
 pub(crate) async fn serve(
     shared: Arc<ServerShared>,
     stream: BoxedDuplex,
@@ -43,27 +43,27 @@ pub(crate) async fn serve(
     let mut reader = FrameReader::new();
     let greeting = Duration::from_millis(shared.config.greeting_ms_max);
     let hello = match timeout(greeting, first_frame(&mut reader, &mut input)).await {
-        Ok(Ok(frame)) => match message::hello(frame) {
+        Ok(Ok(frame)) => match message::parse_hello(frame) {
             Greeting::Understood(hello) => Ok(hello),
             Greeting::Farewell(farewell, _) => Err(farewell),
         },
-        Ok(Err(LinkError::Protocol(_))) => Err(Farewell::NoGreeting),
-        Ok(Err(_)) | Err(_) => Err(Farewell::Silent),
+        Ok(Err(LinkError::Protocol(_))) => Err(CloseReason::NoGreeting),
+        Ok(Err(_)) | Err(_) => Err(CloseReason::Silent),
     };
     let admission = hello.and_then(|hello| shared.served.admit(&hello));
     let admission = match admission {
         Ok(admission) => admission,
-        Err(farewell) => return refuse(&shared, output, farewell).await,
+        Err(farewell) => return reject_greeting(&shared, output, farewell).await,
     };
     reader.allow(FRAME_BYTES_MAX);
-    let waited = settle(&shared, &admission, &mut stopped).await;
+    let waited = wait_for_earlier_sessions(&shared, &admission, &mut stopped).await;
     let admission = match waited {
         Ok(()) => {
             let parts = ConnectionParts { reader, input, output };
             run(&shared, admission, parts, &mut stopped).await
         }
         Err(farewell) => {
-            refuse(&shared, output, farewell).await;
+            reject_greeting(&shared, output, farewell).await;
             admission
         }
     };
@@ -81,32 +81,32 @@ async fn first_frame(reader: &mut FrameReader, input: &mut Input) -> Result<Fram
     }
 }
 
-async fn refuse(shared: &ServerShared, mut output: Output, farewell: Farewell) {
+async fn reject_greeting(shared: &ServerShared, mut output: Output, farewell: CloseReason) {
     add(&shared.counters.refused);
-    tracing::debug!(reason = %farewell, "a connection was refused");
+    tracing::debug!(reason = %farewell, "a connection was rejected");
     let mut out = Vec::new();
-    message::put_farewell(&mut out, farewell);
+    message::put_close_reason(&mut out, farewell);
     let told = async {
         output.write_all(&out).await?;
         output.shutdown().await
     };
-    // One that is gone needs no farewell.
+    // Errors are ignored, since the client may already be gone.
     drop(timeout(shared.config.liveness.silence(), told).await);
 }
 
-/// Waits until nothing of the client's earlier sessions is under way (OWN-1).
-async fn settle(
+/// Waits until no commit from the client's earlier sessions is in flight (OWN-1).
+async fn wait_for_earlier_sessions(
     shared: &ServerShared,
     admission: &Admission,
     stopped: &mut watch::Receiver<bool>,
-) -> Result<(), Farewell> {
+) -> Result<(), CloseReason> {
     let Admission { gate, session, hello } = admission;
     let drain = Duration::from_millis(shared.config.drain_ms_max);
     tokio::select! {
         biased;
-        () = until_stopped(stopped) => Err(Farewell::ShuttingDown),
+        () = until_stopped(stopped) => Err(CloseReason::ShuttingDown),
         farewell = gate.superseded(*session, hello.incarnation) => Err(farewell),
-        drained = timeout(drain, gate.drained()) => drained.map_err(|_| Farewell::Draining),
+        drained = timeout(drain, gate.drained()) => drained.map_err(|_| CloseReason::Draining),
     }
 }
 
@@ -119,9 +119,9 @@ struct ConnectionParts {
 /// Why a session ended.
 #[derive(Debug)]
 enum SessionEnd {
-    /// The server ends it, and says so.
-    Farewell(Farewell),
-    /// The client has closed it, or the connection is lost.
+    /// The server ends the session and sends this reason.
+    Farewell(CloseReason),
+    /// The client closed the connection, or it was lost.
     Gone,
 }
 
@@ -143,18 +143,18 @@ async fn run(
     add(&shared.counters.sessions);
     let Hello { client_id, incarnation, connection, .. } = admission.hello;
     let client = format_args!("{client_id:032x}").to_string();
-    tracing::info!(client, incarnation, connection, "a session of the store begins");
+    tracing::info!(client, incarnation, connection, "store session started");
     let (gate, number) = (Arc::clone(&admission.gate), admission.session);
     let session = StoreSession::new(Arc::clone(shared), admission, Arc::clone(&replies));
     let mut conversation =
-        Conversation { shared, session, reader, input, replies: &replies, writing };
+        SessionLoop { shared, session, reader, input, replies: &replies, writing };
     let end = tokio::select! {
         biased;
-        () = until_stopped(stopped) => SessionEnd::Farewell(Farewell::ShuttingDown),
+        () = until_stopped(stopped) => SessionEnd::Farewell(CloseReason::ShuttingDown),
         farewell = gate.superseded(number, incarnation) => SessionEnd::Farewell(farewell),
         end = conversation.run() => end,
     };
-    tracing::info!(client, incarnation, connection, ?end, "a session of the store ends");
+    tracing::info!(client, incarnation, connection, ?end, "store session ended");
     count_end(shared, &end);
     conversation.finish(&end).await
 }
@@ -162,16 +162,16 @@ async fn run(
 fn count_end(shared: &ServerShared, end: &SessionEnd) {
     let counters = &shared.counters;
     match end {
-        SessionEnd::Farewell(Farewell::Superseded | Farewell::Reconnected) => {
+        SessionEnd::Farewell(CloseReason::Superseded | CloseReason::Reconnected) => {
             add(&counters.superseded)
         }
-        SessionEnd::Farewell(Farewell::Silent) => add(&counters.lost),
-        SessionEnd::Farewell(Farewell::Protocol) => add(&counters.broken),
+        SessionEnd::Farewell(CloseReason::Silent) => add(&counters.lost),
+        SessionEnd::Farewell(CloseReason::Protocol) => add(&counters.broken),
         SessionEnd::Farewell(_) | SessionEnd::Gone => {}
     }
 }
 
-struct Conversation<'a> {
+struct SessionLoop<'a> {
     shared: &'a ServerShared,
     session: StoreSession,
     reader: FrameReader,
@@ -180,30 +180,30 @@ struct Conversation<'a> {
     writing: JoinHandle<Result<(), LinkError>>,
 }
 
-impl Conversation<'_> {
-    /// Takes requests and gives replies until one side has had enough. May be dropped at any
-    /// await: what the store has stays in the session.
+impl SessionLoop<'_> {
+    /// Processes requests and replies until either side ends the session. Cancel safe: commits in
+    /// flight remain in the session.
     async fn run(&mut self) -> SessionEnd {
         let liveness = self.shared.config.liveness;
         let mut heartbeat = interval(liveness.heartbeat());
         heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut silence = SilenceTimer::new(liveness);
         loop {
-            if let Err(error) = self.session.take_requests(&mut self.reader) {
-                tracing::warn!(%error, "a client of the store breaks the protocol");
-                return SessionEnd::Farewell(Farewell::Protocol);
+            if let Err(error) = self.session.process_requests(&mut self.reader) {
+                tracing::warn!(%error, "a store client violated the protocol");
+                return SessionEnd::Farewell(CloseReason::Protocol);
             }
-            let has_room = self.session.has_room();
+            let has_room = self.session.has_request_capacity();
             tokio::select! {
                 biased;
                 _ = heartbeat.tick() => {
                     self.session.tick();
                     if !has_room {
-                        // It is this side that does not listen.
-                        silence.heard();
+                        // The server has stopped reading, so the silence is not the client's fault.
+                        silence.record_activity();
                     }
                     if silence.is_too_long() {
-                        return SessionEnd::Farewell(Farewell::Silent);
+                        return SessionEnd::Farewell(CloseReason::Silent);
                     }
                 }
                 _ended = &mut self.writing => {
@@ -213,27 +213,27 @@ impl Conversation<'_> {
                 () = self.session.progress(), if self.session.is_busy() => {}
                 read = self.reader.fill(&mut self.input), if has_room => match read {
                     Ok(0) | Err(_) => return SessionEnd::Gone,
-                    Ok(_) => silence.heard(),
+                    Ok(_) => silence.record_activity(),
                 },
-                () = self.replies.room(), if !has_room => {}
+                () = self.replies.wait_for_capacity(), if !has_room => {}
             }
         }
     }
 
-    /// Says farewell, and waits for the commits that the store has: before the farewell when
-    /// the client can still use their results.
+    /// Sends the close reason and waits for the commits in flight. If the client can still use the
+    /// results of those commits, the close reason is sent only after they complete.
     async fn finish(self, end: &SessionEnd) -> Admission {
         let Self { session, replies, writing, .. } = self;
         let admission = match end {
             SessionEnd::Farewell(
-                Farewell::ShuttingDown | Farewell::Superseded | Farewell::Reconnected,
+                CloseReason::ShuttingDown | CloseReason::Superseded | CloseReason::Reconnected,
             ) => {
                 let admission = session.drain().await;
-                send_farewell(replies, end);
+                send_close_reason(replies, end);
                 admission
             }
             SessionEnd::Farewell(_) | SessionEnd::Gone => {
-                send_farewell(replies, end);
+                send_close_reason(replies, end);
                 session.drain().await
             }
         };
@@ -244,9 +244,9 @@ impl Conversation<'_> {
     }
 }
 
-fn send_farewell(replies: &Replies, end: &SessionEnd) {
+fn send_close_reason(replies: &Replies, end: &SessionEnd) {
     if let SessionEnd::Farewell(farewell) = end {
-        replies.put(|out| message::put_farewell(out, *farewell));
+        replies.put(|out| message::put_close_reason(out, *farewell));
     }
     replies.close();
 }

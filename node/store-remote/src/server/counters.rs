@@ -1,10 +1,10 @@
-//! What the server counted since it started.
+//! The server's counters since startup.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 macro_rules! counters {
     ($( $(#[$doc:meta])* $name:ident; )*) => {
-        /// Numbers of a server since it started.
+        /// The counters of a server since startup.
         #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
         pub struct ServerStats { $( $(#[$doc])* pub $name: u64, )* }
 
@@ -20,33 +20,33 @@ macro_rules! counters {
 }
 
 counters! {
-    /// Sessions that were let in.
+    /// Sessions admitted.
     sessions;
-    /// Connections that were refused, or were none of this protocol.
+    /// Connections that were rejected or did not use this protocol.
     refused;
-    /// Sessions ended because their client came again.
+    /// Sessions ended because their client reconnected.
     superseded;
-    /// Sessions ended because the other side was silent or took no replies.
+    /// Sessions ended because the client was silent or did not read its replies.
     lost;
-    /// Sessions ended because what came broke the protocol.
+    /// Sessions ended because of a protocol violation.
     broken;
     /// Commits handed to the store.
     commits;
-    /// Commits that failed, refused ones included.
+    /// Commits that failed, including rejected ones.
     commits_failed;
-    /// Commits refused because too many, or too many bytes, were in flight.
+    /// Commits rejected because too many commits or bytes were in flight.
     overloaded;
-    /// Commits answered after their session was over.
+    /// Commits that completed after their session had ended.
     orphaned;
-    /// Snapshots begun.
+    /// Snapshots opened.
     snapshots;
-    /// Snapshots that a session lost because it held too many.
+    /// Snapshots evicted because their session held too many.
     snapshots_evicted;
     /// Gets and range pages.
     reads;
 }
 
-/// Counts one.
+/// Increments a counter.
 pub(crate) fn add(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }

@@ -1,32 +1,33 @@
-//! One client's gate to the store (OWN-1). Only the client's newest session passes; a newer one
-//! closes the gate behind the older at once and is let in when nothing of the older is under way
-//! any more. So whatever a lost connection left open is settled before its successor's first read.
+//! Per-client session fencing (OWN-1). Only a client's latest session can reach the store. A new
+//! session immediately blocks the old one, and is admitted once the old one has no commits in
+//! flight. All commits from a lost connection are therefore resolved before the next session's
+//! first read.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use crate::error::Farewell;
+use crate::error::CloseReason;
 use crate::message::Hello;
 
-/// Number of a session, unique and growing within its client.
+/// A session number, unique and increasing within a client.
 pub(crate) type SessionNumber = u64;
 
 #[derive(Debug, Default)]
 struct GateState {
-    /// The newest greeting.
+    /// The values from the latest greeting.
     incarnation: u64,
     instance: u64,
     connection: u64,
-    /// The session of the newest greeting; 0 before the first one.
+    /// The session of the latest greeting; 0 before the first.
     current: SessionNumber,
-    /// Commits that the store has and has not answered.
+    /// The number of commits in flight in the store.
     commits: usize,
     /// Sessions that have not ended.
     sessions: usize,
 }
 
-/// See the module.
+/// The fencing state of one client.
 #[derive(Debug, Default)]
 pub(crate) struct ClientGate {
     state: Mutex<GateState>,
@@ -38,20 +39,20 @@ impl ClientGate {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes a greeting the newest one. From now on nothing of an earlier session reaches the
-    /// store.
-    pub(crate) fn take_over(&self, hello: &Hello) -> Result<SessionNumber, Farewell> {
+    /// Makes this greeting's session the current one. From then on, no request from an earlier
+    /// session reaches the store.
+    pub(crate) fn take_over(&self, hello: &Hello) -> Result<SessionNumber, CloseReason> {
         let mut state = self.state();
         if state.current > 0 {
             if hello.incarnation < state.incarnation {
-                return Err(Farewell::Superseded);
+                return Err(CloseReason::Superseded);
             }
             let is_same = hello.incarnation == state.incarnation;
             if is_same && hello.instance != state.instance {
-                return Err(Farewell::SameIncarnation);
+                return Err(CloseReason::SameIncarnation);
             }
             if is_same && hello.connection <= state.connection {
-                return Err(Farewell::Reconnected);
+                return Err(CloseReason::Reconnected);
             }
         }
         state.incarnation = hello.incarnation;
@@ -65,8 +66,8 @@ impl ClientGate {
         Ok(session)
     }
 
-    /// Hands a commit to the store, unless the session is no longer the newest. The check and the
-    /// hand-over are one step: no commit of a session can follow its successor's greeting.
+    /// Submits a commit to the store unless the session has been superseded. The check and the
+    /// submission are atomic, so no commit of a session can follow its successor's greeting.
     pub(crate) fn submit<T>(
         &self,
         session: SessionNumber,
@@ -80,10 +81,10 @@ impl ClientGate {
         Some(hand_over())
     }
 
-    /// The store has answered a commit that was handed over.
+    /// Records that a submitted commit has completed.
     pub(crate) fn finished(&self) {
         let mut state = self.state();
-        node_env::always!(state.commits > 0, "OWN-1", "a commit is finished once");
+        schema_env::always!(state.commits > 0, "OWN-1", "a commit is finished once");
         state.commits = state.commits.saturating_sub(1);
         let is_drained = state.commits == 0;
         drop(state);
@@ -92,16 +93,16 @@ impl ClientGate {
         }
     }
 
-    /// Ends when the store has nothing of this client under way.
+    /// Waits until this client has no commits in flight.
     pub(crate) async fn drained(&self) {
         self.until(|state| (state.commits == 0).then_some(())).await;
     }
 
-    /// Ends when the session is no longer the newest, with the reason for it.
-    pub(crate) async fn superseded(&self, session: SessionNumber, incarnation: u64) -> Farewell {
+    /// Waits until the session is superseded, and returns the reason.
+    pub(crate) async fn superseded(&self, session: SessionNumber, incarnation: u64) -> CloseReason {
         let reason = |state: &GateState| {
             let is_newer = state.incarnation > incarnation;
-            let reason = if is_newer { Farewell::Superseded } else { Farewell::Reconnected };
+            let reason = if is_newer { CloseReason::Superseded } else { CloseReason::Reconnected };
             (state.current != session).then_some(reason)
         };
         self.until(reason).await
@@ -119,7 +120,7 @@ impl ClientGate {
         }
     }
 
-    /// A session has ended. Gives whether nothing is left of the client: no session and no commit.
+    /// Records the end of a session. Returns whether the client has no sessions or commits left.
     pub(crate) fn leave(&self) -> bool {
         let mut state = self.state();
         state.sessions = state.sessions.saturating_sub(1);
@@ -148,13 +149,13 @@ mod tests {
         let gate = ClientGate::default();
         for (step, (incarnation, instance, connection, expected)) in [
             (5, 1, 1, Ok(1)),
-            (5, 1, 1, Err(Farewell::Reconnected)),
+            (5, 1, 1, Err(CloseReason::Reconnected)),
             (5, 1, 2, Ok(2)),
-            (5, 1, 1, Err(Farewell::Reconnected)),
-            (5, 2, 3, Err(Farewell::SameIncarnation)),
-            (4, 1, 9, Err(Farewell::Superseded)),
+            (5, 1, 1, Err(CloseReason::Reconnected)),
+            (5, 2, 3, Err(CloseReason::SameIncarnation)),
+            (4, 1, 9, Err(CloseReason::Superseded)),
             (6, 2, 1, Ok(3)),
-            (5, 1, 10, Err(Farewell::Superseded)),
+            (5, 1, 10, Err(CloseReason::Superseded)),
         ]
         .into_iter()
         .enumerate()
@@ -165,14 +166,14 @@ mod tests {
     }
 
     #[test]
-    fn nothing_of_an_earlier_session_passes_and_a_later_one_waits_own_1() {
+    fn an_earlier_session_is_blocked_and_a_later_one_waits_own_1() {
         let gate = ClientGate::default();
         let old = gate.take_over(&hello(1, 1, 1)).unwrap();
         assert_eq!(gate.submit(old, || "first"), Some("first"));
         let mut superseded = std::pin::pin!(gate.superseded(old, 1));
         assert_eq!(superseded.as_mut().now_or_never(), None);
         let new = gate.take_over(&hello(2, 2, 1)).unwrap();
-        assert_eq!(superseded.now_or_never(), Some(Farewell::Superseded));
+        assert_eq!(superseded.now_or_never(), Some(CloseReason::Superseded));
         assert_eq!(gate.submit(old, || "second"), None);
         let mut drained = std::pin::pin!(gate.drained());
         assert_eq!(drained.as_mut().now_or_never(), None);

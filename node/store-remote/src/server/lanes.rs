@@ -1,6 +1,6 @@
-//! Lanes of the served store for the lanes of sessions. Clients choose lane ids as they like;
-//! each (session, lane) gets a lane of the store that nobody else has, and gives it back, with a
-//! higher generation, when the session is over.
+//! Maps session lanes to lanes of the served store. Clients choose lane ids freely. Each (session,
+//! lane) pair gets an exclusive store lane, which is returned to the pool with a higher generation
+//! when the session ends.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use actors_store::{CommitError, CommitLane, Committed, Lanes};
 
 use crate::limits::RETRY_AFTER_MS;
 
-/// Lanes of the store that no session has.
+/// The store lanes not assigned to any session.
 #[derive(Debug, Default)]
 pub(crate) struct LanePool {
-    /// Lanes that were used, each with the generation at which it goes on.
+    /// Previously used lanes, each with its next generation.
     free: Vec<CommitLane>,
-    /// Ids from here on were never used.
+    /// The lowest lane id that has never been used.
     fresh: u64,
 }
 
 impl LanePool {
-    /// One lane, for [`SessionLanes::admit`].
+    /// Allocates a lane, for [`SessionLanes::admit`].
     pub(crate) fn lend(&mut self) -> Option<CommitLane> {
         if let Some(lane) = self.free.pop() {
             return Some(lane);
@@ -34,8 +34,8 @@ impl LanePool {
 }
 
 #[derive(Debug)]
-struct Mapped {
-    /// Generation of the client that the lane of the store stands for now.
+struct MappedLane {
+    /// The client generation that the store lane currently represents.
     generation: u64,
     store: CommitLane,
 }
@@ -44,14 +44,14 @@ struct Mapped {
 #[derive(Debug, Default)]
 pub(crate) struct SessionLanes {
     lanes: Lanes,
-    mapped: BTreeMap<u64, Mapped>,
+    mapped: BTreeMap<u64, MappedLane>,
 }
 
 impl SessionLanes {
-    /// The lane of the store for a lane of the client.
+    /// Returns the store lane for a client lane.
     ///
     /// # Errors
-    /// As [`Lanes::admit`]; `Overloaded` when the store has no lane left.
+    /// Same as [`Lanes::admit`]. Also returns `Overloaded` if the store has no free lane.
     pub(crate) fn admit(
         &mut self,
         lane: Option<CommitLane>,
@@ -70,20 +70,20 @@ impl SessionLanes {
             self.lanes.fail(lane);
             return Err(CommitError::Overloaded { retry_after_ms: RETRY_AFTER_MS });
         };
-        self.mapped.insert(id, Mapped { generation, store });
+        self.mapped.insert(id, MappedLane { generation, store });
         Ok(Some(store))
     }
 
-    /// Notes a failure, as [`Lanes::settle`] does.
+    /// Records a failure, like `Lanes::record_result`.
     pub(crate) fn settle(
         &mut self,
         lane: Option<CommitLane>,
         result: Result<Committed, CommitError>,
     ) -> Result<Committed, CommitError> {
-        self.lanes.settle(lane, result)
+        self.lanes.record_result(lane, result)
     }
 
-    /// Gives all lanes back. Nothing of the session may be under way.
+    /// Returns all lanes to the pool. The session must have no commits in flight.
     pub(crate) fn release(&mut self, pool: &mut LanePool) {
         for (_, mapped) in std::mem::take(&mut self.mapped) {
             let CommitLane { id, generation } = mapped.store;
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_of_the_server_ends_the_generation() {
+    fn a_rejection_by_the_server_ends_the_generation() {
         let mut pool = LanePool::default();
         let mut lanes = SessionLanes::default();
         assert_eq!(lanes.admit(lane(1, 1), || pool.lend()), Ok(lane(0, 0)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use actors_store::limits::RANGE_ITEMS_MAX;
 use actors_store::{RangePage, RangeQuery, ReadError, Snapshot};
-use node_env::squeezed;
+use schema_env::squeezed;
 use tokio::time::Instant;
 
 use crate::limits::{PAGE_BYTES_MAX, PAGE_PART_ITEMS_MAX, SNAPSHOT_MS_MAX};
@@ -16,14 +16,14 @@ struct HeldSnapshot {
     begun_at: Instant,
 }
 
-/// The snapshots of a session, by the id of the request that began them (LIM-1).
+/// The snapshots of a session, keyed by the id of the request that opened them (LIM-1).
 #[derive(Default)]
 pub(crate) struct Snapshots {
     held: BTreeMap<u64, HeldSnapshot>,
 }
 
 impl Snapshots {
-    /// Holds one more. Gives whether the oldest one had to go.
+    /// Adds a snapshot. Returns whether the oldest one was evicted.
     pub(crate) fn hold(&mut self, id: u64, snapshot: Arc<dyn Snapshot>, max: usize) -> bool {
         self.held.insert(id, HeldSnapshot { snapshot, begun_at: Instant::now() });
         let is_full = self.held.len() > max;
@@ -33,10 +33,10 @@ impl Snapshots {
         is_full
     }
 
-    /// One that is held.
+    /// Looks up a snapshot.
     ///
     /// # Errors
-    /// `TooOld` when it is gone.
+    /// Returns `TooOld` if the snapshot is no longer held.
     pub(crate) fn find(&self, id: u64) -> Result<Arc<dyn Snapshot>, ReadError> {
         self.held.get(&id).map(|held| Arc::clone(&held.snapshot)).ok_or(ReadError::TooOld)
     }
@@ -45,14 +45,15 @@ impl Snapshots {
         self.held.remove(&id);
     }
 
-    /// Drops those that are older than any store serves.
+    /// Drops snapshots that are too old for any store to serve.
     pub(crate) fn sweep(&mut self) {
         let age_max = Duration::from_millis(SNAPSHOT_MS_MAX);
         self.held.retain(|_, held| held.begun_at.elapsed() <= age_max);
     }
 }
 
-/// One page; shorter than its limit, and with `more`, when its bytes are many.
+/// Reads one page. If it reaches the byte limit, it has fewer items than requested and `more` is
+/// set.
 pub(crate) async fn page(
     snapshot: &dyn Snapshot,
     query: RangeQuery,

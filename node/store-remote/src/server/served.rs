@@ -1,5 +1,5 @@
-//! The store that is served, with what must outlive a listener: which clients there are and
-//! which lanes of the store are in use.
+//! The served store, with the state that must outlive a listener: the known clients and the store
+//! lanes in use.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,15 +8,15 @@ use actors_store::{CommitLane, Store};
 use tokio::sync::watch;
 
 use crate::config::ClientIdentity;
-use crate::error::Farewell;
+use crate::error::CloseReason;
 use crate::limits::CLIENTS_MAX;
 use crate::message::Hello;
 use crate::server::gate::{ClientGate, SessionNumber};
 use crate::server::lanes::{LanePool, SessionLanes};
 
-/// An open store that is served. One of these for an open store, whatever becomes of the servers
-/// in front of it: it remembers the incarnations of clients, and it uses the lanes of the store,
-/// so nobody else may commit to it in a lane.
+/// An open store that is being served. Create exactly one per open store, even if the servers in
+/// front of it are replaced, because it tracks client incarnations. It allocates the store's lanes,
+/// so no other code may commit to the store in a lane.
 pub struct ServedStore {
     pub(crate) store: Arc<dyn Store>,
     clients: Mutex<BTreeMap<u128, Arc<ClientGate>>>,
@@ -36,25 +36,26 @@ impl ServedStore {
         })
     }
 
-    /// Lets a client in, or not; what its earlier sessions sent no longer reaches the store.
-    pub(crate) fn admit(&self, hello: &Hello) -> Result<Admission, Farewell> {
+    /// Admits or rejects a client. Once it is admitted, requests from its earlier sessions no
+    /// longer reach the store.
+    pub(crate) fn admit(&self, hello: &Hello) -> Result<Admission, CloseReason> {
         let mut clients = lock(&self.clients);
         let is_new = !clients.contains_key(&hello.client_id);
         if is_new && clients.len() >= CLIENTS_MAX {
-            return Err(Farewell::TooManyClients);
+            return Err(CloseReason::TooManyClients);
         }
         let gate = Arc::clone(clients.entry(hello.client_id).or_default());
         let session = gate.take_over(hello)?;
         Ok(Admission { gate, session, hello: *hello })
     }
 
-    /// Ends a session that was let in.
+    /// Ends an admitted session.
     pub(crate) fn leave(&self, admission: &Admission) {
         let is_ephemeral = ClientIdentity::is_ephemeral(admission.hello.incarnation);
         let is_last = admission.gate.leave();
         if is_ephemeral && is_last {
             let mut clients = lock(&self.clients);
-            // Another session may have come in between.
+            // Another session may have started in the meantime.
             if admission.gate.is_idle() {
                 clients.remove(&admission.hello.client_id);
             }
@@ -69,8 +70,8 @@ impl ServedStore {
         lanes.release(&mut lock(&self.lanes));
     }
 
-    /// Notes that the store has stopped; the first reason counts.
-    pub(crate) fn note_stopped(&self, reason: &str) {
+    /// Records that the store has stopped. Only the first reason is kept.
+    pub(crate) fn record_stopped(&self, reason: &str) {
         self.stopped.send_if_modified(|stopped| {
             let is_first = stopped.is_none();
             stopped.get_or_insert_with(|| reason.to_owned());
@@ -78,13 +79,15 @@ impl ServedStore {
         });
     }
 
-    /// Why the store has stopped for good, once a client has been told so.
+    /// Returns the reason why the store stopped permanently, once that has been reported to a
+    /// client.
     #[must_use]
     pub fn stopped(&self) -> Option<String> {
         self.stopped.borrow().clone()
     }
 
-    /// Ends when the store has stopped for good and a client has been told so; gives the reason.
+    /// Waits until a permanent stop of the store has been reported to a client, and returns the
+    /// reason.
     pub async fn until_stopped(&self) -> String {
         let mut stopped = self.stopped.subscribe();
         let reason = stopped.wait_for(Option::is_some).await;
@@ -96,7 +99,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A session that was let in.
+/// An admitted session.
 pub(crate) struct Admission {
     pub(crate) gate: Arc<ClientGate>,
     pub(crate) session: SessionNumber,

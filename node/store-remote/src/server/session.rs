@@ -1,5 +1,5 @@
-//! One session: requests in the order in which they came, replies as they get ready, and an end
-//! that leaves nothing of it under way.
+//! One server session. Requests are processed in arrival order, replies are sent as they become
+//! ready, and nothing remains in flight when the session ends.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
-use node_env::squeezed;
+use schema_env::squeezed;
 
 use crate::error::ProtocolError;
 use crate::frame::FrameReader;
@@ -28,17 +28,17 @@ use crate::server::lanes::SessionLanes;
 use crate::server::reads::{self, Snapshots};
 use crate::server::served::Admission;
 
-/// Bytes that a commit is reckoned at while it is in flight, on both sides.
+/// Estimates the memory usage of a commit in flight, in bytes. Both sides use this estimate.
 pub(crate) fn memory_bytes(request: &CommitRequest) -> usize {
     request.size_bytes() + item_count(request).saturating_mul(ITEM_MEMORY_BYTES)
 }
 
-/// Mutations and conflict ranges together.
+/// Returns the total number of mutations and conflict ranges.
 pub(crate) fn item_count(request: &CommitRequest) -> usize {
     request.mutations.len() + request.read_conflicts.len() + request.write_conflicts.len()
 }
 
-/// A commit that the store has.
+/// A commit in flight in the store.
 struct InFlight {
     id: u64,
     lane: Option<CommitLane>,
@@ -64,14 +64,14 @@ impl Future for InFlight {
     }
 }
 
-/// What a read found.
+/// The result of a read.
 enum ReadResult {
     Snapshot(Result<Arc<dyn Snapshot>, ReadError>),
     Value(Result<Option<Bytes>, ReadError>),
     Page(Result<RangePage, ReadError>),
 }
 
-/// See the module.
+/// The server-side state of one session.
 pub(crate) struct StoreSession {
     shared: Arc<ServerShared>,
     admission: Admission,
@@ -101,26 +101,30 @@ impl StoreSession {
         }
     }
 
-    /// Whether one more request may be taken; what is not taken stays in the socket (LIM-1).
-    pub(crate) fn has_room(&self) -> bool {
-        self.has_room_for_reads() && self.replies.has_room()
+    /// Returns whether another request may be accepted. Requests that are not accepted stay in the
+    /// socket (LIM-1).
+    pub(crate) fn has_request_capacity(&self) -> bool {
+        self.has_read_capacity() && self.replies.has_capacity()
     }
 
-    pub(crate) fn has_room_for_reads(&self) -> bool {
+    pub(crate) fn has_read_capacity(&self) -> bool {
         self.reads.len() < squeezed("reads-at-once", READS_AT_ONCE_MAX, 1)
     }
 
-    /// Takes the requests that have come, as far as there is room.
-    pub(crate) fn take_requests(&mut self, reader: &mut FrameReader) -> Result<(), ProtocolError> {
-        while self.has_room() {
+    /// Processes the received requests while there is capacity.
+    pub(crate) fn process_requests(
+        &mut self,
+        reader: &mut FrameReader,
+    ) -> Result<(), ProtocolError> {
+        while self.has_request_capacity() {
             let Some(frame) = reader.next()? else { return Ok(()) };
             let (id, request) = message::request(frame)?;
-            self.take(id, request);
+            self.dispatch_request(id, request);
         }
         Ok(())
     }
 
-    fn take(&mut self, id: u64, request: Request) {
+    fn dispatch_request(&mut self, id: u64, request: Request) {
         match request {
             Request::Begin => self.begin(id),
             Request::Get { snapshot, key } => self.get(id, snapshot, key),
@@ -143,7 +147,7 @@ impl StoreSession {
             Ok(snapshot) => {
                 self.read(async move { (id, ReadResult::Value(snapshot.get(&key).await)) }.boxed());
             }
-            Err(error) => self.answer(id, ReadResult::Value(Err(error))),
+            Err(error) => self.reply_to_read(id, ReadResult::Value(Err(error))),
         }
     }
 
@@ -154,37 +158,37 @@ impl StoreSession {
                 let page = async move { reads::page(snapshot.as_ref(), query).await };
                 self.read(page.map(move |page| (id, ReadResult::Page(page))).boxed());
             }
-            Err(error) => self.answer(id, ReadResult::Page(Err(error))),
+            Err(error) => self.reply_to_read(id, ReadResult::Page(Err(error))),
         }
     }
 
-    /// Answers at once when the store does, later otherwise.
+    /// Replies immediately if the store's result is ready, and otherwise queues the read.
     fn read(&mut self, mut read: BoxFuture<'static, (u64, ReadResult)>) {
         match (&mut read).now_or_never() {
-            Some((id, found)) => self.answer(id, found),
+            Some((id, found)) => self.reply_to_read(id, found),
             None => self.reads.push(read),
         }
     }
 
-    fn answer(&mut self, id: u64, found: ReadResult) {
+    fn reply_to_read(&mut self, id: u64, found: ReadResult) {
         match found {
-            ReadResult::Snapshot(result) => self.answer_begin(id, result),
+            ReadResult::Snapshot(result) => self.reply_to_begin(id, result),
             ReadResult::Value(result) => {
                 self.replies.put(|out| {
                     message::put_read_reply(out, id, &result, message::put_value);
                 });
-                self.note_read_error(result.err());
+                self.record_read_error(result.err());
             }
             ReadResult::Page(result) => {
                 self.replies.put(|out| {
                     message::put_read_reply(out, id, &result, message::put_page);
                 });
-                self.note_read_error(result.err());
+                self.record_read_error(result.err());
             }
         }
     }
 
-    fn answer_begin(&mut self, id: u64, result: Result<Arc<dyn Snapshot>, ReadError>) {
+    fn reply_to_begin(&mut self, id: u64, result: Result<Arc<dyn Snapshot>, ReadError>) {
         let version: Result<Version, ReadError> = result.map(|snapshot| {
             let version = snapshot.version();
             if self.snapshots.hold(id, snapshot, self.shared.config.snapshots_max) {
@@ -193,12 +197,12 @@ impl StoreSession {
             version
         });
         self.replies.put(|out| message::put_read_reply(out, id, &version, message::put_began));
-        self.note_read_error(version.err());
+        self.record_read_error(version.err());
     }
 
-    fn note_read_error(&self, error: Option<ReadError>) {
+    fn record_read_error(&self, error: Option<ReadError>) {
         if let Some(ReadError::Stopped { reason }) = error {
-            self.shared.served.note_stopped(&reason);
+            self.shared.served.record_stopped(&reason);
         }
     }
 
@@ -206,15 +210,16 @@ impl StoreSession {
         let (lane, bytes) = (request.lane, memory_bytes(&request));
         let served = Arc::clone(&self.shared.served);
         let admitted = self.lanes.admit(lane, || served.lend_lane());
-        let admitted = admitted.and_then(|lane| self.check_room(bytes).map(|()| lane));
+        let admitted = admitted.and_then(|lane| self.check_commit_capacity(bytes).map(|()| lane));
         match admitted {
             Ok(store_lane) => request.lane = store_lane,
-            Err(error) => return self.answer_commit(id, lane, Err(error)),
+            Err(error) => return self.reply_to_commit(id, lane, Err(error)),
         }
         let (gate, session) = (&self.admission.gate, self.admission.session);
         let Some(future) = gate.submit(session, || served.store.commit(request)) else {
-            // The session is about to end: its client has come again. Nobody receives this.
-            return self.answer_commit(id, lane, Err(CommitError::Abandoned));
+            // The session is about to end because its client has reconnected, so this reply is
+            // never received.
+            return self.reply_to_commit(id, lane, Err(CommitError::Abandoned));
         };
         add(&self.shared.counters.commits);
         self.commit_bytes += bytes;
@@ -226,7 +231,7 @@ impl StoreSession {
         }
     }
 
-    fn check_room(&self, bytes: usize) -> Result<(), CommitError> {
+    fn check_commit_capacity(&self, bytes: usize) -> Result<(), CommitError> {
         let config = &self.shared.config;
         let total = self.shared.commit_bytes.load(Ordering::Relaxed);
         let fits = |in_flight: usize, max: usize| in_flight == 0 || in_flight + bytes <= max;
@@ -240,19 +245,19 @@ impl StoreSession {
         Err(CommitError::Overloaded { retry_after_ms: RETRY_AFTER_MS })
     }
 
-    /// The store has answered: the commit is durable, or it failed (ACK-1).
+    /// Handles a commit that the store has completed: it is either durable or has failed (ACK-1).
     fn finish(&mut self, finished: Finished) {
         let Finished { id, lane, bytes, result } = finished;
         self.admission.gate.finished();
         self.commit_bytes = self.commit_bytes.saturating_sub(bytes);
         self.shared.commit_bytes.fetch_sub(bytes, Ordering::Relaxed);
         if let Err(CommitError::Stopped { reason }) = &result {
-            self.shared.served.note_stopped(reason);
+            self.shared.served.record_stopped(reason);
         }
-        self.answer_commit(id, lane, result);
+        self.reply_to_commit(id, lane, result);
     }
 
-    fn answer_commit(
+    fn reply_to_commit(
         &mut self,
         id: u64,
         lane: Option<CommitLane>,
@@ -265,12 +270,12 @@ impl StoreSession {
         self.replies.put(|out| message::put_commit_reply(out, id, &result));
     }
 
-    /// Whether the store works on something for this session.
+    /// Returns whether the store has reads or commits in flight for this session.
     pub(crate) fn is_busy(&self) -> bool {
         !self.reads.is_empty() || !self.commits.is_empty()
     }
 
-    /// Waits for something to get ready and answers it, with all that is ready by then.
+    /// Waits until a request completes, then replies to all completed requests.
     pub(crate) async fn progress(&mut self) {
         futures::future::poll_fn(|cx| {
             let mut has_progressed = false;
@@ -279,7 +284,7 @@ impl StoreSession {
                 has_progressed = true;
             }
             while let Poll::Ready(Some((id, found))) = self.reads.poll_next_unpin(cx) {
-                self.answer(id, found);
+                self.reply_to_read(id, found);
                 has_progressed = true;
             }
             if has_progressed { Poll::Ready(()) } else { Poll::Pending }
@@ -287,13 +292,13 @@ impl StoreSession {
         .await;
     }
 
-    /// What is to be done from time to time.
+    /// Performs periodic work: drops expired snapshots and sends a heartbeat.
     pub(crate) fn tick(&mut self) {
         self.snapshots.sweep();
         self.replies.put(message::put_heartbeat);
     }
 
-    /// Waits for the commits that the store has, answers them, and gives the lanes back.
+    /// Waits for the commits in flight, replies to them, and releases the lanes.
     pub(crate) async fn drain(mut self) -> Admission {
         self.reads.clear();
         self.snapshots = Snapshots::default();

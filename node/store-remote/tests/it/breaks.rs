@@ -1,4 +1,5 @@
-//! Connections that break: what callers are told, what is known, and what took effect.
+//! Tests of broken connections: the results that callers get, which outcomes are known, and which
+//! commits took effect.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 use crate::net::{Direction, Mode, Wire};
 use crate::world::{World, config, count, get, lane, number, set, set_after_read};
 
-/// Commits of one lane, sent in one go, over a wire that lasts for so many bytes.
+/// Sends a burst of commits in one lane over a connection that is cut after `bytes` bytes.
 async fn cut_in_the_middle(direction: Direction, bytes: usize) {
     const COUNT: usize = 20;
     let world = World::new();
@@ -26,7 +27,7 @@ async fn cut_in_the_middle(direction: Direction, bytes: usize) {
         let late = client.commit(count("late", lane(3, 1))).await;
         assert!(late.is_err(), "the generation is over: {late:?}");
     }
-    // The snapshot is of the next connection, so it shows what became of the last one.
+    // The snapshot belongs to the next connection, so it shows the outcomes of the previous one.
     let snapshot = client.begin().await.unwrap();
     let mut is_over = false;
     for (step, result) in found.iter().enumerate() {
@@ -51,7 +52,7 @@ async fn cut_in_the_middle(direction: Direction, bytes: usize) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_cut_within_commits_loses_and_repeats_nothing() {
+async fn a_connection_cut_mid_commit_loses_and_duplicates_nothing() {
     for bytes in (0..1_600).step_by(23) {
         cut_in_the_middle(Direction::ToServer, bytes).await;
         cut_in_the_middle(Direction::ToClient, bytes).await;
@@ -59,14 +60,14 @@ async fn a_connection_cut_within_commits_loses_and_repeats_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_never_sent_fails_for_certain_and_ends_its_generation() {
+async fn an_unsent_commit_fails_definitely_and_ends_its_generation() {
     let world = World::new();
     let _server = world.serve();
     let wire = Wire::new();
     let client = world.connected(config("a", 1), &wire).await;
     client.commit(count("k", lane(1, 1))).await.unwrap();
     wire.unplug();
-    // The loss is noticed only when the executor has its turn.
+    // The loss is only detected once the executor runs.
     let first = client.commit(count("k", lane(1, 1)));
     assert!(first.await.is_err());
     let second = client.commit(count("k", lane(1, 2))).await;
@@ -91,7 +92,7 @@ async fn a_generation_without_commits_in_flight_outlives_its_connection() {
     client.commit(count("k", lane(1, 1))).await.unwrap();
     let before = client.begin().await.unwrap();
     wire.cut();
-    // Ends with the connection, so that the next one is waited for.
+    // This read fails with the connection, so the following `begin` waits for the next one.
     drop(before.get(b"k").await);
     client.begin().await.unwrap();
     client.commit(count("k", lane(1, 1))).await.unwrap();
@@ -112,7 +113,7 @@ async fn a_failed_generation_stays_failed_over_connections() {
     assert_eq!(client.commit(stale).await, Err(CommitError::Conflict));
     let held = client.begin().await.unwrap();
     wire.cut();
-    // Ends with the connection, so that the next one is waited for.
+    // This read fails with the connection, so the following `begin` waits for the next one.
     drop(held.get(b"k").await);
     client.begin().await.unwrap();
     assert_eq!(client.connections(), 2);
@@ -135,7 +136,7 @@ async fn a_half_open_connection_is_noticed_in_time() {
         let heartbeat = Duration::from_millis(config("a", 1).liveness.heartbeat_ms);
         assert!(begun_at.elapsed() <= silence + 2 * heartbeat, "{:?}", begun_at.elapsed());
         assert!(!client.is_connected());
-        // The server has noticed too: it ends a session of which it hears nothing.
+        // The server detects it too, and ends the silent session.
         tokio::time::advance(silence + 2 * heartbeat).await;
         while server.stats().lost == 0 {
             tokio::time::advance(heartbeat).await;
@@ -147,7 +148,7 @@ async fn a_half_open_connection_is_noticed_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reads_without_a_connection_wait_for_it_and_not_for_ever() {
+async fn reads_wait_for_a_connection_until_their_timeout() {
     let world = World::new();
     let wire = Wire::new();
     let client = world.client(config("a", 1), &wire);
@@ -162,7 +163,7 @@ async fn reads_without_a_connection_wait_for_it_and_not_for_ever() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_answer_is_found_by_the_next_begin() {
+async fn the_next_begin_shows_the_outcome_after_a_lost_reply() {
     let world = World::new();
     let _server = world.serve();
     let wire = Wire::new();
@@ -172,7 +173,7 @@ async fn a_lost_answer_is_found_by_the_next_begin() {
     world.gate.until_waiting(1).await;
     wire.cut();
     assert!(matches!(sent.await, Err(CommitError::UnknownResult { .. })));
-    // The server does not let the next session in while the commit can still take effect.
+    // The server does not admit the next session while the commit can still take effect.
     let failed = client.begin().await.map(|_| ());
     assert!(matches!(failed, Err(ReadError::Failed { .. })), "{failed:?}");
     assert_eq!(world.stored("k").await, None);

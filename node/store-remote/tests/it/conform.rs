@@ -1,17 +1,17 @@
-//! The conformance suite of the port, through the protocol: over TCP and in memory, in front of
-//! the reference model and of the embedded store.
+//! Runs the store conformance suite through the protocol, over TCP and in memory, against the
+//! reference model and the embedded store.
 
 use std::sync::Arc;
 
 use actors_store::conformance::{Subject, run_all};
 use actors_store::limits::TRANSACTION_WINDOW_MICROS_MAX;
 use actors_store::{MemoryStore, Store};
-use node_env::fake::{FakeDisk, ManualClock, SeededRng};
-use node_env::real::{TcpNetwork, ThreadSpawner};
 use node_store_embedded::{EmbeddedStore, Environment, Execution, Options};
 use node_store_remote::{
     ClientConfig, Liveness, RemoteServer, RemoteStore, ServedStore, ServerConfig,
 };
+use schema_env::fake::{FakeDisk, ManualClock, SeededRng};
+use schema_env::real::{TcpNetwork, ThreadSpawner};
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
@@ -50,7 +50,7 @@ fn embedded(clock: Arc<ManualClock>) -> Arc<dyn Store> {
     Arc::new(EmbeddedStore::open(environment, &options).unwrap())
 }
 
-/// On real time, and on a machine that may be busy with other things.
+/// Generous timeouts, because these tests use real time on a possibly busy machine.
 const PATIENT: Liveness = Liveness { heartbeat_ms: 500, silence_ms_max: 120_000 };
 
 fn patient_server() -> ServerConfig {
@@ -63,13 +63,11 @@ fn patient_client(name: &str) -> ClientConfig {
 }
 
 async fn over_tcp(served: Arc<ServedStore>) -> (Arc<RemoteStore>, RemoteServer) {
-    let server = RemoteServer::listen(served, (&TcpNetwork, "127.0.0.1:0"), patient_server());
+    let server = RemoteServer::listen(served, &TcpNetwork, "127.0.0.1:0", patient_server());
     let server = server.await.unwrap();
     let address = server.local_address().unwrap().to_string();
     (
-        RemoteStore::connect((Arc::new(TcpNetwork), &address), patient_client("tcp"))
-            .await
-            .unwrap(),
+        RemoteStore::connect(Arc::new(TcpNetwork), &address, patient_client("tcp")).await.unwrap(),
         server,
     )
 }
@@ -100,21 +98,21 @@ async fn check<F>(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn conforms_over_tcp_before_the_reference_model() {
+async fn conforms_over_tcp_with_the_reference_model() {
     check(memory, over_tcp).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn conforms_over_tcp_before_the_embedded_store() {
+async fn conforms_over_tcp_with_the_embedded_store() {
     check(embedded, over_tcp).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn conforms_in_memory_before_the_reference_model() {
+async fn conforms_in_memory_with_the_reference_model() {
     check(memory, in_memory).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn conforms_in_memory_before_the_embedded_store() {
+async fn conforms_in_memory_with_the_embedded_store() {
     check(embedded, in_memory).await;
 }

@@ -1,15 +1,16 @@
-//! Peers that break the protocol: the connection ends, others go on, memory stays bounded.
+//! Tests with peers that violate the protocol: the connection closes, other sessions continue, and
+//! memory stays bounded.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use actors_store::Store;
 use futures::FutureExt;
-use node_env::Rng;
-use node_env::fake::SeededRng;
 use node_store_remote::limits::{FRAME_BYTES_MAX, GREETING_BYTES_MAX};
 use node_store_remote::{Acceptor, ConnectError, RemoteStore};
 use proptest::prelude::{ProptestConfig, any, prop_assert, proptest};
+use schema_env::Rng;
+use schema_env::fake::SeededRng;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::net::{Net, Wire};
@@ -22,10 +23,10 @@ fn garbage(seed: u64, length: usize) -> Vec<u8> {
     bytes
 }
 
-/// Sends bytes and gives all that comes back until the server closes.
+/// Sends bytes and returns everything received until the server closes the connection.
 async fn answer(net: &Net, bytes: &[u8]) -> Vec<u8> {
     let mut stream = net.dial().unwrap();
-    // The server may be gone before it has taken everything.
+    // The server may close the connection before reading everything.
     drop(stream.write_all(bytes).await);
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).await.unwrap();
@@ -33,7 +34,7 @@ async fn answer(net: &Net, bytes: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_no_greeting_is_refused() {
+async fn an_invalid_greeting_is_rejected() {
     let world = World::new();
     let server = world.serve();
     let mut torn = raw::hello(raw::VERSION, 1, 1);
@@ -58,7 +59,7 @@ async fn what_is_no_greeting_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn versions_that_differ_are_told_on_both_sides() {
+async fn a_version_mismatch_is_reported_on_both_sides() {
     let world = World::new();
     let _server = world.serve();
     let told = answer(&world.net, &raw::hello(raw::VERSION + 1, 1, 1)).await;
@@ -67,7 +68,8 @@ async fn versions_that_differ_are_told_on_both_sides() {
     assert_eq!((*kind, body[0]), (raw::FAREWELL, raw::FAREWELL_VERSION));
     assert_eq!(body[1..3], raw::VERSION.to_le_bytes());
 
-    // A server of another time: it says farewell, or greets as if it understood.
+    // A server with another protocol version either sends a close message or responds with a
+    // greeting.
     let theirs = 9_u16.to_le_bytes();
     let farewell = [&[raw::FAREWELL_VERSION][..], &theirs].concat();
     for (kind, body) in [(raw::FAREWELL, farewell), (raw::WELCOME, theirs.to_vec())] {
@@ -84,7 +86,7 @@ async fn versions_that_differ_are_told_on_both_sides() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_that_breaks_the_protocol_ends_alone() {
+async fn a_protocol_violation_ends_only_its_own_session() {
     let world = World::new();
     let server = world.serve();
     let client = world.connected(config("good", 1), &Wire::new()).await;
@@ -114,7 +116,7 @@ async fn a_session_that_breaks_the_protocol_ends_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreasonable_requests_are_answered_by_the_store() {
+async fn invalid_requests_get_store_errors() {
     let world = World::new();
     let _server = world.serve();
     let mut stream = raw::greeted(&world.net, 1, 1).await;
@@ -137,7 +139,7 @@ async fn unreasonable_requests_are_answered_by_the_store() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_talks_nonsense_is_left_and_tried_again() {
+async fn a_client_reconnects_after_malformed_replies() {
     let welcome = |limits: [u64; 2]| {
         let [commits, bytes] = limits.map(u64::to_le_bytes);
         raw::frame(raw::WELCOME, 0, &[&raw::VERSION.to_le_bytes()[..], &commits, &bytes].concat())
@@ -182,7 +184,7 @@ impl CommitWhenConnected for Arc<RemoteStore> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_is_silent_is_left_and_one_that_beats_is_kept() {
+async fn a_silent_client_is_dropped_and_one_with_heartbeats_is_kept() {
     let world = World::new();
     let server = world.serve();
     let mut silent = raw::greeted(&world.net, 1, 1).await;
@@ -205,7 +207,7 @@ async fn a_client_that_is_silent_is_left_and_one_that_beats_is_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_takes_no_replies_is_cut_and_costs_little_lim_1() {
+async fn a_client_that_reads_no_replies_is_dropped_and_bounded_lim_1() {
     let world = World::new();
     let server = world.serve();
     let client = world.connected(config("good", 1), &Wire::new()).await;
@@ -223,7 +225,7 @@ async fn a_client_that_takes_no_replies_is_cut_and_costs_little_lim_1() {
     let query = [&query[..], &1_u32.to_le_bytes(), b"x"].concat();
     let before = server.stats().reads;
     let mut asked = 0;
-    // Asks as fast as the server listens; reads nothing.
+    // Send requests as fast as the server reads them, and read no replies.
     while server.stats().lost == 0 {
         let frame = raw::frame(raw::RANGE, 2 + asked, &query);
         match stream.write_all(&frame).now_or_never() {
@@ -244,8 +246,8 @@ proptest! {
         cases: 64, failure_persistence: None, ..ProptestConfig::default()
     })]
 
-    /// Frames that are whole and mean anything or nothing, and bytes that are no frames at all:
-    /// the session ends or goes on, the server goes on.
+    /// Sends well-formed frames with random content, then random bytes. The session may end, but
+    /// the server keeps running.
     #[test]
     fn no_bytes_harm_the_server(seed in any::<u64>(), count_of_frames in 1_usize..40) {
         crate::world::block_on(async move {
@@ -256,7 +258,7 @@ proptest! {
             for id in 0..count_of_frames as u64 {
                 let length = usize::try_from(rng.next_u64() % 60).unwrap();
                 let mut body = garbage(rng.next_u64(), length);
-                // Small numbers are more often right.
+                // Use small byte values, which are more likely to form a valid request.
                 body.iter_mut().for_each(|byte| *byte %= 8);
                 let kind = u8::try_from(2 + rng.next_u64() % 6).unwrap();
                 drop(stream.write_all(&raw::frame(kind, id, &body)).await);

@@ -1,4 +1,4 @@
-//! Limits on both sides, and what is past them (LIM-1).
+//! Tests of the client and server limits, and of the behaviour beyond them (LIM-1).
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ async fn fill(client: &RemoteStore, keys: usize, value_bytes: usize) {
     }
 }
 
-/// All items, and how many pages they took.
+/// Returns all items and the number of pages needed.
 async fn all(snapshot: &dyn Snapshot, reverse: bool, limit: usize) -> (Vec<String>, usize) {
     let range = KeyRange::prefix(b"");
     let mut next = Some(RangeQuery { begin: range.begin, end: range.end, limit, reverse });
@@ -41,7 +41,7 @@ async fn all(snapshot: &dyn Snapshot, reverse: bool, limit: usize) -> (Vec<Strin
 }
 
 #[tokio::test(start_paused = true)]
-async fn pages_are_bounded_in_bytes_and_join_up_lim_1() {
+async fn pages_are_bounded_in_bytes_and_contiguous_lim_1() {
     let world = World::new();
     let _server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -57,7 +57,7 @@ async fn pages_are_bounded_in_bytes_and_join_up_lim_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_page_of_many_small_items_is_whole() {
+async fn a_page_of_many_small_items_is_complete() {
     let world = World::new();
     let _server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -72,7 +72,7 @@ async fn a_page_of_many_small_items_is_whole() {
 #[tokio::test(start_paused = true)]
 async fn commits_in_flight_are_bounded_on_the_side_of_the_client_lim_1() {
     let mut world = World::new();
-    // The smaller limit of the two sides counts.
+    // The lower of the two sides' limits applies.
     world.config = ServerConfig { commits_max: 6, ..ServerConfig::default() };
     let _server = world.serve();
     let mut client_config = config("a", 1);
@@ -94,7 +94,7 @@ async fn commits_in_flight_are_bounded_on_the_side_of_the_client_lim_1() {
         mutations: vec![Mutation::set("large", vec![0; bytes])],
         ..CommitRequest::default()
     };
-    // One that is larger than the limit passes alone, and none passes beside it.
+    // A commit larger than the limit is accepted, but only while no other commit is in flight.
     let alone = client.commit(large(5_000));
     let beside = client.commit(large(1)).await;
     assert!(matches!(beside, Err(CommitError::Overloaded { .. })), "{beside:?}");
@@ -119,7 +119,7 @@ async fn commits_in_flight_are_bounded_over_all_sessions_lim_1() {
     world.gate.until_waiting(1).await;
     let refused = second.commit(CommitRequest { lane: lane(1, 1), ..large() }).await;
     assert!(matches!(refused, Err(CommitError::Overloaded { .. })), "{refused:?}");
-    // The server's refusal ends the generation as any failure does.
+    // A rejection by the server ends the generation like any other failure.
     assert_eq!(second.commit(count("k", lane(1, 1))).await, Err(CommitError::Abandoned));
     assert_eq!(server.stats().overloaded, 1);
     world.gate.open();
@@ -128,7 +128,7 @@ async fn commits_in_flight_are_bounded_over_all_sessions_lim_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn snapshots_are_bounded_and_given_back_lim_1() {
+async fn snapshots_are_bounded_and_released_lim_1() {
     let mut world = World::new();
     world.config = ServerConfig { snapshots_max: 3, ..ServerConfig::default() };
     let server = world.serve();
@@ -151,7 +151,7 @@ async fn snapshots_are_bounded_and_given_back_lim_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_of_too_many_parts_are_refused_before_they_are_sent_lim_1() {
+async fn requests_with_too_many_items_are_rejected_unsent_lim_1() {
     let world = World::new();
     let server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -161,13 +161,14 @@ async fn requests_of_too_many_parts_are_refused_before_they_are_sent_lim_1() {
     let found = client.commit(request.clone()).await;
     assert!(matches!(found, Err(CommitError::TooLarge { .. })), "{found:?}");
     assert_eq!(server.stats().commits, 0);
-    // One fewer is more than both sides have room for by default, and passes alone.
+    // With one item fewer, the request still exceeds both sides' default capacity, but is accepted
+    // on its own.
     request.mutations.pop();
     client.commit(request).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
-async fn more_reads_than_places_wait_their_turn_lim_1() {
+async fn reads_beyond_the_limit_wait_lim_1() {
     let world = World::new();
     let _server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -184,7 +185,7 @@ async fn calls_that_begin_together_share_a_round_trip() {
     let world = World::new();
     let server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
-    // Few calls make one turn of the executor; it cuts more of them into several.
+    // A few calls fit in one executor iteration; more are split across several.
     for (calls, requests_max) in [(25, 1), (500, 50)] {
         let before = server.stats().snapshots;
         let found = join_all((0..calls).map(|_| client.begin())).await;
@@ -195,7 +196,7 @@ async fn calls_that_begin_together_share_a_round_trip() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_call_shares_what_was_sent_before_it() {
+async fn a_begin_never_shares_a_request_sent_before_it() {
     let world = World::new();
     let _server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -204,7 +205,7 @@ async fn no_call_shares_what_was_sent_before_it() {
         async move {
             for round in 0..25 {
                 let committed = client.commit(count("k", None)).await.unwrap();
-                // Others' calls are at every stage by now.
+                // The other workers' calls are at various stages by now.
                 for _ in 0..(worker * 7 + round) % 5 {
                     tokio::task::yield_now().await;
                 }
@@ -218,7 +219,7 @@ async fn no_call_shares_what_was_sent_before_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_call_shares_an_answer_that_is_on_its_way() {
+async fn a_begin_never_shares_a_response_already_in_flight() {
     let world = World::new();
     let server = world.serve();
     let wire = Wire::new();
@@ -240,7 +241,7 @@ async fn no_call_shares_an_answer_that_is_on_its_way() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dropped_future_undoes_nothing_and_a_dropped_client_ends_its_own() {
+async fn dropping_a_future_keeps_its_commit_and_a_client_stops_reads() {
     let world = World::new();
     let _server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -259,9 +260,9 @@ async fn a_dropped_future_undoes_nothing_and_a_dropped_client_ends_its_own() {
     assert!(matches!(read, Err(ReadError::Stopped { .. })), "{read:?}");
 }
 
-/// Keeps the defaults honest: what the README says about times rests on these relations.
+/// Checks the relations between the defaults, on which the README's statements about timing depend.
 #[test]
-fn the_defaults_fit_each_other() {
+fn the_defaults_are_consistent() {
     let (client, server) = (config("a", 1), ServerConfig::default());
     let ClientConfig { liveness, connect_ms_max, read_ms_max, .. } = client;
     assert!(2 * liveness.heartbeat_ms < server.liveness.silence_ms_max);

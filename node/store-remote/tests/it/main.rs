@@ -1,5 +1,5 @@
-//! The remote store against its port's conformance suite, broken connections, zombies, hostile
-//! peers and full limits; over a network in memory and, for the suite, over TCP.
+//! Tests of the remote store: the store conformance suite, broken connections, zombies, misbehaving
+//! peers and limits. They use an in-memory network; the conformance suite also runs over TCP.
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
 

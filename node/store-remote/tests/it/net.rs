@@ -1,20 +1,20 @@
-//! A network in memory: streams from clients to whatever server listens, through a wire that can
-//! be cut, stopped, made to swallow, or made to last for so many bytes.
+//! An in-memory network. Streams connect clients to the listening server through a wire that can be
+//! cut, stalled, made to discard data, or cut after a number of bytes.
 
 use std::io;
 use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use node_env::BoxedDuplex;
 use node_store_remote::{Acceptor, Connector};
+use schema_env::BoxedDuplex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, watch};
 
-/// Bytes that a stream holds in each direction.
+/// The buffer size of a stream in each direction, in bytes.
 const STREAM_BYTES: usize = 64 << 10;
 
-/// Where clients find the server.
+/// The network through which clients reach the server.
 #[derive(Clone, Default)]
 pub(crate) struct Net {
     listening: Arc<Mutex<Option<mpsc::Sender<DuplexStream>>>>,
@@ -24,14 +24,14 @@ pub(crate) struct Net {
 pub(crate) struct NetAcceptor(mpsc::Receiver<DuplexStream>);
 
 impl Net {
-    /// Listens; what listened before hears nothing more.
+    /// Starts listening, replacing any previous listener.
     pub(crate) fn listen(&self) -> NetAcceptor {
         let (sender, receiver) = mpsc::channel(1_100);
         *self.listening.lock().unwrap() = Some(sender);
         NetAcceptor(receiver)
     }
 
-    /// A stream to the server, with no wire between.
+    /// Opens a direct stream to the server, without a wire.
     pub(crate) fn dial(&self) -> io::Result<DuplexStream> {
         let (near, far) = tokio::io::duplex(STREAM_BYTES);
         let listening = self.listening.lock().unwrap();
@@ -41,7 +41,7 @@ impl Net {
         Ok(near)
     }
 
-    /// A client's way to the server.
+    /// Returns a connector that reaches the server through `wire`.
     pub(crate) fn connector(&self, wire: &Wire) -> Arc<dyn Connector> {
         Arc::new(NetConnector { net: self.clone(), wire: wire.clone() })
     }
@@ -59,15 +59,15 @@ impl Acceptor for NetAcceptor {
     }
 }
 
-/// What a wire does with bytes.
+/// How a wire treats data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     Pass,
-    /// Holds everything back, as a process that is stopped does.
+    /// Delays all data, like a suspended process.
     Stop,
-    /// Holds back what comes from the server.
+    /// Delays data from the server.
     StopAnswers,
-    /// Takes everything and delivers nothing, as a half-open connection does.
+    /// Accepts and discards all data, like a half-open connection.
     Swallow,
 }
 
@@ -80,7 +80,7 @@ pub(crate) enum Direction {
 #[derive(Clone, Copy)]
 struct State {
     mode: Mode,
-    /// Counts the cuts: connections of before are gone.
+    /// The number of cuts so far. Connections opened before the latest cut are closed.
     cuts: u64,
     /// Bytes until the next cut.
     left: [Option<usize>; 2],
@@ -101,7 +101,7 @@ impl Wire {
         self.0.send_modify(|state| state.mode = mode);
     }
 
-    /// Cuts the connections that there are.
+    /// Closes the existing connections.
     pub(crate) fn cut(&self) {
         self.0.send_modify(|state| {
             state.cuts += 1;
@@ -109,17 +109,17 @@ impl Wire {
         });
     }
 
-    /// Cuts after so many more bytes; the last ones are delivered.
+    /// Cuts the connection after delivering `bytes` more bytes.
     pub(crate) fn cut_after(&self, direction: Direction, bytes: usize) {
         self.0.send_modify(|state| state.left[direction as usize] = Some(bytes));
     }
 
-    /// Lasts for ever again.
+    /// Cancels any scheduled cut.
     pub(crate) fn mend(&self) {
         self.0.send_modify(|state| state.left = [None; 2]);
     }
 
-    /// Cuts, and lets nothing connect until it is plugged in again.
+    /// Closes the connections and blocks new ones until the wire is plugged in again.
     pub(crate) fn unplug(&self) {
         self.cut();
         self.0.send_modify(|state| state.is_unplugged = true);
@@ -129,7 +129,7 @@ impl Wire {
         self.0.send_modify(|state| state.is_unplugged = false);
     }
 
-    /// Takes the bytes that may still pass; fewer than wanted is the last of them.
+    /// Returns how many of the `wanted` bytes may pass. A lower number means that the cut is due.
     fn take(&self, direction: Direction, wanted: usize) -> usize {
         let mut taken = wanted;
         self.0.send_if_modified(|state| {
@@ -199,7 +199,7 @@ impl Pump {
         loop {
             self.until_running(&mut watched).await;
             let Ok(count @ 1..) = self.from.read(&mut buffer).await else {
-                // The end of a stream is swallowed too.
+                // In `Swallow` mode, the end of the stream is withheld too.
                 drop(watched.wait_for(|state| state.mode != Mode::Swallow).await);
                 return;
             };

@@ -1,7 +1,8 @@
-//! Random interleavings of two clients whose connections are cut, stopped and taken over by newer
-//! incarnations, while the store decides late and the server restarts. Whatever happens: nothing
-//! acknowledged is lost (ACK-1), nothing takes effect twice, lanes keep their order without gaps,
-//! and what the newest session has once seen to be undecided stays without effect (OWN-1).
+//! Property tests with random interleavings of two clients whose connections are cut, stalled and
+//! superseded by newer incarnations, while the store delays commits and the server restarts. In all
+//! cases, no acknowledged commit is lost (ACK-1), no commit takes effect twice, lanes keep their
+//! order without gaps, and a commit that the latest session has seen to be absent never takes
+//! effect (OWN-1).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ const LANES: usize = 2;
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// Commits, in a lane or in none; perhaps in a new generation, perhaps behind a read.
+    /// Commits, with or without a lane, optionally in a new generation or after a read.
     Commit {
         client: usize,
         lane: Option<usize>,
@@ -34,7 +35,7 @@ enum Step {
         client: usize,
         lane: usize,
     },
-    /// Looks at everything that the client has sent.
+    /// Reads the effects of all commits that the client has sent.
     Look {
         client: usize,
     },
@@ -52,7 +53,7 @@ enum Step {
     Resume {
         client: usize,
     },
-    /// A new process of the client starts; the old one does not end.
+    /// Starts a new process for the client while the old one keeps running.
     Reincarnate {
         client: usize,
     },
@@ -61,7 +62,7 @@ enum Step {
         count: usize,
     },
     RestartServer,
-    /// The executor has some turns.
+    /// Yields to the executor `count` times.
     Turns {
         count: usize,
     },
@@ -109,7 +110,7 @@ struct Sent {
     lane: Option<CommitLane>,
     waiting: Option<JoinHandle<Outcome>>,
     outcome: Option<Outcome>,
-    /// What the newest session saw, from when on it must not change.
+    /// Whether the latest session saw the commit. This must not change afterwards.
     seen: Option<bool>,
 }
 
@@ -169,7 +170,7 @@ impl Play {
         self.sent.push(Sent { client, incarnation, lane, waiting, outcome: None, seen: None });
     }
 
-    /// Takes the results that are there.
+    /// Collects the available results.
     async fn gather(&mut self, all: bool) {
         for sent in &mut self.sent {
             let is_there =
@@ -180,8 +181,8 @@ impl Play {
         }
     }
 
-    /// What the newest process of a client sees now of all that its client has sent: for what is
-    /// decided, and for all that older processes sent, it is the last word.
+    /// Reads the effects of a client's commits through its latest process. They are final for
+    /// finished commits and for all commits of older processes.
     async fn look(&mut self, client: usize) -> bool {
         self.gather(false).await;
         let newest = self.processes[client].len() - 1;
@@ -252,7 +253,7 @@ impl Play {
         &self.processes[client].last().unwrap().wire
     }
 
-    /// Everything is mended; then everything must hold.
+    /// Removes all faults, then checks all invariants.
     async fn finish(mut self) {
         self.world.gate.open();
         for process in self.processes.iter().flatten() {
@@ -260,7 +261,7 @@ impl Play {
             process.wire.mend();
         }
         for client in 0..CLIENTS {
-            // LIVE-1: once nothing is in the way, the newest process gets on.
+            // LIVE-1: once the faults stop, the latest process makes progress.
             while !self.look(client).await {}
         }
         self.gather(true).await;

@@ -1,4 +1,5 @@
-//! The protocol spoken byte by byte, as the README has it and not as the crate does.
+//! A byte-level implementation of the protocol, written from the README and independent of the
+//! crate's codec.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 
@@ -39,7 +40,7 @@ pub(crate) fn hello(version: u16, client_id: u128, incarnation: u64) -> Vec<u8> 
     frame(HELLO, 0, &body.concat())
 }
 
-/// Kind, id and body of the frames in what was read; a last one that is cut is left out.
+/// Returns the kind, id and body of each frame, omitting a truncated last frame.
 pub(crate) fn frames(mut bytes: &[u8]) -> Vec<(u8, u64, Vec<u8>)> {
     let mut found = Vec::new();
     while let Some(length) = bytes.first_chunk::<4>() {
@@ -56,20 +57,20 @@ pub(crate) fn frames(mut bytes: &[u8]) -> Vec<(u8, u64, Vec<u8>)> {
     found
 }
 
-/// The farewell with which a connection ended.
+/// Returns the close reason that ended a connection.
 pub(crate) fn farewell(bytes: &[u8]) -> Option<u8> {
     let (kind, _, body) = frames(bytes).pop()?;
     (kind == FAREWELL).then(|| body[0])
 }
 
-/// A connection on which a greeting was sent.
+/// Opens a connection and sends a greeting.
 pub(crate) async fn dialled(net: &Net, client_id: u128, incarnation: u64) -> DuplexStream {
     let mut stream = net.dial().unwrap();
     stream.write_all(&hello(VERSION, client_id, incarnation)).await.unwrap();
     stream
 }
 
-/// A connection on which the greeting was answered.
+/// Opens a connection and completes the greeting.
 pub(crate) async fn greeted(net: &Net, client_id: u128, incarnation: u64) -> DuplexStream {
     let mut stream = dialled(net, client_id, incarnation).await;
     let mut welcome = vec![0; 35];

@@ -1,13 +1,14 @@
-//! Sessions of one client follow each other, and never mix with those of others (OWN-1).
+//! Tests that a client's sessions are strictly sequential and isolated from those of other clients
+//! (OWN-1).
 
 use std::time::Duration;
 
 use actors_store::{CommitError, Store};
 use futures::FutureExt;
 use futures::future::join_all;
-use node_env::fake::SeededRng;
 use node_store_remote::limits::CLIENTS_MAX;
 use node_store_remote::{ClientConfig, ClientIdentity, ConnectError, ServerConfig};
+use schema_env::fake::SeededRng;
 use tokio::io::AsyncReadExt;
 
 use crate::net::{Mode, Wire};
@@ -15,7 +16,7 @@ use crate::raw;
 use crate::world::{World, config, count, get, lane, number, set_after_read};
 
 #[tokio::test(start_paused = true)]
-async fn a_zombie_commits_nothing_behind_its_successor_own_1() {
+async fn a_zombie_commits_nothing_after_its_successor_own_1() {
     let world = World::new();
     let server = world.serve();
     let wire = Wire::new();
@@ -24,7 +25,7 @@ async fn a_zombie_commits_nothing_behind_its_successor_own_1() {
     world.gate.close();
     let in_flight = zombie.commit(count("in flight", lane(1, 1)));
     world.gate.until_waiting(1).await;
-    // The process is stopped: what it has sent is still on its way.
+    // Suspend the process while the data that it sent is still in transit.
     wire.set(Mode::Stop);
     let on_the_way = zombie.commit(count("on the way", lane(1, 1)));
     tokio::task::yield_now().await;
@@ -58,7 +59,7 @@ async fn a_zombie_commits_nothing_behind_its_successor_own_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_zombie_that_connects_again_is_refused_own_1() {
+async fn a_zombie_that_reconnects_is_rejected_own_1() {
     let world = World::new();
     let _server = world.serve();
     let wire = Wire::new();
@@ -77,7 +78,7 @@ async fn a_zombie_that_connects_again_is_refused_own_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn incarnations_are_remembered_over_servers_own_1() {
+async fn incarnations_survive_server_restarts_own_1() {
     let world = World::new();
     let server = world.serve();
     drop(world.connected(config("node", 2), &Wire::new()).await);
@@ -88,7 +89,7 @@ async fn incarnations_are_remembered_over_servers_own_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_processes_with_one_incarnation_are_told() {
+async fn two_processes_with_the_same_incarnation_are_detected() {
     let world = World::new();
     let _server = world.serve();
     let first = world.connected(config("node", 1), &Wire::new()).await;
@@ -111,7 +112,7 @@ async fn lanes_of_two_clients_do_not_mix() {
     stale.lane = lane(1, 9);
     assert_eq!(first.commit(stale).await, Err(CommitError::Conflict));
     assert_eq!(first.commit(count("k", lane(1, 9))).await, Err(CommitError::Abandoned));
-    // The same lane, a lower generation: of another client.
+    // Another client can use the same lane id with a lower generation.
     second.commit(count("k", lane(1, 3))).await.unwrap();
     first.commit(count("k", lane(1, 10))).await.unwrap();
     second.commit(count("k", lane(1, 3))).await.unwrap();
@@ -119,17 +120,17 @@ async fn lanes_of_two_clients_do_not_mix() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lanes_come_back_when_sessions_end() {
+async fn lanes_are_released_when_sessions_end() {
     let world = World::new();
     let _server = world.serve();
-    // Each session uses lanes of its own; together they are more than the store has.
+    // Each session uses its own lanes, and their total exceeds the store's lane limit.
     for incarnation in 1..=6 {
         let client = world.connected(config("node", incarnation), &Wire::new()).await;
         let sent = (0..1_000).map(|id| client.commit(count("k", lane(id, 1))));
         for found in join_all(sent.collect::<Vec<_>>()).await {
             found.unwrap();
         }
-        // What failed here is no matter of the next one.
+        // A failure in this session must not affect the next one.
         let mut stale = set_after_read(0, "k", "stale");
         stale.lane = lane(incarnation, 1);
         assert_eq!(client.commit(stale).await, Err(CommitError::Conflict));
@@ -138,7 +139,7 @@ async fn lanes_come_back_when_sessions_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_two_clients_that_read_and_write_the_same_one_conflicts() {
+async fn one_of_two_clients_updating_the_same_key_conflicts() {
     let world = World::new();
     let _server = world.serve();
     let clients = [
@@ -162,7 +163,7 @@ async fn of_two_clients_that_read_and_write_the_same_one_conflicts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clients_that_live_once_are_forgotten_and_others_are_bounded_lim_1() {
+async fn ephemeral_clients_are_forgotten_and_others_bounded_lim_1() {
     let world = World::new();
     let _server = world.serve();
     for number in 0..CLIENTS_MAX as u64 + 10 {
@@ -180,7 +181,7 @@ async fn clients_that_live_once_are_forgotten_and_others_are_bounded_lim_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sessions_are_bounded_and_the_next_one_gets_in_when_there_is_room_lim_1() {
+async fn sessions_are_bounded_and_admitted_when_a_slot_is_free_lim_1() {
     let mut world = World::new();
     world.config = ServerConfig { sessions_max: 2, ..ServerConfig::default() };
     let server = world.serve();

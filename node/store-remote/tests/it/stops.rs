@@ -1,18 +1,18 @@
-//! Stores and servers that stop, and come back.
+//! Tests of stores and servers that stop and restart.
 
 use std::sync::Arc;
 
 use actors_store::{CommitError, ReadError, Store};
 use futures::FutureExt;
-use node_env::fake::{FakeDisk, ManualClock, SeededRng};
 use node_store_embedded::{EmbeddedStore, Environment, Execution, Options};
 use node_store_remote::{RemoteServer, RemoteStore, ServedStore, ServerConfig};
+use schema_env::fake::{FakeDisk, ManualClock, SeededRng};
 
 use crate::net::{Net, Wire};
 use crate::world::{World, config, count, get, lane, number};
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_has_stopped_is_told_to_every_call() {
+async fn a_stopped_store_is_reported_to_every_call() {
     let world = World::new();
     let server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -30,7 +30,7 @@ async fn a_store_that_has_stopped_is_told_to_every_call() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_shuts_down_answers_what_the_store_has() {
+async fn a_server_replies_to_commits_in_flight_during_shutdown() {
     let world = World::new();
     let server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -50,7 +50,7 @@ async fn a_server_that_shuts_down_answers_what_the_store_has() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shutdown_does_not_wait_for_ever_and_the_next_server_knows() {
+async fn shutdown_times_out_and_the_next_server_tracks_the_commits() {
     let world = World::new();
     let server = world.serve();
     let client = world.connected(config("a", 1), &Wire::new()).await;
@@ -72,7 +72,7 @@ struct Node {
 }
 
 impl Node {
-    /// Opens the embedded store on the disk, as a process that starts, and serves it.
+    /// Opens the embedded store on the disk and serves it, like a starting process.
     fn start(&self) -> (Arc<EmbeddedStore>, RemoteServer) {
         let environment = Environment {
             disk: Arc::new(self.disk.clone()),
@@ -88,7 +88,7 @@ impl Node {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_goes_on_when_the_server_comes_back_with_its_data_ack_1() {
+async fn a_client_resumes_when_the_server_restarts_with_its_data_ack_1() {
     let node = Node { disk: FakeDisk::new(1), net: Net::default() };
     let (store, server) = node.start();
     let client = RemoteStore::start(node.net.connector(&Wire::new()), config("a", 1));
@@ -97,7 +97,7 @@ async fn a_client_goes_on_when_the_server_comes_back_with_its_data_ack_1() {
         client.commit(count("k", lane(1, generation))).await.unwrap();
     }
     let old = client.begin().await.unwrap();
-    // What was acknowledged is on the disk, not only in the process.
+    // Acknowledged data must be on disk, not only in memory.
     node.disk.cut_power();
     assert!(server.shut_down().await);
     drop(store);

@@ -1,4 +1,5 @@
-//! The same promises with real threads and real time: calls, sessions and cuts at once.
+//! Tests the same guarantees with real threads and real time, with concurrent calls, sessions and
+//! connection cuts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,8 +14,8 @@ use crate::world::{World, config, count, lane, number};
 const TASKS: u64 = 6;
 const COMMITS: u64 = 150;
 
-/// Commits in a lane of its own, one behind the other, until all are done; gives what is known
-/// of each.
+/// Sends commits sequentially in the task's own lane, and returns whether each took effect, where
+/// that is known.
 async fn work(client: Arc<RemoteStore>, name: &'static str, task: u64) -> Vec<(String, bool)> {
     let mut generation = 1;
     let mut known = Vec::new();
@@ -24,7 +25,7 @@ async fn work(client: Arc<RemoteStore>, name: &'static str, task: u64) -> Vec<(S
             Ok(committed) => committed,
             Err(error) => {
                 generation += 1;
-                // The next session shows what became of it, once and for all.
+                // The next session shows the final outcome.
                 let snapshot = loop {
                     if let Ok(snapshot) = client.begin().await {
                         break snapshot;

@@ -1,5 +1,5 @@
-//! What the tests share: servers over a network in memory, clients of them, a store whose commits
-//! wait at a gate, and small requests.
+//! Shared test fixtures: servers on an in-memory network, their clients, a store that can delay
+//! commits, and small requests.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -10,10 +10,10 @@ use actors_store::{
 };
 use bytes::Bytes;
 use futures::FutureExt;
-use node_env::fake::{ManualClock, SeededRng};
 use node_store_remote::{
     ClientConfig, ClientId, ClientIdentity, RemoteServer, RemoteStore, ServedStore, ServerConfig,
 };
+use schema_env::fake::{ManualClock, SeededRng};
 use tokio::sync::oneshot;
 
 use crate::net::{Net, Wire};
@@ -39,7 +39,7 @@ impl World {
         RemoteServer::start(Arc::clone(&self.served), self.net.listen(), self.config.clone())
     }
 
-    /// A client that has begun to connect.
+    /// Returns a client that has started connecting.
     pub(crate) fn client(&self, config: ClientConfig, wire: &Wire) -> Arc<RemoteStore> {
         RemoteStore::start(self.net.connector(wire), config)
     }
@@ -50,14 +50,14 @@ impl World {
         client
     }
 
-    /// Number under a key, in the store itself.
+    /// Reads a key directly from the underlying store.
     pub(crate) async fn stored(&self, key: &str) -> Option<Bytes> {
         let snapshot = self.memory.begin().await.unwrap();
         snapshot.get(key.as_bytes()).await.unwrap()
     }
 }
 
-/// A process of a client, with its own randomness.
+/// Returns the configuration of a client process, with its own random seed.
 pub(crate) fn config(name: &str, incarnation: u64) -> ClientConfig {
     let identity = ClientIdentity { client_id: ClientId::from_name(name), incarnation };
     let seed = u64::try_from(identity.client_id.0 >> 64).unwrap() ^ incarnation;
@@ -95,7 +95,7 @@ pub(crate) fn number(value: i64) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(&value.to_le_bytes()))
 }
 
-/// A commit that nobody has decided about.
+/// A commit held at the gate.
 struct Waiting {
     request: CommitRequest,
     reply: oneshot::Sender<Result<Committed, CommitError>>,
@@ -107,7 +107,7 @@ struct Gate {
     waiting: VecDeque<Waiting>,
 }
 
-/// A store whose commits take effect when the test says so, in their order.
+/// A store that can hold commits until the test releases them, in order.
 pub(crate) struct GatedStore {
     memory: MemoryStore,
     gate: Mutex<Gate>,
@@ -122,7 +122,7 @@ impl GatedStore {
         self.gate.lock().unwrap().is_closed = true;
     }
 
-    /// Lets some of the commits that wait take effect.
+    /// Applies up to `count` of the held commits.
     pub(crate) fn release(&self, count: usize) {
         let mut gate = self.gate.lock().unwrap();
         let count = count.min(gate.waiting.len());
@@ -141,7 +141,7 @@ impl GatedStore {
         self.gate.lock().unwrap().waiting.len()
     }
 
-    /// Waits until so many commits wait.
+    /// Waits until at least `count` commits are held.
     pub(crate) async fn until_waiting(&self, count: usize) {
         while self.waiting() < count {
             tokio::task::yield_now().await;
@@ -165,7 +165,7 @@ impl Store for GatedStore {
     }
 }
 
-/// Runs to the end on a thread of its own time, for tests that are no `async` functions.
+/// Runs a future on a current-thread runtime with paused time, for tests that are not `async`.
 pub(crate) fn block_on<T>(test: impl Future<Output = T>) -> T {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder.enable_time().start_paused(true).build().unwrap().block_on(test)

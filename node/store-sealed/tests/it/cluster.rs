@@ -1,16 +1,17 @@
-//! Nodes on a FoundationDB in memory, each with a sealed store of its own over it.
+//! Nodes on an in-memory FoundationDB, each with its own encrypted store on top.
 
 use std::sync::Arc;
 
 use actors_store::keys::{EntityRef, Family, entity_range, family_range};
 use actors_store::{CommitRequest, KeyRange, KeyValue, Mutation, Store};
-use node_env::Rng;
-use node_env::fake::{FakeDisk, ManualClock, SeededRng};
 use node_store_fdb::model::Cluster;
 use node_store_fdb::{Environment, FdbConfig, FdbStore};
 use node_store_sealed::{
-    FileRoot, KeyringIn, RootFuture, RootKey, SealError, SealedStore, SealingEnvironment, Secret,
+    FileRoot, KeyringLocation, RootFuture, RootKey, SealError, SealedStore, SealingEnvironment,
+    Secret,
 };
+use schema_env::Rng;
+use schema_env::fake::{FakeDisk, ManualClock, SeededRng};
 
 use crate::world::all_of;
 
@@ -18,13 +19,13 @@ pub(crate) struct Nodes {
     pub(crate) cluster: Cluster,
     clock: Arc<ManualClock>,
     pub(crate) rng: Arc<SeededRng>,
-    /// Where the root key is.
+    /// The disk that holds the root key.
     pub(crate) disk: Arc<FakeDisk>,
-    /// Whether it is in a service.
+    /// Whether the root key behaves like a central key service.
     pub(crate) is_common: bool,
 }
 
-/// A root key that all nodes have from one place.
+/// A root key that all nodes access in one location.
 struct Service {
     key: FileRoot,
     is_common: bool,
@@ -41,7 +42,7 @@ impl RootKey for Service {
 
     fn renew(&self) -> RootFuture<'_, ()> {
         Box::pin(async {
-            // Others come in between.
+            // Yield so that other nodes can interleave.
             tokio::task::yield_now().await;
             self.key.renew().await
         })
@@ -90,16 +91,16 @@ impl Nodes {
         let rng: Arc<dyn Rng> = Arc::new(SeededRng::new(1_000_000 + seed));
         let key = FileRoot::new(self.disk.clone(), Arc::clone(&rng), "/root.key");
         let root = Arc::new(Service { key, is_common: self.is_common });
-        let outside = SealingEnvironment { rng, root, keyring: KeyringIn::Store };
+        let outside = SealingEnvironment { rng, root, keyring: KeyringLocation::Store };
         SealedStore::open(below, outside).await
     }
 
-    /// A further node; a seed makes one node.
+    /// Opens another node. Each seed identifies one node.
     pub(crate) async fn open(&self, seed: u64) -> SealedStore {
         self.try_open(seed).await.unwrap()
     }
 
-    /// Everything in the cluster, the adapter's own rows too.
+    /// Returns whether `text` occurs anywhere in the cluster, including the adapter's own rows.
     pub(crate) fn shows(&self, text: &str) -> bool {
         let has = |bytes: &[u8]| bytes.windows(text.len()).any(|part| part == text.as_bytes());
         let rows = self.cluster.dump();
@@ -123,7 +124,7 @@ impl Nodes {
         copy
     }
 
-    /// Waits until commits that nobody waits for have taken effect.
+    /// Waits until unawaited commits have taken effect.
     pub(crate) async fn settle(&self, store: &SealedStore) {
         for _ in 0..10 {
             drop(store.begin().await.unwrap());

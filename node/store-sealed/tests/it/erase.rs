@@ -1,4 +1,4 @@
-//! KEY-1: a destroyed key makes every row of its record unreadable, everywhere and at once.
+//! KEY-1: destroying a key immediately makes every row of its record unreadable, everywhere.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use actors_store::keys::{self, EntityRef, Family, KEYS_UNSAVED};
 use actors_store::{CommitError, CommitRequest, KeyRange, Mutation, Store};
 use futures::executor::block_on;
-use node_env::DiskOperation;
-use node_env::fake::Fault;
 use node_store_sealed::{
     Copies, FileRoot, RootError, RootFuture, RootKey, SealError, SealedStore, Secret,
 };
+use schema_env::DiskOperation;
+use schema_env::fake::Fault;
 
 use crate::world::{CANARY, World, all, commit, entity, get, journal, record};
 
@@ -28,7 +28,7 @@ fn rows(store: &SealedStore) -> usize {
 }
 
 #[test]
-fn an_erased_record_is_not_there_and_others_are() {
+fn an_erased_record_is_gone_and_others_remain() {
     let world = World::new();
     let store = world.open();
     let other = entity("other");
@@ -44,9 +44,9 @@ fn an_erased_record_is_not_there_and_others_are() {
     }
 }
 
-/// So whoever asks for the erasure again can be told that it is done.
+/// Keeping these rows allows a retried erasure request to be recognised as already done.
 #[test]
-fn what_is_written_behind_an_erasure_in_its_commit_stays_once_1() {
+fn rows_written_after_an_erasure_in_its_commit_remain_once_1() {
     let world = World::new();
     let store = world.open();
     let noted =
@@ -62,9 +62,10 @@ fn what_is_written_behind_an_erasure_in_its_commit_stays_once_1() {
     }
 }
 
-/// An old copy of everything that is stored says nothing to somebody with all present keys.
+/// An old copy of all stored data reveals nothing about the erased record, even with all current
+/// keys.
 #[test]
-fn copies_from_before_are_unreadable_too() {
+fn earlier_copies_are_unreadable_too() {
     let world = World::new();
     let store = world.open();
     commit(&store, record(one(), CANARY));
@@ -78,11 +79,12 @@ fn copies_from_before_are_unreadable_too() {
     );
     assert_eq!(journal(&world.open(), one()), 0);
     block_on(world.open().forget_copies()).unwrap();
-    // The keyring of then, with the root key of now.
+    // The old keyring with the current root key.
     assert_ne!(root(&world), old_root);
     put(&world, "/d/keyring", &old_ring);
     assert!(matches!(world.try_open(), Err(SealError::Root(_))));
-    // Only who kept both reads on: a root key belongs where nobody copies it.
+    // The record is readable only with old copies of both the keyring and the root key, so the root
+    // key must be stored where it is not copied.
     put(&world, "/d/root.key", &old_root);
     assert_eq!(journal(&world.open(), one()), 2);
 }
@@ -96,7 +98,7 @@ fn root(world: &World) -> Vec<u8> {
 }
 
 fn put(world: &World, path: &str, bytes: &[u8]) {
-    use node_env::{Disk, OpenMode};
+    use schema_env::{Disk, OpenMode};
     let file = world.disk.open(Path::new(path), OpenMode::CreateOrOpen).unwrap();
     file.truncate(0).unwrap();
     file.write_at(0, bytes).unwrap();
@@ -104,7 +106,7 @@ fn put(world: &World, path: &str, bytes: &[u8]) {
 }
 
 #[test]
-fn a_record_begun_anew_has_nothing_of_the_old_one() {
+fn a_recreated_record_has_no_data_of_the_old_one() {
     let world = World::new();
     let store = world.open();
     commit(&store, record(one(), CANARY));
@@ -117,11 +119,11 @@ fn a_record_begun_anew_has_nothing_of_the_old_one() {
     assert_eq!(journal(&world.open(), one()), 1);
 }
 
-/// Wherever the disk fails while a key is destroyed, the record is gone at once and after a
-/// restart; others in the commit are not concerned, and nobody is told of a key that is still in
-/// the file.
+/// Wherever the disk fails during key destruction, the record is gone both immediately and after a
+/// restart. Other writes in the commit are unaffected, and a key that is still in the file is not
+/// reported as destroyed.
 #[test]
-fn a_failing_disk_hurts_neither_the_erasure_nor_others_key_1() {
+fn a_disk_failure_affects_neither_erasure_nor_other_writes_key_1() {
     let mut unsaved = 0;
     for after in 0..3 {
         let world = World::new();
@@ -144,7 +146,7 @@ fn a_failing_disk_hurts_neither_the_erasure_nor_others_key_1() {
     assert_eq!(unsaved, 1, "the keyring is written once, and that failed once");
 }
 
-/// A root key whose service can be away.
+/// A root key whose service can be unavailable.
 struct Service {
     key: FileRoot,
     is_away: Arc<AtomicBool>,
@@ -186,9 +188,9 @@ impl RootKey for Service {
     }
 }
 
-/// Nobody who writes or erases waits for the key service.
+/// Writes and erasures never wait for the key service.
 #[test]
-fn a_key_service_that_is_away_stops_nothing_key_1() {
+fn an_unavailable_key_service_blocks_nothing_key_1() {
     let world = World::new();
     let is_away = Arc::new(AtomicBool::new(false));
     let mut outside = world.outside();
@@ -215,7 +217,7 @@ fn an_erasure_whose_result_is_unknown_is_carried_out_if_it_took_effect_key_1() {
         let unknown = || CommitError::UnknownResult { reason: "lost".to_owned() };
         match takes_effect {
             true => world.below.lose_next_reply(),
-            false => world.below.refuse_next_commit(unknown()),
+            false => world.below.fail_next_commit(unknown()),
         }
         let mutations = vec![Mutation::clear(keys::data_key(one()))];
         let request = CommitRequest { mutations, ..CommitRequest::default() };

@@ -1,10 +1,10 @@
-//! Tests of the sealed store over the reference model and a faked disk, and over a FoundationDB in
-//! memory.
+//! Tests of the encrypted store on the reference model with a fake disk, and on an in-memory
+//! FoundationDB.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod cluster;
 mod erase;
 mod nodes;
 mod rotation;
-mod same;
+mod round_trip;
 mod world;

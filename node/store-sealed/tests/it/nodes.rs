@@ -1,5 +1,5 @@
-//! Several nodes on one store, a FoundationDB in memory, with the keyring in it: what one of them
-//! does to the keys is so for all.
+//! Tests with several nodes on one in-memory FoundationDB that also holds the keyring. A key change
+//! by one node applies to all.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,9 +43,9 @@ async fn an_erasure_is_seen_by_all_nodes_at_once_key_1() {
     }
 }
 
-/// A row under a key that is not there any more would be lost, though it was acknowledged.
+/// A row encrypted with a destroyed key would be lost despite being acknowledged.
 #[tokio::test(start_paused = true)]
-async fn nobody_writes_with_a_key_that_another_node_destroyed_key_1() {
+async fn no_node_writes_with_a_key_that_another_destroyed_key_1() {
     let nodes = Nodes::new(2);
     let (here, there) = (nodes.open(1).await, nodes.open(2).await);
     commit(&here, record(one(), CANARY)).await;
@@ -57,10 +57,10 @@ async fn nobody_writes_with_a_key_that_another_node_destroyed_key_1() {
         ..request(first(one()))
     };
     assert_eq!(there.commit(late).await, Err(CommitError::Conflict));
-    // What has read nothing cannot be too late.
+    // A request without reads does not fail with a conflict.
     commit(&there, first(one())).await;
     assert_eq!(journal(&here, one()).await, 1);
-    // Nobody waits for this one to end, and its node is gone.
+    // This commit is not awaited, and its node is dropped.
     drop(there.commit(request(vec![Mutation::clear(keys::data_key(one()))])));
     drop(there);
     nodes.settle(&here).await;
@@ -70,9 +70,9 @@ async fn nobody_writes_with_a_key_that_another_node_destroyed_key_1() {
     assert_eq!(journal(&nodes.open(3).await, one()).await, 1);
 }
 
-/// Nodes that start together, while the cluster loses answers, all have nonces of their own.
+/// Nodes that start concurrently get distinct nonces, even while the cluster loses replies.
 #[tokio::test(start_paused = true)]
-async fn no_nonce_is_used_twice_whoever_starts_when() {
+async fn no_nonce_is_reused_by_concurrently_starting_nodes() {
     for seed in 0..20 {
         let nodes = Nodes::new(seed);
         nodes.cluster.set_faults(Faults { unknown: 300, ..Faults::HOSTILE });
@@ -84,16 +84,16 @@ async fn no_nonce_is_used_twice_whoever_starts_when() {
             commit(store, record(entity("all"), "1")).await;
         }
         let rows = nodes.rows(Family::Journal);
-        // Behind generation and incarnation.
+        // The nonce follows the generation and incarnation bytes.
         let nonces: BTreeSet<_> = rows.iter().map(|(_, value)| value[2..14].to_vec()).collect();
         let starts: BTreeSet<_> = rows.iter().map(|(_, value)| value[2..8].to_vec()).collect();
         assert_eq!((rows.len(), nonces.len(), starts.len()), (12, 12, 5), "seed {seed}");
     }
 }
 
-/// Any node writes, erases and reads anything while the cluster does its worst.
+/// Nodes write, erase and read at random while the cluster injects faults.
 #[tokio::test(start_paused = true)]
-async fn all_nodes_agree_on_who_is_there_key_1() {
+async fn all_nodes_agree_on_which_records_exist_key_1() {
     for seed in 0..4 {
         let nodes = Nodes::new(seed);
         nodes.cluster.set_faults(Faults::HOSTILE);
@@ -124,7 +124,7 @@ async fn all_nodes_agree_on_who_is_there_key_1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_nodes_change_all_keys_while_a_third_writes() {
+async fn two_nodes_rotate_keys_while_a_third_writes() {
     let nodes = Nodes::new(5);
     let (one, two, third) = (nodes.open(1).await, nodes.open(2).await, nodes.open(3).await);
     let names: Vec<String> = (0..150).map(|n| format!("{n}")).collect();
@@ -150,10 +150,10 @@ async fn two_nodes_change_all_keys_while_a_third_writes() {
     assert!(!generations.contains(&1) && generations.len() == 1, "{generations:?}");
 }
 
-/// A copy of the whole cluster from before an erasure is worthless, if the root key is in a
-/// service; with copies of a file it says that it is not.
+/// A copy of the cluster from before an erasure is unreadable if the root key is in a service. With
+/// root key files, the store reports that the copy is still readable.
 #[tokio::test(start_paused = true)]
-async fn copies_of_the_cluster_from_before_are_unreadable_key_1() {
+async fn earlier_copies_of_the_cluster_are_unreadable_key_1() {
     for is_common in [true, false] {
         let mut nodes = Nodes::new(6);
         nodes.is_common = is_common;
@@ -174,10 +174,11 @@ async fn copies_of_the_cluster_from_before_are_unreadable_key_1() {
     }
 }
 
-/// With copies of a file an operator makes old copies of the cluster worthless: a new version goes
-/// to all nodes, the keyring is wrapped by it, the old version goes from all nodes.
+/// With root key files, an operator makes old copies of the cluster unreadable by distributing a
+/// new version to all nodes, rewrapping the keyring with it, and removing the old version from all
+/// nodes.
 #[tokio::test(start_paused = true)]
-async fn a_root_key_in_files_is_replaced_by_hand_key_1() {
+async fn a_root_key_in_files_is_rotated_manually_key_1() {
     let mut nodes = Nodes::new(8);
     nodes.is_common = false;
     let (here, there) = (nodes.open(1).await, nodes.open(2).await);
@@ -197,7 +198,7 @@ async fn a_root_key_in_files_is_replaced_by_hand_key_1() {
     assert!(matches!(refused, Err(SealError::Root(RootError::Foreign { .. }))), "{refused:?}");
 }
 
-/// All nodes look after the copies at the same time, each with a new version of the root key.
+/// All nodes invalidate old keyring copies concurrently, each with a new root key version.
 #[tokio::test(start_paused = true)]
 async fn no_node_retires_a_root_key_that_is_in_use() {
     for seed in 0..20 {
@@ -215,7 +216,7 @@ async fn no_node_retires_a_root_key_that_is_in_use() {
     }
 }
 
-/// More than one commit can hold.
+/// The keyring is too large for a single commit.
 #[tokio::test(start_paused = true)]
 async fn a_keyring_may_be_large() {
     let nodes = Nodes::new(7);
@@ -236,7 +237,7 @@ async fn a_keyring_may_be_large() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn snapshots_that_are_opened_together_ask_once_for_news_of_keys() {
+async fn concurrent_snapshots_read_the_key_change_row_once() {
     let nodes = Nodes::new(1);
     let below = nodes.fdb(1).await;
     let store = nodes.open_over(Arc::clone(&below), 1).await.unwrap();

@@ -1,4 +1,4 @@
-//! All keys change while the store is written.
+//! Tests of key rotation during concurrent writes.
 
 use actors_store::keys::{self, Family};
 use actors_store::{CommitError, CommitRequest, Mutation, Store};
@@ -6,7 +6,7 @@ use actors_store::{CommitError, CommitRequest, Mutation, Store};
 use crate::world::{CANARY, World, all, commit, entity, journal, record};
 
 #[tokio::test]
-async fn rows_are_sealed_anew_while_others_write() {
+async fn rows_are_reencrypted_while_others_write() {
     let world = World::new();
     let store = world.open();
     let names: Vec<String> = (0..200).map(|n| format!("{CANARY}-{n}")).collect();
@@ -30,7 +30,7 @@ async fn rows_are_sealed_anew_while_others_write() {
     for n in 0..200 {
         assert_eq!(journal(&store, of(n)), if n == 7 { 0 } else { 2 });
     }
-    // What was sealed with the former keys is unreadable now.
+    // A row encrypted with the former keys is now unreadable.
     let (key, value) = before.iter().find(|(key, _)| key.starts_with(b"\x02s\x00")).unwrap();
     commit(&world.below, vec![Mutation::set(key.clone(), value.clone())]);
     let snapshot = store.begin().await.unwrap();
@@ -41,9 +41,9 @@ async fn rows_are_sealed_anew_while_others_write() {
     assert_eq!(refused, 1);
 }
 
-/// Whoever writes meanwhile loses nothing, whatever row is sealed again at that moment.
+/// Concurrent writers lose nothing, whichever row is being re-encrypted at the time.
 #[tokio::test]
-async fn writers_and_a_change_of_keys_do_not_hurt_each_other() {
+async fn writers_and_a_key_rotation_do_not_interfere() {
     let world = World::new();
     let store = world.open();
     let one = entity("one");
@@ -67,16 +67,16 @@ async fn writers_and_a_change_of_keys_do_not_hurt_each_other() {
     assert!(rows.iter().all(|(_, value)| value[..] == [2]));
 }
 
-/// A change of keys that was cut off is finished later, and meanwhile both generations are read.
+/// An interrupted key rotation is finished later, and both generations are readable meanwhile.
 #[tokio::test]
-async fn an_interrupted_change_of_keys_goes_on_where_it_was() {
+async fn an_interrupted_key_rotation_resumes() {
     let world = World::new();
     let store = world.open();
     let one = entity("one");
     for number in 1..=2_000 {
         commit(&store, vec![Mutation::set(keys::journal(one, number), vec![1])]);
     }
-    world.below.refuse_next_commit(CommitError::Stopped { reason: "cut off".to_owned() });
+    world.below.fail_next_commit(CommitError::Stopped { reason: "cut off".to_owned() });
     assert!(store.renew_keys(&*world.rng).await.is_err());
     let store = world.open();
     assert!(store.is_renewing());

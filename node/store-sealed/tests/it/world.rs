@@ -1,4 +1,4 @@
-//! A sealed store that can be restarted, with a look at what lies below.
+//! A restartable encrypted store, with access to the underlying store.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use actors_store::keys::{self, EntityRef, Family};
 use actors_store::{CommitRequest, KeyRange, KeyValue, MemoryStore, Mutation, RangeQuery, Store};
 use bytes::Bytes;
 use futures::executor::block_on;
-use node_env::fake::{FakeDisk, ManualClock, SeededRng};
-use node_env::{Disk, Rng};
-use node_store_sealed::{FileRoot, KeyringIn, SealError, SealedStore, SealingEnvironment};
+use node_store_sealed::{FileRoot, KeyringLocation, SealError, SealedStore, SealingEnvironment};
+use schema_env::fake::{FakeDisk, ManualClock, SeededRng};
+use schema_env::{Disk, Rng};
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 
 pub(crate) const CANARY: &str = "CANARY-4711";
@@ -40,7 +40,7 @@ impl World {
     pub(crate) fn outside(&self) -> SealingEnvironment {
         let disk = Arc::clone(&self.disk) as Arc<dyn Disk>;
         let root = FileRoot::new(Arc::clone(&disk), Arc::clone(&self.rng), "/d/root.key");
-        let keyring = KeyringIn::Folder { disk, folder: "/d".into() };
+        let keyring = KeyringLocation::Folder { disk, folder: "/d".into() };
         SealingEnvironment { rng: Arc::clone(&self.rng), root: Arc::new(root), keyring }
     }
 
@@ -52,12 +52,12 @@ impl World {
         self.try_open().unwrap()
     }
 
-    /// Everything that is stored below.
+    /// Returns all rows of the underlying store.
     pub(crate) fn stored(&self) -> Vec<KeyValue> {
         all(&self.below, KeyRange::prefix(&[]))
     }
 
-    /// Whether a text is found anywhere below or on the disk.
+    /// Returns whether `text` occurs anywhere in the underlying store or on the disk.
     pub(crate) fn shows(&self, text: &str) -> bool {
         let has = |bytes: &[u8]| bytes.windows(text.len()).any(|part| part == text.as_bytes());
         let files = ["/d/keyring", "/d/root.key"];

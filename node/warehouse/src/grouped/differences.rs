@@ -1,5 +1,6 @@
-//! Suppresses a sum, mean or other statistic if it differs from one that the caller already has by
-//! the values of too few people, because their difference would reveal those values.
+//! Protection against differencing attacks. A sum, mean or other statistic is suppressed if it
+//! differs from one that the caller already has by the values of too few people, because the
+//! difference would reveal those values.
 //!
 //! Each statistic gets sketches of its input. A person belongs to one bucket in each half of the
 //! sketch, and a bucket is the sum of the hashes of its people's values. Two inputs that differ in
@@ -33,13 +34,13 @@ fn sum(a: u16, b: u16) -> u16 {
     residue(u32::from(a) + u32::from(b))
 }
 
-/// A residue from a hash, never 0.
+/// Derives a non-zero residue from a hash.
 fn nonzero(hasher: &DefaultHasher) -> u16 {
     let [.., low, high] = hasher.finish().to_le_bytes();
     1 + u16::from_le_bytes([low, high]) % (MODULUS - 1)
 }
 
-/// One view of the input of a statistic.
+/// A sketch of the input of a statistic.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Sketch([u16; 2 * HALF]);
 
@@ -101,11 +102,12 @@ pub(super) struct Input {
 impl Input {
     pub(super) const EMPTY: Self = Self { values: Sketch::EMPTY, linear: Sketch::EMPTY };
 
-    /// The sketches in the result of [`Fold::text`].
+    /// Parses the sketches from the result of [`Fold::text`].
     pub(super) fn sketches(text: &str, people_min: usize) -> [Sketch; 2] {
         let mut input = Self::EMPTY;
         input.merge(text);
-        // The linear sketch omits zeros, so a large group with few other values would look small.
+        // Zeros leave no trace in the linear sketch, so a large group with few non-zero values
+        // would look small. Discard the linear sketch in that case.
         if input.linear.differs_little(&Sketch::EMPTY, people_min) {
             input.linear = Sketch::EMPTY;
         }
@@ -146,7 +148,7 @@ impl Fold for Input {
     }
 }
 
-/// The inputs of the last statistics that one caller was given, each with its occupied buckets.
+/// The inputs of the latest statistics returned to one caller, each with its occupied buckets.
 #[derive(Debug, Default)]
 pub(crate) struct History(VecDeque<(u64, Sketch)>);
 
@@ -169,9 +171,10 @@ impl History {
         }
     }
 
-    /// Whether the statistics of a group may be shown; if so, they are remembered. `totals` are the
-    /// sums of the groups shown so far. They are checked too, because an overall statistic minus
-    /// those groups is the statistic of the suppressed ones.
+    /// Returns whether the statistics of a group may be returned, and records them if so. `totals`
+    /// are the sums of the sketches of the groups returned so far. The totals are checked too,
+    /// because subtracting the returned groups from an overall statistic gives the statistic of the
+    /// suppressed groups.
     pub(super) fn admit(
         &mut self,
         group: &[Sketch],
@@ -194,7 +197,7 @@ impl History {
     }
 }
 
-/// The history of each caller, as long as the process runs.
+/// The history of each caller, kept for the lifetime of the process.
 #[derive(Debug, Default)]
 pub(crate) struct Histories(Mutex<BTreeMap<String, Arc<Mutex<History>>>>);
 

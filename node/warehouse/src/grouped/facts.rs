@@ -1,6 +1,9 @@
-//! What is known of the columns of a part of a plan, and what expressions do with them.
+//! Privacy facts about the columns of a subplan, and how expressions propagate them.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "what is not known to be harmless is not")]
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "unrecognised expressions are treated as unsafe"
+)]
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -8,27 +11,27 @@ use datafusion::common::{Column, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
 use node_lake::shape::CONTEXT_KEYS;
 
-/// What is known of a column.
+/// The privacy facts of a column.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Facts {
-    /// It names somebody or something of somebody.
+    /// Whether it identifies a person or something that belongs to a person.
     pub(super) is_key: bool,
-    /// Rows that agree in it are about one person.
+    /// Whether rows with the same value belong to the same person.
     pub(super) is_of_one: bool,
-    /// It names the person that a row is about.
+    /// Whether it identifies the person that the row is about.
     pub(super) is_person: bool,
-    /// It is a value as it was measured, or a sum of such values: not one that is chosen so that
-    /// only one person counts.
+    /// Whether it is a measured value or a sum of such values, as opposed to an expression that
+    /// could isolate one person.
     pub(super) is_plain: bool,
 }
 
 impl Facts {
-    /// Of a column that tells of no single person.
+    /// The facts of a column that describes no individual.
     pub(super) const OF_GROUPS: Self =
         Self { is_key: false, is_of_one: false, is_person: false, is_plain: true };
 
-    /// Of a column of the lake.
-    pub(super) fn named(name: &str) -> Self {
+    /// Returns the facts of a lake column, based on its name.
+    pub(super) fn for_column_name(name: &str) -> Self {
         let is_key = name.ends_with("_key")
             || name == CONTEXT_KEYS
             || name == "id"
@@ -42,13 +45,13 @@ impl Facts {
     }
 }
 
-/// A part of a plan.
+/// A subplan with the facts of its columns.
 #[derive(Debug)]
 pub(super) struct Part {
     pub(super) plan: LogicalPlan,
-    /// The column that names whom each row is about; `None`: rows are about nobody alone.
+    /// The column that identifies the person of each row; `None` if rows are not about individuals.
     pub(super) person: Option<Column>,
-    /// Of each column, in order.
+    /// The facts of each column, in order.
     pub(super) facts: Vec<Facts>,
 }
 
@@ -58,24 +61,25 @@ impl Part {
         Self { plan, person: None, facts }
     }
 
-    /// What is known of a column; one that is not of this part is taken for a key.
+    /// Returns the facts of a column. A column outside this subplan is treated as a key.
     pub(super) fn fact(&self, column: &Column) -> Facts {
         let at = self.plan.schema().maybe_index_of_column(column);
         let unknown = Facts { is_key: true, ..Facts::default() };
         at.and_then(|at| self.facts.get(at)).copied().unwrap_or(unknown)
     }
 
-    /// What is known of an expression over this part.
+    /// Returns the facts of an expression over this subplan.
     pub(super) fn of(&self, expression: &Expr) -> Facts {
-        match bare(expression) {
+        match as_column(expression) {
             Some(column) => self.fact(column),
             None => Facts { is_plain: self.is_plain(expression), ..Facts::default() },
         }
     }
 
-    /// Whether a key does anything but stand for itself or equal another one.
+    /// Returns whether the expression uses a key other than in a null check, an `IN` subquery or an
+    /// equality with another key.
     pub(super) fn uses_key(&self, expression: &Expr) -> bool {
-        let is_key = |one: &Expr| bare(one).is_some_and(|column| self.fact(column).is_key);
+        let is_key = |one: &Expr| as_column(one).is_some_and(|column| self.fact(column).is_key);
         match expression {
             Expr::Column(column) => self.fact(column).is_key,
             Expr::OuterReferenceColumn(..) => true,
@@ -97,15 +101,16 @@ impl Part {
         }
     }
 
-    /// Whether a value is one that was measured, or a sum of such: nothing in it can make all but
-    /// one person count for nothing.
+    /// Returns whether the expression is a measured value or a sum of such values, so that it
+    /// cannot isolate one person's contribution.
     pub(super) fn is_plain(&self, expression: &Expr) -> bool {
         match expression {
             Expr::Column(column) => self.fact(column).is_plain,
             Expr::Literal(..) => true,
             Expr::Alias(alias) => self.is_plain(&alias.expr),
             Expr::Negative(inner) => self.is_plain(inner),
-            // Rounding to whole numbers would choose.
+            // Only casts that keep the value qualify, because rounding to an integer could be used
+            // to select individuals.
             Expr::Cast(cast) if is_exact(cast.field.data_type()) => self.is_plain(&cast.expr),
             Expr::BinaryExpr(both) => match both.op {
                 Operator::Plus | Operator::Minus => {
@@ -149,11 +154,11 @@ fn is_epoch(part: &Expr) -> bool {
     text.as_deref().is_some_and(|text| text.eq_ignore_ascii_case("epoch"))
 }
 
-/// The column that an expression is, by whatever name.
-pub(super) fn bare(expression: &Expr) -> Option<&Column> {
+/// Returns the column that an expression refers to, ignoring aliases.
+pub(super) fn as_column(expression: &Expr) -> Option<&Column> {
     match expression {
         Expr::Column(column) => Some(column),
-        Expr::Alias(alias) => bare(&alias.expr),
+        Expr::Alias(alias) => as_column(&alias.expr),
         _ => None,
     }
 }

@@ -1,4 +1,4 @@
-//! Where rows about people become groups.
+//! Checks the aggregations that turn rows about people into groups.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,14 +12,14 @@ use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, when};
 
 use super::differences::Input;
-use super::enough::EnoughPeople;
 use super::facts::{Facts, Part};
-use super::{Groups, ONLY_GROUPS, columns_of, refused};
+use super::suppression::EnoughPeople;
+use super::{Groups, ONLY_GROUPS, columns_of, not_allowed};
 use crate::fold;
 
-/// Functions that count, and so can be given anything.
+/// Counting functions, which may take any argument.
 pub(crate) const COUNTS: &[&str] = &["count", "approx_distinct"];
-/// Functions in which no single value shows.
+/// Functions whose result reveals no single value.
 pub(crate) const MIXES: &[&str] = &[
     "sum",
     "avg",
@@ -38,9 +38,9 @@ pub(crate) const MIXES: &[&str] = &[
 ];
 
 impl Groups {
-    /// Rows in groups. Groups by person are still about people; of others those of too few are left
-    /// out.
-    pub(super) fn grouped(
+    /// Checks an aggregation. Groups by person remain per-person rows; other groups are suppressed
+    /// if they have too few people.
+    pub(super) fn check_aggregate(
         &self,
         input: Part,
         groups: Vec<Expr>,
@@ -55,12 +55,12 @@ impl Groups {
             return Ok(Part::of_groups(LogicalPlan::Aggregate(plan)));
         };
         if by.iter().any(|group| matches!(group, Expr::GroupingSet(_))) {
-            let reason = "ROLLUP, CUBE and GROUPING SETS show what a small group has by the rest: \
-                          ask for each grouping by itself";
-            return Err(refused(reason));
+            let reason = "ROLLUP, CUBE and GROUPING SETS can reveal a small group by subtraction: \
+                query each grouping separately";
+            return Err(not_allowed(reason));
         }
         if by.iter().any(|group| input.of(group).is_person) {
-            return self.by_person(input, (by, values), person);
+            return self.by_person(input, by, values, person);
         }
         let mut people = vec![count_distinct(Expr::Column(person.clone()))];
         for value in &values {
@@ -77,18 +77,20 @@ impl Groups {
         let mut columns = columns_of(&plan);
         let counts = columns.split_off(shown);
         let people_min = i64::try_from(self.people_min).unwrap_or(i64::MAX);
-        let enough = EnoughPeople::new(people_min, self.left_out(), Arc::clone(&self.history));
+        let enough =
+            EnoughPeople::new(people_min, self.suppressed_counter(), Arc::clone(&self.history));
         let enough = ScalarUDF::from(enough);
         let plan = Filter::try_new(enough.call(counts), Arc::new(plan))?;
         let plan = Projection::try_new(columns, Arc::new(LogicalPlan::Filter(plan)))?;
         Ok(Part::of_groups(LogicalPlan::Projection(plan)))
     }
 
-    /// One row a person, such as how many stays each had.
+    /// Checks an aggregation with one row per person, such as each person's number of encounters.
     fn by_person(
         &self,
         input: Part,
-        (mut by, values): (Vec<Expr>, Vec<Expr>),
+        mut by: Vec<Expr>,
+        values: Vec<Expr>,
         person: Column,
     ) -> Result<Part> {
         let person_column = Expr::Column(person.clone());
@@ -102,7 +104,7 @@ impl Groups {
             let mut is_plain = call.params.filter.is_none();
             for argument in call.params.args.iter().chain(call.params.filter.as_deref()) {
                 if !is_count && input.uses_key(argument) {
-                    return Err(refused(super::USES_KEY));
+                    return Err(not_allowed(super::USES_KEY));
                 }
                 self.check_keys(argument, &input)?;
                 is_plain &= is_count || input.is_plain(argument);
@@ -117,42 +119,43 @@ impl Groups {
 fn call(value: &Expr) -> Result<AggregateFunction> {
     match value.clone().unalias() {
         Expr::AggregateFunction(call) => Ok(call),
-        _ => Err(refused(ONLY_GROUPS)),
+        _ => Err(not_allowed(ONLY_GROUPS)),
     }
 }
 
-/// What decides whether a value may be shown: the number of people behind it, the number of people
-/// that it leaves out of the group, and a sketch of each column that it mixes.
+/// Returns the expressions that decide whether an aggregate value may be returned: the number of
+/// people who contribute to it, the number of people in the group who do not, and a sketch of each
+/// column that it aggregates.
 fn checks(input: &Part, value: &Expr, person: &Column) -> Result<Vec<Expr>> {
     let call = call(value)?;
     let (name, given) = (call.func.name(), &call.params);
     let is_count = COUNTS.contains(&name);
     if given.distinct && MIXES.contains(&name) {
-        return Err(refused(&format!("{name} cannot take DISTINCT for this purpose of use")));
+        return Err(not_allowed(&format!("{name} cannot take DISTINCT for this purpose of use")));
     }
     if !is_count && !MIXES.contains(&name) {
         let reason = format!(
             "{name} can show the value of one person: use count, sum, avg, median \
                               or stddev for this purpose of use"
         );
-        return Err(refused(&reason));
+        return Err(not_allowed(&reason));
     }
     let mut conditions: Vec<Expr> = given.filter.as_deref().cloned().into_iter().collect();
     for condition in &conditions {
         if input.uses_key(condition) {
-            return Err(refused(super::USES_KEY));
+            return Err(not_allowed(super::USES_KEY));
         }
     }
     for argument in &given.args {
-        if super::bare(argument).is_none() && input.uses_key(argument) {
-            return Err(refused(super::USES_KEY));
+        if super::as_column(argument).is_none() && input.uses_key(argument) {
+            return Err(not_allowed(super::USES_KEY));
         }
         if !is_count && !input.is_plain(argument) {
             let reason = format!(
-                "{name} takes a column, or columns added up, for this purpose of \
-                                  use: choose rows with WHERE or FILTER (WHERE ...)"
+                "{name} takes a column or a sum of columns for this purpose of use: select rows \
+                 with WHERE or FILTER (WHERE ...)"
             );
-            return Err(refused(&reason));
+            return Err(not_allowed(&reason));
         }
         if !matches!(argument, Expr::Literal(..)) {
             conditions.push(argument.clone().is_not_null());
@@ -163,7 +166,7 @@ fn checks(input: &Part, value: &Expr, person: &Column) -> Result<Vec<Expr>> {
     let behind = when(condition, person()).end()?;
     let mut checks = vec![count_distinct(behind.clone())];
     let computed = given.args.iter().filter(|one| is_count && !input.is_plain(one));
-    let computed = computed.filter(|one| super::bare(one).is_none());
+    let computed = computed.filter(|one| super::as_column(one).is_none());
     let choices = computed.map(|one| one.clone().is_not_null());
     if let Some(chosen) = conjunction(choices.chain(given.filter.as_deref().cloned())) {
         checks.push(count_distinct(when(chosen.is_not_true(), person()).end()?));

@@ -1,7 +1,7 @@
-//! Questions of tools about the database, in the words of the engine here. Functions of PostgreSQL
-//! that say something about the server become what they say.
+//! Rewrites the catalogue queries of PostgreSQL clients into SQL that the local engine supports.
+//! PostgreSQL system information functions are replaced by their results.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enumerations grow")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enums gain variants over time")]
 
 use std::ops::ControlFlow;
 
@@ -17,13 +17,13 @@ use super::catalogue::Catalogue;
 use super::emptiness;
 use super::tables::{COLUMNS, FUNCTIONS, TYPES};
 
-/// How names begin that are only there to differ.
-const UNLIKE: &str = "__";
-/// Functions that make one value of several.
-pub(super) const MIXING: &[&str] =
+/// The prefix of aliases that are generated only to make column names unique.
+const UNIQUE_ALIAS_PREFIX: &str = "__";
+/// Aggregate functions.
+pub(super) const AGGREGATE_FUNCTIONS: &[&str] =
     &["count", "max", "min", "sum", "avg", "string_agg", "array_agg", "bool_or", "bool_and"];
 
-/// An expression from its text.
+/// Parses an SQL expression.
 fn expression(text: &str) -> Option<Expr> {
     Parser::new(&PostgreSqlDialect {}).try_with_sql(text).ok()?.parse_expr().ok()
 }
@@ -43,7 +43,7 @@ fn literal(expression: &Expr) -> Option<&str> {
     }
 }
 
-/// Puts a question into the words of the engine here.
+/// Rewrites a statement into SQL that the local engine supports.
 pub(super) fn adapt(statement: &mut Statement, catalogue: &Catalogue) {
     let _all = visit_relations_mut(statement, |name: &mut ObjectName| {
         let is_own = |one: &ObjectNamePart| {
@@ -56,17 +56,17 @@ pub(super) fn adapt(statement: &mut Statement, catalogue: &Catalogue) {
         ControlFlow::<()>::Continue(())
     });
     let _all = visit_expressions_mut(statement, |one: &mut Expr| {
-        if let Some(other) = instead(one, catalogue) {
+        if let Some(other) = rewrite_expression(one, catalogue) {
             *one = other;
         }
         ControlFlow::<()>::Continue(())
     });
     if let Statement::Query(query) = statement {
-        differ(&mut query.body);
+        make_names_unique(&mut query.body);
     }
 }
 
-fn instead(one: &mut Expr, catalogue: &Catalogue) -> Option<Expr> {
+fn rewrite_expression(one: &mut Expr, catalogue: &Catalogue) -> Option<Expr> {
     match one {
         Expr::Collate { expr, .. } => Some((**expr).clone()),
         Expr::BinaryOp { op, .. } => {
@@ -105,21 +105,26 @@ fn instead(one: &mut Expr, catalogue: &Catalogue) -> Option<Expr> {
             *escape_char = None;
             None
         }
-        Expr::AnyOp { left, right, compare_op, .. } => listed(left, right, compare_op, false),
-        Expr::AllOp { left, right, compare_op } => listed(left, right, compare_op, true),
+        Expr::AnyOp { left, right, compare_op, .. } => {
+            rewrite_as_in_list(left, right, compare_op, false)
+        }
+        Expr::AllOp { left, right, compare_op } => {
+            rewrite_as_in_list(left, right, compare_op, true)
+        }
         Expr::CompoundFieldAccess { root, access_chain } => element(root, access_chain),
-        Expr::Subquery(query) => single(query, catalogue),
+        Expr::Subquery(query) => rewrite_scalar_subquery(query, catalogue),
         _ => None,
     }
 }
 
-/// A LIKE pattern with its escape character replaced by a backslash, the only one that the engine
-/// supports. `None` if it already is one.
+/// Returns a LIKE pattern with its escape character replaced by a backslash, the only one that the
+/// engine supports. Returns `None` if the escape character is already a backslash.
 fn with_backslash_escape(pattern: &Expr, escape: &str) -> Option<Expr> {
     if escape == "\\" {
         return None;
     }
-    // A control character stands in for the escaped escape character meanwhile.
+    // A doubled escape character stands for the character itself. A control character takes its
+    // place while the single escape characters are replaced.
     let (doubled, escaped) = (escape.repeat(2), format!("\\{escape}"));
     let steps =
         [("\\", "\\\\"), (doubled.as_str(), "\u{1}"), (escape, "\\"), ("\u{1}", escaped.as_str())];
@@ -129,7 +134,7 @@ fn with_backslash_escape(pattern: &Expr, escape: &str) -> Option<Expr> {
     expression(&text)
 }
 
-/// The OID of a name, as `CASE`; NULL for an unknown name.
+/// Builds a `CASE` expression that maps a name to its OID, or to NULL if the name is unknown.
 fn oid_of<'a>(name: &str, known: impl Iterator<Item = (i64, &'a str)>) -> Option<Expr> {
     let cases: Vec<String> =
         known.map(|(oid, name)| format!("WHEN {} THEN {oid}", quoted(name))).collect();
@@ -145,8 +150,8 @@ fn argument(argument: &FunctionArg) -> Option<String> {
     }
 }
 
-/// One value of several, as `CASE`.
-fn chosen<'a>(by: &str, known: impl Iterator<Item = (i64, &'a str)>) -> Option<Expr> {
+/// Builds a `CASE` expression that maps an OID to its name.
+fn name_of_oid<'a>(by: &str, known: impl Iterator<Item = (i64, &'a str)>) -> Option<Expr> {
     let cases: Vec<String> =
         known.map(|(number, name)| format!("WHEN {number} THEN {}", quoted(name))).collect();
     expression(&format!("CASE {by} {} END", cases.join(" ")))
@@ -156,7 +161,7 @@ fn type_names() -> impl Iterator<Item = (i64, &'static str)> {
     TYPES.iter().map(|(oid, _, long, ..)| (*oid, *long))
 }
 
-/// Casts to the names of things, which are numbers there.
+/// Rewrites casts to PostgreSQL-specific types, such as the OID aliases `regclass` and `regtype`.
 fn cast(inner: &Expr, kind: &str, catalogue: &Catalogue) -> Option<Expr> {
     let kind = kind.to_lowercase().replace("pg_catalog.", "");
     let own = literal(inner).map(|name| {
@@ -170,11 +175,11 @@ fn cast(inner: &Expr, kind: &str, catalogue: &Catalogue) -> Option<Expr> {
         expression(&number.or(found).unwrap_or(0).to_string())
     };
     match kind.as_str() {
-        "regclass" if own.is_some() => numbered(catalogue.numbers().collect()),
-        "regclass" => chosen(&inner.to_string(), catalogue.numbers()),
+        "regclass" if own.is_some() => numbered(catalogue.table_oids().collect()),
+        "regclass" => name_of_oid(&inner.to_string(), catalogue.table_oids()),
         "regproc" if own.is_some() => numbered(FUNCTIONS.to_vec()),
         "regtype" if own.is_some() => numbered(TYPES.iter().map(|one| (one.0, one.1)).collect()),
-        "regtype" => chosen(&inner.to_string(), type_names()),
+        "regtype" => name_of_oid(&inner.to_string(), type_names()),
         "oid" | "xid" | "regproc" => expression(&format!("CAST({inner} AS BIGINT)")),
         "name" | "\"char\"" | "text" | "regnamespace" | "regrole" => {
             expression(&format!("CAST({inner} AS VARCHAR)"))
@@ -184,7 +189,8 @@ fn cast(inner: &Expr, kind: &str, catalogue: &Catalogue) -> Option<Expr> {
     }
 }
 
-/// What a function says; `None`: the engine knows it.
+/// Returns the replacement for a PostgreSQL function call, or `None` to leave the call to the
+/// engine.
 fn function(name: &str, arguments: &[String], catalogue: &Catalogue) -> Option<Expr> {
     let first = || arguments.first().map_or("NULL", String::as_str);
     let text = match name {
@@ -205,11 +211,11 @@ fn function(name: &str, arguments: &[String], catalogue: &Catalogue) -> Option<E
         }
         "pg_is_in_recovery" | "pg_relation_is_publishable" => "FALSE".to_owned(),
         "pg_encoding_to_char" => quoted("UTF8"),
-        "format_type" => return chosen(first(), type_names()),
+        "format_type" => return name_of_oid(first(), type_names()),
         "to_regtype" => {
             return oid_of(first(), TYPES.iter().map(|one| (one.0, one.1)).chain(type_names()));
         }
-        "to_regclass" => return oid_of(first(), catalogue.numbers()),
+        "to_regclass" => return oid_of(first(), catalogue.table_oids()),
         "pg_size_pretty" => format!("concat({}, ' bytes')", first()),
         "pg_tablespace_location" => quoted(""),
         "quote_ident" => first().to_owned(),
@@ -238,12 +244,17 @@ fn function(name: &str, arguments: &[String], catalogue: &Catalogue) -> Option<E
     expression(&text)
 }
 
-/// `= ANY (...)` and `<> ALL (...)` of what is known.
-fn listed(left: &Expr, right: &Expr, operator: &BinaryOperator, negated: bool) -> Option<Expr> {
+/// Rewrites `= ANY (...)` and `<> ALL (...)` over a literal array as `IN` and `NOT IN`.
+fn rewrite_as_in_list(
+    left: &Expr,
+    right: &Expr,
+    operator: &BinaryOperator,
+    negated: bool,
+) -> Option<Expr> {
     let is_usual =
         matches!((operator, negated), (BinaryOperator::Eq, false) | (BinaryOperator::NotEq, true));
     let list = match right {
-        Expr::Nested(inner) => return listed(left, inner, operator, negated),
+        Expr::Nested(inner) => return rewrite_as_in_list(left, inner, operator, negated),
         Expr::Array(array) => array.elem.clone(),
         other => {
             let words = literal(other)?.trim_matches(['{', '}']).split(',');
@@ -253,7 +264,7 @@ fn listed(left: &Expr, right: &Expr, operator: &BinaryOperator, negated: bool) -
     is_usual.then(|| Expr::InList { expr: Box::new(left.clone()), list, negated })
 }
 
-/// `(ARRAY[...])[1]`.
+/// Evaluates a subscript of a literal array, such as `(ARRAY[...])[1]`.
 fn element(root: &Expr, chain: &[AccessExpr]) -> Option<Expr> {
     let list = match root {
         Expr::Nested(inner) => return element(inner, chain),
@@ -265,8 +276,9 @@ fn element(root: &Expr, chain: &[AccessExpr]) -> Option<Expr> {
     list.get(at.checked_sub(1)?).cloned()
 }
 
-/// A question within another gives one value: the engine wants to be told so.
-fn single(query: &mut Query, catalogue: &Catalogue) -> Option<Expr> {
+/// Wraps a scalar subquery in an aggregate, because the engine requires proof that it returns a
+/// single value.
+fn rewrite_scalar_subquery(query: &mut Query, catalogue: &Catalogue) -> Option<Expr> {
     if emptiness::has_empty_table(query, catalogue) {
         return expression("NULL");
     }
@@ -277,7 +289,9 @@ fn single(query: &mut Query, catalogue: &Catalogue) -> Option<Expr> {
         return None;
     };
     let is_mixed = match shown {
-        Expr::Function(call) => MIXING.contains(&call.name.to_string().to_lowercase().as_str()),
+        Expr::Function(call) => {
+            AGGREGATE_FUNCTIONS.contains(&call.name.to_string().to_lowercase().as_str())
+        }
         _ => false,
     };
     if !is_mixed {
@@ -288,20 +302,20 @@ fn single(query: &mut Query, catalogue: &Catalogue) -> Option<Expr> {
     None
 }
 
-/// Gives columns names that differ, which PostgreSQL does not ask for.
-fn differ(body: &mut SetExpr) {
+/// Makes the column names unique. The engine requires this, but PostgreSQL does not.
+fn make_names_unique(body: &mut SetExpr) {
     match body {
-        SetExpr::Select(select) => differ_in(select),
-        SetExpr::Query(query) => differ(&mut query.body),
+        SetExpr::Select(select) => make_select_names_unique(select),
+        SetExpr::Query(query) => make_names_unique(&mut query.body),
         SetExpr::SetOperation { left, right, .. } => {
-            differ(left);
-            differ(right);
+            make_names_unique(left);
+            make_names_unique(right);
         }
         _ => {}
     }
 }
 
-fn differ_in(select: &mut Select) {
+fn make_select_names_unique(select: &mut Select) {
     let is_wild = |item: &SelectItem| {
         matches!(item, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..))
     };
@@ -309,7 +323,7 @@ fn differ_in(select: &mut Select) {
     let mut seen = Vec::new();
     for (at, item) in select.projection.iter_mut().enumerate() {
         let (shown, name) = match item {
-            SelectItem::UnnamedExpr(one) => (one.clone(), usual_name(one)),
+            SelectItem::UnnamedExpr(one) => (one.clone(), default_column_name(one)),
             SelectItem::ExprWithAlias { expr, alias } => (expr.clone(), alias.value.clone()),
             _ => continue,
         };
@@ -318,14 +332,17 @@ fn differ_in(select: &mut Select) {
         let is_again = seen.contains(&name);
         seen.push(name.clone());
         if is_again || (!is_named && (has_all || !is_column)) {
-            let alias = Ident::with_quote('"', format!("{UNLIKE}{at}{UNLIKE}{name}"));
+            let alias = Ident::with_quote(
+                '"',
+                format!("{UNIQUE_ALIAS_PREFIX}{at}{UNIQUE_ALIAS_PREFIX}{name}"),
+            );
             *item = SelectItem::ExprWithAlias { expr: shown, alias };
         }
     }
 }
 
-/// The name that PostgreSQL gives.
-pub(super) fn usual_name(shown: &Expr) -> String {
+/// Returns the name that PostgreSQL gives to a column without an alias.
+pub(super) fn default_column_name(shown: &Expr) -> String {
     match shown {
         Expr::Identifier(name) => name.value.clone(),
         Expr::CompoundIdentifier(parts) => {
@@ -333,13 +350,15 @@ pub(super) fn usual_name(shown: &Expr) -> String {
         }
         Expr::Function(call) => call.name.0.last().map_or_else(String::new, ToString::to_string),
         Expr::Case { .. } => "case".to_owned(),
-        Expr::Cast { expr, .. } | Expr::Nested(expr) => usual_name(expr),
+        Expr::Cast { expr, .. } | Expr::Nested(expr) => default_column_name(expr),
         _ => "?column?".to_owned(),
     }
 }
 
-/// A name without what makes it differ.
-pub(super) fn plain_name(name: &str) -> &str {
-    let rest = name.strip_prefix(UNLIKE).and_then(|rest| rest.split_once(UNLIKE));
+/// Strips the prefix that was added to make a column name unique.
+pub(super) fn strip_unique_prefix(name: &str) -> &str {
+    let rest = name
+        .strip_prefix(UNIQUE_ALIAS_PREFIX)
+        .and_then(|rest| rest.split_once(UNIQUE_ALIAS_PREFIX));
     rest.filter(|(number, _)| number.parse::<usize>().is_ok()).map_or(name, |(_, name)| name)
 }

@@ -1,5 +1,5 @@
-//! What tools ask about the database itself, answered here: nobody's data are in it, and the lake
-//! need not be asked. The columns of the lake come from the node once, when somebody logs in.
+//! Emulates the PostgreSQL system catalogue. It contains no patient data, so catalogue queries run
+//! locally without querying the lake. The lake's columns are fetched from the node once, at login.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,20 +14,22 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use serde_json::{Value, json};
 
 use super::statements::SETTINGS;
-use super::tables::{COLUMNS, FUNCTIONS, INFORMATION, TYPES, UNMODELLED, table, types, with};
+use super::tables::{
+    COLUMNS, FUNCTIONS, INFORMATION, TYPES, UNMODELLED, merge_objects, table, types,
+};
 
-/// The question that tells which tables there are for somebody.
+/// The query that lists the tables and columns available to a user.
 pub(super) const LAKE_COLUMNS: &str = "SELECT table_name, column_name, data_type \
      FROM information_schema.columns WHERE table_schema = 'public' \
      ORDER BY table_name, ordinal_position";
 
-/// The first number of a table of the lake.
+/// The OID of the first lake table.
 const FIRST_TABLE: i64 = 16_384;
-/// Numbers of schemas.
+/// The schemas and their OIDs.
 const SCHEMAS: [(i64, &str); 3] =
     [(11, "pg_catalog"), (2200, "public"), (13_000, "information_schema")];
-/// Numbers that PostgreSQL gives to its own tables, as far as tools name them.
-const OWN_TABLES: [(i64, &str); 6] = [
+/// The OIDs of the PostgreSQL system tables that clients refer to.
+const SYSTEM_TABLES: [(i64, &str); 6] = [
     (1247, "pg_type"),
     (1249, "pg_attribute"),
     (1255, "pg_proc"),
@@ -36,18 +38,18 @@ const OWN_TABLES: [(i64, &str); 6] = [
     (2615, "pg_namespace"),
 ];
 
-/// The catalogue for one who logged in.
+/// The catalogue of a logged-in user.
 pub(super) struct Catalogue {
     pub(super) context: SessionContext,
     pub(super) database: String,
     pub(super) user: String,
-    /// Tables of the lake, by name, with their numbers.
+    /// The OIDs of the lake tables, by name.
     pub(super) tables: BTreeMap<String, i64>,
     /// The catalogue tables that have no rows.
     pub(super) empty: BTreeSet<&'static str>,
 }
 
-/// A type of the lake's engine in numbers of PostgreSQL, and as the engine has it.
+/// Maps a type name of the lake's engine to a PostgreSQL type OID and an Arrow data type.
 fn type_of(told: &str) -> (i64, DataType) {
     let utc = || DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()));
     match told {
@@ -61,7 +63,8 @@ fn type_of(told: &str) -> (i64, DataType) {
 }
 
 impl Catalogue {
-    /// The catalogue of a lake with these columns: table, column, type.
+    /// Builds the catalogue of a lake. Each row of `columns` contains a table name, a column name
+    /// and a type.
     pub(super) fn new(database: &str, user: &str, columns: &[Vec<Value>]) -> Result<Self> {
         let text = |row: &[Value], at: usize| {
             row.get(at).and_then(Value::as_str).unwrap_or_default().to_owned()
@@ -100,14 +103,14 @@ impl Catalogue {
         Ok(Self { context, database: database.to_owned(), user: user.to_owned(), tables, empty })
     }
 
-    /// Tables with their numbers, those of PostgreSQL included.
-    pub(super) fn numbers(&self) -> impl Iterator<Item = (i64, &str)> {
-        let own = OWN_TABLES.into_iter();
+    /// Returns the OID and name of each table, including the PostgreSQL system tables.
+    pub(super) fn table_oids(&self) -> impl Iterator<Item = (i64, &str)> {
+        let own = SYSTEM_TABLES.into_iter();
         own.chain(self.tables.iter().map(|(name, number)| (*number, name.as_str())))
     }
 }
 
-/// What stands in the catalogue.
+/// Generates the rows of the catalogue tables.
 struct Rows<'a> {
     database: &'a str,
     user: &'a str,
@@ -148,12 +151,12 @@ impl Rows<'_> {
                 .iter()
                 .map(|(_, name)| json!({ "catalog_name": database, "schema_name": name }))
                 .collect(),
-            "pg_tables" | "tables" => self.named(),
+            "pg_tables" | "tables" => self.table_rows(),
             _ => Vec::new(),
         }
     }
 
-    fn named(&self) -> Vec<Value> {
+    fn table_rows(&self) -> Vec<Value> {
         let row = |name: &String| {
             json!({
                 "schemaname": "public", "tablename": name, "tableowner": self.user,
@@ -172,7 +175,7 @@ impl Rows<'_> {
                 "relispopulated": true, "relreplident": "d",
             })
         };
-        let own = OWN_TABLES.iter().map(|(oid, name)| row(*oid, name, 11, 0));
+        let own = SYSTEM_TABLES.iter().map(|(oid, name)| row(*oid, name, 11, 0));
         let tables = self.tables.iter().zip(FIRST_TABLE..);
         own.chain(tables.map(|((name, columns), oid)| row(oid, name, 2200, columns.len())))
             .collect()
@@ -197,7 +200,7 @@ impl Rows<'_> {
                     "udt_name": short, "is_identity": "NO", "is_generated": "NEVER",
                     "is_updatable": "NO",
                 });
-                rows.push(with(attribute, &column));
+                rows.push(merge_objects(attribute, &column));
             }
         }
         rows

@@ -1,10 +1,11 @@
 //! Proves that a catalogue query has no rows, without planning all of it.
 //!
-//! Clients ask about indexes, constraints, domains and the like with PostgreSQL features that the
-//! engine lacks. A lake has no such objects, so the correct result is empty. It is returned only if
-//! a table that every result row needs has no row that passes the query's conditions on that table.
+//! Clients query indexes, constraints, domains and similar objects using PostgreSQL features that
+//! the engine lacks. A lake has no such objects, so the correct result is empty. The proof needs a
+//! table that every result row depends on. The result is empty if none of that table's rows matches
+//! the query's conditions on it.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enumerations grow")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "the parser's enums gain variants over time")]
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -14,13 +15,13 @@ use datafusion::sql::sqlparser::ast::{
     Statement, TableFactor, TableWithJoins, Visit as _, Visitor,
 };
 
-use super::adapt::MIXING;
+use super::adapt::AGGREGATE_FUNCTIONS;
 use super::catalogue::Catalogue;
 
 /// Decides whether a table has no row that passes the given conditions.
 type Probe<'a> = dyn FnMut(&TableFactor, &[&Expr]) -> bool + 'a;
 
-/// Whether a query needs a row of a catalogue table that has none at all.
+/// Returns whether a query requires a row from a catalogue table that is empty.
 pub(super) fn has_empty_table(query: &Query, catalogue: &Catalogue) -> bool {
     is_empty(query, &mut |table, _| is_empty_table(table, catalogue))
 }
@@ -93,7 +94,7 @@ fn is_empty(query: &Query, probe: &mut Probe<'_>) -> bool {
     is_empty_body(&query.body, &mut |table, conditions| resolve(&defined, table, conditions))
 }
 
-/// Visits every branch, so that [`prove`] learns of all probes.
+/// Visits every branch, so that [`prove`] collects all probes.
 fn is_empty_body(body: &SetExpr, probe: &mut Probe<'_>) -> bool {
     match body {
         SetExpr::Query(query) => is_empty(query, probe),
@@ -155,7 +156,7 @@ fn is_aggregate(expression: &Expr) -> bool {
         .iter()
         .any(|prefix| name.starts_with(prefix));
     call.over.is_none()
-        && (MIXING.contains(&name.as_str())
+        && (AGGREGATE_FUNCTIONS.contains(&name.as_str())
             || name.ends_with("agg")
             || is_statistic
             || !call.within_group.is_empty())

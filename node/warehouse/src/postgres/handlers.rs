@@ -1,4 +1,4 @@
-//! The messages of the PostgreSQL protocol for one connection.
+//! Handles the PostgreSQL wire protocol messages of one connection.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,12 +19,12 @@ use pgwire::api::{ClientInfo, ClientPortalStore, PgWireServerHandlers, Type};
 use pgwire::error::{ErrorInfo, PgWireError, PgWireResult};
 use pgwire::messages::PgWireBackendMessage;
 
-use super::node::{Login, Node, Refused, Told};
+use super::node::{Login, Node, NodeResult, QueryFailure};
 use super::session::{Outcome, Prepared, Session};
-use super::statements::{Formality, split};
+use super::statements::{SessionCommand, split};
 use super::values::{fields, literal, row};
 
-/// A connection; clones are the same one.
+/// A client connection. Clones share the same session.
 #[derive(Clone)]
 pub(super) struct Connection(Arc<Session>);
 
@@ -40,7 +40,7 @@ impl Connection {
     }
 }
 
-fn refused(error: &Refused) -> PgWireError {
+fn to_wire_error(error: &QueryFailure) -> PgWireError {
     let code = match error.status {
         400 => "42601",
         401 => "28P01",
@@ -55,7 +55,7 @@ fn refused(error: &Refused) -> PgWireError {
     PgWireError::UserError(Box::new(ErrorInfo::new(severity, code, error.message.clone())))
 }
 
-/// Sends the warnings of a result as notices.
+/// Sends the warnings of a result as PostgreSQL `NoticeResponse` messages.
 async fn warn<C>(client: &mut C, outcome: &Outcome) -> PgWireResult<()>
 where
     C: Sink<PgWireBackendMessage> + Unpin + Send,
@@ -71,31 +71,32 @@ where
 
 fn response(outcome: Outcome, format: Option<&Format>) -> Response {
     match outcome {
-        Outcome::Formality(Formality::Done(word)) => Response::Execution(Tag::new(word)),
-        Outcome::Formality(Formality::Begin) => Response::TransactionStart(Tag::new("BEGIN")),
-        Outcome::Formality(Formality::End(word)) => Response::TransactionEnd(Tag::new(word)),
-        Outcome::Formality(Formality::Show(_)) => Response::EmptyQuery,
+        Outcome::Formality(SessionCommand::Done(word)) => Response::Execution(Tag::new(word)),
+        Outcome::Formality(SessionCommand::Begin) => Response::TransactionStart(Tag::new("BEGIN")),
+        Outcome::Formality(SessionCommand::End(word)) => Response::TransactionEnd(Tag::new(word)),
+        Outcome::Formality(SessionCommand::Show(_)) => Response::EmptyQuery,
         Outcome::Rows(told) => Response::Query(rows(told, format)),
     }
 }
 
-fn rows(told: Told, format: Option<&Format>) -> QueryResponse {
-    let Told { columns, rows, .. } = told;
+fn rows(told: NodeResult, format: Option<&Format>) -> QueryResponse {
+    let NodeResult { columns, rows, .. } = told;
     let shown = Arc::new(fields(&columns, format));
     let described: (Vec<Column>, Arc<Vec<FieldInfo>>) = (columns, Arc::clone(&shown));
     let rows = rows.into_iter().map(move |one| {
         let message = "a value is out of range for the binary format of its type".to_owned();
         row(&described.0, &described.1, &one)
-            .ok_or_else(|| refused(&Refused { status: 422, message }))
+            .ok_or_else(|| to_wire_error(&QueryFailure { status: 422, message }))
     });
     QueryResponse::new(shown, stream::iter(rows))
 }
 
-#[expect(elided_lifetimes_in_paths, reason = "the macro takes a lifetime for another one")]
+#[expect(elided_lifetimes_in_paths, reason = "the macro misinterprets an explicit lifetime")]
 #[async_trait]
 impl AuthSource for Connection {
     async fn get_password(&self, login: &LoginInfo) -> PgWireResult<Password> {
-        // A token is only ever shown to the node.
+        // The password is a token, which only the node can verify, so there is no stored password
+        // to return.
         Err(PgWireError::InvalidPassword(login.user().unwrap_or_default().to_owned()))
     }
 
@@ -111,14 +112,14 @@ impl AuthSource for Connection {
             token: String::from_utf8_lossy(password).into_owned(),
         };
         self.0.log_in(shown, database).await.map_err(|error| match error.status {
-            403 => refused(&Refused {
+            403 => to_wire_error(&QueryFailure {
                 message: format!(
-                    "{}: the name of the database is the purpose of use, such as HOPERAT",
+                    "{}: the database name must be a purpose of use, such as HOPERAT",
                     error.message
                 ),
                 ..error
             }),
-            _ => refused(&error),
+            _ => to_wire_error(&error),
         })?;
         Ok(None)
     }
@@ -139,7 +140,7 @@ impl SimpleQueryHandler for Connection {
                 let prepared = self.0.prepare(statement, &[]).await?;
                 self.0.run(&prepared, &[]).await
             };
-            let outcome = answered.await.map_err(|error| refused(&error))?;
+            let outcome = answered.await.map_err(|error| to_wire_error(&error))?;
             warn(client, &outcome).await?;
             responses.push(response(outcome, None));
         }
@@ -165,11 +166,11 @@ impl QueryParser for Connection {
             if statements.is_empty() {
                 return Ok(None);
             }
-            let message = "one statement can be prepared at a time".to_owned();
-            return Err(refused(&Refused { status: 400, message }));
+            let message = "cannot prepare more than one statement at a time".to_owned();
+            return Err(to_wire_error(&QueryFailure { status: 400, message }));
         };
         let prepared = self.0.prepare(statement, types).await;
-        prepared.map(|prepared| Some(Arc::new(prepared))).map_err(|error| refused(&error))
+        prepared.map(|prepared| Some(Arc::new(prepared))).map_err(|error| to_wire_error(&error))
     }
 
     fn get_parameter_types(&self, statement: &Self::Statement) -> PgWireResult<Vec<Type>> {
@@ -212,11 +213,12 @@ impl ExtendedQueryHandler for Connection {
             let given = portal.parameters.get(at).and_then(Option::as_deref);
             let known = literal(kind, portal.parameter_format.format_for(at), given);
             literals.push(known.ok_or_else(|| {
-                let message = format!("parameter ${} is no {}", at + 1, kind.name());
-                refused(&Refused { status: 400, message })
+                let message = format!("parameter ${} is not a valid {}", at + 1, kind.name());
+                to_wire_error(&QueryFailure { status: 400, message })
             })?);
         }
-        let outcome = self.0.run(prepared, &literals).await.map_err(|error| refused(&error))?;
+        let outcome =
+            self.0.run(prepared, &literals).await.map_err(|error| to_wire_error(&error))?;
         warn(client, &outcome).await?;
         Ok(response(outcome, Some(&portal.result_column_format)))
     }

@@ -1,5 +1,5 @@
-//! The node that answers: each question goes there with the token of whoever asks, so that rights,
-//! purpose and audit hold as everywhere.
+//! Client for the node's SQL API. Each query is sent with the caller's token, so that permissions,
+//! purpose of use and auditing apply as on every other interface.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::limits::{NODE_ANSWER_BYTES_MAX, NODE_SECONDS_MAX};
 
-/// Who asks, and what for.
+/// The caller's credentials and purpose of use.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Login {
     pub(super) user: String,
@@ -24,9 +24,9 @@ pub(super) struct Login {
     pub(super) token: String,
 }
 
-/// An answer of the node.
+/// A query result from the node.
 #[derive(Debug, Clone, Default, Deserialize)]
-pub(super) struct Told {
+pub(super) struct NodeResult {
     pub(super) columns: Vec<Column>,
     pub(super) rows: Vec<Vec<Value>>,
     #[serde(default)]
@@ -38,34 +38,35 @@ pub(super) struct Told {
     incomplete_tables: Vec<String>,
 }
 
-impl Told {
-    /// A result that the listener computed itself.
+impl NodeResult {
+    /// Creates a result that the listener computed locally.
     pub(super) fn local(columns: Vec<Column>, rows: Vec<Vec<Value>>) -> Self {
         Self { columns, rows, ..Self::default() }
     }
 
-    /// The result, unless it is truncated or lacks acknowledged writes. The protocol has no way to
-    /// mark a result as partial that clients would show, so both are errors (LOSS-1).
-    pub(super) fn complete(self) -> Result<Self, Refused> {
+    /// Returns the result unless it is truncated or lacks acknowledged writes. The protocol cannot
+    /// mark a result as partial in a way that clients would display, so both cases are errors
+    /// (LOSS-1).
+    pub(super) fn complete(self) -> Result<Self, QueryFailure> {
         if self.truncated {
             let message = format!(
                 "{}: the result has more than {} rows; add a LIMIT, filter or aggregate",
                 ErrorCode::QueryLimit,
                 self.rows.len()
             );
-            return Err(Refused { status: 413, message });
+            return Err(QueryFailure { status: 413, message });
         }
         if self.is_fresh == Some(false) {
             let message = format!(
                 "{}: the lake has not caught up with acknowledged writes; retry later",
                 ErrorCode::Inconsistent
             );
-            return Err(Refused { status: 503, message });
+            return Err(QueryFailure { status: 503, message });
         }
         Ok(self)
     }
 
-    /// The omissions that no retry or other query can avoid.
+    /// Returns warnings about omissions that neither a retry nor a different query can avoid.
     pub(super) fn warnings(&self) -> Vec<String> {
         let tables = self.incomplete_tables.iter();
         let missing = tables.map(|table| format!("rows are missing from {table}: see lake_error"));
@@ -75,15 +76,15 @@ impl Told {
     }
 }
 
-/// Why there is none.
+/// The reason why a query failed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{message}")]
-pub(super) struct Refused {
+pub(super) struct QueryFailure {
     pub(super) status: u16,
     pub(super) message: String,
 }
 
-/// A node.
+/// An HTTP client for a node.
 #[derive(Debug)]
 pub(super) struct Node {
     client: Client<HttpConnector, Full<bytes::Bytes>>,
@@ -96,9 +97,13 @@ impl Node {
         Self { client, url: format!("{}/api/v1/sql", url.trim_end_matches('/')) }
     }
 
-    /// Answers a question.
-    pub(super) async fn ask(&self, login: &Login, query: &str) -> Result<Told, Refused> {
-        let broken = |reason: String| Refused { status: 502, message: reason };
+    /// Runs a query on the node.
+    pub(super) async fn run_query(
+        &self,
+        login: &Login,
+        query: &str,
+    ) -> Result<NodeResult, QueryFailure> {
+        let broken = |reason: String| QueryFailure { status: 502, message: reason };
         let body = json!({ "query": query }).to_string();
         let mut request = Request::builder()
             .method(Method::POST)
@@ -112,14 +117,16 @@ impl Node {
         let request = request.body(Full::from(body)).map_err(|error| broken(error.to_string()))?;
         let asked = async {
             let response = self.client.request(request).await;
-            let response = response.map_err(|error| broken(format!("no node answers: {error}")))?;
+            let response =
+                response.map_err(|error| broken(format!("cannot reach the node: {error}")))?;
             let status = response.status().as_u16();
             let body = Limited::new(response.into_body(), NODE_ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| broken(format!("the answer broke off: {error}")))?;
+            let body =
+                body.map_err(|error| broken(format!("cannot read the node's response: {error}")))?;
             Ok((status, body.to_bytes()))
         };
         let answered = tokio::time::timeout(Duration::from_secs(NODE_SECONDS_MAX), asked).await;
-        let late = || broken("the node did not answer in time".to_owned());
+        let late = || broken("the node did not respond in time".to_owned());
         let (status, body) = answered.map_err(|_| late())??;
         if status == 200 {
             return serde_json::from_slice(&body).map_err(|error| broken(error.to_string()));
@@ -128,7 +135,7 @@ impl Node {
         let message = told.pointer("/error/message").or_else(|| told.get("message"));
         let message = message
             .and_then(Value::as_str)
-            .map_or_else(|| format!("the node answered with status {status}"), str::to_owned);
-        Err(Refused { status, message })
+            .map_or_else(|| format!("the node responded with status {status}"), str::to_owned);
+        Err(QueryFailure { status, message })
     }
 }

@@ -1,5 +1,4 @@
-//! One connection of a tool: which questions are about the database itself, and which are for the
-//! node.
+//! A client session. Routes each statement either to the local catalogue or to the node.
 
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
@@ -13,49 +12,48 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::parser::Parser;
-use node_lake::sql::protocol::{Column, Holds};
+use node_lake::sql::protocol::{Column, ResultColumnType};
 use pgwire::api::Type;
 use serde_json::Value;
 
-use super::adapt::{adapt, plain_name, usual_name};
+use super::adapt::{adapt, default_column_name, strip_unique_prefix};
 use super::catalogue::{Catalogue, LAKE_COLUMNS};
 use super::emptiness;
-use super::node::{Login, Node, Refused, Told};
-use super::statements::{Formality, SETTINGS, formality};
+use super::node::{Login, Node, NodeResult, QueryFailure};
+use super::statements::{SETTINGS, SessionCommand, parse_session_command};
 use super::values::type_of_data;
-use crate::answer;
 use crate::error::WarehouseError;
-use crate::text;
+use crate::{results, text};
 
-/// Who logged in, with what there is for them.
-struct Open {
+/// The logged-in user and that user's catalogue.
+struct LoggedInState {
     login: Login,
     catalogue: Catalogue,
 }
 
-/// A connection.
+/// The state of a client connection.
 pub(super) struct Session {
     node: Arc<Node>,
-    open: OnceLock<Open>,
+    open: OnceLock<LoggedInState>,
 }
 
-/// Where the answer to a statement comes from.
+/// The source of a statement's result.
 #[derive(Debug, Clone)]
 enum Source {
-    /// It is for form's sake.
-    Formality(Formality),
-    /// It is known.
+    /// A session command that has no effect.
+    Formality(SessionCommand),
+    /// Constant rows.
     Known(Vec<Vec<Value>>),
-    /// The catalogue here.
+    /// A query on the local catalogue.
     Catalogue(Box<Statement>),
     /// A catalogue query that the engine cannot plan, with the reason. It succeeds only if its
     /// result is provably empty.
     Unplanned(Box<Statement>, String),
-    /// The node.
+    /// A query that is forwarded to the node.
     Node(Box<Statement>),
 }
 
-/// A statement that is understood.
+/// A prepared statement.
 #[derive(Debug, Clone)]
 pub(super) struct Prepared {
     source: Source,
@@ -63,18 +61,18 @@ pub(super) struct Prepared {
     pub(super) columns: Vec<Column>,
 }
 
-/// What a statement gives.
+/// The result of a statement.
 pub(super) enum Outcome {
-    Formality(Formality),
-    Rows(Told),
+    Formality(SessionCommand),
+    Rows(NodeResult),
 }
 
-fn wrong(message: impl Into<String>) -> Refused {
-    Refused { status: 400, message: message.into() }
+fn bad_request(message: impl Into<String>) -> QueryFailure {
+    QueryFailure { status: 400, message: message.into() }
 }
 
-fn unsupported(reason: &str) -> Refused {
-    Refused { status: 422, message: format!("this query is not supported: {reason}") }
+fn unsupported(reason: &str) -> QueryFailure {
+    QueryFailure { status: 422, message: format!("this query is not supported: {reason}") }
 }
 
 impl Session {
@@ -82,42 +80,47 @@ impl Session {
         Self { node, open: OnceLock::new() }
     }
 
-    /// Lets somebody in whose token the node takes.
-    pub(super) async fn log_in(&self, login: Login, database: &str) -> Result<(), Refused> {
-        let told = self.node.ask(&login, LAKE_COLUMNS).await?;
+    /// Logs a user in if the node accepts the token.
+    pub(super) async fn log_in(&self, login: Login, database: &str) -> Result<(), QueryFailure> {
+        let told = self.node.run_query(&login, LAKE_COLUMNS).await?;
         let catalogue = Catalogue::new(database, &login.user, &told.rows);
-        let catalogue = catalogue.map_err(|error| wrong(error.to_string()))?;
-        self.open.set(Open { login, catalogue }).map_err(|_| wrong("somebody is logged in"))
+        let catalogue = catalogue.map_err(|error| bad_request(error.to_string()))?;
+        self.open
+            .set(LoggedInState { login, catalogue })
+            .map_err(|_| bad_request("the session is already logged in"))
     }
 
-    fn open(&self) -> Result<&Open, Refused> {
-        self.open.get().ok_or_else(|| Refused { status: 401, message: "nobody logged in".into() })
+    fn open(&self) -> Result<&LoggedInState, QueryFailure> {
+        self.open.get().ok_or_else(|| QueryFailure { status: 401, message: "not logged in".into() })
     }
 
-    /// Understands a statement; `types` are those that the tool gives to parameters.
+    /// Parses and plans a statement. `types` are the parameter types that the client specified.
     pub(super) async fn prepare(
         &self,
         statement: &str,
         types: &[Option<Type>],
-    ) -> Result<Prepared, Refused> {
-        if let Some(asked) = formality(statement) {
-            return Ok(formal(asked));
+    ) -> Result<Prepared, QueryFailure> {
+        if let Some(asked) = parse_session_command(statement) {
+            return Ok(prepare_session_command(asked));
         }
         let catalogue = &self.open()?.catalogue;
         let parsed = Parser::parse_sql(&PostgreSqlDialect {}, statement);
-        let parsed = parsed.map_err(|error| wrong(format!("this cannot be read: {error}")))?;
+        let parsed =
+            parsed.map_err(|error| bad_request(format!("cannot parse the statement: {error}")))?;
         let Some(parsed) = parsed.into_iter().next() else {
-            return Err(wrong("nothing is asked"));
+            return Err(bad_request("the statement is empty"));
         };
         if !matches!(parsed, Statement::Query(_)) {
-            return Err(wrong("only one SELECT can be asked: nothing is changed here"));
+            return Err(bad_request(
+                "only one SELECT statement is allowed: the database is read-only",
+            ));
         }
         let state = catalogue.context.state();
-        let count = parameters_of(&parsed);
+        let count = count_parameters(&parsed);
         if is_for_node(&parsed, catalogue) {
             let names: Vec<String> = catalogue.tables.keys().cloned().collect();
-            let plan = text::plan(&state, statement, (&names, &[])).await;
-            let plan = plan.map_err(|error: WarehouseError| wrong(error.to_string()))?;
+            let plan = text::plan(&state, statement, &names, &[]).await;
+            let plan = plan.map_err(|error: WarehouseError| bad_request(error.to_string()))?;
             let found = plan.get_parameter_types().unwrap_or_default();
             let type_at = |at: usize| {
                 let given =
@@ -125,7 +128,7 @@ impl Session {
                 let found = found.get(&format!("${}", at + 1)).cloned().flatten();
                 given.or_else(|| found.as_ref().map(type_of_data)).unwrap_or(Type::TEXT)
             };
-            let columns = answer::columns(&SchemaRef::new(plan.schema().as_arrow().clone()));
+            let columns = results::columns(&SchemaRef::new(plan.schema().as_arrow().clone()));
             let parameters = (0..count).map(type_at).collect();
             return Ok(Prepared { source: Source::Node(Box::new(parsed)), parameters, columns });
         }
@@ -133,52 +136,53 @@ impl Session {
         let parameters = (0..count).map(given).collect();
         let mut tried = parsed.clone();
         adapt(&mut tried, catalogue);
-        fill(&mut tried, &vec!["NULL".to_owned(); count]);
+        substitute_parameters(&mut tried, &vec!["NULL".to_owned(); count]);
         match columns(&state, tried).await {
             Ok(columns) => {
                 let source = Source::Catalogue(Box::new(parsed));
                 Ok(Prepared { source, parameters, columns })
             }
             Err(error) => {
-                let columns = named(&parsed).ok_or_else(|| unsupported(&error))?;
+                let columns = columns_from_text(&parsed).ok_or_else(|| unsupported(&error))?;
                 let source = Source::Unplanned(Box::new(parsed), error);
                 Ok(Prepared { source, parameters, columns })
             }
         }
     }
 
-    /// Does what a statement asks, with literals for its parameters.
+    /// Executes a prepared statement. `parameters` are SQL literals.
     pub(super) async fn run(
         &self,
         prepared: &Prepared,
         parameters: &[String],
-    ) -> Result<Outcome, Refused> {
+    ) -> Result<Outcome, QueryFailure> {
         let open = self.open()?;
         let columns = prepared.columns.clone();
         match &prepared.source {
             Source::Formality(asked) => Ok(Outcome::Formality(asked.clone())),
-            Source::Known(rows) => Ok(Outcome::Rows(Told::local(columns, rows.clone()))),
+            Source::Known(rows) => Ok(Outcome::Rows(NodeResult::local(columns, rows.clone()))),
             Source::Unplanned(statement, reason) => {
                 let mut statement = (**statement).clone();
-                fill(&mut statement, parameters);
+                substitute_parameters(&mut statement, parameters);
                 adapt(&mut statement, &open.catalogue);
                 if !Box::pin(emptiness::prove(&statement, &open.catalogue)).await {
                     return Err(unsupported(reason));
                 }
-                Ok(Outcome::Rows(Told::local(columns, Vec::new())))
+                Ok(Outcome::Rows(NodeResult::local(columns, Vec::new())))
             }
             Source::Node(statement) => {
                 let mut statement = (**statement).clone();
-                fill(&mut statement, parameters);
-                let told = self.node.ask(&open.login, &statement.to_string()).await?;
+                substitute_parameters(&mut statement, parameters);
+                let told = self.node.run_query(&open.login, &statement.to_string()).await?;
                 Ok(Outcome::Rows(told.complete()?))
             }
             Source::Catalogue(statement) => {
                 let mut statement = (**statement).clone();
-                // Parameters come first: a cast to `regclass` depends on their values.
-                fill(&mut statement, parameters);
+                // Substitute the parameters first, because a cast to `regclass` depends on their
+                // values.
+                substitute_parameters(&mut statement, parameters);
                 adapt(&mut statement, &open.catalogue);
-                let failed = |error: &dyn std::error::Error| wrong(error.to_string());
+                let failed = |error: &dyn std::error::Error| bad_request(error.to_string());
                 let context = &open.catalogue.context;
                 let statement = EngineStatement::Statement(Box::new(statement));
                 let plan = context.state().statement_to_plan(statement).await;
@@ -187,29 +191,30 @@ impl Session {
                 let batches = frame.collect().await.map_err(|error| failed(&error))?;
                 let mut rows = Vec::new();
                 for batch in &batches {
-                    rows.extend(answer::rows(batch).map_err(|error| failed(&error))?);
+                    rows.extend(results::rows(batch).map_err(|error| failed(&error))?);
                 }
-                Ok(Outcome::Rows(Told::local(columns, rows)))
+                Ok(Outcome::Rows(NodeResult::local(columns, rows)))
             }
         }
     }
 }
 
-fn formal(asked: Formality) -> Prepared {
-    let Formality::Show(name) = &asked else {
+fn prepare_session_command(asked: SessionCommand) -> Prepared {
+    let SessionCommand::Show(name) = &asked else {
         let source = Source::Formality(asked);
         return Prepared { source, parameters: Vec::new(), columns: Vec::new() };
     };
     let name = name.trim_end_matches(';').trim_matches('"');
     let value = SETTINGS.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| value);
-    let column = Column { name: name.replace(' ', "_"), holds: Holds::Text };
+    let column = Column { name: name.replace(' ', "_"), holds: ResultColumnType::Text };
     let source = Source::Known(vec![vec![Value::from(value)]]);
     Prepared { source, parameters: Vec::new(), columns: vec![column] }
 }
 
-/// Whether a table of the lake is in it, or one that nobody knows: the node says so better.
+/// Returns whether a statement refers to a lake table or to an unknown table. The node reports
+/// unknown tables with a better error message.
 fn is_for_node(statement: &Statement, catalogue: &Catalogue) -> bool {
-    // What a question names itself is none.
+    // Common table expressions are not lake tables.
     let mut own: Vec<&str> = Vec::new();
     if let Statement::Query(query) = statement {
         let named = query.with.iter().flat_map(|with| &with.cte_tables);
@@ -236,17 +241,17 @@ fn is_for_node(statement: &Statement, catalogue: &Catalogue) -> bool {
 async fn columns(state: &SessionState, statement: Statement) -> Result<Vec<Column>, String> {
     let statement = EngineStatement::Statement(Box::new(statement));
     let plan = state.statement_to_plan(statement).await.map_err(|error| error.to_string())?;
-    // Some of what cannot be answered shows only here.
+    // Some unsupported features are detected only during physical planning.
     state.create_physical_plan(&plan).await.map_err(|error| error.to_string())?;
-    let mut columns = answer::columns(&SchemaRef::new(plan.schema().as_arrow().clone()));
+    let mut columns = results::columns(&SchemaRef::new(plan.schema().as_arrow().clone()));
     for column in &mut columns {
-        column.name = plain_name(&column.name).to_owned();
+        column.name = strip_unique_prefix(&column.name).to_owned();
     }
     Ok(columns)
 }
 
-/// The columns of a question as its text names them.
-fn named(statement: &Statement) -> Option<Vec<Column>> {
+/// Derives the result columns of a query from its text alone.
+fn columns_from_text(statement: &Statement) -> Option<Vec<Column>> {
     let Statement::Query(query) = statement else { return None };
     let mut body = &*query.body;
     while let SetExpr::SetOperation { left, .. } = body {
@@ -254,24 +259,24 @@ fn named(statement: &Statement) -> Option<Vec<Column>> {
     }
     let SetExpr::Select(select) = body else { return None };
     let name = |item: &SelectItem| match item {
-        SelectItem::UnnamedExpr(one) => Some(usual_name(one)),
+        SelectItem::UnnamedExpr(one) => Some(default_column_name(one)),
         SelectItem::ExprWithAlias { alias, .. } => Some(alias.value.clone()),
         SelectItem::ExprWithAliases { .. }
         | SelectItem::QualifiedWildcard(..)
         | SelectItem::Wildcard(_) => None,
     };
     let names = select.projection.iter().filter_map(name);
-    Some(names.map(|name| Column { name, holds: Holds::Text }).collect())
+    Some(names.map(|name| Column { name, holds: ResultColumnType::Text }).collect())
 }
 
-/// The number of a parameter, from 1.
+/// Returns the 1-based number of a parameter placeholder.
 fn parameter(expression: &Expr) -> Option<usize> {
     let Expr::Value(value) = expression else { return None };
     let SqlValue::Placeholder(name) = &value.value else { return None };
     name.strip_prefix('$')?.parse().ok()
 }
 
-fn parameters_of(statement: &Statement) -> usize {
+fn count_parameters(statement: &Statement) -> usize {
     let mut count = 0;
     let _all = visit_expressions(statement, |one: &Expr| {
         count = count.max(parameter(one).unwrap_or(0));
@@ -280,8 +285,8 @@ fn parameters_of(statement: &Statement) -> usize {
     count
 }
 
-/// Puts literals in the place of parameters.
-fn fill(statement: &mut Statement, literals: &[String]) {
+/// Replaces parameter placeholders with literals.
+fn substitute_parameters(statement: &mut Statement, literals: &[String]) {
     let _all = visit_expressions_mut(statement, |one: &mut Expr| {
         let literal = parameter(one).and_then(|number| literals.get(number.checked_sub(1)?));
         let parser = literal.and_then(|text| {

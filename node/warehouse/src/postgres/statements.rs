@@ -1,6 +1,7 @@
-//! Several statements in one text, which drivers send at their start.
+//! Splits multi-statement strings and recognises the session commands that drivers send on
+//! connecting.
 
-/// The statements of a text, without the semicolons between them.
+/// Splits a string into statements, without the separating semicolons.
 pub(super) fn split(text: &str) -> Vec<&str> {
     let (mut parts, mut begin) = (Vec::new(), 0);
     let mut rest = text.char_indices().peekable();
@@ -33,42 +34,42 @@ fn is_empty(part: &str) -> bool {
     part.lines().all(|line| line.trim().is_empty() || line.trim().starts_with("--"))
 }
 
-/// What a statement does to a session that has no state: nothing.
+/// A session command. It has no effect, because sessions have no state to change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Formality {
-    /// Done, with the word that says so.
+pub(super) enum SessionCommand {
+    /// A command that completes immediately, with its command tag.
     Done(&'static str),
-    /// A transaction begins.
+    /// The start of a transaction.
     Begin,
-    /// A transaction ends.
+    /// The end of a transaction, with its command tag.
     End(&'static str),
-    /// A setting, by name.
+    /// `SHOW`, with the name of the setting.
     Show(String),
 }
 
-/// What drivers say for form's sake; `None`: a question.
-pub(super) fn formality(statement: &str) -> Option<Formality> {
+/// Parses a session command. Returns `None` for any other statement.
+pub(super) fn parse_session_command(statement: &str) -> Option<SessionCommand> {
     let mut words = statement.split_whitespace().map(str::to_uppercase);
     let first = words.next()?;
     Some(match first.as_str() {
-        "SET" => Formality::Done("SET"),
-        "RESET" => Formality::Done("RESET"),
-        "DISCARD" => Formality::Done("DISCARD ALL"),
-        "LISTEN" => Formality::Done("LISTEN"),
-        "UNLISTEN" => Formality::Done("UNLISTEN"),
-        "DEALLOCATE" => Formality::Done("DEALLOCATE"),
-        "CLOSE" => Formality::Done("CLOSE CURSOR"),
-        "SAVEPOINT" => Formality::Done("SAVEPOINT"),
-        "RELEASE" => Formality::Done("RELEASE"),
-        "BEGIN" | "START" => Formality::Begin,
-        "COMMIT" | "END" => Formality::End("COMMIT"),
-        "ROLLBACK" | "ABORT" => Formality::End("ROLLBACK"),
-        "SHOW" => Formality::Show(words.collect::<Vec<_>>().join(" ").to_lowercase()),
+        "SET" => SessionCommand::Done("SET"),
+        "RESET" => SessionCommand::Done("RESET"),
+        "DISCARD" => SessionCommand::Done("DISCARD ALL"),
+        "LISTEN" => SessionCommand::Done("LISTEN"),
+        "UNLISTEN" => SessionCommand::Done("UNLISTEN"),
+        "DEALLOCATE" => SessionCommand::Done("DEALLOCATE"),
+        "CLOSE" => SessionCommand::Done("CLOSE CURSOR"),
+        "SAVEPOINT" => SessionCommand::Done("SAVEPOINT"),
+        "RELEASE" => SessionCommand::Done("RELEASE"),
+        "BEGIN" | "START" => SessionCommand::Begin,
+        "COMMIT" | "END" => SessionCommand::End("COMMIT"),
+        "ROLLBACK" | "ABORT" => SessionCommand::End("ROLLBACK"),
+        "SHOW" => SessionCommand::Show(words.collect::<Vec<_>>().join(" ").to_lowercase()),
         _ => return None,
     })
 }
 
-/// Settings that drivers ask for.
+/// The settings that drivers query.
 pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("application_name", ""),
     ("client_encoding", "UTF8"),
@@ -98,16 +99,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_come_apart_at_their_semicolons_only() {
+    fn statements_are_split_only_at_top_level_semicolons() {
         let text = "SELECT ';'; -- a; b\nSELECT \"x;y\" /* ; */ FROM t;;\n-- end;\n";
         let expected = ["SELECT ';'", "-- a; b\nSELECT \"x;y\" /* ; */ FROM t"];
         assert_eq!(split(text), expected);
     }
 
     #[test]
-    fn settings_are_named_as_they_are_asked_for() {
-        let asked = formality("SHOW TRANSACTION ISOLATION LEVEL");
-        assert_eq!(asked, Some(Formality::Show("transaction isolation level".to_owned())));
-        assert_eq!(formality("SELECT 1"), None);
+    fn show_extracts_the_setting_name() {
+        let asked = parse_session_command("SHOW TRANSACTION ISOLATION LEVEL");
+        assert_eq!(asked, Some(SessionCommand::Show("transaction isolation level".to_owned())));
+        assert_eq!(parse_session_command("SELECT 1"), None);
     }
 }

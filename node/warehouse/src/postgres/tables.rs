@@ -1,5 +1,5 @@
-//! The catalogue of PostgreSQL as far as tools look into it: which columns its tables have, and
-//! what stands in them for a lake.
+//! The parts of the PostgreSQL system catalogue that clients query: the columns of its tables, and
+//! their contents for a lake.
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use datafusion::datasource::MemTable;
 use datafusion::error::Result;
 use serde_json::{Map, Value, json};
 
-/// Tables with their columns: `#` numbers, `?` truths, others texts.
+/// The `pg_catalog` tables and their columns. The prefix `#` marks an integer column and `?` a
+/// boolean column. All other columns are text.
 pub(super) const COLUMNS: &[(&str, &str)] = &[
     ("pg_namespace", "#oid nspname #nspowner nspacl"),
     (
@@ -96,7 +97,7 @@ pub(super) const COLUMNS: &[(&str, &str)] = &[
     ("pg_sequence", "#seqrelid #seqtypid"),
 ];
 
-/// The same of `information_schema`.
+/// The `information_schema` tables, in the same notation.
 pub(super) const INFORMATION: &[(&str, &str)] = &[
     ("tables", "table_catalog table_schema table_name table_type is_insertable_into is_typed"),
     (
@@ -137,7 +138,8 @@ pub(super) const UNMODELLED: &str = "pg_auth_members pg_db_role_setting pg_defau
     pg_user_mapping pg_user_mappings check_constraints domains parameters sequences triggers \
     user_defined_types";
 
-/// Types that a lake has, and those that tools look for: number, name, name in SQL, array, kind.
+/// The types that a lake uses or that clients look up: OID, name, SQL name, array type OID and
+/// category.
 pub(super) const TYPES: &[(i64, &str, &str, i64, &str)] = &[
     (16, "bool", "boolean", 1000, "B"),
     (17, "bytea", "bytea", 1001, "U"),
@@ -164,10 +166,11 @@ pub(super) const TYPES: &[(i64, &str, &str, i64, &str)] = &[
     (3802, "jsonb", "jsonb", 3807, "U"),
 ];
 
-/// Functions by which tools tell an array from others.
+/// The functions that clients use to recognise array types.
 pub(super) const FUNCTIONS: &[(i64, &str)] = &[(750, "array_in"), (2400, "array_recv")];
 
-/// Rows with values in some columns; numbers are 0 elsewhere, truths false, texts nothing.
+/// Builds a table from rows that specify only some columns. Missing integers are 0, missing
+/// booleans are false and missing text is NULL.
 pub(super) fn table(columns: &str, rows: &[Value]) -> Result<MemTable> {
     let (mut fields, mut arrays) = (Vec::new(), Vec::<ArrayRef>::new());
     for column in columns.split_whitespace() {
@@ -194,7 +197,7 @@ pub(super) fn table(columns: &str, rows: &[Value]) -> Result<MemTable> {
     MemTable::try_new(schema, vec![vec![batch]])
 }
 
-/// The rows of `pg_type`, arrays included.
+/// Returns the rows of `pg_type`, including array types.
 pub(super) fn types() -> Vec<Value> {
     let mut rows = Vec::new();
     for (oid, name, _, array, kind) in TYPES {
@@ -216,8 +219,8 @@ pub(super) fn types() -> Vec<Value> {
     rows
 }
 
-/// One object out of two.
-pub(super) fn with(mut row: Value, more: &Value) -> Value {
+/// Merges two JSON objects.
+pub(super) fn merge_objects(mut row: Value, more: &Value) -> Value {
     if let (Value::Object(row), Value::Object(more)) = (&mut row, more) {
         row.extend(Map::clone(more));
     }

@@ -1,40 +1,43 @@
-//! Values in the formats of the PostgreSQL protocol: text and binary, by type.
+//! Encodes and decodes values in the text and binary formats of the PostgreSQL wire protocol.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "what has no form of its own is a text")]
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "types without a dedicated format are treated as text"
+)]
 
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
-use node_lake::sql::protocol::{Column, Holds};
+use node_lake::sql::protocol::{Column, ResultColumnType};
 use pgwire::api::Type;
 use pgwire::api::portal::Format;
 use pgwire::api::results::{FieldFormat, FieldInfo};
 use pgwire::messages::data::DataRow;
 use serde_json::Value;
 
-/// Days and microseconds from 1970 to 2000, where PostgreSQL begins to count.
+/// The offset from 1970 to the PostgreSQL epoch (2000), in days and in microseconds.
 const DAYS_TO_2000: i64 = 10_957;
 const MICROS_TO_2000: i64 = DAYS_TO_2000 * 86_400 * 1_000_000;
 
-/// The type of a column.
-pub(super) const fn type_of(holds: Holds) -> Type {
+/// Returns the PostgreSQL type of a column.
+pub(super) const fn type_of(holds: ResultColumnType) -> Type {
     match holds {
-        Holds::Text => Type::TEXT,
-        Holds::Whole => Type::INT8,
-        Holds::Number => Type::FLOAT8,
-        Holds::Time => Type::TIMESTAMPTZ,
-        Holds::Date => Type::DATE,
-        Holds::Truth => Type::BOOL,
+        ResultColumnType::Text => Type::TEXT,
+        ResultColumnType::Whole => Type::INT8,
+        ResultColumnType::Number => Type::FLOAT8,
+        ResultColumnType::Time => Type::TIMESTAMPTZ,
+        ResultColumnType::Date => Type::DATE,
+        ResultColumnType::Truth => Type::BOOL,
     }
 }
 
-/// The type of a parameter that the engine found out.
+/// Returns the PostgreSQL type of a parameter whose type the engine inferred.
 pub(super) fn type_of_data(kind: &DataType) -> Type {
     match kind {
         DataType::Interval(IntervalUnit::MonthDayNano) => Type::INTERVAL,
-        kind => type_of(crate::answer::holds(kind)),
+        kind => type_of(crate::results::column_kind(kind)),
     }
 }
 
-/// The description of columns.
+/// Builds the field descriptions of the columns.
 pub(super) fn fields(columns: &[Column], format: Option<&Format>) -> Vec<FieldInfo> {
     let format_of = |at: usize| match format {
         Some(Format::Individual(codes)) if at >= codes.len() => FieldFormat::Text,
@@ -47,7 +50,7 @@ pub(super) fn fields(columns: &[Column], format: Option<&Format>) -> Vec<FieldIn
     columns.iter().enumerate().map(field).collect()
 }
 
-/// A row; `None` if a value cannot be represented in the requested format.
+/// Encodes a row. Returns `None` if a value cannot be represented in the requested format.
 pub(super) fn row(columns: &[Column], fields: &[FieldInfo], row: &[Value]) -> Option<DataRow> {
     let mut data = Vec::new();
     for ((column, field), value) in columns.iter().zip(fields).zip(row) {
@@ -66,11 +69,11 @@ pub(super) fn row(columns: &[Column], fields: &[FieldInfo], row: &[Value]) -> Op
     Some(DataRow::new(data.as_slice().into(), count))
 }
 
-fn text(holds: Holds, value: &Value) -> Option<Vec<u8>> {
+fn text(holds: ResultColumnType, value: &Value) -> Option<Vec<u8>> {
     let text = match value {
         Value::Null => return None,
         Value::Bool(truth) => if *truth { "t" } else { "f" }.to_owned(),
-        Value::String(time) if holds == Holds::Time => {
+        Value::String(time) if holds == ResultColumnType::Time => {
             time.replacen('T', " ", 1).replace('Z', "+00")
         }
         Value::String(text) => text.clone(),
@@ -79,24 +82,24 @@ fn text(holds: Holds, value: &Value) -> Option<Vec<u8>> {
     Some(text.into_bytes())
 }
 
-fn binary(holds: Holds, value: &Value) -> Option<Vec<u8>> {
+fn binary(holds: ResultColumnType, value: &Value) -> Option<Vec<u8>> {
     if value.is_null() {
         return None;
     }
     let told = value.as_str().unwrap_or_default();
     Some(match holds {
-        Holds::Text => text(holds, value)?,
-        Holds::Whole => value.as_i64()?.to_be_bytes().into(),
-        Holds::Number => value.as_f64()?.to_be_bytes().into(),
-        Holds::Truth => vec![u8::from(value.as_bool()?)],
-        Holds::Time => {
+        ResultColumnType::Text => text(holds, value)?,
+        ResultColumnType::Whole => value.as_i64()?.to_be_bytes().into(),
+        ResultColumnType::Number => value.as_f64()?.to_be_bytes().into(),
+        ResultColumnType::Truth => vec![u8::from(value.as_bool()?)],
+        ResultColumnType::Time => {
             // A timestamp without a time zone is in UTC.
             let parse = chrono::DateTime::parse_from_rfc3339;
             let zoned = format!("{told}Z");
             let at = parse(told).or_else(|_| parse(&zoned)).ok()?.timestamp_micros();
             (at - MICROS_TO_2000).to_be_bytes().into()
         }
-        Holds::Date => {
+        ResultColumnType::Date => {
             let day = chrono::DateTime::parse_from_rfc3339(&format!("{told}T00:00:00Z")).ok()?;
             let days = day.timestamp().div_euclid(86_400) - DAYS_TO_2000;
             i32::try_from(days).ok()?.to_be_bytes().into()
@@ -104,13 +107,13 @@ fn binary(holds: Holds, value: &Value) -> Option<Vec<u8>> {
     })
 }
 
-/// A parameter as a question has it; `None`: it is not of its type.
+/// Converts a parameter to an SQL literal. Returns `None` if the value is not valid for its type.
 pub(super) fn literal(kind: &Type, format: FieldFormat, bytes: Option<&[u8]>) -> Option<String> {
     let Some(bytes) = bytes else { return Some("NULL".to_owned()) };
     let quoted = |text: &str| format!("'{}'", text.replace('\'', "''"));
     let told = match format {
         FieldFormat::Text => std::str::from_utf8(bytes).ok()?.to_owned(),
-        FieldFormat::Binary => told(kind, bytes)?,
+        FieldFormat::Binary => decode_binary_parameter(kind, bytes)?,
     };
     let is_number = || told.trim().parse::<f64>().is_ok_and(f64::is_finite);
     Some(match *kind {
@@ -137,8 +140,8 @@ pub(super) fn literal(kind: &Type, format: FieldFormat, bytes: Option<&[u8]>) ->
     })
 }
 
-/// A binary parameter in words.
-fn told(kind: &Type, bytes: &[u8]) -> Option<String> {
+/// Decodes a binary parameter into its text form.
+fn decode_binary_parameter(kind: &Type, bytes: &[u8]) -> Option<String> {
     Some(match *kind {
         Type::INT2 => i16::from_be_bytes(bytes.try_into().ok()?).to_string(),
         Type::INT4 => i32::from_be_bytes(bytes.try_into().ok()?).to_string(),

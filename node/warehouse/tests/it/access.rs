@@ -12,12 +12,12 @@ use node_auth::directory::{Account, Rights};
 use node_auth::policy::DEFAULT_POLICIES;
 use node_auth::security::Site;
 use node_auth::{Directory, Policies, Security};
-use node_env::Clock;
-use node_env::fake::SeededRng;
-use node_env::real::RealClock;
-use node_ingest::gateway::{Caller, Gateway};
-use node_ingest::hl7;
+use node_gateway::context::{Caller, Gateway};
+use node_hl7::message;
 use node_lake::tables;
+use schema_env::Clock;
+use schema_env::fake::SeededRng;
+use schema_env::real::RealClock;
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
@@ -51,7 +51,7 @@ fn subject(patient: &str) -> Value {
     json!({ "reference": format!("Patient/{patient}") })
 }
 
-fn result(id: &str, patient: &str, (code, value): (&str, u32)) -> Value {
+fn result(id: &str, patient: &str, code: &str, value: u32) -> Value {
     json!({ "resourceType": "Observation", "id": id, "status": "final", "subject": subject(patient),
         "code": { "coding": [{ "system": "http://loinc.org", "code": code }] },
         "effectiveDateTime": "2026-02-03T05:00:00Z", "valueQuantity": { "value": value } })
@@ -64,8 +64,9 @@ fn refusal(patient: &str, mut provision: Value) -> Value {
         "policyRule": { "text": "rules" }, "patient": subject(patient), "provision": provision })
 }
 
-/// `p0` to `p7`, named `Name0` to `Name7`, each with a weight and a diagnosis. `p0` refuses `rex`,
-/// `p1` refuses research, and `p2` has a labelled result and a labelled diagnosis.
+/// Patients `p0` to `p7`, named `Name0` to `Name7`, each with a weight and a diagnosis. `p0` denies
+/// access to `rex`, `p1` opts out of research, and `p2` has a result and a diagnosis with security
+/// labels.
 fn records() -> Vec<Value> {
     let condition = |id: &str, patient: &str, text: &str| {
         json!({ "resourceType": "Condition", "id": id, "subject": subject(patient),
@@ -75,7 +76,7 @@ fn records() -> Vec<Value> {
     for number in 0..8 {
         let (id, name) = (format!("p{number}"), json!([{ "family": format!("Name{number}") }]));
         records.push(json!({ "resourceType": "Patient", "id": id, "name": name }));
-        records.push(result(&format!("w{number}"), &id, ("29463-7", 60 + number)));
+        records.push(result(&format!("w{number}"), &id, "29463-7", 60 + number));
         records.push(condition(&format!("c{number}"), &id, "Backache"));
     }
     let rex =
@@ -84,7 +85,7 @@ fn records() -> Vec<Value> {
     records.extend([
         refusal("p0", json!({ "actor": [rex] })),
         refusal("p1", json!({ "purpose": [{ "system": system, "code": "HRESCH" }] })),
-        labelled(result("load", "p2", ("20447-9", 5000)), "R"),
+        labelled(result("load", "p2", "20447-9", 5000), "R"),
         labelled(condition("secret", "p2", "Canary"), "R"),
     ]);
     records
@@ -94,7 +95,7 @@ async fn store(node: &Node, resources: &[Value]) {
     for resource in resources {
         let text = |name: &str| resource[name].as_str().unwrap();
         let path = format!("/fhir/{}/{}", text("resourceType"), text("id"));
-        let (status, answer) = node.send(("PUT", &path), "TREAT", resource).await;
+        let (status, answer) = node.send("PUT", &path, "TREAT", resource).await;
         assert!(status < 300, "{answer}");
     }
 }
@@ -126,9 +127,9 @@ impl Hospital {
         };
         let tokens = USERS.into_iter().zip(&accounts).map(log_in).collect();
         let policies = Policies::new(&format!("{DEFAULT_POLICIES}{ANALYSTS}")).unwrap();
-        node.gateway.runtime.judge_by(Arc::new(policies));
+        node.gateway.runtime.set_policy_evaluator(Arc::new(policies));
         let gateway = Gateway { security: Some(security), ..node.gateway.clone() };
-        node.router = node_ingest::server::router(gateway, node.status.clone());
+        node.router = node_http::server::router(gateway, node.status.clone());
         Self { node, tokens }
     }
 
@@ -166,10 +167,10 @@ impl Hospital {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_form_of_query_shows_a_patient_who_refuses_the_caller() {
+async fn no_query_returns_a_patient_who_denies_the_caller_access() {
     let node = filled().await;
     let key = json!({ "query": "SELECT patient_key FROM patient WHERE patient_id = 'p0'" });
-    let (_, key) = node.send(("POST", "/api/v1/sql"), "TREAT", &key).await;
+    let (_, key) = node.send("POST", "/api/v1/sql", "TREAT", &key).await;
     let key = key["rows"][0][0].as_str().unwrap().to_owned();
     let hospital = Hospital::secure(node);
     for purpose in ["TREAT", "HOPERAT"] {
@@ -202,12 +203,12 @@ async fn no_form_of_query_shows_a_patient_who_refuses_the_caller() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refusal_holds_for_merged_records_and_earlier_versions() {
+async fn consent_denial_applies_to_merged_records_and_earlier_versions() {
     let node = filled().await;
     let names = json!({ "query": "SELECT family FROM patient WHERE family <= 'Name4' ORDER BY 1" });
-    let (_, before) = node.send(("POST", "/api/v1/sql"), "TREAT", &names).await;
+    let (_, before) = node.send("POST", "/api/v1/sql", "TREAT", &names).await;
     let merge = json!({ "retired": "p0" });
-    let (status, answer) = node.send(("POST", "/api/v1/patients/p3/merge"), "TREAT", &merge).await;
+    let (status, answer) = node.send("POST", "/api/v1/patients/p3/merge", "TREAT", &merge).await;
     assert_eq!(status, 200, "{answer}");
     let restricted =
         json!({ "resourceType": "Patient", "id": "p4", "name": [{ "family": "Name4" }] });
@@ -256,7 +257,7 @@ async fn research_omits_opt_outs_and_labels() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_caller_with_a_facility_reads_its_patients() {
+async fn a_caller_with_a_facility_reads_only_its_patients() {
     let node = filled().await;
     for (number, place) in [(1, "NORTH"), (2, "SOUTH")] {
         let admission = format!(
@@ -266,8 +267,9 @@ async fn a_caller_with_a_facility_reads_its_patients() {
              PV1|1|I|W2^R4^B1^{place}||||||||||||||||V{number}^^^{place}^VN\r"
         );
         let caller = Caller::unproven("mllp:t", "TREAT");
-        let received = Box::pin(hl7::receive(&node.gateway, &caller, admission.as_bytes(), "mllp"));
-        assert_eq!(received.await.disposition, hl7::Disposition::Accepted);
+        let received =
+            Box::pin(message::receive(&node.gateway, &caller, admission.as_bytes(), "mllp"));
+        assert_eq!(received.await.disposition, message::Disposition::Accepted);
     }
     let hospital = Hospital::secure(node);
     let query = "SELECT family FROM patient WHERE family LIKE 'Of%' OR family = 'Name2' ORDER BY 1";
@@ -332,7 +334,7 @@ async fn returned_rows_are_in_the_trails_of_their_patients_aud_1() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cohort_shows_only_what_its_query_would() {
+async fn a_cohort_returns_only_what_its_query_would() {
     let node = filled().await;
     let cohort = |id: &str, members: &[&str]| {
         let members: Vec<Value> =
@@ -371,7 +373,7 @@ async fn the_members_of_a_labelled_group_need_the_role() {
         .await;
     let query = "SELECT id, count(*) FROM view_group_member GROUP BY 1 ORDER BY 1";
     let (_, before) = node.sql("TREAT", query).await;
-    assert!(node.send(("DELETE", "/fhir/Group/gone"), "TREAT", &Value::Null).await.0 < 300);
+    assert!(node.send("DELETE", "/fhir/Group/gone", "TREAT", &Value::Null).await.0 < 300);
     let hospital = Hospital::secure(node);
     for purpose in ["TREAT", "HOPERAT"] {
         assert_eq!(hospital.rows(("dana", purpose), query).await, json!([["open", 2]]));
@@ -384,7 +386,7 @@ async fn the_members_of_a_labelled_group_need_the_role() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_labelled_stay_withholds_the_same_in_every_table() {
+async fn a_labelled_encounter_is_withheld_consistently_in_every_table() {
     let node = filled().await;
     let stay = json!({ "resourceType": "Encounter", "id": "e", "status": "finished",
         "class": { "code": "IMP" }, "subject": subject("p3"),
@@ -392,7 +394,7 @@ async fn a_labelled_stay_withholds_the_same_in_every_table() {
         "serviceProvider": { "reference": "Organization/NORTH" },
         "period": { "start": "2026-03-01T00:00:00Z", "end": "2026-03-05T00:00:00Z" } });
     let [mut named, mut during, mut merged] = [("named", "p3"), ("during", "p3"), ("merged", "p4")]
-        .map(|(id, of)| result(id, of, ("4548-4", 31)));
+        .map(|(id, of)| result(id, of, "4548-4", 31));
     let reference = json!({ "reference": "Encounter/e" });
     (named["encounter"], merged["encounter"]) = (reference.clone(), reference.clone());
     during["effectiveDateTime"] = json!("2026-03-02T00:00:00Z");
@@ -401,7 +403,7 @@ async fn a_labelled_stay_withholds_the_same_in_every_table() {
         "encounter": reference });
     store(&node, &[stay.clone(), named, during, merged, found]).await;
     let merge = json!({ "retired": "p3" });
-    assert_eq!(node.send(("POST", "/api/v1/patients/p4/merge"), "TREAT", &merge).await.0, 200);
+    assert_eq!(node.send("POST", "/api/v1/patients/p4/merge", "TREAT", &merge).await.0, 200);
     node.sql("TREAT", "SELECT 1").await;
     store(&node, &[labelled(stay, "R")]).await;
     let hospital = Hospital::secure(node);

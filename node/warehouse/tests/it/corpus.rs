@@ -1,5 +1,5 @@
-//! Patients of the corpus for whom the authors of EXM105 say which populations they belong to,
-//! taken in by a node as FHIR.
+//! Ingests the EXM105 test patients of the corpus into a node as FHIR, and compares their
+//! populations with those that the measure's authors expect.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -10,14 +10,15 @@ use serde_json::{Value, json};
 
 use crate::node::Node;
 
-/// What the measure looks at; the rest of the bundles is bills and examinations.
+/// The resource types that the measure uses. The rest of the bundles consists of bills and
+/// examinations.
 const TYPES: [&str; 4] = ["Patient", "Encounter", "Condition", "MedicationRequest"];
-/// The period of the reports ends when its last day begins.
+/// The reporting period ends at the start of 31 December, so the last day included is 30 December.
 const PERIOD: &str = "2019-01-01..2019-12-30";
-/// Initial population, numerator, denominator and those excluded, in stays.
+/// The number of encounters in the initial population, numerator, denominator and exclusions.
 type Counts = [u64; 4];
 
-/// The folder of the corpus, where there is one.
+/// Returns the corpus folder, if one is configured.
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
 #[expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
 fn corpus() -> Option<PathBuf> {
@@ -28,7 +29,7 @@ fn corpus() -> Option<PathBuf> {
     folder
 }
 
-/// The bundle of each patient, and what is expected of them, by the name of their file.
+/// Returns the bundle and the expected counts of each patient, by file name.
 fn patients(folder: PathBuf) -> BTreeMap<String, (Option<Value>, Option<Counts>)> {
     let folder = folder.join("fhir-measure-patients");
     let table = "EXM_105-8.2.000-expected-populations.tsv";
@@ -51,7 +52,7 @@ fn patients(folder: PathBuf) -> BTreeMap<String, (Option<Value>, Option<Counts>)
     found
 }
 
-/// A transaction with what the measure looks at, each under its own id.
+/// Builds a transaction with the resources that the measure uses, preserving their ids.
 fn transaction(bundle: &Value) -> Value {
     let resources = bundle["entry"].as_array().unwrap().iter().map(|entry| &entry["resource"]);
     let wanted = resources.filter(|one| TYPES.iter().any(|of| one["resourceType"] == *of));
@@ -69,7 +70,7 @@ fn transaction(bundle: &Value) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn patients_of_the_corpus_belong_where_its_authors_say() {
+async fn corpus_patients_are_in_the_expected_populations() {
     let Some(folder) = corpus() else { return };
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     let mut expected: BTreeMap<String, Counts> = BTreeMap::new();
@@ -77,7 +78,7 @@ async fn patients_of_the_corpus_belong_where_its_authors_say() {
     for (bundle, counts) in patients.values() {
         let (Some(bundle), Some(counts)) = (bundle, counts) else { continue };
         let transaction = transaction(bundle);
-        let (status, answer) = node.send(("POST", "/fhir"), "TREAT", &transaction).await;
+        let (status, answer) = node.send("POST", "/fhir", "TREAT", &transaction).await;
         assert_eq!(status, 200, "{answer}");
         let id = bundle["entry"][0]["resource"]["id"].as_str().unwrap();
         if *counts != [0; 4] {
@@ -92,7 +93,7 @@ async fn patients_of_the_corpus_belong_where_its_authors_say() {
          JOIN patient p ON p.patient_key = m.patient_key GROUP BY 1"
     );
     let (status, answer) =
-        node.send(("POST", "/api/v1/sql"), "HOPERAT", &json!({ "query": query })).await;
+        node.send("POST", "/api/v1/sql", "HOPERAT", &json!({ "query": query })).await;
     assert_eq!(status, 200, "{answer}");
     let counted = answer["rows"].as_array().unwrap().iter().map(|row| {
         let counts = std::array::from_fn(|at| row[at + 1].as_u64().unwrap());

@@ -1,4 +1,4 @@
-//! Questions for which only groups of enough people are shown, and ways around that.
+//! Small-group suppression, and attempts to bypass it.
 
 use node_lake::sql::protocol::{Answer, Question};
 use node_warehouse::engine::Engine;
@@ -15,7 +15,7 @@ async fn research(lake: &TempDir, query: &str) -> Result<Answer, WarehouseError>
 }
 
 #[tokio::test]
-async fn groups_of_few_people_are_left_out_and_counted() {
+async fn small_groups_are_suppressed_and_counted() {
     let lake = filled();
     // Ward A has six patients, ward B two.
     for (query, expected) in [
@@ -63,10 +63,10 @@ async fn groups_of_few_people_are_left_out_and_counted() {
 }
 
 #[tokio::test]
-async fn a_part_of_a_group_is_no_way_to_one_person() {
+async fn an_aggregate_over_part_of_a_group_reveals_no_individual() {
     let lake = filled();
     for query in [
-        // All are eight, but these values are of one or two.
+        // The table has eight patients, but these values come from only one or two.
         "SELECT count(*) FILTER (WHERE unit = 'B') FROM stay",
         "SELECT count(CASE WHEN unit = 'B' THEN 1 END) FROM stay",
         "SELECT avg(value) FILTER (WHERE value = 67) FROM observation",
@@ -84,7 +84,7 @@ async fn a_part_of_a_group_is_no_way_to_one_person() {
 }
 
 #[tokio::test]
-async fn ways_around_are_refused() {
+async fn attempts_to_bypass_suppression_are_denied() {
     let lake = filled();
     for query in [
         "SELECT * FROM stay",
@@ -136,7 +136,7 @@ async fn ways_around_are_refused() {
 }
 
 #[tokio::test]
-async fn a_failure_tells_no_value() {
+async fn an_error_message_reveals_no_value() {
     let lake = filled();
     let query = "SELECT CAST(value_text AS BIGINT), count(*) FROM observation GROUP BY 1";
     let error = research(&lake, query).await.unwrap_err().to_string();
@@ -144,7 +144,7 @@ async fn a_failure_tells_no_value() {
 }
 
 #[tokio::test]
-async fn a_difference_within_one_query_reveals_nobody() {
+async fn a_difference_within_one_query_reveals_no_individual() {
     let lake = filled();
     for query in [
         "SELECT sum(value) - sum(value) FILTER (WHERE value < 100) FROM observation",
@@ -162,13 +162,13 @@ async fn a_difference_within_one_query_reveals_nobody() {
 }
 
 #[tokio::test]
-async fn a_difference_between_queries_reveals_nobody() {
+async fn a_difference_between_queries_reveals_no_individual() {
     let lake = filled();
     let engine = Engine::open(lake.path(), 256, 2).unwrap();
     let is_shown = async |principal: &str, query: &str, version| {
         let (principal, people_a_group_min) = (principal.to_owned(), Some(5));
         let asked = Question { principal, people_a_group_min, version, ..question(query) };
-        !engine.ask(&asked).await.unwrap().rows.is_empty()
+        !engine.run_query(&asked).await.unwrap().rows.is_empty()
     };
     let all = "SELECT sum(value) FROM observation";
     let most = "SELECT avg(value + 1) FROM observation WHERE value < 100";
@@ -197,7 +197,7 @@ async fn a_subquery_for_each_person_does_not_disguise_a_difference() {
         let engine = Engine::open(lake.path(), 256, 2).unwrap();
         let is_shown = async |query: &str| {
             let asked = Question { people_a_group_min: Some(5), ..question(query) };
-            !engine.ask(&asked).await.unwrap().rows.is_empty()
+            !engine.run_query(&asked).await.unwrap().rows.is_empty()
         };
         assert!(is_shown(&all).await, "{function}");
         assert!(

@@ -1,4 +1,4 @@
-//! The warehouse as people, nodes and their tools ask it.
+//! Integration tests of the warehouse as used by people, nodes and SQL clients.
 
 #![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
 

@@ -1,5 +1,5 @@
-//! Measures and registries: people for whom the answer is known, and the same for a purpose that
-//! may see groups only.
+//! Tests measures and registries on patients with known results, including under a purpose of use
+//! that is limited to aggregates.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,7 +15,7 @@ use crate::ward::{ask, question, rows};
 const FLAGS: [(&str, &str); 3] =
     [("is_numerator", "numerator"), ("is_excluded", "excluded"), ("is_excepted", "excepted")];
 
-/// Which population each row of a measure belongs to, by person.
+/// Returns the population of each row of a measure, by patient.
 fn populations(rows: Vec<Vec<Value>>) -> Expected {
     let mut found = Expected::new();
     for row in rows {
@@ -31,12 +31,12 @@ fn populations(rows: Vec<Vec<Value>>) -> Expected {
     found
 }
 
-/// A question for a purpose without names, where groups of one are enough.
+/// Builds a query for a purpose of use that hides identities, with a minimum group size of one.
 fn grouped(query: &str) -> Question {
     Question { people_a_group_min: Some(1), ..question(query) }
 }
 
-/// Asks a measure about its people; how many there are.
+/// Checks a measure against its test patients and returns the number of patients.
 async fn check(measure: &Definition) -> usize {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/measures");
     let text = std::fs::read_to_string(folder.join(format!("{}.txt", measure.name))).unwrap();
@@ -50,7 +50,7 @@ async fn check(measure: &Definition) -> usize {
     let found = populations(rows(&lake, &query).await);
     expected.retain(|_, populations| populations != &["nobody"]);
     assert_eq!(found, expected, "{}", measure.name);
-    // For research the same question is allowed, as long as it is about groups.
+    // The same query is allowed for research, provided that it aggregates.
     let of_all = format!("SELECT count(*) FROM {function}(2026) WHERE is_numerator LIMIT 0");
     let answer = ask(&lake, grouped(&of_all)).await;
     answer.unwrap_or_else(|error| panic!("{}: {error}", measure.name));
@@ -58,7 +58,7 @@ async fn check(measure: &Definition) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_belong_to_the_populations_that_were_worked_out_by_hand() {
+async fn patients_are_in_the_expected_populations() {
     let all = measures::built_in().iter().filter(|one| one.kind == Kind::Measure);
     let asked: Vec<_> = all.map(|measure| tokio::spawn(check(measure))).collect();
     let mut checked = 0;
@@ -81,7 +81,7 @@ seen-long-ago: born 1950-01-01 male is x
 ";
 
 #[tokio::test]
-async fn a_registry_has_whoever_is_ill_among_those_who_were_seen() {
+async fn a_registry_lists_seen_patients_who_have_the_condition() {
     let (lake, _) = written(ILL);
     let query = "SELECT patient_key, is_numerator, age, sex, postal_code \
                  FROM registry_diabetes('2026') ORDER BY 1";
@@ -97,7 +97,7 @@ async fn a_registry_has_whoever_is_ill_among_those_who_were_seen() {
 }
 
 #[tokio::test]
-async fn a_purpose_without_names_sees_nobody_alone() {
+async fn a_purpose_that_hides_identities_cannot_list_individuals() {
     let (lake, _) = written(ILL);
     for query in [
         "SELECT patient_key FROM registry_diabetes('2026')",
@@ -114,7 +114,7 @@ async fn a_purpose_without_names_sees_nobody_alone() {
 }
 
 #[tokio::test]
-async fn what_is_no_measure_or_no_period_is_told() {
+async fn an_unknown_measure_or_invalid_period_is_reported() {
     let (lake, _) = written(ILL);
     for (query, expected) in BTreeMap::from([
         (

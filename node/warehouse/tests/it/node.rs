@@ -1,5 +1,4 @@
-//! A node that is asked in SQL: what was acknowledged is in the answer, and each question is in the
-//! audit log.
+//! SQL queries through a node: results include all acknowledged writes, and every query is audited.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,18 +10,18 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
 use http_body_util::BodyExt;
-use node_env::Offload;
-use node_env::fake::SeededRng;
-use node_env::real::{RealClock, RealDisk};
-use node_ingest::gateway::Gateway;
-use node_ingest::http::NodeStatus;
-use node_ingest::limits::IngestLimits;
-use node_ingest::server::router;
+use node_gateway::config::IngestLimits;
+use node_gateway::context::Gateway;
+use node_http::server::router;
+use node_lake::cdc::{Harvester, LakeLayout, refresh_channel};
 use node_lake::files::Files;
-use node_lake::harvest::{Harvester, Places, freshener};
-use node_lake::sql::program::{Installed, StartWarehouse};
+use node_lake::sql::program::{InstalledProgram, StartWarehouse};
 use node_lake::sql::warehouse::Warehouse;
 use node_lake::sql::web::paths;
+use node_rest::NodeStatus;
+use schema_env::Offload;
+use schema_env::fake::SeededRng;
+use schema_env::real::{RealClock, RealDisk};
 use schema_types::audit::AuditOutcome;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::TenantId;
@@ -53,17 +52,17 @@ impl Node {
             rng: Arc::new(SeededRng::new(1)),
             offload: Offload::Pool,
             security: None,
-            registry: Arc::default(),
+            shared: Arc::default(),
         };
         let folder = TempDir::new().unwrap();
         let files = Files::new(Arc::new(RealDisk), folder.path());
-        let places = Places { lake: files, views: None, models: None, has_omop: true };
+        let places = LakeLayout { lake: files, views: None, models: None, has_omop: true };
         let harvester = Harvester::open(gateway.clone(), places.clone(), 24).await.unwrap();
-        let (fresh, mut asked) = freshener();
+        let (fresh, mut asked) = refresh_channel();
         tokio::spawn(async move { harvester.run(&mut asked, std::future::pending()).await });
         let program = program.map(|program| {
             let (program, lake) = (PathBuf::from(program), folder.path().to_path_buf());
-            Arc::new(Installed { program, lake, memory_mb: 64, threads: 2 }) as _
+            Arc::new(InstalledProgram { program, lake, memory_mb: 64, threads: 2 }) as _
         });
         let program: Option<Arc<dyn StartWarehouse>> = program;
         let warehouse = Arc::new(Warehouse::new(program, fresh));
@@ -75,7 +74,8 @@ impl Node {
 
     pub(crate) async fn send(
         &self,
-        (method, path): (&str, &str),
+        method: &str,
+        path: &str,
         purpose: &str,
         body: &Value,
     ) -> (u16, Value) {
@@ -93,10 +93,10 @@ impl Node {
     }
 
     pub(crate) async fn sql(&self, purpose: &str, query: &str) -> (u16, Value) {
-        self.send(("POST", "/api/v1/sql"), purpose, &json!({ "query": query })).await
+        self.send("POST", "/api/v1/sql", purpose, &json!({ "query": query })).await
     }
 
-    /// What the audit log has about questions.
+    /// Returns the operation and outcome of each query in the audit log.
     pub(crate) async fn questions(&self) -> Vec<(String, AuditOutcome)> {
         let snapshot = self.gateway.runtime.snapshot().await.unwrap();
         let desk = self.gateway.facility("query");
@@ -106,7 +106,7 @@ impl Node {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_tables_of_omop_follow_what_is_stored() {
+async fn omop_tables_reflect_stored_resources() {
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     let subject = json!({ "reference": "Patient/p1" });
     let code = |system: &str, code: &str| json!({ "coding": [{ "system": system, "code": code }] });
@@ -115,7 +115,7 @@ async fn the_tables_of_omop_follow_what_is_stored() {
         json!({ "resourceType": "Encounter", "id": "e1", "status": "finished", "subject": subject,
             "class": { "code": "IMP" },
             "period": { "start": "2026-02-03T04:00:00Z", "end": "2026-02-05T04:00:00Z" } }),
-        // Only its visit has a date.
+        // This condition has no date. Only its encounter has one.
         json!({ "resourceType": "Condition", "id": "c1", "subject": subject,
             "encounter": { "reference": "Encounter/e1" },
             "code": code("http://hl7.org/fhir/sid/icd-10", "I10") }),
@@ -127,7 +127,7 @@ async fn the_tables_of_omop_follow_what_is_stored() {
     for resource in &resources {
         let text = |name: &str| resource[name].as_str().unwrap().to_owned();
         let path = format!("/fhir/{}/{}", text("resourceType"), text("id"));
-        let (status, answer) = node.send(("PUT", &path), "TREAT", resource).await;
+        let (status, answer) = node.send("PUT", &path, "TREAT", resource).await;
         assert_eq!(status, 201, "{answer}");
     }
     let told = "SELECT year_of_birth, condition_source_value, condition_start_date, \
@@ -136,20 +136,20 @@ async fn the_tables_of_omop_follow_what_is_stored() {
                 LEFT JOIN omop_measurement m ON m.person_id = p.person_id";
     let (status, answer) = node.sql("HOPERAT", told).await;
     assert_eq!((status, &answer["rows"]), (200, &json!([[1961, "I10", "2026-02-03", 72.0]])));
-    let (status, answer) = node.send(("DELETE", "/fhir/Observation/o1"), "TREAT", &json!({})).await;
+    let (status, answer) = node.send("DELETE", "/fhir/Observation/o1", "TREAT", &json!({})).await;
     assert!(status < 300, "{answer}");
     let (_, answer) = node.sql("HOPERAT", "SELECT count(*) FROM omop_measurement").await;
     assert_eq!(answer["rows"], json!([[0]]), "{answer}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_acknowledged_is_in_the_answer_and_in_the_audit_log() {
+async fn queries_include_acknowledged_writes_and_are_audited() {
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     for number in 0..2 {
         let identifier = json!([{ "system": "urn:test", "value": format!("N{number}") }]);
         let name = json!([{ "family": "Canary" }]);
         let patient = json!({ "resourceType": "Patient", "identifier": identifier, "name": name });
-        let (status, answer) = node.send(("POST", "/fhir/Patient"), "TREAT", &patient).await;
+        let (status, answer) = node.send("POST", "/fhir/Patient", "TREAT", &patient).await;
         assert_eq!(status, 201, "{answer}");
         let query = "SELECT count(*) AS people FROM patient WHERE family = 'Canary'";
         let (status, answer) = node.sql("HOPERAT", query).await;
@@ -176,14 +176,14 @@ async fn what_was_acknowledged_is_in_the_answer_and_in_the_audit_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_past_is_asked_by_version_or_time() {
+async fn past_data_can_be_queried_by_version_or_time() {
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     let patient = json!({ "resourceType": "Patient", "name": [{ "family": "Canary" }] });
-    node.send(("POST", "/fhir/Patient"), "TREAT", &patient).await;
+    node.send("POST", "/fhir/Patient", "TREAT", &patient).await;
     let ask = async |more: Value| {
         let mut question = json!({ "query": "SELECT count(*) FROM patient", "limit": 5 });
         question.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-        node.send(("POST", "/api/v1/sql"), "HOPERAT", &question).await
+        node.send("POST", "/api/v1/sql", "HOPERAT", &question).await
     };
     let (_, newest) = ask(json!({})).await;
     assert_eq!(newest["rows"], json!([[1]]), "{newest}");
@@ -196,14 +196,14 @@ async fn the_past_is_asked_by_version_or_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_purpose_without_names_sees_neither_their_table_nor_the_day() {
+async fn purpose_hiding_identities_sees_no_patient_table_or_day_view() {
     let node = Node::start(None).await;
     for (purpose, has_people, status) in [("HOPERAT", true, 200), ("HRESCH", false, 403)] {
-        let (_, known) = node.send(("GET", "/api/v1/sql/tables"), purpose, &json!({})).await;
+        let (_, known) = node.send("GET", "/api/v1/sql/tables", purpose, &json!({})).await;
         let tables = known["tables"].as_array().unwrap();
         assert!(tables.iter().any(|table| table["name"] == "stay"), "{known}");
         assert_eq!(tables.iter().any(|table| table["name"] == "patient"), has_people);
-        let (told, day) = node.send(("GET", "/api/v1/day"), purpose, &json!({})).await;
+        let (told, day) = node.send("GET", "/api/v1/day", purpose, &json!({})).await;
         assert_eq!(told, status, "{day}");
     }
     let expected = [AuditOutcome::Done, AuditOutcome::Denied(ErrorCode::PurposeRefused)];
@@ -213,7 +213,7 @@ async fn a_purpose_without_names_sees_neither_their_table_nor_the_day() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_the_program_says_so() {
+async fn a_node_reports_a_missing_warehouse_program() {
     for program in [None, Some("/nowhere/medulla-warehouse")] {
         let node = Node::start(program).await;
         let (status, answer) = node.sql("HOPERAT", "SELECT 1").await;
@@ -223,7 +223,7 @@ async fn a_node_without_the_program_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_merged_record_counts_for_whom_it_belongs_to() {
+async fn a_merged_record_counts_towards_the_surviving_patient() {
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     let subject = json!({ "reference": "Patient/second" });
     let code = json!({ "coding": [{ "system": "http://snomed.info/sct", "code": "44054006" }] });
@@ -242,7 +242,7 @@ async fn a_merged_record_counts_for_whom_it_belongs_to() {
     for resource in &written {
         let word = |member: &str| resource[member].as_str().unwrap();
         let path = format!("/fhir/{}/{}", word("resourceType"), word("id"));
-        let (status, answer) = node.send(("PUT", &path), "TREAT", resource).await;
+        let (status, answer) = node.send("PUT", &path, "TREAT", resource).await;
         assert_eq!(status, 201, "{answer}");
     }
     let query = "SELECT p.patient_id, r.is_numerator, r.sex, r.postal_code \
@@ -263,7 +263,7 @@ async fn a_merged_record_counts_for_whom_it_belongs_to() {
             { "name": "source-patient", "valueReference": reference(retired) },
             { "name": "target-patient", "valueReference": reference(id) },
         ] });
-        let (status, answer) = node.send(("POST", "/fhir/Patient/$merge"), "HOPERAT", &merge).await;
+        let (status, answer) = node.send("POST", "/fhir/Patient/$merge", "HOPERAT", &merge).await;
         assert_eq!(status, 200, "{answer}");
         let (_, answer) = node.sql("HOPERAT", query).await;
         assert_eq!(answer["rows"], json!([person]), "{answer}");

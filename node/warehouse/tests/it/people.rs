@@ -1,20 +1,23 @@
-//! People of `tests/measures`, written into a lake as a node writes them.
+//! Writes the test patients in `tests/measures` to a lake, in the same way as a node.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use node_lake::lake::{Lake, Plan};
-use node_lake::rows::{Cell, Day, Row};
+use node_lake::date::Day;
+use node_lake::files::Files;
+use node_lake::lake::Lake;
+use node_lake::position::Plan;
+use node_lake::rows::{Cell, Row};
 use node_lake::table::TableChange;
+use node_lake::tables;
 use node_lake::views::{self, ViewTable};
-use node_lake::{files::Files, tables};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::ward::{hour, row};
 
-/// Whom a file has, each with the populations that they belong to.
+/// The patients in a file, each with the expected populations.
 pub(crate) type Expected = BTreeMap<String, Vec<String>>;
 
 fn system(name: &str) -> &str {
@@ -40,7 +43,7 @@ fn time(text: &str) -> Timestamp {
     Timestamp::from_unix_micros(micros)
 }
 
-/// Resources of a line, such as `visit IMP 2026-03-01 2026-03-10 principal I63.9`.
+/// Builds the resources for a line such as `visit IMP 2026-03-01 2026-03-10 principal I63.9`.
 fn resources(id: &str, words: &[&str]) -> Vec<Value> {
     let word = |at: usize| words.get(at).copied().filter(|word| *word != "-");
     let after = |name: &str| {
@@ -109,7 +112,7 @@ fn resources(id: &str, words: &[&str]) -> Vec<Value> {
     }
 }
 
-/// What the lake has of a measured value: `result 4548-4 9.1 % 2026-03-01`.
+/// Builds the lake row for a measurement such as `result 4548-4 9.1 % 2026-03-01`.
 fn value(key: i64, person: &str, words: &[&str]) -> Row {
     let number = words[2].parse().ok();
     let text = match number {
@@ -126,7 +129,7 @@ fn value(key: i64, person: &str, words: &[&str]) -> Row {
         ("value_text", Cell::text(text)),
         ("unit", number.map_or(Cell::Empty, |_| Cell::text(words[3]))),
     ];
-    row(&tables::observation(), (at, key), person, &said)
+    row(&tables::observation(), at, key, person, &said)
 }
 
 fn person(key: i64, name: &str, words: &[&str]) -> Row {
@@ -138,10 +141,10 @@ fn person(key: i64, name: &str, words: &[&str]) -> Row {
         ("postal_code", Cell::text("89073")),
         ("is_deceased", Cell::Flag(false)),
     ];
-    row(&tables::person(), (hour(0, 0), key), name, &said)
+    row(&tables::person(), hour(0, 0), key, name, &said)
 }
 
-fn viewed(views: &[ViewTable], (key, person): (i64, &str), resource: &Value) -> Vec<(String, Row)> {
+fn viewed(views: &[ViewTable], key: i64, person: &str, resource: &Value) -> Vec<(String, Row)> {
     let of_type = views.iter().filter(|view| resource["resourceType"] == view.resource());
     let rows = of_type.flat_map(|view| {
         let rows = view.rows(resource).unwrap().into_iter();
@@ -154,7 +157,7 @@ fn viewed(views: &[ViewTable], (key, person): (i64, &str), resource: &Value) -> 
     rows.map(row).collect()
 }
 
-/// A lake with the people of a text.
+/// Creates a lake with the patients described in `text`.
 pub(crate) fn written(text: &str) -> (TempDir, Expected) {
     let folder = TempDir::new().unwrap();
     let views = views::all(None);
@@ -176,7 +179,7 @@ pub(crate) fn written(text: &str) -> (TempDir, Expected) {
             add("observation", value(key, &name, &words));
         } else {
             for (number, resource) in (0..).zip(resources(&key.to_string(), &words)) {
-                let rows = viewed(&views, (key * 100 + number, &name), &resource);
+                let rows = viewed(&views, key * 100 + number, &name, &resource);
                 rows.into_iter().for_each(|(table, row)| add(&table, row));
             }
         }
@@ -186,9 +189,9 @@ pub(crate) fn written(text: &str) -> (TempDir, Expected) {
 }
 
 fn write(folder: &Path, views: Vec<ViewTable>, changes: BTreeMap<String, TableChange>) {
-    let files = Files::new(std::sync::Arc::new(node_env::real::RealDisk), folder);
+    let files = Files::new(std::sync::Arc::new(schema_env::real::RealDisk), folder);
     let shapes = tables::all().into_iter().chain(views.into_iter().map(|view| view.shape));
-    let now = (&node_env::real::RealRng as _, hour(0, 0));
+    let now = (&schema_env::real::RealRng as _, hour(0, 0));
     let mut lake = Lake::open(files, shapes.collect(), now, 24).unwrap();
     lake.begin(Plan { number: 1, version: 100, ..Plan::default() }).unwrap();
     lake.write(changes, hour(0, 1)).unwrap();

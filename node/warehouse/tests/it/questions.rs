@@ -1,13 +1,13 @@
-//! Answers, versions, and what is refused.
+//! Query results, versions and rejected statements.
 
-use node_lake::sql::protocol::{Holds, Question};
+use node_lake::sql::protocol::{Question, ResultColumnType};
 use schema_types::error_code::ErrorCode;
 use serde_json::json;
 
 use crate::ward::{ask, filled, question, rows};
 
 #[tokio::test]
-async fn tables_answer_by_their_names() {
+async fn tables_are_queried_by_name() {
     let lake = filled();
     let query = "SELECT unit_of_care AS ward, count(*) AS values, avg(value) AS mean \
                  FROM observation WHERE code = '8867-4' AND unit_of_care IS NOT NULL \
@@ -18,7 +18,7 @@ async fn tables_answer_by_their_names() {
         [[json!("A"), json!(18), json!(62.5)], [json!("B"), json!(6), json!(66.5)]]
     );
     let holds: Vec<_> = answer.columns.iter().map(|column| column.holds).collect();
-    assert_eq!(holds, [Holds::Text, Holds::Whole, Holds::Number]);
+    assert_eq!(holds, [ResultColumnType::Text, ResultColumnType::Whole, ResultColumnType::Number]);
     assert_eq!(answer.version, 200);
     let joined = "SELECT p.family FROM patient p JOIN stay s ON s.patient_key = p.patient_key \
                   WHERE s.unit = 'B' ORDER BY 1";
@@ -26,7 +26,7 @@ async fn tables_answer_by_their_names() {
 }
 
 #[tokio::test]
-async fn days_and_times_choose_the_same_rows() {
+async fn day_and_timestamp_filters_select_the_same_rows() {
     let lake = filled();
     let by_day = "SELECT count(*), min(day) FROM observation WHERE day = '2026-01-02'";
     assert_eq!(rows(&lake, by_day).await, [[json!(8), json!("2026-01-02")]]);
@@ -39,7 +39,7 @@ async fn days_and_times_choose_the_same_rows() {
 }
 
 #[tokio::test]
-async fn all_tables_are_of_one_version() {
+async fn all_tables_are_read_at_the_same_version() {
     let lake = filled();
     let count = "SELECT count(*) FROM observation";
     let at = |version| Question { version: Some(version), ..question(count) };
@@ -56,7 +56,7 @@ async fn all_tables_are_of_one_version() {
 }
 
 #[tokio::test]
-async fn nothing_but_a_select_is_answered() {
+async fn only_select_statements_are_accepted() {
     let lake = filled();
     for refused in [
         "CREATE TABLE x AS SELECT 1",
@@ -82,7 +82,7 @@ async fn nothing_but_a_select_is_answered() {
 }
 
 #[tokio::test]
-async fn errors_say_where_and_what_was_meant() {
+async fn errors_give_the_position_and_suggest_names() {
     let lake = filled();
     for (wrong, told) in [
         (
@@ -97,7 +97,7 @@ async fn errors_say_where_and_what_was_meant() {
         assert_eq!(ask(&lake, question(wrong)).await.unwrap_err().to_string(), told);
     }
     let error = ask(&lake, question("SELECT (1 FROM stay")).await.unwrap_err().to_string();
-    assert!(error.starts_with("this cannot be read: "), "{error}");
+    assert!(error.starts_with("cannot parse the statement: "), "{error}");
     assert!(error.contains("Line: 1"), "{error}");
     let hidden = Question {
         hidden_areas: vec!["people".to_owned()],
@@ -108,7 +108,7 @@ async fn errors_say_where_and_what_was_meant() {
 }
 
 #[tokio::test]
-async fn answers_are_cut_where_asked() {
+async fn results_are_truncated_at_the_row_limit() {
     let lake = filled();
     let asked = Question { rows_max: 10, ..question("SELECT row_key FROM observation") };
     let answer = ask(&lake, asked).await.unwrap();

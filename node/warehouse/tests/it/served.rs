@@ -1,4 +1,4 @@
-//! The program as a node has it: lines in, lines out.
+//! Tests the warehouse program through the line-based protocol that a node uses.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -28,7 +28,7 @@ fn start(lake: &std::path::Path, memory_mb: &str) -> Child {
 }
 
 #[test]
-fn a_heavy_question_fails_and_the_next_one_is_answered() {
+fn an_expensive_query_fails_and_the_next_one_succeeds() {
     let lake = filled();
     let mut program = start(lake.path(), "16");
     let mut to = program.stdin.take().unwrap();
@@ -58,7 +58,7 @@ fn a_heavy_question_fails_and_the_next_one_is_answered() {
 }
 
 #[test]
-fn people_ask_from_the_command_line() {
+fn queries_run_from_the_command_line() {
     let lake = filled();
     let asked = |arguments: &[&str]| {
         let output = Command::new(PROGRAM).arg("sql").args(arguments).output().unwrap();

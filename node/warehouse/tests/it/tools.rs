@@ -1,22 +1,22 @@
-//! Tools that speak to a PostgreSQL server: what each asks when it connects, as its source or its
-//! log has it, and questions with parameters.
+//! Compatibility with PostgreSQL clients: the queries that each sends on connecting (taken from its
+//! source or log), and parameterised queries.
 
 use std::net::SocketAddr;
 
-use node_lake::sql::limits::ANSWER_ROWS_MAX;
+use node_lake::sql::limits::RESULT_ROWS_MAX;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 use crate::node::Node;
 
-/// A node, its warehouse, and a server for tools before them.
+/// Starts a node, its warehouse and a PostgreSQL listener in front of them.
 async fn server() -> (Node, SocketAddr) {
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     let name = json!([{ "family": "Canary" }]);
     let identifier = json!([{ "system": "urn:test", "value": "N1" }]);
     let patient = json!({ "resourceType": "Patient", "identifier": identifier, "name": name });
-    let (status, answer) = node.send(("POST", "/fhir/Patient"), "TREAT", &patient).await;
+    let (status, answer) = node.send("POST", "/fhir/Patient", "TREAT", &patient).await;
     assert_eq!(status, 201, "{answer}");
     let http = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", http.local_addr().unwrap());
@@ -37,7 +37,7 @@ async fn connect(address: SocketAddr, database: &str) -> Result<Client, tokio_po
     Ok(client)
 }
 
-/// The rows of a text with one or more statements.
+/// Runs one or more statements and returns the rows.
 async fn rows(client: &Client, asked: &str) -> Vec<Vec<Option<String>>> {
     let told = client.simple_query(asked).await;
     let told = told.unwrap_or_else(|error| panic!("{asked}\n{error:?}"));
@@ -49,7 +49,7 @@ async fn rows(client: &Client, asked: &str) -> Vec<Vec<Option<String>>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_tool_gets_past_its_start() {
+async fn the_startup_queries_of_each_client_succeed() {
     let (_node, address) = server().await;
     let client = connect(address, "hoperat").await.unwrap();
     let mut missing = Vec::new();
@@ -74,7 +74,7 @@ async fn each_tool_gets_past_its_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn questions_have_parameters_and_types() {
+async fn queries_support_parameters_and_types() {
     let (node, address) = server().await;
     let client = connect(address, "HOPERAT").await.unwrap();
     let query = "SELECT family, count(*) AS people, CAST(1.5 AS DOUBLE PRECISION), \
@@ -104,7 +104,7 @@ async fn the_database_is_the_purpose_of_use() {
     let (_node, address) = server().await;
     let error = connect(address, "postgres").await.err().unwrap();
     let told = error.as_db_error().unwrap().message().to_owned();
-    assert!(told.contains("the name of the database is the purpose of use"), "{told}");
+    assert!(told.contains("the database name must be a purpose of use"), "{told}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,7 +112,7 @@ async fn a_result_is_complete_or_an_error_in_both_protocols() {
     let (_node, address) = server().await;
     let client = connect(address, "HOPERAT").await.unwrap();
     let series = |rows: usize| format!("SELECT * FROM generate_series(1, {rows})");
-    assert_eq!(rows(&client, &series(ANSWER_ROWS_MAX)).await.len(), ANSWER_ROWS_MAX);
+    assert_eq!(rows(&client, &series(RESULT_ROWS_MAX)).await.len(), RESULT_ROWS_MAX);
     let unsupported = [
         "SELECT no_such_function(relname) FROM pg_class",
         "SELECT no_such_column FROM pg_attribute WHERE attnum = 1",
@@ -123,7 +123,7 @@ async fn a_result_is_complete_or_an_error_in_both_protocols() {
         "SELECT no_such_function(1)",
     ];
     let failing = unsupported.map(|query| (query.to_owned(), "0A000"));
-    for (query, state) in failing.into_iter().chain([(series(ANSWER_ROWS_MAX + 1), "54000")]) {
+    for (query, state) in failing.into_iter().chain([(series(RESULT_ROWS_MAX + 1), "54000")]) {
         let simple = client.simple_query(&query).await.err();
         let extended = client.query(&query, &[]).await.err();
         for error in [simple, extended] {
@@ -185,7 +185,7 @@ const PSQL: Questions = &[
     ),
 ];
 
-/// Power BI brings Npgsql, which loads the types first.
+/// The queries of Npgsql, the driver in Power BI, which loads the types first.
 const NPGSQL: Questions = &[
     (
         "SELECT version();\n\nSELECT ns.nspname, t.oid, t.typname, t.typtype, t.typnotnull, \
@@ -238,7 +238,7 @@ const NPGSQL: Questions = &[
     ("DISCARD ALL", ""),
 ];
 
-/// Metabase, DBeaver and others bring pgjdbc.
+/// The queries of pgjdbc, the driver in Metabase, DBeaver and other clients.
 const JDBC: Questions = &[
     ("SET extra_float_digits = 3", ""),
     ("SET application_name = 'PostgreSQL JDBC Driver'", ""),
@@ -352,7 +352,7 @@ const SQLALCHEMY: Questions = &[
     ),
 ];
 
-/// Grafana's editor of questions.
+/// The queries of Grafana's query editor.
 const GRAFANA: Questions = &[
     ("SELECT current_setting('server_version_num')::int/100 as version", "1600"),
     (

@@ -1,24 +1,26 @@
-//! A small lake, written as a node writes it: two wards, eight patients, three days.
+//! A small test lake, written in the same way as by a node: two wards, eight patients, three days.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use node_env::real::{RealDisk, RealRng};
+use node_lake::date::Day;
 use node_lake::files::Files;
-use node_lake::lake::{Lake, Plan};
-use node_lake::rows::{Cell, Day, Row};
+use node_lake::lake::Lake;
+use node_lake::position::Plan;
+use node_lake::rows::{Cell, Row};
 use node_lake::shape::Shape;
 use node_lake::sql::protocol::{Answer, Question};
 use node_lake::table::TableChange;
 use node_lake::tables;
 use node_warehouse::engine::Engine;
 use node_warehouse::error::WarehouseError;
+use schema_env::real::{RealDisk, RealRng};
 use schema_types::time::Timestamp;
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// The first day, counted from 1970: 2026-01-01.
+/// The first day (2026-01-01), in days since 1970-01-01.
 const FIRST_DAY: i32 = 20_454;
 const MICROS_PER_HOUR: i64 = 3_600 * 1_000_000;
 
@@ -27,10 +29,11 @@ pub(crate) fn hour(day: i32, hour: i64) -> Timestamp {
     Timestamp::from_unix_micros(hours * MICROS_PER_HOUR)
 }
 
-/// A row that says something in some columns.
+/// Builds a row with values in the given columns only.
 pub(crate) fn row(
     shape: &Shape,
-    (at, key): (Timestamp, i64),
+    at: Timestamp,
+    key: i64,
     patient: &str,
     said: &[(&str, Cell)],
 ) -> Row {
@@ -63,7 +66,7 @@ pub(crate) fn filled() -> TempDir {
         let key = format!("p{number}");
         let ward = if number < 6 { "A" } else { "B" };
         let name = [("family", Cell::text(format!("Name{number}")))];
-        people.push(row(&tables::patient(), (hour(0, 0), number), &key, &name));
+        people.push(row(&tables::patient(), hour(0, 0), number, &key, &name));
         let encounter = Cell::text(format!("e{number}"));
         let stay = [
             ("unit", Cell::text(ward)),
@@ -71,7 +74,7 @@ pub(crate) fn filled() -> TempDir {
             ("start_at", Cell::Instant(hour(0, 1))),
             ("end_at", Cell::Instant(hour(0, 1 + number))),
         ];
-        stays.push(row(&tables::stay(), (hour(0, 1), number), &key, &stay));
+        stays.push(row(&tables::stay(), hour(0, 1), number, &key, &stay));
         for day in 0..3 {
             let at = hour(day, number);
             let whole = u8::try_from(number).unwrap();
@@ -83,26 +86,26 @@ pub(crate) fn filled() -> TempDir {
                 ("unit_of_care", Cell::text(ward)),
             ];
             let row_key = number * 10 + i64::from(day);
-            values.push(row(&tables::observation(), (at, row_key), &key, &pulse));
+            values.push(row(&tables::observation(), at, row_key, &key, &pulse));
         }
     }
     write(&mut lake, 100, vec![("patient", people), ("stay", stays), ("observation", values)]);
     let later = [("code", Cell::text("8867-4")), ("value", Cell::Number(200.0))];
-    let later = row(&tables::observation(), (hour(2, 20), 1000), "p7", &later);
+    let later = row(&tables::observation(), hour(2, 20), 1000, "p7", &later);
     write(&mut lake, 200, vec![("observation", vec![later])]);
     folder
 }
 
-/// A question without limits of its own.
+/// Builds a query with limits that are too high to matter.
 pub(crate) fn question(query: &str) -> Question {
     Question { query: query.to_owned(), rows_max: 1000, seconds_max: 60, ..Question::default() }
 }
 
 pub(crate) async fn ask(folder: &TempDir, asked: Question) -> Result<Answer, WarehouseError> {
-    Engine::open(folder.path(), 256, 2).unwrap().ask(&asked).await
+    Engine::open(folder.path(), 256, 2).unwrap().run_query(&asked).await
 }
 
-/// The rows of an answer.
+/// Runs a query and returns its rows.
 pub(crate) async fn rows(folder: &TempDir, query: &str) -> Vec<Vec<Value>> {
     ask(folder, question(query)).await.unwrap().rows
 }

@@ -1,4 +1,4 @@
-//! What nodes and shards have to do. What is not known is null, never 0.
+//! Load statistics of nodes and shards. Unknown values are null, never 0.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,27 +8,28 @@ use crate::value::{Number, Time};
 /// The load of a node in the last minute.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeLoad {
-    /// Its share of all accesses in the cluster, in percent; null if a node does not answer.
+    /// The node's share of all accesses in the cluster, in percent; null if any node does not
+    /// respond.
     pub share_percent: Option<Number>,
     /// Changes per second.
     pub changes_per_second: Number,
     /// Changes and reads per second.
     pub accesses_per_second: Number,
-    /// The measured period in seconds: about 60, less after a start.
+    /// The measurement period in seconds: about 60, or less shortly after startup.
     pub over_seconds: u64,
-    /// Processor time; 100 is one processor.
+    /// CPU usage in percent; 100 is one full core.
     pub processor_percent: Option<Number>,
-    /// Memory in use, bytes.
+    /// Memory in use, in bytes.
     pub memory_bytes: Option<u64>,
-    /// Time until changes were durable; null if there were none.
+    /// The commit latency; null if there were no changes.
     pub commit: Option<CommitTime>,
-    /// The last hour, a minute each, oldest first.
+    /// Per-minute statistics for the last hour, oldest first.
     pub minutes: Vec<NodeMinute>,
-    /// Waiting work.
+    /// The pending work.
     pub waiting: Waiting,
 }
 
-/// How long changes took until they were durable.
+/// The commit latency: the time until changes are durable.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CommitTime {
     /// The median, in milliseconds.
@@ -37,18 +38,18 @@ pub struct CommitTime {
     pub p99_ms: Number,
 }
 
-/// One minute of a node.
+/// A node's statistics for one minute.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeMinute {
-    /// When it ended.
+    /// The end of the minute.
     pub at: Time,
-    /// Processor time; 100 is one processor.
+    /// CPU usage in percent; 100 is one full core.
     pub processor_percent: Option<Number>,
-    /// Time until a change was durable; null when nothing changed.
+    /// The commit latency; null if there were no changes.
     pub commit: Option<CommitTime>,
 }
 
-/// Waiting work on a node.
+/// The pending work on a node.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Waiting {
@@ -56,15 +57,15 @@ pub struct Waiting {
     pub awake: u64,
     /// Commands in progress.
     pub commands: u64,
-    /// The limit of commands in progress.
+    /// The maximum number of commands in progress.
     pub commands_max: u64,
-    /// Messages between entities in transit.
+    /// Messages in transit between entities.
     pub messages: u64,
-    /// Commands refused as overload in the last minute.
+    /// Commands rejected because of overload in the last minute.
     pub turned_away: u64,
     /// Transactions in the last minute.
     pub commits: u64,
-    /// Changes and records in them.
+    /// The number of changes and records in those transactions.
     pub committed: u64,
 }
 

@@ -1,53 +1,53 @@
-//! What happened in a cluster and who asked for it, and requests that say why.
+//! The event history of a cluster and its shards, and requests that include a reason.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::value::Time;
 
-/// Something that happened to a shard.
+/// An event in the history of a shard.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ShardEvent {
-    /// When.
+    /// The time of the event.
     pub at: Time,
-    /// The event; more kinds may be added.
+    /// The kind of event. More kinds may be added.
     #[schemars(extend("examples" = ["given", "claimed", "opened", "released", "move-asked"]))]
     pub what: String,
-    /// The node that it is about.
+    /// The affected node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// The previous owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// The epoch of its ownership.
+    /// The ownership epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
-    /// Why, in the words of the control plane.
+    /// The cause, as reported by the control plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// The reason that was given.
+    /// The reason given in the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Who requested it; absent if the planner did.
+    /// The user who requested the change; absent if the planner made it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
 }
 
-/// Something that happened to the cluster.
+/// An event in the history of the cluster.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterEvent {
-    /// When; for several shards that moved together, the last of them.
+    /// The time of the event. For shards that moved together, the time of the last move.
     pub at: Time,
-    /// The event; more kinds may be added.
+    /// The kind of event. More kinds may be added.
     #[schemars(extend("examples" = ["node-lost", "node-back", "shards-moved", "policy-in-force"]))]
     pub what: String,
-    /// The node, policy or organisation that it is about.
+    /// The affected node, policy or tenant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// How many shards.
+    /// The number of affected shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<u64>,
-    /// Why.
+    /// The cause.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
@@ -56,10 +56,10 @@ pub struct ClusterEvent {
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "{T}")]
 pub struct Because<T> {
-    /// What is asked for.
+    /// The request parameters.
     #[serde(flatten)]
     pub request: T,
-    /// Why; kept in the audit trail, at most 400 characters.
+    /// The reason, at most 400 characters. It is stored in the audit trail.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }

@@ -1,5 +1,5 @@
-//! Operations of clinicians and of what stands at a bedside: patients, alerts, places, devices,
-//! questions over all.
+//! Operations for clinicians and bedside devices: patients, alerts, facilities, devices and queries
+//! across all patients.
 
 use schemars::SchemaGenerator;
 
@@ -41,7 +41,7 @@ pub(super) const PATIENTS: &[Operation] = &[
     get::<Timeline>(
         "/api/v1/patients/{id}/timeline",
         "showTimeline",
-        "Returns everything recorded about a patient, by the time when it happened.",
+        "Returns everything recorded about a patient, ordered by the time of occurrence.",
         &[
             FROM,
             TO,
@@ -50,7 +50,8 @@ pub(super) const PATIENTS: &[Operation] = &[
             parameter(
                 "of",
                 Holds::Word(&["all", "chart"]),
-                "`chart`: only NEWS2 of the risk models, and no further triggers of an open alert.",
+                "`chart`: omit risk models other than NEWS2, and repeated triggers of an open \
+                 alert.",
             ),
             AFTER,
             LIMIT,
@@ -71,32 +72,35 @@ pub(super) const PATIENTS: &[Operation] = &[
             parameter(
                 "organ-support",
                 Holds::Word(&["none"]),
-                "`none`: no machine and no drug supports an organ, which no record says.",
+                "`none`: the patient has no mechanical or pharmacological organ support. This \
+                 cannot be derived from the record.",
             ),
         ],
     ),
     get::<HomeMonitoring>(
         "/api/v1/patients/{id}/home",
         "showHomeMonitoring",
-        "Returns what plans for monitoring at home expect of a patient, and what is missing.",
+        "Returns the measurements that home monitoring plans expect from a patient, and which are \
+         missing.",
         &[],
     ),
     get::<Bundle>(
         "/api/v1/patients/{id}/copy",
         "copyRecord",
-        "Returns a copy of all of a patient's data; for the purpose PATRQT, with its audit trail.",
+        "Returns a copy of all of a patient's data. For the purpose PATRQT, the audit trail is \
+         included.",
         &[],
     ),
     get::<QuarantineList>(
         "/api/v1/patients/{id}/waiting",
         "listWaiting",
-        "Lists quarantined messages about a patient, and why they were refused.",
+        "Lists quarantined messages about a patient, and why they were rejected.",
         &[AFTER],
     ),
     get::<OriginalMessage>(
         "/api/v1/patients/{id}/messages/{digest}",
         "showMessage",
-        "Returns a message that facts about the patient came from, as it was sent.",
+        "Returns a source message of the patient's data, as it was sent.",
         &[],
     ),
     post::<Merged>(
@@ -114,7 +118,8 @@ pub(super) const PATIENTS: &[Operation] = &[
     post::<Erased>(
         "/api/v1/patients/{id}/erase",
         "erasePatient",
-        "Destroys the key of the record, and with it every copy. This cannot be undone.",
+        "Destroys the record's encryption key, which makes every copy unreadable. This cannot be \
+         undone.",
         Body::Nothing,
     ),
     post::<OxygenScale>(
@@ -140,7 +145,7 @@ pub(super) const PATIENTS: &[Operation] = &[
     post::<Merged>(
         "/api/v1/patients/duplicates/join",
         "joinDuplicates",
-        "Joins two records of one person.",
+        "Merges two records of the same person.",
         json::<JoinRequest>(r#"{"patient": "N000012", "retired": "N000013"}"#),
     ),
     post::<ToldApart>(
@@ -162,8 +167,8 @@ pub(super) const ALERTS: &[Operation] = &[
         method: Method::Get,
         path: "/api/v1/alerts/watch",
         id: "watchAlerts",
-        summary: "Streams every open alert, then each change. With an event's id in the header \
-                  `Last-Event-ID`, only what has changed since.",
+        summary: "Streams every open alert, then each change. If the `Last-Event-ID` header \
+            contains an event id, streams only the changes since that event.",
         parameters: &[parameter(
             "scores",
             Holds::Word(&["true", "false"]),
@@ -178,13 +183,13 @@ pub(super) const ALERTS: &[Operation] = &[
     get::<AlertLoad>(
         "/api/v1/alerts/load",
         "showAlertLoad",
-        "Counts each ward's alerts of the last seven days, and how many were answered soon.",
+        "Counts each ward's alerts over the last seven days, and how many were answered promptly.",
         &[parameter("facility", Holds::Text, "Only this facility.")],
     ),
     post::<AlertChanged>(
         "/api/v1/alerts/{patient}/{alert}/acknowledge",
         "acknowledgeAlert",
-        "Acknowledges an alert: the caller takes care of it.",
+        "Acknowledges an alert. The caller takes responsibility for it.",
         Body::Nothing,
     ),
     post::<AlertChanged>(
@@ -196,7 +201,8 @@ pub(super) const ALERTS: &[Operation] = &[
     post::<AlertChanged>(
         "/api/v1/alerts/{patient}/{alert}/mute",
         "muteAlert",
-        "Mutes an alert for some time. It returns by itself, and earlier if it gets worse.",
+        "Mutes an alert for a limited time. It is unmuted automatically when the time expires or \
+         the alert worsens.",
         json::<MuteRequest>(r#"{"minutes": 30, "reason": "known, treated"}"#),
     ),
     post::<AlertChanged>(
@@ -208,8 +214,8 @@ pub(super) const ALERTS: &[Operation] = &[
     post::<AlertChanged>(
         "/api/v1/alerts/{patient}/{alert}/call",
         "callTeam",
-        "Calls the next step of an alert's escalation at once, and unmutes it. Whoever \
-         acknowledged the alert keeps it.",
+        "Immediately calls the next escalation step of an alert and unmutes the alert. An \
+         existing acknowledgement remains in effect.",
         Body::Nothing,
     ),
 ];
@@ -225,7 +231,11 @@ pub(super) const PLACES: &[Operation] = &[
         "/api/v1/facilities/{facility}/census",
         "showCensus",
         "Counts the patients in each ward, now or at an earlier time.",
-        &[parameter("at", Holds::Instant, "The time; by default after everything known.")],
+        &[parameter(
+            "at",
+            Holds::Instant,
+            "The time of the census. By default, all recorded events are included.",
+        )],
     ),
     get::<CensusSeries>(
         "/api/v1/facilities/{facility}/census-series",
@@ -293,19 +303,19 @@ pub(super) const PLACES: &[Operation] = &[
     get::<Strip>(
         "/api/v1/devices/{device}/strip",
         "showStrip",
-        "Returns the newest part of a device's curves, with a drawing.",
-        &[parameter("seconds", Holds::Number, "How much time to show, up to 30 seconds.")],
+        "Returns the latest section of a device's waveforms, with a drawing.",
+        &[parameter("seconds", Holds::Number, "The duration to show, up to 30 seconds.")],
     ),
     post::<Associated>(
         "/api/v1/devices/{device}/associate",
         "associateDevice",
-        "Connects a device to a patient.",
+        "Associates a device with a patient.",
         json::<AssociateRequest>(r#"{"patient": "N000012"}"#),
     ),
     post::<Associated>(
         "/api/v1/devices/{device}/dissociate",
         "dissociateDevice",
-        "Disconnects a device from its patient.",
+        "Dissociates a device from its patient.",
         json::<DissociateRequest>("{}"),
     ),
     post::<Interval>(
@@ -324,7 +334,7 @@ pub(super) const PLACES: &[Operation] = &[
     ),
 ];
 
-pub(super) const QUESTIONS: &[Operation] = &[
+pub(super) const QUERY_OPERATIONS: &[Operation] = &[
     get::<QueryAnswer>(
         "/api/v1/query",
         "queryByAddress",
@@ -346,19 +356,20 @@ pub(super) const QUESTIONS: &[Operation] = &[
     post::<SqlAnswer>(
         "/api/v1/sql",
         "askSql",
-        "Answers a question in SQL over everything that ever came in. Needs a node with a lake.",
+        "Runs an SQL query over all ingested data. Requires a node with a lake.",
         json::<SqlRequest>(r#"{"query": "SELECT unit, count(*) FROM stay GROUP BY unit"}"#),
     ),
     get::<SqlTables>(
         "/api/v1/sql/tables",
         "listTables",
-        "Lists the tables of SQL with their columns. Needs a node with a lake.",
+        "Lists the SQL tables and their columns. Requires a node with a lake.",
         &[],
     ),
     get::<HospitalDay>(
         "/api/v1/day",
         "showDay",
-        "Returns the hospital's day: beds, arrivals, wards, illnesses. Needs a node with a lake.",
+        "Returns the daily hospital overview: beds, arrivals, wards and illnesses. Requires a \
+         node with a lake.",
         &[],
     ),
 ];

@@ -1,4 +1,4 @@
-//! Operations of those who look after what comes in and who look into the audit log.
+//! Operations for integration engineers and auditors: inbound data and the audit log.
 
 use super::{
     AFTER, Body, FROM, Holds, LIMIT, Operation, Parameter, TO, get, json, parameter, post,
@@ -25,14 +25,14 @@ use crate::value::Bundle;
 const STATE: Parameter = parameter(
     "state",
     Holds::Word(&["waiting", "all"]),
-    "`all`: also items that are no longer waiting.",
+    "`all`: include items that are no longer pending.",
 );
 
 pub(super) const SENDERS: &[Operation] = &[
     post::<FeedReport>(
         "/api/v1/feeds",
         "reportFeed",
-        "Reports that a feed run by another process is stalled, or works again.",
+        "Reports that a feed run by another process has stalled or recovered.",
         json::<FeedReport>(r#"{"feed": "folder drop", "stalled": "the folder is missing"}"#),
     ),
     get::<QuarantineList>(
@@ -45,54 +45,58 @@ pub(super) const SENDERS: &[Operation] = &[
         "/api/v1/quarantine/{item}",
         "showQuarantined",
         "Returns a quarantined item with its bytes and a suggested repair.",
-        &[parameter("reason", Holds::Text, "Why patient data are viewed; it is recorded.")],
+        &[parameter(
+            "reason",
+            Holds::Text,
+            "The reason for viewing patient data. It is recorded in the audit log.",
+        )],
     ),
     post::<Rehearsal>(
         "/api/v1/quarantine/{item}/try",
         "tryQuarantined",
-        "Shows what an item would do, repaired or unchanged, without applying it.",
+        "Performs a dry run of an item, repaired or unchanged.",
         json::<RepairRequest>(r#"{"repair": "decimal-point"}"#),
     ),
     post::<Replayed>(
         "/api/v1/quarantine/{item}/repair",
         "repairQuarantined",
-        "Repairs an item by edits and processes it again.",
+        "Repairs an item with the given edits and processes it again.",
         json::<RepairRequest>(r#"{"edits": [{"place": "OBX[2]-5", "value": "4.9"}]}"#),
     ),
     post::<Mended>(
         "/api/v1/quarantine/{item}/alike",
         "repairAlike",
-        "Repairs and processes up to a hundred items with the same fault; stops at a failure.",
+        "Repairs and processes up to 100 items with the same fault. Stops at the first failure.",
         json::<RepairRequest>(r#"{"repair": "decimal-point"}"#),
     ),
     post::<Discarded>(
         "/api/v1/quarantine/{item}/discard",
         "discardQuarantined",
-        "Discards an item, with a reason. It is kept.",
+        "Discards an item, with a reason. The item remains stored.",
         json::<DiscardRequest>(r#"{"reason": "a test of the interface"}"#),
     ),
     post::<Replayed>(
         "/api/v1/quarantine/{item}/replay",
         "replayQuarantined",
         "Processes an item again, unchanged or with the bytes in the body.",
-        Body::Bytes("The repaired bytes; empty: the original ones."),
+        Body::Bytes("The repaired bytes. If the body is empty, the original bytes are used."),
     ),
     get::<SourceList>(
         "/api/v1/sources",
         "listSources",
-        "Lists sending systems and assigning authorities; all of them unless `limit` is given.",
+        "Lists source systems and assigning authorities. Without `limit`, all are returned.",
         &[AFTER, LIMIT],
     ),
     get::<Source>(
         "/api/v1/sources/{source}",
         "showSource",
-        "Returns how a source's messages are read.",
+        "Returns the profile that controls how a source's messages are interpreted.",
         &[],
     ),
     post::<Source>(
         "/api/v1/sources/{source}",
         "setSource",
-        "Changes how a source's messages are read.",
+        "Changes the profile that controls how a source's messages are interpreted.",
         json::<ProfileRequest>(r#"{"profile": {"time_zone": "Europe/Berlin"}}"#),
     ),
     Operation {
@@ -104,7 +108,7 @@ pub(super) const SENDERS: &[Operation] = &[
         ..post::<Rehearsal>(
             "/api/v1/sources/try",
             "tryMessage",
-            "Shows what a message would do, and why, without applying it.",
+            "Performs a dry run of a message: shows what it would do, and why.",
             Body::Bytes("The HL7 v2 message, or a FHIR resource."),
         )
     },
@@ -123,35 +127,39 @@ pub(super) const SENDERS: &[Operation] = &[
                     "device-messages",
                     "table",
                 ]),
-                "The format; without it the content tells.",
+                "The file format. By default it is detected from the content.",
             ),
-            parameter("name", Holds::Text, "The name of the file, which may tell the format."),
+            parameter("name", Holds::Text, "The file name, which can help to detect the format."),
             parameter(
                 "try",
                 Holds::Word(&["true"]),
-                "Shows what the file would become, without storing it.",
+                "Dry run: shows the converted resources without storing them.",
             ),
-            parameter("table", Holds::Text, "In a trial, a mapping instead of the source's own."),
+            parameter(
+                "table",
+                Holds::Text,
+                "In a dry run, a table mapping to use instead of the source's own.",
+            ),
             parameter(
                 "patient",
                 Holds::Text,
-                "Whom the file is about, if it does not say so: `system|number`, or any number of \
-                 a known patient.",
+                "The patient, if the file does not identify one: `system|number`, or any \
+                 identifier of an existing patient.",
             ),
         ],
         ..post::<FileTaken>(
             "/api/v1/files",
             "sendFile",
-            "Reads a file of another format into FHIR resources and stores them.",
+            "Converts a file in another format to FHIR resources and stores them.",
             Body::Bytes("The file."),
         )
     },
     get::<UnpaidList>(
         "/api/v1/claims/unpaid",
         "listUnpaid",
-        "Lists what of the claims is unpaid, since when and why.",
+        "Lists the unpaid amounts of claims, with their age and reason.",
         &[
-            parameter("insurer", Holds::Text, "Only claims that went to this one."),
+            parameter("insurer", Holds::Text, "Only claims that were sent to this payer."),
             parameter(
                 "why",
                 Holds::Word(&[
@@ -162,14 +170,18 @@ pub(super) const SENDERS: &[Operation] = &[
                     "partly-paid",
                     "patient-owes",
                 ]),
-                "Only amounts that are open for this reason.",
+                "Only amounts that are outstanding for this reason.",
             ),
             parameter(
                 "age",
                 Holds::Word(&["to-30-days", "to-60-days", "to-90-days", "older"]),
-                "Only amounts that have been open so long.",
+                "Only amounts of this age.",
             ),
-            parameter("from", Holds::Instant, "Claims since then; by default of the last year."),
+            parameter(
+                "from",
+                Holds::Instant,
+                "Only claims since this time. Defaults to one year ago.",
+            ),
             AFTER,
             LIMIT,
         ],
@@ -177,42 +189,43 @@ pub(super) const SENDERS: &[Operation] = &[
     get::<ReceiverList>(
         "/api/v1/receivers",
         "listReceivers",
-        "Lists the receivers of HL7 v2 and the messages that they refused.",
+        "Lists the HL7 v2 receivers and the messages that they rejected.",
         &[],
     ),
     post::<ReceiverStep>(
         "/api/v1/receivers/{receiver}/{message}/send",
         "sendRefused",
-        "Sends a refused message once more.",
+        "Resends a rejected message.",
         Body::Nothing,
     ),
     post::<ReceiverStep>(
         "/api/v1/receivers/{receiver}/{message}/discard",
         "discardRefused",
-        "Gives up a refused message.",
+        "Discards a rejected message.",
         Body::Nothing,
     ),
     post::<ReceiverStep>(
         "/api/v1/receivers/{receiver}/remove",
         "removeReceiver",
-        "Forgets a receiver that is no longer in the configuration.",
+        "Removes a receiver that is no longer in the configuration.",
         Body::Nothing,
     ),
     post::<AuthoritySet>(
         "/api/v1/authorities",
         "setAuthority",
-        "Declares two names to be one assigning authority.",
+        "Declares that two names refer to the same assigning authority.",
         json::<AuthorityRequest>(r#"{"name": "NORTH", "same_as": "urn:oid:1.2.276.0.76"}"#),
     ),
 ];
 
-const ELEMENTS: &[&str] = &["time", "patient", "user", "action", "operation", "purpose", "outcome"];
+const AUDIT_SORT_COLUMNS: &[&str] =
+    &["time", "patient", "user", "action", "operation", "purpose", "outcome"];
 
 pub(super) const AUDIT: &[Operation] = &[
     get::<AuditReport>(
         "/api/v1/audit/records",
         "reportAudit",
-        "Reports who did what, filtered and sorted; the last day by default.",
+        "Lists audit records, filtered and sorted. Covers the last day by default.",
         &[
             FROM,
             TO,
@@ -233,14 +246,14 @@ pub(super) const AUDIT: &[Operation] = &[
             parameter(
                 "counted",
                 Holds::Word(&["charts", "denials"]),
-                "Only accesses that `findUnusual` counts as such.",
+                "Only accesses that `findUnusual` counts in this category.",
             ),
             parameter(
                 "outside",
                 Holds::Text,
-                "Only charts that `user` opened of patients who were not in `FACILITY/WARD`.",
+                "Only charts that `user` opened for patients who were not in `FACILITY/WARD`.",
             ),
-            parameter("sort", Holds::Word(ELEMENTS), "The column to sort by."),
+            parameter("sort", Holds::Word(AUDIT_SORT_COLUMNS), "The column to sort by."),
             parameter("order", Holds::Word(&["ascending", "descending"]), "The sort order."),
             AFTER,
             LIMIT,
@@ -249,7 +262,7 @@ pub(super) const AUDIT: &[Operation] = &[
     get::<ProvenRecord>(
         "/api/v1/audit/records/{shard}/{index}",
         "proveAuditRecord",
-        "Returns an audit record with the proof that it is in the log.",
+        "Returns an audit record with its inclusion proof.",
         &[],
     ),
     get::<PatientTrail>(
@@ -261,7 +274,7 @@ pub(super) const AUDIT: &[Operation] = &[
     get::<Accounting>(
         "/api/v1/audit/patients/{id}/disclosures",
         "listDisclosures",
-        "Lists outside recipients of a patient's data, with the reasons.",
+        "Lists external recipients of a patient's data, with the reasons.",
         &[FROM, TO, AFTER, LIMIT],
     ),
     post::<DisclosureNoted>(
@@ -294,13 +307,14 @@ pub(super) const AUDIT: &[Operation] = &[
     get::<Review>(
         "/api/v1/audit/review",
         "reviewAudit",
-        "Lists accesses that need a review: emergencies, many patients, colleagues, at night.",
+        "Lists accesses that need review: break-glass, many patients, colleagues' records and \
+         after hours.",
         &[
             FROM,
             TO,
-            parameter("patients", Holds::Number, "The number of patients that counts as many."),
-            parameter("begin", Holds::Number, "First working hour."),
-            parameter("end", Holds::Number, "First hour after work."),
+            parameter("patients", Holds::Number, "The threshold for a finding of many patients."),
+            parameter("begin", Holds::Number, "The hour at which working hours start."),
+            parameter("end", Holds::Number, "The hour at which working hours end."),
             parameter("offset", Holds::Number, "UTC offset of these hours, in minutes east."),
             AFTER,
             LIMIT,
@@ -309,19 +323,19 @@ pub(super) const AUDIT: &[Operation] = &[
     get::<EmergencyList>(
         "/api/v1/audit/emergencies",
         "listEmergencies",
-        "Lists emergency accesses that have not been reviewed, however old.",
+        "Lists all break-glass accesses that have not been reviewed, regardless of age.",
         &[AFTER, LIMIT],
     ),
     get::<UnusualList>(
         "/api/v1/audit/unusual",
         "findUnusual",
-        "Lists users whose accesses of a day differ from their own last 90 days.",
+        "Lists users whose accesses on one day deviate from their own 90-day baseline.",
         &[parameter("at", Holds::Instant, "Any time on that day; today by default."), AFTER, LIMIT],
     ),
     post::<Reviewed>(
         "/api/v1/audit/review/{emergency}",
         "settleReview",
-        "Records the review of an emergency access.",
+        "Records the review of a break-glass access.",
         json::<ReviewRequest>(r#"{"finding": "justified"}"#),
     ),
     get::<Touched>(

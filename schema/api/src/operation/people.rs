@@ -1,4 +1,4 @@
-//! Operations about those who use the platform: accounts, and what concerns whoever asks.
+//! Operations on accounts and on the caller's own session.
 
 use super::{AFTER, Body, LIMIT, Operation, get, json, post};
 use crate::account::{
@@ -48,7 +48,7 @@ pub(super) const PEOPLE: &[Operation] = &[
     get::<Me>(
         "/api/v1/me",
         "showMe",
-        "Returns the caller's identity and the end of the session.",
+        "Returns the caller's identity and when the session expires.",
         &[],
     ),
     get::<MyPurposes>(
@@ -80,7 +80,7 @@ pub(super) const PEOPLE: &[Operation] = &[
     get::<Waiting>(
         "/api/v1/waiting",
         "countWaiting",
-        "Counts the work that is waiting, as far as the caller may see it.",
+        "Returns the sizes of the work queues that the caller may view.",
         &[],
     ),
 ];

@@ -1,4 +1,4 @@
-//! Operations of those who run the nodes.
+//! Operations for cluster operators.
 
 use super::{AFTER, LIMIT, Operation, get, json, post};
 use crate::cluster::{
@@ -19,7 +19,7 @@ pub(super) const SITE: &[Operation] = &[
     post::<BetweenNodes>(
         "/api/v1/nodes",
         "joinNode",
-        "Lets a new node join; only nodes call this.",
+        "Adds a new node to the cluster. Only nodes call this operation.",
         json::<BetweenNodes>("{}"),
     ),
     post::<Decided>(
@@ -37,19 +37,20 @@ pub(super) const SITE: &[Operation] = &[
     post::<Decided>(
         "/api/v1/nodes/{node}/leave",
         "removeNode",
-        "Removes a node for good.",
+        "Removes a node permanently.",
         json::<Because<StepRequest>>(r#"{"reason": "the machine is gone"}"#),
     ),
     post::<Decided>(
         "/api/v1/control/hold-upgrade",
         "holdUpgrade",
-        "Keeps new features waiting, so that nodes can go back to the earlier release.",
+        "Postpones the activation of new features, so that nodes can be rolled back to the \
+         earlier release.",
         json::<Because<StepRequest>>(r#"{"reason": "a day on trial"}"#),
     ),
     post::<Decided>(
         "/api/v1/control/finish-upgrade",
         "finishUpgrade",
-        "Activates the features that wait. There is no way back afterwards.",
+        "Activates the pending features. A rollback is not possible afterwards.",
         json::<Because<StepRequest>>(r#"{"reason": "the trial is over"}"#),
     ),
     get::<ShardList>(
@@ -86,13 +87,14 @@ pub(super) const SITE: &[Operation] = &[
     get::<Control>(
         "/api/v1/control",
         "showControl",
-        "Returns the control plane: leader, voters, recent events, and why nothing moves.",
+        "Returns the control plane status: leader, voters, recent events, and the reasons why no \
+         shards are moving.",
         &[],
     ),
     post::<Reconciliation>(
         "/api/v1/reconcile",
         "startReconciliation",
-        "Starts comparing search index, lake and image archive with the journal.",
+        "Starts comparing the search index, lake and image archive with the journal.",
         json::<ReconcileRequest>(r#"{"repair": true}"#),
     ),
     get::<Reconciliation>(
@@ -110,25 +112,25 @@ pub(super) const SITE: &[Operation] = &[
     post::<Decided>(
         "/api/v1/policies/{policy}",
         "putPolicy",
-        "Puts a policy into force on every node.",
+        "Activates a policy on every node.",
         json::<PolicyRequest>(r#"{"text": "permit (principal, action, resource);"}"#),
     ),
     post::<PolicyTrial>(
         "/api/v1/policies/{policy}/try",
         "tryPolicy",
-        "Checks a policy without putting it into force.",
+        "Validates a policy without activating it.",
         json::<PolicyRequest>(r#"{"text": "permit (principal, action, resource);"}"#),
     ),
     get::<TenantList>(
         "/api/v1/tenants",
         "listTenants",
-        "Lists the organisations.",
+        "Lists the tenants (organisations).",
         &[AFTER, LIMIT],
     ),
     post::<Decided>(
         "/api/v1/tenants/{tenant}",
         "putTenant",
-        "Adds, changes or removes an organisation.",
+        "Adds, changes or removes a tenant (organisation).",
         json::<TenantRequest>(r#"{"standing": "active"}"#),
     ),
     get::<Document>(

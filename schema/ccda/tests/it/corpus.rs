@@ -1,17 +1,17 @@
-//! The public documents, where `MEDULLA_CORPUS` names them: each file with what it amounts to, and
-//! some with values that were read by eye.
+//! Tests against the public documents in `MEDULLA_CORPUS`: the resource counts of every file, and
+//! selected values taken directly from some of the documents.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use schema_drafts::Part;
+use schema_conversion::Part;
 use serde_json::{Value, json};
 
 use crate::{faults, read};
 
-/// Files with their resources by type and how much was left out, or the code of the refusal.
+/// For each file, the resource counts by type and the number of skipped items, or the error code.
 const EXPECTED: &str = include_str!("../expected/corpus.txt");
 
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
@@ -49,7 +49,7 @@ fn outcome(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn every_file_amounts_to_what_is_expected() {
+fn every_file_converts_to_the_expected_resources() {
     let Some(folder) = corpus() else { return };
     let mut found = Vec::new();
     files(&folder, &mut found);
@@ -69,7 +69,7 @@ fn every_file_amounts_to_what_is_expected() {
 }
 
 #[test]
-fn cut_documents_end_quickly() {
+fn truncated_documents_are_processed_quickly() {
     let Some(folder) = corpus() else { return };
     let mut found = Vec::new();
     files(&folder, &mut found);
@@ -81,9 +81,9 @@ fn cut_documents_end_quickly() {
     }
 }
 
-/// Whether a document says something, by type, code and the member that holds the value.
+/// Asserts that a resource with the given type and code has the expected value at a JSON pointer.
 #[track_caller]
-fn says(part: &Part, (kind, code): (&str, &str), pointer: &str, expected: Value) {
+fn says(part: &Part, kind: &str, code: &str, pointer: &str, expected: Value) {
     let said = part.drafts.iter().filter(|draft| draft.resource_type() == kind);
     let said = said.map(|draft| draft.resource.expose());
     let said =
@@ -93,55 +93,57 @@ fn says(part: &Part, (kind, code): (&str, &str), pointer: &str, expected: Value)
 }
 
 #[test]
-fn a_transfer_summary_says_what_people_read_in_it() {
+fn a_transfer_summary_converts_to_the_values_in_its_text() {
     let Some(folder) = corpus() else { return };
     let part = read(&fs::read(folder.join("ms-fhir-converter/Transfer_Summary.xml")).unwrap());
     let part = part.unwrap();
     let value = "/valueQuantity/value";
-    says(&part, ("Observation", "6690-2"), value, json!(6.7));
-    says(&part, ("Observation", "6690-2"), "/referenceRange/0/high/value", json!(10.8));
-    says(&part, ("Observation", "777-3"), "/valueQuantity/unit", json!("10*9/L"));
-    says(
-        &part,
-        ("Observation", "72166-2"),
-        "/valueCodeableConcept/coding/0/code",
-        json!("8517006"),
-    );
-    says(&part, ("Immunization", "103"), "/statusReason/coding/0/code", json!("PATOBJ"));
-    says(&part, ("FamilyMemberHistory", "FTH"), "/condition/0/onsetAge/value", json!(57));
-    says(&part, ("Encounter", "99241"), "/class/code", json!("AMB"));
-    says(&part, ("Consent", "75278-2"), "/provision/code/0/coding/0/code", json!("304253006"));
-    says(&part, ("Patient", ""), "/birthDate", json!("1945-05-01"));
-    says(&part, ("MedicationStatement", "573621"), "/dosage/0/timing/repeat/period", json!(6));
+    says(&part, "Observation", "6690-2", value, json!(6.7));
+    says(&part, "Observation", "6690-2", "/referenceRange/0/high/value", json!(10.8));
+    says(&part, "Observation", "777-3", "/valueQuantity/unit", json!("10*9/L"));
+    says(&part, "Observation", "72166-2", "/valueCodeableConcept/coding/0/code", json!("8517006"));
+    says(&part, "Immunization", "103", "/statusReason/coding/0/code", json!("PATOBJ"));
+    says(&part, "FamilyMemberHistory", "FTH", "/condition/0/onsetAge/value", json!(57));
+    says(&part, "Encounter", "99241", "/class/code", json!("AMB"));
+    says(&part, "Consent", "75278-2", "/provision/code/0/coding/0/code", json!("304253006"));
+    says(&part, "Patient", "", "/birthDate", json!("1945-05-01"));
+    says(&part, "MedicationStatement", "573621", "/dosage/0/timing/repeat/period", json!(6));
 }
 
 #[test]
-fn an_answer_of_public_health_names_condition_and_authority() {
+fn a_reportability_response_has_its_condition_and_authority() {
     let Some(folder) = corpus() else { return };
     let name = "ecr/2fd1b9-ecr_sample_input_good_with_RR.xml";
     let part = read(&fs::read(folder.join(name)).unwrap()).unwrap();
     let condition = "/valueCodeableConcept/coding/0/code";
-    says(&part, ("Observation", "64572001"), condition, json!("3928002"));
+    says(&part, "Observation", "64572001", condition, json!("3928002"));
     let reportable = "/extension/0/valueCodeableConcept/coding/0/display";
-    says(&part, ("Observation", "RRVS7"), reportable, json!("Reportable"));
+    says(&part, "Observation", "RRVS7", reportable, json!("Reportable"));
     says(
         &part,
-        ("Observation", "RRVS7"),
+        "Observation",
+        "RRVS7",
         "/performer/0/display",
         json!("State Department of Health"),
     );
-    says(&part, ("Observation", "BRA"), "/code/coding/0/display", json!("Travel"));
+    says(&part, "Observation", "BRA", "/code/coding/0/display", json!("Travel"));
     let flag = "/section/1/entry/1/extension/0/extension/2/valueCoding/code";
-    says(&part, ("Composition", ""), flag, json!("27836007"));
+    says(&part, "Composition", "", flag, json!("27836007"));
 }
 
 #[test]
-fn an_embedded_file_is_kept_as_such() {
+fn an_embedded_file_is_preserved() {
     let Some(folder) = corpus() else { return };
     let name = "hl7-examples/Unstructured/CDA_with_Embedded_PDF_1/Unstructured_Document_embed.xml";
     let part = read(&fs::read(folder.join(name)).unwrap()).unwrap();
     let document = ("DocumentReference", "");
-    says(&part, document, "/content/0/attachment/contentType", json!("application/pdf"));
+    says(
+        &part,
+        "DocumentReference",
+        "",
+        "/content/0/attachment/contentType",
+        json!("application/pdf"),
+    );
     let reference = part.drafts.iter().find(|draft| draft.resource_type() == document.0).unwrap();
     let packed = &reference.resource.expose()["content"][0]["attachment"]["data"];
     assert!(packed.as_str().unwrap().starts_with("JVBERi0"), "a PDF begins with %PDF-");

@@ -1,6 +1,6 @@
-//! A small document of our own: what each part of it says in FHIR.
+//! Checks the FHIR conversion of each part of a small example document.
 
-use schema_drafts::Part;
+use schema_conversion::Part;
 use serde_json::{Value, json};
 
 use crate::{faults, read};
@@ -18,7 +18,7 @@ fn names(part: &Part) -> Vec<(String, String)> {
 }
 
 #[test]
-fn each_entry_says_what_it_said() {
+fn each_entry_keeps_its_meaning() {
     let part = read(EXAMPLE.as_bytes()).unwrap();
     assert_eq!(faults(&part), Vec::<String>::new());
     let has = |kind: &str, pointer: &str, expected: Value| {
@@ -60,7 +60,7 @@ fn each_entry_says_what_it_said() {
 }
 
 #[test]
-fn a_pressure_is_one_observation_and_what_was_not_asked_has_no_value() {
+fn blood_pressure_is_one_observation_and_not_asked_has_no_value() {
     let part = read(EXAMPLE.as_bytes()).unwrap();
     let observations = part.drafts.iter().map(|draft| draft.resource.expose());
     let coded = |code: &str| {
@@ -81,7 +81,7 @@ fn a_pressure_is_one_observation_and_what_was_not_asked_has_no_value() {
 }
 
 #[test]
-fn a_later_version_speaks_of_the_same_things() {
+fn a_later_version_yields_the_same_draft_names() {
     let first = read(EXAMPLE.as_bytes()).unwrap();
     let later = EXAMPLE
         .replace("extension=\"doc-8\"", "extension=\"doc-9\"")
@@ -95,7 +95,7 @@ fn a_later_version_speaks_of_the_same_things() {
 }
 
 #[test]
-fn copied_identifiers_do_not_join_two_people() {
+fn copied_identifiers_do_not_merge_two_people() {
     let first = read(EXAMPLE.as_bytes()).unwrap();
     let other = read(EXAMPLE.replace("\"4711\"", "\"4712\"").as_bytes()).unwrap();
     let (first, other) = (names(&first), names(&other));
@@ -105,7 +105,7 @@ fn copied_identifiers_do_not_join_two_people() {
 }
 
 #[test]
-fn other_character_sets_say_the_same() {
+fn other_character_sets_give_the_same_result() {
     let text = EXAMPLE.replace("Quell", "Quéll").replace('\n', "\r\n");
     let expected = resource(&read(text.as_bytes()).unwrap(), "Patient").clone();
     assert_eq!(expected["name"][0]["family"], "Quéll");
@@ -118,7 +118,7 @@ fn other_character_sets_say_the_same() {
 }
 
 #[test]
-fn who_is_not_named_has_no_document() {
+fn a_document_without_an_identified_patient_is_rejected() {
     let cases = [
         (EXAMPLE.replace("c:recordTarget", "c:otherTarget"), "MED-FILE-007"),
         (EXAMPLE.replace("extension=\"4711\"", "nullFlavor=\"UNK\""), "MED-FILE-007"),
@@ -133,7 +133,7 @@ fn who_is_not_named_has_no_document() {
 }
 
 #[test]
-fn who_takes_nothing_is_not_said_to_refuse_something() {
+fn no_known_medications_is_not_converted_to_not_taken() {
     let place = "<c:substanceAdministration classCode=\"SBADM\" moodCode=\"EVN\">";
     let denied = place.replace('>', " negationInd=\"true\">");
     let text = EXAMPLE.replacen(place, &denied, 1);

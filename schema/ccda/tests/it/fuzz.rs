@@ -1,9 +1,9 @@
-//! Broken documents: they end quickly, without a panic.
+//! Checks that malformed documents are processed quickly and without a panic.
 
 const EXAMPLE: &[u8] = include_bytes!("../example.xml");
 const ITERATIONS: usize = 300;
 
-/// A seeded sequence.
+/// A seeded pseudo-random number generator.
 struct Random(u64);
 
 impl Random {
@@ -23,7 +23,7 @@ fn fuzz_smoke() {
             match random.below(3) {
                 0 => bytes[at] = b"\0<>\"&/'0 9-"[random.below(11)],
                 1 => {
-                    // A whole element goes, or comes twice.
+                    // Delete or duplicate a tag.
                     let is_end = |byte: &u8| *byte == b'>';
                     let from = bytes[..at].iter().rposition(is_end).map_or(0, |end| end + 1);
                     let to = bytes[at..].iter().position(is_end).map_or(at, |end| at + end + 1);
@@ -44,7 +44,7 @@ fn fuzz_smoke() {
 }
 
 #[test]
-fn a_document_that_was_cut_is_refused() {
+fn a_truncated_document_is_rejected() {
     for end in (0..EXAMPLE.len() - 30).step_by(500) {
         let refusal = crate::read(&EXAMPLE[..end]).unwrap_err();
         let code = refusal.code.as_str();
@@ -53,7 +53,7 @@ fn a_document_that_was_cut_is_refused() {
 }
 
 #[test]
-fn entries_cannot_repeat_the_narrative_without_end() {
+fn narrative_copied_by_reference_is_limited() {
     let entry = "<entry><observation><code><originalText><reference value='#a'/></originalText>\
                  </code></observation></entry>";
     let text = String::from_utf8(EXAMPLE.to_vec()).unwrap();
@@ -72,7 +72,7 @@ fn entries_cannot_repeat_the_narrative_without_end() {
 }
 
 #[test]
-fn statements_within_each_other_end_somewhere() {
+fn statement_nesting_is_limited() {
     let deep = |levels: usize| {
         let open = "<observation><code code='1'/><entryRelationship>";
         let close = "</entryRelationship></observation>";

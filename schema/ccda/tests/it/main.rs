@@ -1,4 +1,4 @@
-//! Whole documents.
+//! Integration tests on complete documents.
 
 #![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
 #![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
@@ -7,12 +7,12 @@ mod corpus;
 mod example;
 mod fuzz;
 
-use schema_drafts::{Part, Reading, Refusal};
+use schema_conversion::{ConversionContext, Part, Refusal};
 use schema_types::time::Timestamp;
 
-/// Reads a document that came on 2026-12-24 from a place in Central Europe.
+/// Converts a document as if it were received on 2026-12-24 from a site in Central Europe.
 fn read(bytes: &[u8]) -> Result<Part, Refusal> {
-    let reading = Reading {
+    let reading = ConversionContext {
         source: "test",
         received_at: Timestamp::from_unix_seconds(1_798_070_400),
         east_seconds: &|_| 3_600,
@@ -20,14 +20,14 @@ fn read(bytes: &[u8]) -> Result<Part, Refusal> {
     schema_ccda::read(bytes, &reading).map(|mut parts| parts.remove(0))
 }
 
-/// Everything that is wrong with the resources of a part, by the standard.
+/// Returns the FHIR validation errors of the resources in a `Part`.
 fn faults(part: &Part) -> Vec<String> {
-    let options = schema_r4::validate::Validation::default();
+    let options = schema_fhir_r4::validate::Validation::default();
     let mut all = Vec::new();
     for draft in &part.drafts {
-        let issues = schema_r4::validate::validate(draft.resource.expose(), &options);
+        let issues = schema_fhir_r4::validate::validate(draft.resource.expose(), &options);
         let errors =
-            issues.iter().filter(|one| one.severity == schema_r4::validate::Severity::Error);
+            issues.iter().filter(|one| one.severity == schema_fhir_r4::validate::Severity::Error);
         all.extend(errors.map(|issue| format!("{}: {issue}", draft.place)));
     }
     all

@@ -1,5 +1,5 @@
-//! From JSON to a data set in explicit VR little endian. Whatever it says of its character set, it
-//! is in UTF-8 afterwards.
+//! Converts DICOM JSON to a data set in explicit VR little endian. The result is always UTF-8,
+//! whichever character set the JSON declares.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,39 +9,39 @@ use dicom_dictionary_std::{StandardDataDictionary, tags};
 use serde_json::{Map, Value};
 
 use super::{tag_of, tag_text};
+use crate::explicit_vr::{append, append_item};
 use crate::limits::DEPTH_MAX;
-use crate::settled::{append, append_item};
 
-/// Bytes that came apart from the JSON.
+/// Bulk data that was sent separately from the JSON.
 #[derive(Debug, Clone)]
 pub enum BulkData<'a> {
-    /// A value as it stands in the data set, little endian.
+    /// An uncompressed value, in little endian.
     Plain(&'a [u8]),
-    /// Packed pixels, frame by frame.
+    /// Compressed pixel data, one slice per frame.
     Packed(Vec<&'a [u8]>),
 }
 
-/// Why JSON is no data set.
+/// The reason why JSON is not a valid data set.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {reason}")]
 pub struct JsonProblem {
     /// The path of the attribute.
     pub place: String,
-    /// What is wrong, without what it says.
+    /// A description of the fault, without the attribute's value.
     pub reason: &'static str,
 }
 
 type Written<T = Vec<u8>> = Result<T, JsonProblem>;
 
-/// The data set that JSON describes. `bulk` gives what is at a URL.
+/// Converts JSON to an encoded data set. `bulk` resolves bulk data URLs.
 ///
 /// # Errors
-/// [`JsonProblem`].
+/// Returns [`JsonProblem`] if the JSON is not a valid data set.
 pub fn from_json<'a>(
     json: &Value,
     bulk: &dyn Fn(&str) -> Option<BulkData<'a>>,
 ) -> Result<Vec<u8>, JsonProblem> {
-    data_set(json, bulk, (String::new(), 0))
+    data_set(json, bulk, String::new(), 0)
 }
 
 fn problem(place: &str, reason: &'static str) -> JsonProblem {
@@ -51,10 +51,11 @@ fn problem(place: &str, reason: &'static str) -> JsonProblem {
 fn data_set<'a>(
     json: &Value,
     bulk: &dyn Fn(&str) -> Option<BulkData<'a>>,
-    (path, depth): (String, usize),
+    path: String,
+    depth: usize,
 ) -> Written {
     let Some(attributes) = json.as_object() else {
-        return Err(problem(&path, "a data set is a JSON object"));
+        return Err(problem(&path, "a data set must be a JSON object"));
     };
     if depth > DEPTH_MAX {
         return Err(problem(&path, "sequences are nested too deeply"));
@@ -63,8 +64,10 @@ fn data_set<'a>(
     for (name, attribute) in attributes {
         let tag =
             tag_of(name).or_else(|| StandardDataDictionary.by_name(name).map(|one| one.tag()));
-        let Some(tag) = tag else { return Err(problem(&path, "an attribute has no tag")) };
-        // The head of the file is written anew.
+        let Some(tag) = tag else {
+            return Err(problem(&path, "an attribute name is not a tag or a known keyword"));
+        };
+        // Skip the file meta information, which is regenerated.
         if tag.1 != 0 && tag.0 > 2 && tag != tags::SPECIFIC_CHARACTER_SET {
             elements.push((tag, attribute));
         }
@@ -72,16 +75,16 @@ fn data_set<'a>(
     elements.sort_by_key(|(tag, _)| *tag);
     let mut written = Vec::new();
     if depth == 0 {
-        append(&mut written, (tags::SPECIFIC_CHARACTER_SET, VR::CS), b"ISO_IR 192");
+        append(&mut written, tags::SPECIFIC_CHARACTER_SET, VR::CS, b"ISO_IR 192");
     }
     let mut early = Vec::new();
     for (tag, attribute) in elements {
         let place = format!("{path}{}", tag_text(tag));
         let Some(attribute) = attribute.as_object() else {
-            return Err(problem(&place, "an attribute is a JSON object"));
+            return Err(problem(&place, "an attribute must be a JSON object"));
         };
         let into = if tag < tags::SPECIFIC_CHARACTER_SET { &mut early } else { &mut written };
-        element(into, (tag, attribute), bulk, (place, depth))?;
+        element(into, tag, attribute, bulk, place, depth)?;
     }
     early.append(&mut written);
     Ok(early)
@@ -89,9 +92,11 @@ fn data_set<'a>(
 
 fn element<'a>(
     written: &mut Vec<u8>,
-    (tag, attribute): (Tag, &Map<String, Value>),
+    tag: Tag,
+    attribute: &Map<String, Value>,
     bulk: &dyn Fn(&str) -> Option<BulkData<'a>>,
-    (place, depth): (String, usize),
+    place: String,
+    depth: usize,
 ) -> Written<()> {
     let stated = attribute.get("vr").and_then(Value::as_str).and_then(|vr| vr.parse::<VR>().ok());
     let known = || StandardDataDictionary.by_tag(tag).map(|one| one.vr().relaxed());
@@ -101,21 +106,21 @@ fn element<'a>(
     if let Some(url) = attribute.get("BulkDataURI") {
         let found = url.as_str().and_then(bulk);
         match found.ok_or_else(|| problem(&place, "the bulk data is not part of the request"))? {
-            BulkData::Plain(bytes) => append(written, (tag, vr), bytes),
+            BulkData::Plain(bytes) => append(written, tag, vr, bytes),
             BulkData::Packed(frames) => append_frames(written, tag, &frames),
         }
         return Ok(());
     }
     if let Some(text) = attribute.get("InlineBinary") {
         let bytes = text.as_str().and_then(|text| STANDARD.decode(text).ok());
-        let bytes = bytes.ok_or_else(|| problem(&place, "the inline binary is no base64"))?;
-        append(written, (tag, vr), &bytes);
+        let bytes = bytes.ok_or_else(|| problem(&place, "InlineBinary is not valid base64"))?;
+        append(written, tag, vr, &bytes);
         return Ok(());
     }
     let values = match attribute.get("Value") {
         None | Some(Value::Null) => &[][..],
         Some(Value::Array(values)) => values.as_slice(),
-        Some(_) => return Err(problem(&place, "Value is a list")),
+        Some(_) => return Err(problem(&place, "Value must be an array")),
     };
     if vr == VR::SQ {
         let items = values.iter().enumerate();
@@ -123,13 +128,13 @@ fn element<'a>(
             if item.is_null() {
                 return Ok(Vec::new());
             }
-            data_set(item, bulk, (format!("{place}/{at}/"), depth + 1))
+            data_set(item, bulk, format!("{place}/{at}/"), depth + 1)
         });
         let mut content = Vec::new();
         for item in items {
             append_item(&mut content, &item?);
         }
-        append(written, (tag, vr), &content);
+        append(written, tag, vr, &content);
         return Ok(());
     }
     let mut bytes = Vec::new();
@@ -143,7 +148,7 @@ fn element<'a>(
         };
         added.ok_or_else(|| problem(&place, "a value does not fit its value representation"))?;
     }
-    append(written, (tag, vr), &bytes);
+    append(written, tag, vr, &bytes);
     Ok(())
 }
 
@@ -164,9 +169,10 @@ fn text(vr: VR, value: &Value) -> Option<String> {
     }
 }
 
-/// The bytes of a number; the outer `None` is for texts, the inner for what is no such number.
+/// Encodes a binary number. Returns `None` for a text VR, and `Some(None)` if the value is not a
+/// valid number for its VR.
 fn binary(vr: VR, value: &Value) -> Option<Option<Vec<u8>>> {
-    // Numbers may stand in quotes, to keep their digits.
+    // Numbers may be quoted to preserve their digits.
     let digits = match value {
         Value::String(text) => text.clone(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
@@ -216,7 +222,7 @@ fn binary(vr: VR, value: &Value) -> Option<Option<Vec<u8>>> {
     })
 }
 
-/// Appends packed pixels: an empty table of offsets and a fragment for each frame (PS3.5 A.4).
+/// Appends encapsulated pixel data: an empty offset table and one fragment per frame (PS3.5 A.4).
 fn append_frames(written: &mut Vec<u8>, tag: Tag, frames: &[&[u8]]) {
     written.extend_from_slice(&tag.0.to_le_bytes());
     written.extend_from_slice(&tag.1.to_le_bytes());

@@ -1,4 +1,4 @@
-//! From a data set to its JSON.
+//! Converts a data set to DICOM JSON.
 
 use std::collections::BTreeMap;
 
@@ -11,34 +11,34 @@ use serde_json::{Map, Number, Value, json};
 use super::tag_text;
 use crate::charset::Charsets;
 use crate::elements::{Element, Elements};
+use crate::explicit_vr::{little_endian, resolve_vr, width};
 use crate::limits::DEPTH_MAX;
-use crate::settled::{little_endian, settled_vr, width};
 
-/// Where long values can be fetched; they are left out of the JSON.
+/// The location from which long values, which are omitted from the JSON, can be retrieved.
 #[derive(Debug, Clone, Copy)]
-pub struct BulkPlace<'a> {
-    /// What stands before the path of the element, for example
+pub struct BulkDataLocation<'a> {
+    /// The URL prefix for element paths, for example
     /// `https://host/dicom-web/studies/1/series/2/instances/3/bulkdata`.
     pub url: &'a str,
-    /// Bytes of a value that is not long yet.
+    /// The maximum size of an inline value, in bytes.
     pub inline_bytes_max: usize,
 }
 
-/// Whole numbers that a reader with floating-point numbers keeps.
+/// The largest integer that a floating-point JSON parser is guaranteed to preserve.
 const EXACT_MAX: u64 = 1 << 53;
 
-/// What items take over from what they stand in.
+/// The state that items inherit from their enclosing data set.
 #[derive(Clone, Copy)]
 struct Context<'a> {
-    bulk: Option<BulkPlace<'a>>,
+    bulk: Option<BulkDataLocation<'a>>,
     charsets: Charsets,
-    /// Whether samples of pixels have a sign: some attributes follow them (PS3.5 A.1).
+    /// Whether pixel samples are signed, which determines the VR of some attributes (PS3.5 A.1).
     is_signed: bool,
     depth: usize,
 }
 
 impl Context<'_> {
-    /// Takes over what an element says about the following ones.
+    /// Updates the context from an element that affects the following ones.
     fn note(&mut self, element: &Element<'_>) {
         match element.tag {
             tags::SPECIFIC_CHARACTER_SET => {
@@ -50,10 +50,10 @@ impl Context<'_> {
     }
 }
 
-/// Like [`to_json`], as text. No tree is built, which for a data set of many small elements would
-/// take sixty times its size. `None` if sequences are nested too deeply.
+/// Like [`to_json`], but returns text without building a tree, which would take sixty times the
+/// size of a data set with many small elements. Returns `None` if sequences are nested too deeply.
 #[must_use]
-pub fn to_json_text(elements: Elements<'_>, bulk: BulkPlace<'_>) -> Option<String> {
+pub fn to_json_text(elements: Elements<'_>, bulk: BulkDataLocation<'_>) -> Option<String> {
     let (bulk, charsets) = (Some(bulk), Charsets::default());
     attributes_text(elements, Context { bulk, charsets, is_signed: false, depth: 0 }, "")
 }
@@ -68,7 +68,7 @@ fn attributes_text(elements: Elements<'_>, mut context: Context<'_>, path: &str)
             continue;
         }
         context.note(&element);
-        element.vr = settled_vr(&element, context.is_signed);
+        element.vr = resolve_vr(&element, context.is_signed);
         let place = format!("{path}{}", tag_text(element.tag));
         let mut text = format!("\"{}\":{{\"vr\":\"{}\"", tag_text(element.tag), element.vr);
         if element.vr == VR::SQ {
@@ -87,9 +87,10 @@ fn attributes_text(elements: Elements<'_>, mut context: Context<'_>, path: &str)
     Some(format!("{{{}}}", members.into_values().collect::<Vec<_>>().join(",")))
 }
 
-/// A data set as JSON. Without a place for long values they are written out, except for pixels.
+/// Converts a data set to JSON. Without a bulk data location, long values are inlined and pixel
+/// data is omitted.
 #[must_use]
-pub fn to_json(elements: Elements<'_>, bulk: Option<BulkPlace<'_>>) -> Value {
+pub fn to_json(elements: Elements<'_>, bulk: Option<BulkDataLocation<'_>>) -> Value {
     let charsets = Charsets::default();
     attributes(elements, Context { bulk, charsets, is_signed: false, depth: 0 }, "")
 }
@@ -100,14 +101,14 @@ fn attributes(elements: Elements<'_>, mut context: Context<'_>, path: &str) -> V
     let mut is_sorted = true;
     for mut element in elements {
         let tag = element.tag;
-        // Lengths of groups say how the bytes are written, and padding says nothing.
+        // Group lengths and padding only concern the binary encoding.
         if tag.1 == 0 || tag == tags::DATA_SET_TRAILING_PADDING {
             continue;
         }
         context.note(&element);
         is_sorted &= last < tag;
         last = tag;
-        let vr = settled_vr(&element, context.is_signed);
+        let vr = resolve_vr(&element, context.is_signed);
         element.vr = vr;
         let mut attribute = Map::new();
         attribute.insert("vr".to_owned(), Value::from(vr.to_string()));
@@ -123,7 +124,7 @@ fn attributes(elements: Elements<'_>, mut context: Context<'_>, path: &str) -> V
     Value::Object(attributes)
 }
 
-/// `Value`, `InlineBinary` or `BulkDataURI`; none for what is empty.
+/// Returns the `Value`, `InlineBinary` or `BulkDataURI` field, or `None` for an empty element.
 fn content(
     element: &Element<'_>,
     context: Context<'_>,
@@ -144,8 +145,9 @@ fn content(
         element.tag,
         tags::PIXEL_DATA | tags::FLOAT_PIXEL_DATA | tags::DOUBLE_FLOAT_PIXEL_DATA
     );
-    // Only Implicit VR can have a longer value of the other kinds.
-    let inline_max = |bulk: BulkPlace<'_>| match may_be_bulk(vr) {
+    // VRs that may not be bulk data stay inline up to the maximum 16-bit length. Their values can
+    // be longer than that only in Implicit VR.
+    let inline_max = |bulk: BulkDataLocation<'_>| match may_be_bulk(vr) {
         true => bulk.inline_bytes_max,
         false => bulk.inline_bytes_max.max(usize::from(u16::MAX)),
     };
@@ -160,14 +162,14 @@ fn content(
         return Some(("InlineBinary", Value::from(STANDARD.encode(little_endian(element)))));
     }
     if element.tag == tags::SPECIFIC_CHARACTER_SET {
-        // What it says of the bytes is not so of JSON.
+        // The JSON is always UTF-8, whichever character set the data set declares.
         return Some(("Value", json!(["ISO_IR 192"])));
     }
     let values = numbers(element).unwrap_or_else(|| texts(vr, bytes, context.charsets));
     (!values.is_empty()).then(|| ("Value", Value::from(values)))
 }
 
-/// Binary numbers; `None` for texts.
+/// Decodes binary numbers. Returns `None` for other VRs.
 fn numbers(element: &Element<'_>) -> Option<Vec<Value>> {
     fn number<const N: usize>(bytes: &[u8]) -> [u8; N] {
         bytes.first_chunk().copied().unwrap_or([0; N])
@@ -215,14 +217,15 @@ fn numbers(element: &Element<'_>) -> Option<Vec<Value>> {
     Some(little_endian(element).chunks_exact(width).map(value).collect())
 }
 
-/// A whole number; in quotes when floating-point numbers would change it.
+/// Converts an integer, quoting it if a floating-point parser would lose precision.
 fn exact(digits: &str) -> Value {
     let is_exact = digits.trim_start_matches('-').parse().is_ok_and(|size: u64| size <= EXACT_MAX);
     let number = digits.parse::<Number>().ok().filter(|_| is_exact);
     number.map_or_else(|| Value::from(digits), Value::Number)
 }
 
-/// JSON has no word for what is no number.
+/// Converts a floating-point number. Infinity and NaN become strings, because JSON cannot represent
+/// them.
 fn floating(text: &str) -> Value {
     let words = match text {
         "inf" => "Infinity",
@@ -245,7 +248,7 @@ fn texts(vr: VR, bytes: &[u8], charsets: Charsets) -> Vec<Value> {
     if text.is_empty() {
         return Vec::new();
     }
-    // In these a backslash is a letter, and spaces at the beginning are the author's.
+    // In these VRs, a backslash is not a separator and leading spaces are significant.
     if matches!(vr, VR::LT | VR::ST | VR::UR | VR::UT) {
         return vec![Value::from(text)];
     }
@@ -263,14 +266,14 @@ fn text_value(vr: VR, text: &str) -> Value {
     number.map_or_else(|| Value::from(text), Value::Number)
 }
 
-/// A name by its groups: in letters, in ideograms, as it sounds.
+/// Converts a person name to its alphabetic, ideographic and phonetic groups.
 fn person(text: &str) -> Value {
     let groups = ["Alphabetic", "Ideographic", "Phonetic"].into_iter().zip(text.split('='));
     let groups = groups.filter(|(_, text)| !text.is_empty());
     Value::Object(groups.map(|(name, text)| (name.to_owned(), Value::from(text))).collect())
 }
 
-/// A decimal with its digits as written, as far as JSON can have them.
+/// Parses a decimal string, preserving its digits as far as JSON allows.
 fn decimal(text: &str) -> Option<Number> {
     let (sign, text) = match text.strip_prefix('-') {
         Some(rest) => ("-", rest),
@@ -289,12 +292,12 @@ fn decimal(text: &str) -> Option<Number> {
     format!("{sign}{whole}{point}{fraction}{exponent}").parse().ok()
 }
 
-/// Value representations whose bytes are no text and no list of numbers in JSON.
+/// Returns whether a VR is represented in JSON as raw bytes rather than as text or numbers.
 const fn is_binary(vr: VR) -> bool {
     matches!(vr, VR::OB | VR::OD | VR::OF | VR::OL | VR::OV | VR::OW | VR::UN)
 }
 
-/// Those that may be fetched apart.
+/// Returns whether a VR may be retrieved as bulk data.
 const fn may_be_bulk(vr: VR) -> bool {
     let is_numbers = matches!(
         vr,

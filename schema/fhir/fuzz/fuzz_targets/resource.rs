@@ -1,4 +1,5 @@
-//! Any bytes as a resource, a Bundle and a query: nothing may panic.
+//! Fuzz target: parses arbitrary bytes as a resource, a Bundle and a query, none of which may
+//! panic.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

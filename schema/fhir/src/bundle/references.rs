@@ -1,5 +1,5 @@
-//! References between the entries of a Bundle: `urn:uuid:` and other fullUrls become `Type/id`, and
-//! conditional references are put to the caller. Narrative is never touched.
+//! Rewrites references between the entries of a Bundle. `urn:uuid:` and other fullUrls become
+//! `Type/id`, and the caller resolves conditional references. Narratives are never changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,38 +11,41 @@ use crate::error::FhirError;
 use crate::path::ElementPath;
 use crate::reference::Reference;
 
-/// The answer to a conditional reference.
+/// The result of resolving a conditional reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Resolution {
-    /// It points at this `Type/id`.
+    /// The reference resolves to this `Type/id`.
     Found(String),
-    /// Leave it as sent.
+    /// The reference is left unchanged.
     Keep,
-    /// It must resolve and does not (or not to one resource): a problem of the entry.
+    /// The reference must resolve to exactly one resource but does not. This is an error of the
+    /// entry.
     Missing,
 }
 
-/// An entry that others may mean by `Type/id`.
+/// An entry that other entries may reference as `Type/id`.
 struct RelativeTarget {
-    /// The server that its fullUrl is of, if it is of one.
+    /// The server base of the entry's fullUrl, if it has one.
     base: Option<String>,
     stored: String,
 }
 
-/// What references between entries can be to.
+/// The possible targets of references between entries.
 #[derive(Default)]
 struct ReferenceTargets {
-    /// fullUrl, or `Type/id` as stored, to `Type/id` as stored.
+    /// Maps a fullUrl, or a stored `Type/id`, to the stored `Type/id`.
     exact: BTreeMap<String, String>,
-    /// `Type/id` as sent, to the entries that it can mean: those of two servers may share it.
+    /// Maps a `Type/id` as sent to its candidate entries. Entries from different servers may share
+    /// it.
     tails: BTreeMap<String, Vec<RelativeTarget>>,
-    /// Only fullUrls: what a plain `url` may be compared with.
+    /// The fullUrls only. Plain `url` elements are compared with these.
     urls: BTreeSet<String>,
 }
 
 struct Rewrite<'a> {
     targets: ReferenceTargets,
-    /// The server that the fullUrl of the entry at hand is of: its relative references are to it.
+    /// The server base of the current entry's fullUrl. The entry's relative references resolve
+    /// against it.
     base: Option<String>,
     strict: bool,
     conditional: &'a mut dyn FnMut(&'static str, &str) -> Resolution,
@@ -50,14 +53,14 @@ struct Rewrite<'a> {
 }
 
 impl BundlePlan {
-    /// Points every reference to an entry at the id that the entry got, and sets the ids in the
-    /// resources. Call after [`BundlePlan::assign_ids`]. `conditional` is asked for each
+    /// Rewrites every reference to an entry to that entry's assigned id, and sets the ids in the
+    /// resources. Call it after [`BundlePlan::assign_ids`]. `conditional` is called for each
     /// reference of the form `Type?query`.
     ///
     /// # Errors
-    /// For a transaction every `urn:` reference without entry and every conditional reference
-    /// answered [`Resolution::Missing`] (`MED-FHIR-008`); entries of a batch or collection with
-    /// such a conditional reference are moved to [`BundlePlan::refused`].
+    /// For a transaction, returns `MED-FHIR-008` for every `urn:` reference without a matching
+    /// entry and every conditional reference that resolves to `Resolution::Missing`. Entries of a
+    /// batch or collection with such a conditional reference are moved to [`BundlePlan::refused`].
     pub fn rewrite_references(
         &mut self,
         conditional: &mut dyn FnMut(&'static str, &str) -> Resolution,
@@ -87,7 +90,7 @@ impl BundlePlan {
                 refused.push((index, first));
             }
         }
-        self.refuse(refused);
+        self.reject_entries(refused);
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 
@@ -100,7 +103,8 @@ impl BundlePlan {
                 exact.insert(url.clone(), stored.clone());
                 urls.insert(url.clone());
             }
-            // An own id counts as a name for other entries unless fullUrl is a urn.
+            // Other entries can reference this one by the id it was sent with, unless its fullUrl
+            // is a URN.
             let sent = match &entry.full_url {
                 Some(url) => local_tail(url),
                 None => {
@@ -120,7 +124,7 @@ impl BundlePlan {
     }
 }
 
-/// The server that a RESTful URL is of.
+/// Returns the server base of a RESTful URL.
 fn base_of(url: &str) -> Option<String> {
     match Reference::from_text(url) {
         Reference::Absolute { base, .. } => Some(base),
@@ -161,15 +165,16 @@ impl Rewrite<'_> {
         }
     }
 
-    /// What a reference points at as stored, or by the URL of the server that it is to; `None` when
-    /// no entry is meant.
+    /// Resolves a reference to a stored `Type/id`, or to an absolute URL if it refers to a
+    /// different server. Returns `None` if it matches no entry.
     fn target(&self, plain: &str) -> Option<String> {
         if let Some(stored) = self.targets.exact.get(plain) {
             return Some(stored.clone());
         }
         let tails = self.targets.tails.get(plain)?;
         let Some(base) = &self.base else {
-            // Who does not say which server is meant by an id of two means neither of them.
+            // Without a base, an id that entries from two servers share is ambiguous and matches
+            // neither.
             let first = tails.first()?;
             let is_one = tails.iter().all(|tail| tail.stored == first.stored);
             return is_one.then(|| first.stored.clone());

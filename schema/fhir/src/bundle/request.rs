@@ -1,4 +1,5 @@
-//! The request of one entry: method, target, conditions, and whether they fit the resource.
+//! Parses the request of a Bundle entry (method, target and conditions) and checks it against the
+//! entry's resource.
 
 use std::fmt;
 
@@ -11,18 +12,18 @@ use crate::primitive::is_id;
 use crate::resource::Resource;
 use crate::tables::resource_type;
 
-/// The methods that an entry can ask for.
+/// The request method of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Method {
-    /// Remove.
+    /// Deletes a resource.
     Delete,
-    /// Create.
+    /// Creates a resource.
     Post,
-    /// Create or replace at a known id.
+    /// Creates or replaces a resource with a given id.
     Put,
-    /// Change a part.
+    /// Changes part of a resource.
     Patch,
-    /// Read or search.
+    /// Reads or searches.
     Get,
 }
 
@@ -57,7 +58,7 @@ impl Method {
     }
 }
 
-/// What `request.url` names. `Debug` shows the form and type only (PHI-1).
+/// The target in `request.url`. `Debug` prints only the variant and the resource type (PHI-1).
 #[derive(Clone, PartialEq, Eq)]
 pub enum Target {
     /// `Type`.
@@ -76,12 +77,12 @@ pub enum Target {
         /// The query after `?`, still percent-encoded.
         query: String,
     },
-    /// Anything else that a GET may name, such as `metadata` or `Patient/1/_history`.
+    /// Any other GET target, such as `metadata` or `Patient/1/_history`.
     Other(String),
 }
 
 impl Target {
-    /// The FHIR type, if the URL names one.
+    /// Returns the resource type, if the URL has one.
     #[must_use]
     pub const fn resource_type(&self) -> Option<&'static str> {
         match self {
@@ -148,9 +149,9 @@ pub(super) fn entry(
     let full_url = text("/fullUrl");
     let request = value.get("request");
     let (method, target) = match (kind, request, &resource) {
-        (BundleKind::Collection, None, Some(resource)) => stored(resource),
+        (BundleKind::Collection, None, Some(resource)) => implied_request(resource),
         (BundleKind::Collection, _, _) => {
-            return Err(refuse("an entry of a collection has a resource and no request"));
+            return Err(refuse("an entry of a collection must have a resource and no request"));
         }
         (BundleKind::Transaction | BundleKind::Batch, None, _) => {
             return Err(refuse("bdl-3: request is missing"));
@@ -183,14 +184,15 @@ pub(super) fn entry(
         resource,
         id,
     };
-    // A collection is a bag of copies: its URLs may be those of elsewhere.
+    // A collection is not checked: it contains copies of resources, so its URLs may belong to other
+    // servers.
     if kind != BundleKind::Collection {
-        fits(&entry, &place)?;
+        check_consistency(&entry, &place)?;
     }
     Ok(entry)
 }
 
-fn stored(resource: &Resource) -> (Method, Target) {
+fn implied_request(resource: &Resource) -> (Method, Target) {
     let resource_type = resource.resource_type();
     match resource.id() {
         Some(id) => (Method::Put, Target::Instance { resource_type, id: id.to_owned() }),
@@ -198,8 +200,8 @@ fn stored(resource: &Resource) -> (Method, Target) {
     }
 }
 
-/// Whether method, URL, fullUrl and resource agree.
-fn fits(entry: &BundleEntry, place: &str) -> Result<(), FhirError> {
+/// Checks that the method, URL, fullUrl and resource are consistent.
+fn check_consistency(entry: &BundleEntry, place: &str) -> Result<(), FhirError> {
     let refuse = |reason: &str| Err(FhirError::new(ErrorCode::FhirBundle, place, reason));
     let unsupported = |reason: &str| {
         Err(FhirError::new(ErrorCode::FhirInteraction, &format!("{place}.request.url"), reason))
@@ -222,14 +224,14 @@ fn fits(entry: &BundleEntry, place: &str) -> Result<(), FhirError> {
         return Ok(());
     };
     if entry.target.resource_type() != Some(resource.resource_type()) {
-        return refuse("resourceType is not that of request.url");
+        return refuse("resourceType does not match request.url");
     }
-    // A body without id takes that of the URL, as other servers have it.
+    // A body without an id takes the id from the URL, as on other servers.
     let other_id = resource.id().is_some_and(|id| entry.id.as_deref().is_some_and(|url| url != id));
     if entry.method == Method::Put && other_id {
-        return refuse("the id of the resource is not that of request.url");
+        return refuse("the id of the resource does not match request.url");
     }
-    // bdl: fullUrl must not disagree with the id in the resource; urn: URLs say nothing of it.
+    // Bundle rule: fullUrl must not contradict the resource's id. `urn:` URLs imply no id.
     let tail = entry.full_url.as_deref().and_then(local_tail);
     if let (Some(tail), Some(id)) = (tail, resource.id())
         && tail != format!("{}/{id}", resource.resource_type())

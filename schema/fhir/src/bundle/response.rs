@@ -1,4 +1,5 @@
-//! The Bundle that answers a transaction, batch or collection, one entry per entry in its order.
+//! Builds the response Bundle for a transaction, batch or collection. It has one entry per request
+//! entry, in the same order.
 
 use schema_types::time::Timestamp;
 use serde_json::{Map, Value, json};
@@ -7,24 +8,24 @@ use super::BundleKind;
 use crate::etag;
 use crate::time::render_instant;
 
-/// The answer to one entry.
+/// The response to one entry.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct EntryResponse {
     /// HTTP status.
     pub status: u16,
-    /// `Type/id/_history/version` of what was stored.
+    /// The `Type/id/_history/version` of the stored resource.
     pub location: Option<String>,
     /// The version that was stored or read.
     pub version: Option<u64>,
     /// When that version was stored.
     pub updated_at: Option<Timestamp>,
-    /// What was read, or found.
+    /// The resource that was read, or the search results.
     pub resource: Option<Value>,
-    /// Why it was rejected, or a warning.
+    /// The reason for a rejection, or a warning.
     pub outcome: Option<Value>,
 }
 
-/// Builds the answer. A collection is answered like a batch.
+/// Builds the response Bundle. A collection gets a batch response.
 #[must_use]
 pub fn response_bundle(kind: BundleKind, responses: Vec<EntryResponse>) -> Value {
     let type_code = match kind {
@@ -33,7 +34,7 @@ pub fn response_bundle(kind: BundleKind, responses: Vec<EntryResponse>) -> Value
     };
     let entries: Vec<Value> = responses.into_iter().map(entry).collect();
     let mut bundle = json!({ "resourceType": "Bundle", "type": type_code });
-    // FHIR has no empty arrays.
+    // FHIR does not allow empty arrays.
     if let Some(map) = bundle.as_object_mut().filter(|_| !entries.is_empty()) {
         map.insert("entry".to_owned(), Value::Array(entries));
     }

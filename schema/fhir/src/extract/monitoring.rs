@@ -1,5 +1,5 @@
-//! What a resource says of monitoring at home: results that a `CarePlan` or `ServiceRequest`
-//! expects in a rhythm, limits that a safety `Goal` sets, and the zone in which a `Patient` lives.
+//! Extracts home monitoring plans: the recurring results that a `CarePlan` or `ServiceRequest`
+//! expects, the limits that a safety `Goal` sets, and the time zone of a `Patient`.
 
 use schema_types::Decimal;
 use schema_types::measure::{LOINC_SYSTEM, Measure, UnitClues};
@@ -8,26 +8,31 @@ use serde_json::Value;
 
 use super::ExtractContext;
 use super::observation::decimal;
-use super::paths::{concept_codes, covered, text};
+use super::paths::{concept_codes, text, to_interval};
 use super::timing::{Times, duration_minutes, times};
 use crate::resource::Resource;
 
-/// Expected results and limits of one resource that are read (LIM-1); with more it is refused.
+/// The maximum number of expected results and limits in one resource (LIM-1). A resource with more
+/// is rejected.
 pub const EXPECTED_MAX: usize = 64;
-/// States after how long a missing result is told: a `Duration`, at a `Timing` or beside it.
+/// The extension that specifies the grace period before a missing result is reported. It is a
+/// `Duration` on a `Timing` or on the enclosing element.
 pub const GRACE: &str = "urn:medulla:grace";
-/// States how many values in a row have to be beyond the target of a safety `Goal`.
+/// The extension that specifies how many consecutive values must be outside the target of a safety
+/// `Goal`.
 pub const TIMES_IN_A_ROW: &str = "urn:medulla:times-in-a-row";
-/// States the zone of a place or person, since FHIR R5; its R4 form names that of a time.
+/// The time zone extensions: the FHIR R5 one for a location or person, and its R4 counterpart for a
+/// time.
 const ZONES: [&str; 2] = [
     "http://hl7.org/fhir/StructureDefinition/timezone",
     "http://hl7.org/fhir/StructureDefinition/tz-code",
 ];
 const SNOMED: &str = "http://snomed.info/sct";
-const CODE_LETTERS_MAX: usize = 20;
+const CODE_LENGTH_MAX: usize = 20;
 const GRACE_MINUTES_MAX: i64 = 31 * 24 * 60;
 
-/// The plan in a resource, empty for most; `None` when it expects more than is read.
+/// Extracts the monitoring plan of a resource, which is empty for most resources. Returns `None` if
+/// the plan exceeds the limit.
 pub(super) fn plan(resource: &Resource, context: &ExtractContext) -> Option<MonitoringPlan> {
     let value = resource.value();
     let mut plan = MonitoringPlan::default();
@@ -71,13 +76,15 @@ fn zone_of_person(patient: &Value) -> Option<&str> {
     zone(patient).or_else(|| list(patient, "address").iter().find_map(zone))
 }
 
-fn is_going_on(request: &Value) -> bool {
+fn is_active_request(request: &Value) -> bool {
     text(request, "status") == "active"
         && !matches!(text(request, "intent"), "proposal" | "option")
         && request.get("doNotPerform") != Some(&Value::Bool(true))
 }
 
-/// An order of a stay is done by nurses, unless it says that the patient does it.
+/// Returns whether a request is for home monitoring. An order within an encounter is performed by
+/// nurses, unless it specifies the patient or a related person as the performer, or the home as the
+/// location.
 fn is_for_home(request: &Value) -> bool {
     let by_patient = list(request, "performer").iter().any(|performer| {
         let reference = text(performer, "reference");
@@ -89,10 +96,10 @@ fn is_for_home(request: &Value) -> bool {
 }
 
 fn care_plan(plan: &mut MonitoringPlan, value: &Value, context: &ExtractContext) -> Option<()> {
-    if !is_going_on(value) {
+    if !is_active_request(value) {
         return Some(());
     }
-    let period = value.get("period").and_then(covered);
+    let period = value.get("period").and_then(to_interval);
     let first = plan.expected.len();
     for activity in list(value, "activity") {
         let Some(detail) = activity.get("detail") else { continue };
@@ -105,7 +112,7 @@ fn care_plan(plan: &mut MonitoringPlan, value: &Value, context: &ExtractContext)
             && is_measuring
             && is_wanted
         {
-            expect(plan, (detail, timing), context)?;
+            add_expected_results(plan, detail, timing, context)?;
         }
     }
     for contained in list(value, "contained") {
@@ -125,16 +132,18 @@ fn care_plan(plan: &mut MonitoringPlan, value: &Value, context: &ExtractContext)
 }
 
 fn request(plan: &mut MonitoringPlan, value: &Value, context: &ExtractContext) -> Option<()> {
-    match value.get("occurrenceTiming").filter(|_| is_going_on(value)) {
-        Some(timing) => expect(plan, (value, timing), context),
+    match value.get("occurrenceTiming").filter(|_| is_active_request(value)) {
+        Some(timing) => add_expected_results(plan, value, timing, context),
         None => Some(()),
     }
 }
 
-/// Adds what something that is coded and timed expects. `None`: more than is read.
-fn expect(
+/// Adds the expected results of an element with a code and a timing. Returns `None` if the limit is
+/// exceeded.
+fn add_expected_results(
     plan: &mut MonitoringPlan,
-    (coded, timing): (&Value, &Value),
+    coded: &Value,
+    timing: &Value,
     context: &ExtractContext,
 ) -> Option<()> {
     let Some(what) = coded.get("code").and_then(result_kind) else { return Some(()) };
@@ -150,24 +159,26 @@ fn expect(
     (plan.expected.len() <= EXPECTED_MAX).then_some(())
 }
 
-/// The result by which something coded is done. What no result can show is not waited for.
+/// Returns the kind of result that fulfils a coded activity. Activities that produce no result are
+/// not monitored.
 fn result_kind(concept: &Value) -> Option<ResultKind> {
     let codes = concept_codes(concept);
-    let by_words =
-        |words: &str| named(words).filter(|_| codes.iter().all(|one| one.code.is_empty()));
+    let by_words = |words: &str| {
+        measure_from_text(words).filter(|_| codes.iter().all(|one| one.code.is_empty()))
+    };
     let measured = codes
         .iter()
         .find_map(|code| measure(&code.system, &code.code).or_else(|| by_words(&code.display)));
     let is_letter = |letter: char| letter.is_ascii_alphanumeric() || letter == '-';
     let loinc = codes.into_iter().find(|code| {
         let is_plain = code.code.chars().all(is_letter) && !code.code.is_empty();
-        code.system == LOINC_SYSTEM && is_plain && code.code.len() <= CODE_LETTERS_MAX
+        code.system == LOINC_SYSTEM && is_plain && code.code.len() <= CODE_LENGTH_MAX
     });
     let by_code = loinc.map(|code| ResultKind::Code(score_of_panel(&code.code).to_owned()));
     measured.map(ResultKind::Measure).or(by_code)
 }
 
-/// The measure of a code, also of a panel or of the act of measuring.
+/// Returns the measure for a code, including the codes of panels and measurement procedures.
 fn measure(system: &str, code: &str) -> Option<Measure> {
     let by_act = match (system, code) {
         (LOINC_SYSTEM, "85354-9" | "55284-4" | "35094-2")
@@ -187,8 +198,8 @@ fn measure(system: &str, code: &str) -> Option<Measure> {
     Some(by_act)
 }
 
-/// The measure that somebody wrote without a code.
-fn named(words: &str) -> Option<Measure> {
+/// Returns the measure for a free-text name without a code.
+fn measure_from_text(words: &str) -> Option<Measure> {
     let plain = words.trim().to_ascii_lowercase();
     let by_habit = match plain.as_str() {
         "blood pressure" => Measure::SystolicPressure,
@@ -205,7 +216,8 @@ fn named(words: &str) -> Option<Measure> {
     Some(by_habit)
 }
 
-/// Of a questionnaire that is scored here the score is waited for.
+/// Maps a questionnaire panel that Medulla scores to the code of its score, which is the expected
+/// result.
 fn score_of_panel(code: &str) -> &str {
     match code {
         "44249-1" => "44261-6",
@@ -215,7 +227,7 @@ fn score_of_panel(code: &str) -> &str {
     }
 }
 
-/// Targets of a goal for the safety of the patient: what is beyond them somebody wants to hear.
+/// Adds the targets of a patient safety goal as limits. Values outside them raise an alert.
 fn goal(plan: &mut MonitoringPlan, value: &Value) {
     let is_pursued = matches!(text(value, "lifecycleStatus"), "active" | "accepted");
     let categories = list(value, "category").iter().flat_map(concept_codes);

@@ -1,4 +1,5 @@
-//! Observation resources as observations: one for the resource, one for each component.
+//! Converts an Observation resource to domain observations: one for the resource and one for each
+//! component.
 
 use schema_types::Decimal;
 use schema_types::clinical::{
@@ -32,18 +33,23 @@ pub(super) fn observations(
     let mut found = Vec::new();
     let has_own = choice(value).is_some() || value.get("dataAbsentReason").is_some();
     if has_own || components.is_empty() {
-        found.push(shared.one(value, shared.id.to_owned(), "Observation".to_owned()));
+        found.push(shared.build_observation(value, shared.id.to_owned(), "Observation".to_owned()));
     }
     for (index, component) in components.iter().enumerate() {
         let id = format!("{}.c{index}", shared.id);
-        found.push(shared.one(component, id, format!("Observation.component[{index}]")));
+        found.push(shared.build_observation(
+            component,
+            id,
+            format!("Observation.component[{index}]"),
+        ));
     }
     found
 }
 
-/// The tag of what patients measure themselves, at home or with a watch. It is shown like every
-/// observation, but is no value of a measure: early-warning scores and critical limits are made for
-/// what staff and monitors measure.
+/// The tag for measurements that patients take themselves, at home or with a wearable. They are
+/// displayed like any observation, but they do not become values of a `Measure`, which early
+/// warning scores and critical limits use. Those are designed for measurements by staff and
+/// monitors.
 const MEASURED_BY_PATIENT: (&str, &str) = ("urn:medulla:measured-by", "patient");
 
 struct ObservationContext<'a> {
@@ -80,7 +86,7 @@ impl<'a> ObservationContext<'a> {
         }
     }
 
-    fn one(&self, part: &Value, id: String, position: String) -> Observation {
+    fn build_observation(&self, part: &Value, id: String, position: String) -> Observation {
         let codes = part.get("code").map(concept_codes).unwrap_or_default();
         let value = observation_value(part);
         let details = details(part, &value);
@@ -91,7 +97,7 @@ impl<'a> ObservationContext<'a> {
         let counted = named.filter(|_| !self.is_by_patient);
         let measured = counted.and_then(|(code, measure)| {
             let range = part.pointer("/referenceRange/0").map(|range| reference_range(range, part));
-            measured((code, measure), &value, (part, &range.unwrap_or_default()), &mut issues)
+            to_measurement(code, measure, &value, part, &range.unwrap_or_default(), &mut issues)
         });
         let code = named.map(|(code, _)| code).or(codes.first()).cloned().unwrap_or_default();
         Observation {
@@ -121,7 +127,7 @@ fn is_by_patient(resource: &Value) -> bool {
     tags.is_some_and(|tags| tags.iter().any(has))
 }
 
-/// The key of an entity that a reference names: its id, or its business identifier.
+/// Returns the key of the referenced entity: its id or its business identifier.
 fn reference_key(reference: &Reference) -> Option<String> {
     match reference {
         Reference::Local { id, .. } | Reference::Absolute { id, .. } => Some(id.clone()),
@@ -140,7 +146,7 @@ fn status(code: &str) -> ObservationStatus {
     }
 }
 
-/// The name and value of `value[x]`.
+/// Returns the name and value of `value[x]`.
 fn choice(part: &Value) -> Option<(&str, &Value)> {
     let map = part.as_object()?;
     map.iter().find(|(name, _)| name.starts_with("value")).map(|(name, value)| (&**name, value))
@@ -185,7 +191,8 @@ fn absent_reason(part: &Value) -> String {
     codes.into_iter().next().map(|code| code.code).unwrap_or_default()
 }
 
-/// A JSON number as a decimal with its precision; `None` when it needs more than 28 digits.
+/// Converts a JSON number to a decimal, preserving its precision. Returns `None` if it needs more
+/// than 28 digits.
 pub(crate) fn decimal(value: &Value) -> Option<Decimal> {
     let text = value.as_number()?.to_string();
     if text.contains(['e', 'E']) {
@@ -194,7 +201,8 @@ pub(crate) fn decimal(value: &Value) -> Option<Decimal> {
     Decimal::from_str_exact(&text).ok()
 }
 
-/// Bound, flags, reference range and notes. A value that is text keeps its unit in the text.
+/// Extracts the comparator, flags, reference range and notes. A text value keeps its unit in the
+/// text.
 fn details(part: &Value, value: &ObservationValue) -> ResultDetails {
     let quantity = part.get("valueQuantity");
     let comparator = quantity.map(|quantity| text(quantity, "comparator")).unwrap_or_default();
@@ -202,8 +210,8 @@ fn details(part: &Value, value: &ObservationValue) -> ResultDetails {
     let bound = Bound::from_sign(comparator).filter(|_| is_number).unwrap_or_default();
     let list = |name: &str| part.get(name).and_then(Value::as_array).into_iter().flatten();
     let flags = list("interpretation").flat_map(concept_codes).map(|code| code.code);
-    // No choice is made between reference ranges of several groups of people.
-    let usual = list("referenceRange").filter(|range| is_usual(range));
+    // If there are reference ranges for several populations, all are kept.
+    let usual = list("referenceRange").filter(|range| is_normal_range(range));
     let ranges: Vec<String> = usual.map(|range| reference_range(range, part)).collect();
     let notes: Vec<&str> = list("note").map(|note| text(note, "text")).collect();
     ResultDetails {
@@ -215,13 +223,14 @@ fn details(part: &Value, value: &ObservationValue) -> ResultDetails {
     }
 }
 
-/// Whether a range says what is usual: others are of a treatment or a phase of life.
-fn is_usual(range: &Value) -> bool {
+/// Returns whether a range is a normal range, as opposed to one for a treatment or a life stage.
+fn is_normal_range(range: &Value) -> bool {
     let kinds = range.get("type").map(concept_codes).unwrap_or_default();
     kinds.is_empty() || kinds.iter().any(|kind| kind.code == "normal" || kind.code.is_empty())
 }
 
-/// A reference range as laboratories write it; a bound names its unit where the value has another.
+/// Formats a reference range in laboratory notation. A bound includes its unit if that differs from
+/// the unit of the value.
 fn reference_range(range: &Value, part: &Value) -> String {
     let unit_of =
         |quantity: &Value| [text(quantity, "code"), text(quantity, "unit")].map(str::to_owned);
@@ -250,7 +259,8 @@ fn reference_range(range: &Value, part: &Value) -> String {
     format!("{numbers}{}", high_unit.or(low_unit).unwrap_or_default())
 }
 
-/// A Quantity; with an unreadable number it is text, since it is no number to calculate with.
+/// Converts a Quantity. If its number cannot be parsed, it becomes text, because it cannot be used
+/// in calculations.
 fn quantity_value(value: &Value) -> ObservationValue {
     let unit = [text(value, "code"), text(value, "unit")];
     let unit = unit.into_iter().find(|unit| !unit.is_empty()).unwrap_or_default();
@@ -287,11 +297,14 @@ fn sampled(value: &Value) -> ObservationValue {
     }
 }
 
-/// A number sent as text is not used as a measurement: its unit is unknown.
-fn measured(
-    (code, measure): (&Code, Measure),
+/// Returns the value as a measurement. A number sent as text is not used, because its unit is
+/// unknown.
+fn to_measurement(
+    code: &Code,
+    measure: Measure,
     value: &ObservationValue,
-    (part, range): (&Value, &str),
+    part: &Value,
+    range: &str,
     issues: &mut Vec<ErrorCode>,
 ) -> Option<(Measure, Decimal)> {
     let level = |text: &str| {
@@ -299,12 +312,13 @@ fn measured(
         Some((measure, Decimal::from(level.number())))
     };
     let consciousness = measure == Measure::Consciousness;
-    // AVPU, coma and sedation scales share bare numbers; only our own code says which is meant.
+    // AVPU, coma and sedation scales use overlapping numbers, so a bare number is unambiguous only
+    // with Medulla's own code.
     let bare = consciousness && ![MEDULLA_SYSTEM, "MEDULLA"].contains(&code.system.as_str());
     match value {
         ObservationValue::Quantity(_) if bare => None,
         ObservationValue::Quantity(quantity) => {
-            number((code, measure), (quantity, part), range, issues)
+            number(code, measure, quantity, part, range, issues)
         }
         ObservationValue::Coded(first) if consciousness => {
             let all = part.get("valueCodeableConcept").map(concept_codes).unwrap_or_default();
@@ -321,8 +335,10 @@ fn measured(
 }
 
 fn number(
-    (code, measure): (&Code, Measure),
-    (quantity, part): (&Quantity, &Value),
+    code: &Code,
+    measure: Measure,
+    quantity: &Quantity,
+    part: &Value,
     range: &str,
     issues: &mut Vec<ErrorCode>,
 ) -> Option<(Measure, Decimal)> {

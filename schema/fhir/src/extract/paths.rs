@@ -1,5 +1,6 @@
-//! Where each R4 type keeps its patient, date, codes, categories, status, stay and device. The
-//! table follows the Patient compartment; Group and Person, which can name many, have no path.
+//! The paths to the patient, date, codes, categories, status, encounter and device in each R4 type.
+//! The table follows the Patient compartment. Group and Person have no patient path, because they
+//! can reference many patients.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -26,7 +27,7 @@ pub struct FactPaths {
 }
 
 impl FactPaths {
-    /// The paths of a type; all empty for an unknown one.
+    /// Returns the paths of a type. All are empty for an unknown type.
     #[must_use]
     pub fn of(resource_type: &str) -> &'static Self {
         static TABLES: OnceLock<(BTreeMap<&'static str, FactPaths>, FactPaths)> = OnceLock::new();
@@ -95,16 +96,17 @@ fn read() -> BTreeMap<&'static str, FactPaths> {
     table
 }
 
-/// Every value at a dotted path, arrays opened.
+/// Returns all values at a dotted path, flattening arrays.
 pub(super) fn at<'a>(value: &'a Value, path: &str) -> Vec<&'a Value> {
     let mut found = vec![value];
     for name in path.split('.') {
-        found = found.into_iter().filter_map(|value| value.get(name)).flat_map(opened).collect();
+        found =
+            found.into_iter().filter_map(|value| value.get(name)).flat_map(flatten_array).collect();
     }
     found
 }
 
-fn opened(value: &Value) -> Box<dyn Iterator<Item = &Value> + '_> {
+fn flatten_array(value: &Value) -> Box<dyn Iterator<Item = &Value> + '_> {
     match value.as_array() {
         Some(items) => Box::new(items.iter()),
         None => Box::new(std::iter::once(value)),
@@ -119,8 +121,8 @@ pub(super) fn patient(table: &FactPaths, value: &Value) -> Option<Reference> {
     reference(&table.patient, value, "Patient")
 }
 
-/// The first reference that is to `wanted`, else the first that does not say what it is to; by the
-/// name under which its target is kept here.
+/// Returns the first reference to the type `wanted`, or else the first reference without a type.
+/// The reference is converted to the form under which its target is stored locally.
 pub(super) fn reference(paths: &[&str], value: &Value, wanted: &str) -> Option<Reference> {
     let all: Vec<Reference> =
         paths.iter().flat_map(|path| at(value, path)).filter_map(Reference::from_value).collect();
@@ -135,10 +137,11 @@ pub(super) fn reference(paths: &[&str], value: &Value, wanted: &str) -> Option<R
     };
     let exact = all.iter().find(|reference| reference.resource_type() == Some(wanted));
     let found = exact.or_else(|| all.iter().find(|reference| open(reference)));
-    found.cloned().map(Reference::kept_here)
+    found.cloned().map(Reference::into_local_reference)
 }
 
-/// Codes of CodeableConcept, Coding or code elements. A concept without codings gives its text.
+/// Returns the codes of CodeableConcept, Coding or code elements. For a concept without codings,
+/// returns its text.
 pub(super) fn codes(paths: &[&str], value: &Value) -> Vec<Code> {
     let mut found = Vec::new();
     for concept in paths.iter().flat_map(|path| at(value, path)) {
@@ -173,21 +176,21 @@ pub(super) fn concept_codes(concept: &Value) -> Vec<Code> {
     codings.into_iter().filter(|code| !code.code.is_empty() || !code.display.is_empty()).collect()
 }
 
-/// What the first usable date covers.
+/// Returns the interval that the first valid date covers.
 pub(super) fn date(paths: &[&str], value: &Value) -> Option<Interval> {
-    paths.iter().flat_map(|path| at(value, path)).find_map(covered)
+    paths.iter().flat_map(|path| at(value, path)).find_map(to_interval)
 }
 
-/// A dateTime, Period or Timing as an interval.
-pub(super) fn covered(value: &Value) -> Option<Interval> {
+/// Converts a dateTime, Period or Timing to an interval.
+pub(super) fn to_interval(value: &Value) -> Option<Interval> {
     if let Some(text) = value.as_str() {
         return parse_date_time(text).map(interval);
     }
     if let Some(bounds) = value.pointer("/repeat/boundsPeriod") {
-        return covered(bounds);
+        return to_interval(bounds);
     }
     if let Some(events) = value.get("event").and_then(Value::as_array) {
-        let all: Vec<Interval> = events.iter().filter_map(covered).collect();
+        let all: Vec<Interval> = events.iter().filter_map(to_interval).collect();
         let begin = all.iter().map(|one| one.begin).min()?;
         let end = all.iter().map(|one| one.end).max()?;
         return Some(Interval { begin, end });
@@ -203,7 +206,7 @@ pub(super) fn covered(value: &Value) -> Option<Interval> {
     })
 }
 
-/// The status code; of a CodeableConcept its first code.
+/// Returns the status code. For a CodeableConcept, returns its first code.
 pub(super) fn status(table: &FactPaths, value: &Value) -> String {
     let first = table.status.iter().flat_map(|path| at(value, path)).next();
     let codes = first.map(concept_codes).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! A Patient resource as statements about the person. A resource states the whole: what it leaves
-//! out is kept, since FHIR has no explicit deletion of an element.
+//! Extracts demographics from a Patient resource. Elements that the resource omits keep their
+//! stored values, because FHIR has no way to delete an element explicitly.
 
 use schema_types::patient::{
     AdministrativeSex, DECEASED_AT_UNKNOWN, DemographicsPatch, FieldUpdate, Identifier,
@@ -14,7 +14,7 @@ use super::{PatientLink, PatientLinkRole};
 use crate::reference::Reference;
 use crate::time::{parse_date, parse_date_time};
 
-/// What a Patient resource states about the person.
+/// Extracts the demographics of a Patient resource.
 #[must_use]
 pub fn demographics(patient: &Value) -> DemographicsPatch {
     let birth_date = text(patient, "birthDate");
@@ -30,7 +30,7 @@ pub fn demographics(patient: &Value) -> DemographicsPatch {
     }
 }
 
-/// Further names, a multiple birth, and whether the present name is an alias.
+/// Extracts other names, multiple birth details, and whether the current name is an alias.
 fn details(patient: &Value) -> IdentityDetails {
     let current = preferred(patient, "name", NAME_USES);
     let others = list(patient, "name").iter().filter(|name| Some(*name) != current);
@@ -45,19 +45,19 @@ fn details(patient: &Value) -> IdentityDetails {
     }
 }
 
-/// Which `HumanName.use` is the person's present name: the first that there is.
+/// The values of `HumanName.use` in order of preference for the person's current name.
 pub const NAME_USES: &[&str] =
     &["official", "usual", "", "temp", "maiden", "nickname", "anonymous"];
-/// The same for addresses.
+/// The values of `Address.use` in order of preference.
 pub const ADDRESS_USES: &[&str] = &["home", "", "temp", "work", "billing"];
-/// The same for telephones.
+/// The values of `ContactPoint.use` in order of preference for the phone number.
 pub const PHONE_USES: &[&str] = &["home", "mobile", "", "temp", "work"];
 
 fn set<T>(value: Option<T>) -> FieldUpdate<T> {
     value.map_or(FieldUpdate::Keep, FieldUpdate::Set)
 }
 
-/// An explicit `false` takes a death back.
+/// Extracts the time of death. An explicit `false` clears a recorded death.
 fn deceased(patient: &Value) -> FieldUpdate<Timestamp> {
     match patient.get("deceasedBoolean").and_then(Value::as_bool) {
         Some(true) => return FieldUpdate::Set(DECEASED_AT_UNKNOWN),
@@ -71,7 +71,7 @@ fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
     value.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// The entry whose `use` comes first in `uses`; entries that are `old` are passed over.
+/// Returns the entry whose `use` comes first in `uses`. Entries marked `old` are skipped.
 fn preferred<'a>(patient: &'a Value, name: &str, uses: &[&str]) -> Option<&'a Value> {
     let entries = list(patient, name);
     uses.iter().find_map(|wanted| entries.iter().find(|entry| text(entry, "use") == *wanted))
@@ -156,7 +156,7 @@ pub(super) fn links(patient: &Value) -> Vec<PatientLink> {
             };
             Some(PatientLink {
                 role,
-                other: Reference::from_value(link.get("other")?)?.kept_here(),
+                other: Reference::from_value(link.get("other")?)?.into_local_reference(),
             })
         })
         .collect()

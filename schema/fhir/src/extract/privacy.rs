@@ -1,39 +1,40 @@
-//! Security labels of a resource, and the rules of a `Consent` (FHIR R4).
+//! Extracts the security labels of a resource and the provisions of a `Consent`
+//! (<https://hl7.org/fhir/R4/consent.html>).
 //!
-//! What a rule says beyond what can be enforced is never a reason to show more: a refusal then
-//! holds more widely, and an agreement does not hold.
+//! Conditions that cannot be enforced never widen access: a deny provision applies as if it had no
+//! such condition, and a permit provision with one does not apply.
 
 use schema_types::privacy::{AccessMarks, ConsentDecision, Provision, is_handling_code};
 use schema_types::time::Timestamp;
 use serde_json::Value;
 
-use super::paths::{covered, text};
+use super::paths::{text, to_interval};
 use crate::reference::Reference;
 
-/// Rules of one consent that are read (LIM-1); of more the whole record is refused.
+/// The maximum number of provisions in one consent (LIM-1). Beyond it, the entire record is denied.
 pub const PROVISIONS_MAX: usize = 64;
-/// Names in one list of a rule that are read (LIM-1).
+/// The maximum number of names in one list of a provision (LIM-1).
 pub const NAMES_MAX: usize = 64;
-/// How deep exceptions may have exceptions (LIM-1).
+/// The maximum nesting depth of provisions (LIM-1).
 const DEPTH_MAX: usize = 6;
 
-/// The code system of how confidential something is.
+/// The confidentiality code system.
 pub const CONFIDENTIALITY: &str = "http://terminology.hl7.org/CodeSystem/v3-Confidentiality";
 const CONFIDENTIALITY_OID: &str = "urn:oid:2.16.840.1.113883.5.25";
 /// HL7 v2 table 0272, the codes of TXA-18.
 const DOCUMENT_CONFIDENTIALITY: &str = "http://terminology.hl7.org/CodeSystem/v2-0272";
-/// The code system of why something is sensitive.
+/// The code system of sensitivity labels.
 pub const SENSITIVITY: &str = "http://terminology.hl7.org/CodeSystem/v3-ActCode";
 /// The purpose of use for research.
 const RESEARCH: &str = "HRESCH";
-/// What `Consent.provision.action` has for looking at data.
-const LOOKS: [&str; 3] = ["access", "use", "disclose"];
-/// Elements of a rule that narrow it by what is not known when somebody asks.
+/// The `Consent.provision.action` codes that cover read access.
+const READ_ACTIONS: [&str; 3] = ["access", "use", "disclose"];
+/// The elements that narrow a provision by criteria that are not available when access is decided.
 const NOT_ENFORCED: [&str; 3] = ["code", "data", "dataPeriod"];
 
-/// The roles of a consent's actor that keeps the data, in lower case.
+/// The roles of a consent actor that is the custodian of the data, in lower case.
 const CUSTODIANS: [&str; 3] = ["cst", "custodian", "datacustodian"];
-/// The other roles of actors that do not receive the data, in lower case.
+/// The roles, in lower case, of actors other than custodians that do not receive the data.
 const SOURCES: [&str; 16] = [
     "aut",
     "authen",
@@ -53,14 +54,15 @@ const SOURCES: [&str; 16] = [
     "wit",
 ];
 
-/// What a resource says about access; `None` for a consent with more rules or names than are read.
+/// Extracts the security labels and consent rules of a resource. Returns `None` for a consent that
+/// exceeds the limit on provisions or names.
 #[must_use]
 pub fn access_marks(value: &Value) -> Option<AccessMarks> {
     let labels = security_labels(value);
     let is_consent = text(value, "resourceType") == "Consent" && is_in_force(value);
     let consent = if is_consent { Some(consent(value)?) } else { None };
     let consent = match has_scope(value, &["research"]) {
-        true => consent.and_then(research_refusal),
+        true => consent.and_then(research_denial),
         false => consent.filter(|rule| *rule != Provision::default()),
     };
     Some(AccessMarks { labels, consent })
@@ -80,7 +82,8 @@ pub fn security_labels(value: &Value) -> Vec<String> {
     labels
 }
 
-/// Recurses as deeply as JSON may be nested.
+/// Collects the labels of a resource and of the resources inside it. The recursion is bounded by
+/// the JSON nesting limit.
 fn collect_labels(value: &Value, labels: &mut Vec<String>) {
     let security = value.get("meta").and_then(|meta| meta.get("security"));
     labels.extend(list(security).iter().filter_map(label));
@@ -98,8 +101,8 @@ fn collect_labels(value: &Value, labels: &mut Vec<String>) {
     list(value.get("contained")).iter().for_each(|resource| collect_labels(resource, labels));
 }
 
-/// The label for a confidentiality code or its name, in any case. `RE`, `UC` and `VR` are the codes
-/// of HL7 v2.3. An unknown code restricts, and is its own label.
+/// Returns the label for a confidentiality code or its name, ignoring case. `RE`, `UC` and `VR` are
+/// the HL7 v2.3 codes. An unknown code is restrictive and becomes its own label.
 fn confidentiality(code: &str) -> Option<String> {
     let code = code.trim().to_ascii_uppercase();
     match code.split_whitespace().next()? {
@@ -111,7 +114,8 @@ fn confidentiality(code: &str) -> Option<String> {
     }
 }
 
-/// Like [`confidentiality`], where the code may mean something else: only `R` and `V` restrict.
+/// Like [`confidentiality`], but for a code that may not be a confidentiality code at all. Unknown
+/// codes are therefore ignored, and only `R` and `V` restrict.
 fn stated_restriction(code: &str) -> Option<String> {
     confidentiality(code).filter(|label| matches!(label.as_str(), "R" | "V"))
 }
@@ -126,8 +130,8 @@ fn label(coding: &Value) -> Option<String> {
     }
 }
 
-/// The labels of one `securityLabel`. Without a code its text restricts, unless it names a level
-/// that does not.
+/// Returns the labels of one `securityLabel`. If it has no code, its text is restrictive unless it
+/// names an unrestricted level.
 fn document_labels(concept: &Value) -> Vec<String> {
     let codings = list(concept.get("coding"));
     let is_coded = codings.iter().any(|coding| !text(coding, "code").is_empty());
@@ -154,21 +158,22 @@ fn has_scope(value: &Value, scopes: &[&str]) -> bool {
     codes(scope).any(|code| scopes.contains(&code))
 }
 
-/// Consents to treatment and advance directives are not about who may see the record.
+/// Returns whether a consent is active and governs access. Treatment consents and advance
+/// directives do not.
 fn is_in_force(value: &Value) -> bool {
     text(value, "status") == "active" && !has_scope(value, &["treatment", "adr"])
 }
 
-/// What a consent with the scope `research` refuses, for that purpose alone. An agreement to take
-/// part in a study grants no access.
-fn research_refusal(mut rule: Provision) -> Option<Provision> {
+/// Returns the denials of a consent with the scope `research`, limited to that purpose. Consent to
+/// take part in a study grants no access.
+fn research_denial(mut rule: Provision) -> Option<Provision> {
     if !rule.purposes.is_empty() && !rule.purposes.iter().any(|purpose| purpose == RESEARCH) {
         return None;
     }
     rule.purposes = vec![RESEARCH.to_owned()];
     if rule.stance != ConsentDecision::Deny {
         rule.stance = ConsentDecision::Unstated;
-        rule.exceptions = rule.exceptions.into_iter().filter_map(research_refusal).collect();
+        rule.exceptions = rule.exceptions.into_iter().filter_map(research_denial).collect();
     }
     (rule.stance == ConsentDecision::Deny || !rule.exceptions.is_empty()).then_some(rule)
 }
@@ -176,7 +181,7 @@ fn research_refusal(mut rule: Provision) -> Option<Provision> {
 fn consent(value: &Value) -> Option<Provision> {
     let mut left = PROVISIONS_MAX;
     let stated = value.get("provision").map_or(Some(Provision::default()), |provision| {
-        rule(provision, (&mut left, DEPTH_MAX)).map(Option::unwrap_or_default)
+        rule(provision, &mut left, DEPTH_MAX).map(Option::unwrap_or_default)
     });
     let mut rule = stated?;
     if rule.stance == ConsentDecision::Unstated {
@@ -190,8 +195,9 @@ fn consent(value: &Value) -> Option<Provision> {
     Some(rule)
 }
 
-/// `None`: too large to read; `Some(None)`: a rule that never holds when somebody looks.
-fn rule(value: &Value, (left, depth): (&mut usize, usize)) -> Option<Option<Provision>> {
+/// Parses a provision. Returns `None` if it exceeds a limit, and `Some(None)` if it never applies
+/// to read access.
+fn rule(value: &Value, left: &mut usize, depth: usize) -> Option<Option<Provision>> {
     *left = left.checked_sub(1).filter(|_| depth > 0)?;
     let stance = match text(value, "type") {
         "deny" => ConsentDecision::Deny,
@@ -200,10 +206,11 @@ fn rule(value: &Value, (left, depth): (&mut usize, usize)) -> Option<Option<Prov
     };
     let mut exceptions = Vec::new();
     for exception in list(value.get("provision")) {
-        exceptions.extend(rule(exception, (&mut *left, depth - 1))?);
+        exceptions.extend(rule(exception, &mut *left, depth - 1)?);
     }
     let mut actions = codes(list(value.get("action"))).peekable();
-    let is_about_looks = actions.peek().is_none() || actions.any(|code| LOOKS.contains(&code));
+    let is_about_looks =
+        actions.peek().is_none() || actions.any(|code| READ_ACTIONS.contains(&code));
     let stated = list(value.get("actor"));
     let actors = recipients(stated)?;
     let is_narrower = NOT_ENFORCED.iter().any(|name| value.get(*name).is_some())
@@ -215,7 +222,7 @@ fn rule(value: &Value, (left, depth): (&mut usize, usize)) -> Option<Option<Prov
         return Some(None);
     }
     let coded = |name: &str| bounded(list(value.get(name)).iter().map(|code| text(code, "code")));
-    let period = value.get("period").and_then(covered);
+    let period = value.get("period").and_then(to_interval);
     Some(Some(Provision {
         stance,
         from: period.map_or(Timestamp::MIN, |period| period.begin),
@@ -234,7 +241,8 @@ fn has_role(actor: &Value, roles: &[&str]) -> bool {
     names.any(|name| roles.iter().any(|role| name.eq_ignore_ascii_case(role)))
 }
 
-/// The names of the actors that a rule permits or refuses access; `None` if there are too many.
+/// Returns the names of the actors that a provision permits or denies access, or `None` if there
+/// are too many.
 fn recipients(actors: &[Value]) -> Option<Vec<String>> {
     let receives = |actor: &&Value| !has_role(actor, &CUSTODIANS) && !has_role(actor, &SOURCES);
     let references = actors.iter().filter(receives).filter_map(|actor| actor.get("reference"));
@@ -245,7 +253,7 @@ fn recipients(actors: &[Value]) -> Option<Vec<String>> {
 fn names(reference: &Value) -> Vec<String> {
     let identifier = reference.pointer("/identifier/value").and_then(Value::as_str);
     let stated = text(reference, "reference");
-    let id = match Reference::from_text(stated).kept_here().id() {
+    let id = match Reference::from_text(stated).into_local_reference().id() {
         Some(id) => Some(id.to_owned()),
         None => {
             let unversioned = stated.split("/_history/").next().unwrap_or(stated);
@@ -279,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_with_an_exception_is_read_as_it_is_meant() {
+    fn a_denial_with_an_exception_is_parsed_correctly() {
         let found = consent_of(&json!({
             "type": "deny", "period": { "start": "2026-01-01" },
             "purpose": [{ "code": "TREAT" }, { "code": "HRESCH" }],
@@ -295,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_research_consent_can_only_refuse_research() {
+    fn a_research_consent_can_only_deny_research() {
         let of = |kind: &str| {
             let marks = access_marks(&json!({
                 "resourceType": "Consent", "status": "active", "provision": { "type": kind },
@@ -308,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_enforced_never_shows_more() {
+    fn unenforceable_conditions_never_widen_access() {
         let narrow = |kind: &str| {
             let rule = json!({ "type": kind, "dataPeriod": { "start": "2026-01-01" } });
             consent_of(&rule).unwrap().consent
@@ -322,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn only_labels_that_ask_for_care_are_kept() {
+    fn only_restrictive_labels_are_kept() {
         let coding = |system: &str, code: &str| json!({ "system": system, "code": code });
         let security = [
             coding(SENSITIVITY, "PSY"),
@@ -353,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_custodian_is_no_recipient() {
+    fn a_custodian_is_not_a_recipient() {
         let actor = |role: &str, reference: &str| {
             let role = json!({ "coding": [{ "code": role }] });
             json!({ "role": role, "reference": { "reference": reference } })

@@ -1,5 +1,5 @@
-//! Resources whose subject is stated in a way that cannot be resolved: a misspelt reference must
-//! not make a result belong to nobody. Whether the patient exists is not checked here.
+//! Detects subject references that cannot be resolved, so that a misspelt reference does not leave
+//! a result without a patient. This module does not check whether the patient exists.
 
 use schema_types::error_code::ErrorCode;
 use serde_json::Value;
@@ -9,7 +9,8 @@ use crate::error::FhirError;
 use crate::reference::Reference;
 use crate::resource::Resource;
 
-/// What a `subject` can be beside a patient, over all R4 types that must have a person or a thing.
+/// The types other than Patient that a `subject` can refer to, across all R4 types that restrict
+/// their subject.
 const OTHER_SUBJECTS: [&str; 13] = [
     "Device",
     "Group",
@@ -27,28 +28,28 @@ const OTHER_SUBJECTS: [&str; 13] = [
 ];
 /// Types whose `subject` can be a resource of any type.
 const ABOUT_ANYTHING: [&str; 2] = ["Composition", "Contract"];
-/// Elements that are always a patient.
+/// Elements that always refer to a patient.
 const ONLY_PATIENTS: [&str; 4] = ["patient", "beneficiary", "candidate", "individual"];
 
-/// The first reference to whom a resource is about that names nobody; `None` when every one can be
-/// followed, or there is none. A subject with nothing but a display text is one that R4 allows.
+/// Returns an error for the first subject reference that cannot be resolved, or `None` if there is
+/// no such reference. A subject with only a display text is accepted, because R4 allows it.
 #[must_use]
-pub fn nameless_subject(resource: &Resource) -> Option<FhirError> {
+pub fn unresolvable_subject(resource: &Resource) -> Option<FhirError> {
     let resource_type = resource.resource_type();
     let value = resource.value();
     FactPaths::of(resource_type).patient.iter().find_map(|path| {
         let stated = at(value, path);
-        let is_nameless = |one: &&Value| !names(one, (resource_type, path), value);
+        let is_nameless = |one: &&Value| !is_resolvable_subject(one, resource_type, path, value);
         stated.iter().find(|one| is_nameless(one)).map(|_| {
-            let reason = "the reference names nobody: it must be Patient/id, the URL of a patient, \
-                          or an identifier";
+            let reason = "the reference does not identify a subject: it must be Patient/id, the \
+                URL of a patient, or an identifier";
             let place = format!("{resource_type}.{path}");
             FhirError::new(ErrorCode::FhirReference, &place, reason).with_status(422)
         })
     })
 }
 
-fn names(stated: &Value, (resource_type, path): (&str, &str), whole: &Value) -> bool {
+fn is_resolvable_subject(stated: &Value, resource_type: &str, path: &str, whole: &Value) -> bool {
     let Some(reference) = Reference::from_value(stated) else {
         return stated.get("identifier").is_none() && stated.get("display").is_some();
     };
@@ -65,7 +66,7 @@ fn names(stated: &Value, (resource_type, path): (&str, &str), whole: &Value) -> 
     }
 }
 
-/// The patient that a resource brings along and is about (`#id`), as it stands there.
+/// Returns the contained Patient (`#id`) that is the subject of a resource, if there is one.
 #[must_use]
 pub fn contained_subject(resource: &Resource) -> Option<&Value> {
     let value = resource.value();
@@ -89,11 +90,11 @@ mod tests {
     use super::*;
 
     fn problem(resource: Value) -> Option<String> {
-        nameless_subject(&Resource::from_value(resource).unwrap()).map(|problem| problem.path)
+        unresolvable_subject(&Resource::from_value(resource).unwrap()).map(|problem| problem.path)
     }
 
     #[test]
-    fn misspelt_subjects_name_nobody() {
+    fn misspelt_subjects_are_rejected() {
         let wrong = [
             "patient/x",
             "Patientt/x",
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_can_be_followed_is_somebody() {
+    fn resolvable_subjects_are_accepted() {
         let contained = json!([{ "resourceType": "Patient", "id": "p" }]);
         let texts = [
             "Patient/x",

@@ -1,5 +1,5 @@
-//! A `Timing` as the rhythm in which a result is expected of a patient at home. What a person reads
-//! as a part of the day becomes hours that are wide enough for one.
+//! Converts a `Timing` to the schedule on which a result is expected from a patient at home. Named
+//! parts of the day become generous time windows.
 
 use schema_types::Decimal;
 use schema_types::patient::{CalendarRhythm, CalendarUnit, DayPart, Rhythm};
@@ -7,29 +7,29 @@ use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, Timestamp};
 use serde_json::Value;
 
 use super::observation::decimal;
-use super::paths::{covered, text};
+use super::paths::{text, to_interval};
 use crate::time::{interval, parse_date_time, parse_time};
 
-/// Instants of one `Timing` that are read (LIM-1).
+/// The maximum number of events in one `Timing` (LIM-1).
 pub(super) const INSTANTS_MAX: usize = 256;
-/// Times of one day that are read (LIM-1).
+/// The maximum number of times per day (LIM-1).
 pub(super) const PARTS_MAX: usize = 24;
 const MINUTES_PER_HOUR: i64 = 60;
 const MINUTES_PER_DAY: u16 = 24 * 60;
-/// How long before its time of day a result counts as the one that is expected then, at most.
+/// The maximum time by which a result can precede its scheduled time of day and still count for it.
 const EARLY_MINUTES_MAX: u16 = 4 * 60;
-/// Grace where nobody states one: after a time or a part of the day, and after whole days, so that
-/// nobody is called about yesterday's weight at night.
+/// The default grace periods: one for a time or part of the day, and a longer one for whole days,
+/// so that yesterday's missing weight does not trigger a call at night.
 const GRACE_MINUTES: u32 = 2 * 60;
 const GRACE_MINUTES_OF_DAYS: u32 = 8 * 60;
 
-/// When something is expected.
+/// The schedule of an expected result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Times {
     pub(super) rhythm: Rhythm,
     pub(super) from: Timestamp,
     pub(super) until: Timestamp,
-    /// The grace where nobody states one.
+    /// The default grace period.
     pub(super) grace_minutes: u32,
 }
 
@@ -37,7 +37,8 @@ fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
     value.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// Reads a `Timing`. Empty when it says nothing that can be waited for; `None`: more than is read.
+/// Converts a `Timing` to schedules. The result is empty if it specifies nothing that can be
+/// monitored, and `None` if it exceeds a limit.
 pub(super) fn times(timing: &Value, received_at: Timestamp) -> Option<Vec<Times>> {
     let events = list(timing, "event");
     if events.len() > INSTANTS_MAX {
@@ -53,12 +54,12 @@ pub(super) fn times(timing: &Value, received_at: Timestamp) -> Option<Vec<Times>
         None => (by_code(), &Value::Null),
     };
     if let Some(times) = &mut times {
-        bound(times, repeat, received_at);
+        apply_bounds(times, repeat, received_at);
     }
     Some(times.into_iter().collect())
 }
 
-/// Instants together, and each whole day on its own.
+/// Builds one schedule for all instants, and a separate schedule for each date without a time.
 fn of_events(events: &[Value]) -> Vec<Times> {
     let stated = events.iter().filter_map(|event| parse_date_time(event.as_str()?));
     let (days, instants): (Vec<_>, Vec<_>) =
@@ -91,7 +92,7 @@ fn minutes(minutes: u32) -> Times {
     always(Rhythm::Minutes(minutes), GRACE_MINUTES.min(minutes / 2))
 }
 
-/// HL7's abbreviations, for a `Timing` that is only a code.
+/// Parses the HL7 timing abbreviations, for a `Timing` that has only a code.
 fn of_code(concept: &Value) -> Option<Times> {
     use CalendarUnit::{Day, Month, Week};
     let codes = list(concept, "coding").iter().map(|coding| text(coding, "code"));
@@ -126,7 +127,7 @@ fn with_parts(times: Times, weekdays: u8, parts: Vec<DayPart>) -> Times {
 fn of_repeat(repeat: &Value) -> Option<Times> {
     let number = |name: &str| repeat.get(name).and_then(decimal);
     let frequency = number("frequency").unwrap_or(Decimal::ONE).max(Decimal::ONE);
-    // Of a span the longest time counts: nobody is late before it.
+    // For a range of periods, use the longest, because a result is not late before it has elapsed.
     let period = number("periodMax").or_else(|| number("period")).unwrap_or(Decimal::ONE);
     let weekdays = weekdays(list(repeat, "dayOfWeek"));
     let parts = parts(repeat);
@@ -175,7 +176,7 @@ fn weekdays(names: &[Value]) -> u8 {
     NAMES.iter().enumerate().filter(|(_, day)| named(day)).fold(0, |days, (bit, _)| days | 1 << bit)
 }
 
-/// Times of day and parts of the day, in order.
+/// Returns the time windows for the times of day and named parts of the day, in order.
 fn parts(repeat: &Value) -> Vec<DayPart> {
     let minute = |time: &Value| {
         let minutes = parse_time(time.as_str()?)? / MICROS_PER_MINUTE;
@@ -190,7 +191,7 @@ fn parts(repeat: &Value) -> Vec<DayPart> {
     for time in times {
         let gap = u16::try_from(i32::from(time) - before).unwrap_or(MINUTES_PER_DAY);
         let early = (gap / 2).min(EARLY_MINUTES_MAX);
-        // A time shortly after midnight begins on the day before.
+        // The window for a time shortly after midnight starts on the previous day.
         let from_minute = time.checked_sub(early).unwrap_or(time + MINUTES_PER_DAY - early);
         found.push(DayPart { from_minute, until_minute: time });
         before = i32::from(time);
@@ -209,7 +210,7 @@ fn part_of(code: &str) -> Option<DayPart> {
     parts_of(code).into_iter().next()
 }
 
-/// The hours in which a part of the day or a meal lies.
+/// Returns the time windows of a part of the day or a meal.
 fn parts_of(code: &str) -> Vec<DayPart> {
     const BREAKFAST: (u16, u16) = (4, 12);
     const LUNCH: (u16, u16) = (10, 16);
@@ -228,9 +229,9 @@ fn parts_of(code: &str) -> Vec<DayPart> {
     hours.iter().map(part).collect()
 }
 
-/// Puts begin and end around a rhythm: as a period, as a length, or as a number of times.
-fn bound(times: &mut Times, repeat: &Value, received_at: Timestamp) {
-    if let Some(period) = repeat.get("boundsPeriod").and_then(covered) {
+/// Sets the start and end of a schedule from a period, a duration or a repetition count.
+fn apply_bounds(times: &mut Times, repeat: &Value, received_at: Timestamp) {
+    if let Some(period) = repeat.get("boundsPeriod").and_then(to_interval) {
         (times.from, times.until) = (period.begin, period.end);
         return;
     }
@@ -244,7 +245,7 @@ fn bound(times: &mut Times, repeat: &Value, received_at: Timestamp) {
     }
 }
 
-/// How long it takes until something was done so many times.
+/// Returns the time needed to complete the specified number of repetitions.
 fn of_repetitions(times: &Times, repeat: &Value) -> Option<i64> {
     let wanted = repeat.get("countMax").or_else(|| repeat.get("count"))?.as_i64()?;
     let (period, at_once) = match &times.rhythm {
@@ -266,7 +267,7 @@ fn of_repetitions(times: &Times, repeat: &Value) -> Option<i64> {
     Some(periods.saturating_mul(period))
 }
 
-/// A `Duration` in minutes.
+/// Converts a `Duration` to minutes.
 pub(super) fn duration_minutes(duration: &Value) -> Option<i64> {
     let value = duration.get("value").and_then(decimal)?;
     let unit = [text(duration, "code"), text(duration, "unit")];

@@ -1,5 +1,5 @@
-//! What a `Questionnaire` says of its questions: codes, units, the points of answers, and by the
-//! rules of Structured Data Capture which answers are observations.
+//! Parses the item definitions of a `Questionnaire`: codes, units, answer weights, and the
+//! Structured Data Capture (SDC) rules for extracting observations.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,11 @@ const EXTRACT: &str =
 const UNIT: &str = "http://hl7.org/fhir/StructureDefinition/questionnaire-unit";
 const ORDINAL: &str = "http://hl7.org/fhir/StructureDefinition/ordinalValue";
 
-/// A form by its questions.
+/// The items of a Questionnaire, by link id.
 #[derive(Default)]
 pub(super) struct Form {
     pub(super) items: BTreeMap<String, FormItem>,
-    /// Whether it says of any question whether its answer is an observation.
+    /// Whether the Questionnaire has an observation extraction rule on any element.
     pub(super) says_what_to_extract: bool,
 }
 
@@ -27,10 +27,10 @@ pub(super) struct FormItem {
     /// LOINC code; may be empty.
     pub(super) code: String,
     pub(super) text: String,
-    /// UCUM unit of a bare number; may be empty.
+    /// The UCUM unit of a numeric answer; may be empty.
     pub(super) unit: String,
     pub(super) is_extracted: bool,
-    /// Points by the code of an answer.
+    /// The points for each answer code.
     pub(super) points: BTreeMap<String, Decimal>,
 }
 
@@ -42,7 +42,7 @@ fn extension<'a>(element: &'a Value, url: &str) -> Option<&'a Value> {
     list(element, "extension").iter().find(|extension| text(extension, "url") == url)
 }
 
-/// The weight that a form or an answer gives to a choice.
+/// Returns the weight (`ordinalValue`) of an answer option or answer.
 pub(super) fn ordinal(element: &Value) -> Option<Decimal> {
     extension(element, ORDINAL)?.get("valueDecimal").and_then(decimal)
 }
@@ -51,24 +51,25 @@ impl Form {
     pub(super) fn of(questionnaire: Option<&Value>) -> Self {
         let mut form = Self::default();
         if let Some(questionnaire) = questionnaire {
-            let is_extracted = form.extracts(questionnaire).unwrap_or(false);
-            form.take(questionnaire, is_extracted);
+            let is_extracted = form.extraction_rule(questionnaire).unwrap_or(false);
+            form.add_items(questionnaire, is_extracted);
         }
         form
     }
 
-    /// What an element says of itself and those within it.
-    fn extracts(&mut self, element: &Value) -> Option<bool> {
+    /// Returns the extraction rule that an element specifies for itself and its descendants.
+    fn extraction_rule(&mut self, element: &Value) -> Option<bool> {
         let in_code = || list(element, "code").iter().find_map(|code| extension(code, EXTRACT));
         let extension = extension(element, EXTRACT).or_else(in_code)?;
         self.says_what_to_extract = true;
-        // A code tells how it is related to others; it is one all the same.
+        // A code instead of a boolean specifies a relationship to other observations, and also
+        // enables extraction.
         Some(extension.get("valueBoolean").and_then(Value::as_bool).unwrap_or(true))
     }
 
-    fn take(&mut self, within: &Value, is_extracted: bool) {
+    fn add_items(&mut self, within: &Value, is_extracted: bool) {
         for item in list(within, "item") {
-            let is_extracted = self.extracts(item).unwrap_or(is_extracted);
+            let is_extracted = self.extraction_rule(item).unwrap_or(is_extracted);
             let codes = list(item, "code").iter();
             let loinc = codes.clone().find(|code| text(code, "system") == LOINC_SYSTEM);
             let unit = extension(item, UNIT).and_then(|unit| unit.get("valueCoding"));
@@ -85,7 +86,7 @@ impl Form {
                 points: options.collect(),
             };
             self.items.insert(text(item, "linkId").to_owned(), asked);
-            self.take(item, is_extracted);
+            self.add_items(item, is_extracted);
         }
     }
 }

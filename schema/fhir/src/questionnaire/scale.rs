@@ -1,6 +1,5 @@
-//! Questionnaires whose answers add up to a score. Items, totals and answers are those of LOINC;
-//! bands are those of the publications: PHQ-9 (Kroenke 2001), PHQ-2 (Kroenke 2003), GAD-7 (Spitzer
-//! 2006).
+//! Scored questionnaires. Item, total and answer codes are from LOINC. Severity bands follow the
+//! publications: PHQ-9 (Kroenke 2001), PHQ-2 (Kroenke 2003), GAD-7 (Spitzer 2006).
 
 use schema_types::Decimal;
 use serde_json::Value;
@@ -8,21 +7,21 @@ use serde_json::Value;
 use super::form::{FormItem, ordinal};
 use crate::extract::{decimal, text};
 
-/// Most points of an answer.
+/// Maximum score of one answer.
 const POINTS_MAX: u32 = 3;
 /// The ninth question of the PHQ-9: thoughts of being better off dead, or of hurting oneself.
 pub(super) const SELF_HARM: &str = "44260-8";
 
-/// A questionnaire of questions with 0 to 3 points each.
+/// A questionnaire in which each item scores 0 to 3 points.
 pub(super) struct Scale {
     pub(super) name: &'static str,
-    /// LOINC code of the sum.
+    /// LOINC code of the total score.
     pub(super) total: &'static str,
     /// LOINC codes of the questions.
     pub(super) items: &'static [&'static str],
-    /// How many of the first questions other questionnaires ask, too.
+    /// Number of leading items that also appear in other questionnaires.
     pub(super) shared: usize,
-    /// From how many points on a word holds.
+    /// Severity bands, as pairs of minimum score and label.
     bands: &'static [(u32, &'static str)],
 }
 
@@ -54,21 +53,22 @@ pub(super) const SCALES: [Scale; 3] = [
         name: "GAD-7 total score",
         total: "70274-6",
         items: &["69725-0", "68509-9", "69733-4", "69734-2", "69735-9", "69689-8", "69736-7"],
-        // The first two are the GAD-2, which the PHQ-4 has.
+        // The first two items form the GAD-2, which is also part of the PHQ-4.
         shared: 2,
         bands: &[(0, "minimal"), (5, "mild"), (10, "moderate"), (15, "severe")],
     },
 ];
 
 impl Scale {
-    /// The word for a sum.
+    /// Returns the label of the severity band for a total score.
     pub(super) fn band(&self, sum: u32) -> &'static str {
         let reached = self.bands.iter().rfind(|(from, _)| sum >= *from);
         reached.map_or("", |(_, word)| word)
     }
 }
 
-/// The points of an answer; `None`: it is none that is known, which is not the same as none.
+/// Returns the score of an answer, or `None` if the answer is not recognised. `None` must not be
+/// treated as zero points.
 pub(super) fn points(answer: &Value, asked: Option<&FormItem>) -> Option<u32> {
     let number = |value: Decimal| {
         let whole = value.fract().is_zero() && !value.is_sign_negative();
@@ -78,19 +78,20 @@ pub(super) fn points(answer: &Value, asked: Option<&FormItem>) -> Option<u32> {
         return decimal(value).and_then(number);
     }
     let Some(coding) = answer.get("valueCoding") else {
-        return of_words(answer.get("valueString")?.as_str()?);
+        return points_from_text(answer.get("valueString")?.as_str()?);
     };
     let code = text(coding, "code");
     let stated = ordinal(coding).or_else(|| ordinal(answer));
     let stated = stated.or_else(|| asked?.points.get(code).copied());
     match stated {
         Some(value) => number(value),
-        None => of_words(code).or_else(|| of_words(text(coding, "display"))),
+        None => points_from_text(code).or_else(|| points_from_text(text(coding, "display"))),
     }
 }
 
-/// By LOINC's answer list LL358-3, by its words, or by the digit.
-fn of_words(words: &str) -> Option<u32> {
+/// Scores an answer given as a code from LOINC answer list LL358-3, as its display text, or as a
+/// digit.
+fn points_from_text(words: &str) -> Option<u32> {
     const ANSWERS: [(&str, &str); 4] = [
         ("LA6568-5", "not at all"),
         ("LA6569-3", "several days"),

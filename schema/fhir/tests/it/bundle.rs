@@ -1,4 +1,4 @@
-//! Bundles of our own making: plans, ids, references, refusals.
+//! Tests of Bundle processing with local fixtures: plans, ids, references and rejections.
 
 use schema_fhir::bundle::{BundleKind, EntryResponse, Method, Resolution, Target, response_bundle};
 use schema_fhir::{BundlePlan, FhirError, FhirLimits, Resource};
@@ -89,7 +89,7 @@ fn restful_full_urls_are_rewritten_too() {
 }
 
 #[test]
-fn one_id_of_two_servers_is_two_patients() {
+fn same_id_on_two_servers_is_two_patients() {
     let patient = |server: &str| {
         format!(
             r#"{{"fullUrl":"http://{server}/Patient/17","request":{{"method":"POST",
@@ -175,7 +175,7 @@ fn collections_are_stored_by_put_or_post() {
 }
 
 #[test]
-fn refuses_entries_that_contradict_themselves() {
+fn rejects_inconsistent_entries() {
     let cases = [
         (r#"{"resource":{"resourceType":"Patient"}}"#, ErrorCode::FhirBundle),
         (
@@ -237,7 +237,7 @@ fn refuses_entries_that_contradict_themselves() {
 }
 
 #[test]
-fn refuses_two_entries_for_one_resource() {
+fn rejects_two_entries_for_one_resource() {
     let put = r#"{"resource":{"resourceType":"Patient"},"request":{"method":"PUT",
         "url":"Patient/9"}}"#;
     let conditional = r#"{"resource":{"resourceType":"Patient"},"request":{"method":"PUT",
@@ -255,7 +255,7 @@ fn refuses_two_entries_for_one_resource() {
 }
 
 #[test]
-fn refuses_other_kinds_and_too_many_entries() {
+fn rejects_other_bundle_types_and_too_many_entries() {
     for kind in ["searchset", "history", "document", "message", "batch-response"] {
         let problems = plan(&bundle(kind, &[])).unwrap_err();
         assert_eq!(problems[0].code, ErrorCode::FhirBundle, "{kind}");
@@ -267,7 +267,7 @@ fn refuses_other_kinds_and_too_many_entries() {
 }
 
 #[test]
-fn responses_are_sound_bundles() {
+fn responses_are_valid_bundles() {
     let stored = EntryResponse {
         status: 201,
         location: Some("Patient/1/_history/1".to_owned()),
@@ -276,7 +276,7 @@ fn responses_are_sound_bundles() {
         ..EntryResponse::default()
     };
     let problem = FhirError::new(ErrorCode::FhirGone, "", "deleted");
-    let outcome = Some(schema_fhir::outcome::refusal(&[problem]));
+    let outcome = Some(schema_fhir::outcome::error_outcome(&[problem]));
     let refused = EntryResponse { status: 410, outcome, ..EntryResponse::default() };
     for kind in [BundleKind::Transaction, BundleKind::Batch, BundleKind::Collection] {
         let bundle = response_bundle(kind, vec![stored.clone(), refused.clone()]);

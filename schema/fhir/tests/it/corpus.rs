@@ -1,4 +1,5 @@
-//! The public corpus, where `MEDULLA_CORPUS` names it: who is accepted, who is refused and why.
+//! Tests which resources of the public corpus are accepted, which are rejected and why. They run
+//! only if `MEDULLA_CORPUS` is set.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +12,7 @@ use schema_fhir::{BundlePlan, FhirLimits, Resource, extract};
 
 use crate::context;
 
-/// Sets of which every JSON resource must be accepted.
+/// Data sets in which every JSON resource must be accepted.
 const ACCEPTED: [&str; 7] = [
     "fhir-r4-examples",
     "fhir-synthea",
@@ -31,7 +32,8 @@ fn corpus() -> Option<PathBuf> {
     found
 }
 
-/// The JSON documents below a folder, each with a name: files, lines and archive members.
+/// Returns the named JSON documents under a folder, read from files, NDJSON lines and archive
+/// members.
 fn documents(folder: &Path) -> Vec<(String, Vec<u8>)> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];
@@ -93,7 +95,7 @@ struct Tally {
     patients: usize,
 }
 
-/// The verdict on one document, as `POST` would give it.
+/// Validates one document as a `POST` would.
 fn verdict(bytes: &[u8], tally: &mut Tally) -> Result<(), String> {
     let limits = FhirLimits::default();
     let resource = Resource::parse(bytes, &limits).map_err(|error| error.to_string())?;
@@ -169,10 +171,11 @@ fn accepts_the_public_sets() {
     assert_eq!(refused_total, 0);
 }
 
-/// The verdicts of the HL7 Java validator beside ours. It also checks terminology and profiles, so
-/// only this much is asserted: what it finds free of errors is accepted.
+/// Compares our results with those of the HL7 Java validator. That validator also checks
+/// terminology and profiles, so the test asserts only that every resource it finds valid is
+/// accepted.
 #[test]
-fn agrees_with_the_validator_on_what_is_sound() {
+fn accepts_everything_the_hl7_validator_accepts() {
     let Some(corpus) = corpus() else { return };
     let folder = corpus.join("fhir-negative");
     let expected = fs::read_to_string(folder.join("validator-cases.expected.tsv")).unwrap();
@@ -203,7 +206,7 @@ fn agrees_with_the_validator_on_what_is_sound() {
     assert_eq!(too_strict, Vec::<String>::new());
 }
 
-/// Files made for another server's tests that FHIR R4 forbids, and the rule that each breaks.
+/// Test files from another server that violate FHIR R4, each with the expected error code.
 const UNSOUND: &[(&str, &str)] = &[
     ("Bundle-Batch.json", "MED-FHIR-005"),
     ("Bundle-BatchWithConditionalUpdateByIdentifier.json", "MED-FHIR-002"),
@@ -228,7 +231,7 @@ const UNSOUND: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn refuses_of_server_resources_what_is_unsound() {
+fn rejects_only_the_invalid_test_files_of_another_server() {
     let Some(corpus) = corpus() else { return };
     let mut found = Vec::new();
     let archive = corpus.join("fhir-negative/server-test-resources.tar.gz");
@@ -247,7 +250,7 @@ fn refuses_of_server_resources_what_is_unsound() {
     assert_eq!(refused, expected);
 }
 
-/// Number tokens outside strings, as written, exponents with lower-case letter and sign.
+/// Returns the number tokens outside strings as written, with the exponent marker in lower case.
 fn numbers(text: &str) -> Vec<String> {
     let mut found = vec![String::new()];
     let mut in_string = false;

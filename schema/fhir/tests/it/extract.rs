@@ -1,4 +1,4 @@
-//! Facts read from resources of our own making.
+//! Tests of fact extraction with local fixtures.
 
 use schema_fhir::extract::{EncounterLifecycle, PatientLinkRole};
 use schema_fhir::{FhirFacts, extract};
@@ -18,7 +18,7 @@ fn facts(json: &str) -> FhirFacts {
     extract(&resource(json), &context())
 }
 
-/// An Observation with the given rest of properties.
+/// Extracts observations from an Observation resource with the given additional properties.
 fn observation(rest: &str) -> Vec<Observation> {
     let json = format!(r#"{{"resourceType":"Observation","id":"o","status":"final",{rest}}}"#);
     facts(&json).observations
@@ -61,7 +61,7 @@ fn a_comparator_makes_a_bound() {
 }
 
 #[test]
-fn a_reference_range_is_that_of_healthy_people_with_its_unit() {
+fn reference_range_is_the_normal_range_with_its_unit() {
     let value = r#""code":{"text":"x"},"valueQuantity":{"value":5,"unit":"mg/dL"}"#;
     let of = |ranges: &str| {
         let found = observation(&format!(r#"{value},"referenceRange":[{ranges}]"#));
@@ -131,7 +131,7 @@ fn a_number_as_text_has_no_unit_and_is_not_measured() {
 }
 
 #[test]
-fn components_are_observations_of_their_own() {
+fn components_become_separate_observations() {
     let found = observation(
         r#""code":{"coding":[{"system":"http://loinc.org","code":"85354-9"}]},
         "category":[{"coding":[{"code":"vital-signs"}]}],
@@ -203,7 +203,7 @@ fn statuses() {
 }
 
 #[test]
-fn person() {
+fn extracts_demographics() {
     let found = facts(
         r##"{"resourceType":"Patient","id":"p1","identifier":[
           {"system":"urn:b","value":"2"},
@@ -240,7 +240,7 @@ fn person() {
 }
 
 #[test]
-fn stays() {
+fn extracts_encounters() {
     let classes = [
         ("IMP", EncounterClass::Inpatient),
         ("ACUTE", EncounterClass::Inpatient),
@@ -268,7 +268,7 @@ fn stays() {
 
 #[test]
 fn patient_and_date_of_other_types() {
-    let elsewhere = schema_fhir::server::name_of("http://x/fhir", "1");
+    let elsewhere = schema_fhir::server::local_id_for_external("http://x/fhir", "1");
     let cases = [
         (
             r#"{"resourceType":"AllergyIntolerance","patient":{"reference":"Patient/1"},

@@ -1,4 +1,4 @@
-//! A moment of fuzzing on stable Rust: seeded mutations of bytes and of structure.
+//! A short fuzz test on stable Rust, with seeded byte-level and structural mutations.
 
 use schema_fhir::fuzz_entry;
 use serde_json::Value;
@@ -61,7 +61,7 @@ const TOKENS: &[&str] = &[
     "99999999999999999999999999999999",
 ];
 
-/// xorshift64*: enough to choose mutations.
+/// An xorshift64* generator, which is sufficient for choosing mutations.
 struct Dice(u64);
 
 impl Dice {
@@ -101,7 +101,7 @@ fn mutate_bytes(dice: &mut Dice, bytes: &mut Vec<u8>) {
     }
 }
 
-/// Swaps one value somewhere in the tree for a value from elsewhere.
+/// Replaces a random value in the JSON tree with another value.
 fn mutate_tree(dice: &mut Dice, value: &mut Value, spare: &Value) {
     let pick = |dice: &mut Dice| match dice.below(8) {
         0 => Value::Null,
@@ -157,7 +157,7 @@ fn fuzz_smoke() {
 }
 
 #[test]
-fn deep_and_wide_input_ends_lim_1() {
+fn deep_and_wide_input_terminates_lim_1() {
     let deep = format!(r#"{{"resourceType":"Basic","a":{}{}"#, "[".repeat(200_000), "]");
     assert!(!fuzz_entry(deep.as_bytes()));
     let nested = format!("{}{}", r#"{"a":"#.repeat(100_000), "}".repeat(100_000));

@@ -1,5 +1,5 @@
-//! Tests of the whole crate: fixtures of our own, the public corpus where it is at hand, and a
-//! moment of fuzzing.
+//! Integration tests of the crate: local fixtures, the public corpus if it is available, and a
+//! short fuzz run.
 
 #![expect(clippy::print_stdout, reason = "the corpus table is for whoever runs the test")]
 #![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
@@ -18,7 +18,7 @@ use schema_fhir::{ExtractContext, FhirLimits, Resource};
 use schema_types::ids::{MessageDigest, SourceId, TenantId};
 use schema_types::time::Timestamp;
 
-/// A resource of our own making, known to be JSON of a known type.
+/// Parses a fixture, which must be valid JSON with a known resource type.
 fn resource(json: &str) -> Resource {
     Resource::parse(json.as_bytes(), &FhirLimits::default()).unwrap()
 }

@@ -1,4 +1,4 @@
-//! What plans, orders, goals and patients say of monitoring at home.
+//! Tests extraction of remote monitoring settings from care plans, orders, goals and patients.
 
 use schema_fhir::extract;
 use schema_types::measure::Measure;
@@ -33,7 +33,8 @@ fn repeat(rest: &str) -> ExpectedResult {
 fn calendar(
     every: u16,
     unit: CalendarUnit,
-    (weekdays, count): (u8, u16),
+    weekdays: u8,
+    count: u16,
     hours: &[(u16, u16)],
 ) -> Rhythm {
     let part =
@@ -43,33 +44,33 @@ fn calendar(
 }
 
 #[test]
-fn rhythms_of_people_are_read() {
+fn parses_everyday_schedules() {
     use CalendarUnit::{Day, Month, Week};
     let day = r#""frequency":1,"period":1,"periodUnit":"d""#;
     let cases = [
-        (format!(r#"{day},"when":["MORN"]"#), calendar(1, Day, (0, 1), &[(4, 12)]), 120),
-        (day.to_owned(), calendar(1, Day, (0, 1), &[]), 480),
-        (format!(r#"{day},"dayOfWeek":["mon"]"#), calendar(1, Day, (1, 1), &[]), 480),
+        (format!(r#"{day},"when":["MORN"]"#), calendar(1, Day, 0, 1, &[(4, 12)]), 120),
+        (day.to_owned(), calendar(1, Day, 0, 1, &[]), 480),
+        (format!(r#"{day},"dayOfWeek":["mon"]"#), calendar(1, Day, 1, 1, &[]), 480),
         (
             r#""frequency":2,"period":1,"periodUnit":"wk","dayOfWeek":["mon","thu"]"#.to_owned(),
-            calendar(1, Week, (0b1001, 1), &[]),
+            calendar(1, Week, 0b1001, 1, &[]),
             480,
         ),
         (
             r#""frequency":2,"period":1,"periodUnit":"d","timeOfDay":["20:00:00","08:00:00"]"#
                 .to_owned(),
-            calendar(1, Day, (0, 1), &[(4, 8), (16, 20)]),
+            calendar(1, Day, 0, 1, &[(4, 8), (16, 20)]),
             120,
         ),
-        (r#""timeOfDay":["02:00:00"]"#.to_owned(), calendar(1, Day, (0, 1), &[(22, 2)]), 120),
+        (r#""timeOfDay":["02:00:00"]"#.to_owned(), calendar(1, Day, 0, 1, &[(22, 2)]), 120),
         (
             r#""frequency":3,"period":1,"periodUnit":"d""#.to_owned(),
-            calendar(1, Day, (0, 3), &[]),
+            calendar(1, Day, 0, 3, &[]),
             480,
         ),
         (
             r#""frequency":1,"period":2,"periodMax":3,"periodUnit":"mo""#.to_owned(),
-            calendar(3, Month, (0, 1), &[]),
+            calendar(3, Month, 0, 1, &[]),
             480,
         ),
         (r#""frequency":1,"period":4,"periodUnit":"h""#.to_owned(), Rhythm::Minutes(240), 120),
@@ -88,12 +89,12 @@ fn rhythms_of_people_are_read() {
         assert_eq!(order(nothing), [], "{nothing}");
     }
     let code = |code| order(&format!(r#"{{"code":{{"coding":[{{"code":"{code}"}}]}}}}"#));
-    assert_eq!(code("BID")[0].rhythm, calendar(1, Day, (0, 2), &[]));
+    assert_eq!(code("BID")[0].rhythm, calendar(1, Day, 0, 2, &[]));
     assert_eq!(code("Q6H")[0].rhythm, Rhythm::Minutes(360));
 }
 
 #[test]
-fn instants_days_bounds_and_grace_are_kept() {
+fn extracts_times_days_bounds_and_grace_periods() {
     let at = |seconds| Timestamp::from_unix_seconds(seconds);
     let found = order(
         r#"{"event":["2026-01-02T08:00:00+01:00","2026-01-01T08:00:00Z","2026-01-05"],
@@ -114,7 +115,7 @@ fn instants_days_bounds_and_grace_are_kept() {
 }
 
 #[test]
-fn only_what_is_wanted_at_home_is_expected() {
+fn only_home_measurements_are_expected() {
     let activity = |rest: &str, code: &str| {
         format!(
             r#"{{"detail":{{"status":"in-progress","code":{code},{rest}

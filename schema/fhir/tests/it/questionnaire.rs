@@ -1,7 +1,8 @@
-//! Answers as observations: scores computed exactly, measurements, and what is left alone.
+//! Tests extraction of Observations from questionnaire answers: exact scores, measurements, and
+//! answers that are ignored.
 
 use schema_fhir::Resource;
-use schema_fhir::questionnaire::{observations, withdrawn};
+use schema_fhir::questionnaire::{mark_entered_in_error, observations};
 use serde_json::{Value, json};
 
 const SDC: &str = "http://hl7.org/fhir/uv/sdc/StructureDefinition";
@@ -24,7 +25,7 @@ fn response(items: Vec<Value>) -> Value {
     })
 }
 
-/// A question of LOINC as its forms link it, with an answer of LOINC's list.
+/// Builds an item with a LOINC form's link id and an answer from the LOINC answer list.
 fn answered(code: &str, points: usize) -> Value {
     let coding = json!({ "system": "http://loinc.org", "code": ANSWERS[points] });
     json!({ "linkId": format!("/{code}"), "answer": [{ "valueCoding": coding }] })
@@ -49,7 +50,8 @@ fn checked(response: &Value, form: Option<&Value>) -> Vec<Value> {
     found
 }
 
-/// Items with their points; the code, sum and band of the total.
+/// A test case: the item codes and their points, then the expected total code, sum and severity
+/// band.
 type Scored<'a> = (&'a [&'a str], &'a [usize], &'a str, i64, &'a str);
 
 #[test]
@@ -74,7 +76,7 @@ fn scores_are_sums_of_all_answers() {
 }
 
 #[test]
-fn a_missing_answer_is_no_zero() {
+fn a_missing_answer_is_not_scored_as_zero() {
     let mut items = all(&PHQ9, &[3, 3, 3, 3, 0, 0, 0, 0, 0]);
     items[4] = json!({ "linkId": "/44251-7" });
     let unknown = json!({ "valueCoding": { "code": "asked-declined", "display": "Rather not" } });
@@ -91,7 +93,7 @@ fn a_missing_answer_is_no_zero() {
 }
 
 #[test]
-fn thoughts_of_self_harm_are_critical_and_their_absence_is_silent() {
+fn self_harm_is_flagged_critical_only_when_reported() {
     for points in 0..4 {
         let found = checked(&response(all(&PHQ9, &[0, 0, 0, 0, 0, 0, 0, 0, points])), None);
         let harm = of(&found, "44260-8");
@@ -103,7 +105,7 @@ fn thoughts_of_self_harm_are_critical_and_their_absence_is_silent() {
 }
 
 #[test]
-fn answers_are_read_as_forms_have_them() {
+fn answers_are_parsed_in_every_supported_format() {
     let of_answer = |answer: Value, form: Option<&Value>| {
         let mut items = all(&GAD7, &[0; 7]);
         items[0] = json!({ "linkId": "/69725-0", "answer": [answer] });
@@ -134,7 +136,7 @@ fn answers_are_read_as_forms_have_them() {
 }
 
 #[test]
-fn measurements_reach_the_chart_and_impressions_do_not() {
+fn measurements_are_extracted_and_subjective_answers_are_not() {
     let number =
         |link: &str, value: i64| json!({ "linkId": link, "answer": [{ "valueInteger": value }] });
     let within =
@@ -147,11 +149,11 @@ fn measurements_reach_the_chart_and_impressions_do_not() {
     let again = observations(&response(items), None);
     assert_eq!(again[0]["id"], found[0]["id"], "the same observation");
     assert_ne!(found[0]["id"], found[1]["id"]);
-    assert_eq!(withdrawn(again[0].clone())["status"], "entered-in-error");
+    assert_eq!(mark_entered_in_error(again[0].clone())["status"], "entered-in-error");
 }
 
 #[test]
-fn a_form_says_what_is_extracted() {
+fn the_questionnaire_controls_what_is_extracted() {
     let extract = |is: bool| {
         json!([{
             "url": format!("{SDC}/sdc-questionnaire-observationExtract"),
@@ -190,7 +192,7 @@ fn a_form_says_what_is_extracted() {
 }
 
 #[test]
-fn only_finished_responses_count() {
+fn only_finished_responses_are_extracted() {
     let mut answers = response(all(&PHQ9, &[1; 9]));
     for (status, observed) in [
         ("in-progress", None),

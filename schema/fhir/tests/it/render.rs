@@ -1,4 +1,4 @@
-//! Facts from other sources shown as FHIR: always sound, and read back the same.
+//! Tests that data from other sources renders as valid FHIR and round-trips unchanged.
 
 use schema_fhir::render::{ResourceVersion, render_observation, render_patient, resource_id};
 use schema_fhir::{FhirFacts, Resource, extract};
@@ -93,7 +93,7 @@ fn stated<T>(value: T) -> Stated<T> {
 }
 
 #[test]
-fn people() {
+fn patients_round_trip() {
     let person = Demographics {
         identifiers: vec![Identifier {
             system: "HOSP A".to_owned(),
@@ -129,7 +129,7 @@ fn people() {
 }
 
 #[test]
-fn ids_are_kept_or_digested() {
+fn valid_ids_are_unchanged_and_others_are_hashed() {
     assert_eq!(resource_id("abc.1-2"), "abc.1-2");
     let digested = resource_id("V^1");
     assert!(digested.starts_with("x-") && digested.len() == 42);

@@ -1,11 +1,11 @@
-//! Structural rules, one small resource per rule: what is accepted, what is refused and where.
+//! Tests of structural validation, with one small resource per rule and the expected error path.
 
 use schema_fhir::{FhirLimits, Resource};
 use schema_types::error_code::ErrorCode;
 
 use crate::resource;
 
-/// Sound resources.
+/// Valid resources.
 const SOUND: &[&str] = &[
     r#"{"resourceType":"Patient"}"#,
     r#"{"resourceType":"Patient","id":"a","birthDate":"1980-02","_birthDate":{"extension":[
@@ -26,7 +26,7 @@ const SOUND: &[&str] = &[
         {"resourceType":"Patient"}}]}"#,
 ];
 
-/// Unsound resources: JSON, path of the first problem, FHIR issue type.
+/// Invalid resources, as JSON, path of the first error and FHIR issue type.
 const UNSOUND: &[(&str, &str, &str)] = &[
     (r#"{"resourceType":"Patient","foo":1}"#, "Patient.foo", "structure"),
     (r#"{"resourceType":"Patient","Jane Doe":1}"#, "Patient.?", "structure"),
@@ -163,14 +163,14 @@ const UNSOUND: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn accepts_what_is_sound() {
+fn accepts_valid_resources() {
     for json in SOUND {
         assert_eq!(resource(json).validate(), Vec::new(), "{json}");
     }
 }
 
 #[test]
-fn refuses_what_is_unsound_and_says_where() {
+fn rejects_invalid_resources_with_the_error_path() {
     for (json, path, issue_type) in UNSOUND {
         let problems = resource(json).validate();
         let first = problems.first().unwrap_or_else(|| panic!("accepted {json}"));
@@ -179,7 +179,7 @@ fn refuses_what_is_unsound_and_says_where() {
 }
 
 #[test]
-fn refuses_to_parse() {
+fn rejects_unparsable_input() {
     let cases = [
         (r#"[]"#, ErrorCode::FhirSyntax),
         (r#"{"id":"a"}"#, ErrorCode::FhirSyntax),
@@ -216,7 +216,7 @@ fn size_limits_lim_1() {
 }
 
 #[test]
-fn errors_name_no_values_phi_1() {
+fn errors_contain_no_values_phi_1() {
     let json = r#"{"resourceType":"Patient","gender":"CANARY","CANARY x":1,"birthDate":"CANARY",
         "name":[{"family":["CANARY"]}]}"#;
     let resource = resource(json);

@@ -1,8 +1,8 @@
-//! Joins and leaves of virtual visits, in any order, and the length that they give.
+//! Tests join and leave events of virtual visits in any order, and the resulting visit length.
 
 use AttendanceChange::{Ended, Joined, Left};
 use schema_fhir::Resource;
-use schema_fhir::visit::{Attendance, AttendanceChange, attended, with_length};
+use schema_fhir::visit::{Attendance, AttendanceChange, apply_attendance, with_length};
 use schema_types::time::{MICROS_PER_MINUTE, Timestamp};
 use serde_json::{Value, json};
 
@@ -25,7 +25,7 @@ fn visit(events: &[(Option<&str>, AttendanceChange, i64)]) -> Value {
         "subject": { "reference": "Patient/p" },
     });
     for one in events {
-        encounter = attended(&encounter, &event(*one)).unwrap();
+        encounter = apply_attendance(&encounter, &event(*one)).unwrap();
         encounter = with_length(&encounter).unwrap_or(encounter);
         assert_eq!(Resource::from_value(encounter.clone()).unwrap().validate(), []);
     }
@@ -33,7 +33,7 @@ fn visit(events: &[(Option<&str>, AttendanceChange, i64)]) -> Value {
 }
 
 #[test]
-fn only_time_together_counts() {
+fn length_covers_only_time_connected_together() {
     let events = [
         (None, Joined, 0),
         (DOCTOR, Joined, 5),
@@ -53,7 +53,7 @@ fn only_time_together_counts() {
 }
 
 #[test]
-fn messages_come_twice_and_in_any_order() {
+fn duplicate_and_reordered_events_give_the_same_length() {
     let events = [
         (None, Joined, 0),
         (DOCTOR, Joined, 5),
@@ -62,7 +62,8 @@ fn messages_come_twice_and_in_any_order() {
         (DOCTOR, Left, 30),
         (None, Left, 31),
     ];
-    // Every order of six, by the digits of its number.
+    // Enumerate all 720 permutations of the six events by decoding `number` in the factorial number
+    // system.
     for number in 0..720 {
         let (mut left, mut rest, mut mixed) = (events.to_vec(), number, Vec::new());
         while !left.is_empty() {
@@ -77,26 +78,26 @@ fn messages_come_twice_and_in_any_order() {
 }
 
 #[test]
-fn the_end_is_the_end_for_everybody() {
+fn ending_the_visit_disconnects_all_participants() {
     let over = visit(&[(None, Joined, 0), (DOCTOR, Joined, 1), (None, Ended, 20)]);
     assert_eq!((&over["status"], &over["length"]["value"]), (&json!("finished"), &json!(19)));
     assert_eq!(over["period"]["end"], "2026-11-23T00:20:00Z");
-    let again = attended(&over, &event((None, Ended, 25))).unwrap();
+    let again = apply_attendance(&over, &event((None, Ended, 25))).unwrap();
     assert_eq!(again["period"]["end"], "2026-11-23T00:20:00Z", "it was over before");
 }
 
 #[test]
-fn two_devices_are_one_person_and_late_words_still_count() {
+fn overlapping_devices_are_merged_and_late_events_are_applied() {
     let events = [(None, Joined, 0), (DOCTOR, Joined, 0), (DOCTOR, Joined, 5), (DOCTOR, Left, 10)];
     let mut there = visit(&events);
     for event_after in [(None, Ended, 30), (None, Left, 20), (None, Joined, 25)] {
-        there = attended(&there, &event(event_after)).unwrap();
+        there = apply_attendance(&there, &event(event_after)).unwrap();
     }
     assert_eq!(with_length(&there).unwrap()["length"]["value"], 25, "0 to 20 and 25 to 30");
 }
 
 #[test]
-fn a_length_is_computed_and_not_typed() {
+fn computed_length_overrides_the_submitted_length() {
     let typed = |participant: Value| {
         json!({
             "resourceType": "Encounter",

@@ -1,20 +1,21 @@
-//! Which character set bytes are really in, where nobody says it or what is said cannot be true.
+//! Character set detection for messages in which MSH-18 is missing or contradicts the bytes.
 //!
-//! Names are short and there are few of them in a message: what decides is what a wrong reading
-//! would look like in the middle of a word.
+//! A message contains only a few short names, so the heuristics rely on what a wrong decoding looks
+//! like in the middle of a word.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::Encoding;
 
 use super::Charset;
 
-/// Characters from here on are ideographs, kana and hangul.
+/// Characters from this code point upwards are treated as ideographs, kana or hangul.
 const FIRST_EAST_ASIAN: char = '\u{2E80}';
-/// Letters of a unit beside its sign: the longest is in `µmol`.
+/// Maximum number of letters after the leading symbol in a unit such as `µmol`.
 const UNIT_LETTERS_MAX: usize = 4;
 
-/// Whether bytes are UTF-8 although `charset` was said. Only bytes beyond ASCII can tell.
-pub(super) fn is_rather_utf8(bytes: &[u8], charset: Charset) -> bool {
+/// Returns whether the bytes are probably UTF-8 although `charset` was declared. Only non-ASCII
+/// bytes provide evidence.
+pub(super) fn is_probably_utf8(bytes: &[u8], charset: Charset) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
     if charset.0.is_single_byte() {
         return text.chars().any(|next| !next.is_ascii() && !reads_as_capitals(next, charset));
@@ -24,8 +25,8 @@ pub(super) fn is_rather_utf8(bytes: &[u8], charset: Charset) -> bool {
         || charset.decode(bytes).is_none_or(|read| EastAsian::of(&read).is_mostly_inside_words())
 }
 
-/// Whether text that was read as `charset` is another alphabet with accents: ideographs stand
-/// between the letters of words.
+/// Returns whether text decoded as `charset` is really accented Latin text, which shows as
+/// ideographs between the letters of words.
 pub(super) fn is_misread(text: &str, charset: Charset) -> bool {
     !charset.0.is_single_byte() && charset != Charset::UTF_8 && {
         let found = EastAsian::of(text);
@@ -33,9 +34,9 @@ pub(super) fn is_misread(text: &str, charset: Charset) -> bool {
     }
 }
 
-/// Whether the bytes of a UTF-8 character are capital letters in a set with one byte for each, as
-/// in `RÓŻA`: the one way in which such text is UTF-8 by chance. In words with small letters the
-/// second byte would be a small letter, a sign or a control character.
+/// Returns whether the bytes of a UTF-8 character decode to capital letters in a single-byte
+/// character set, as in `RÓŻA`. This is the only way such text is valid UTF-8 by chance. In
+/// lower-case words, the second byte would be a lower-case letter, a symbol or a control character.
 fn reads_as_capitals(character: char, charset: Charset) -> bool {
     let mut buffer = [0; 4];
     let bytes = character.encode_utf8(&mut buffer).as_bytes();
@@ -48,8 +49,9 @@ fn reads_as_capitals(character: char, charset: Charset) -> bool {
     charset.decode(bytes).is_some_and(|read| read.chars().all(char::is_uppercase))
 }
 
-/// Text of which most is UTF-8 and some is not: put together from several sources, or cut inside
-/// a character. What is not UTF-8 is read as `other`. `None` when nothing in it is UTF-8.
+/// Decodes text that is only partly valid UTF-8, because it was combined from several sources or
+/// truncated inside a character. Invalid sequences are decoded as `other`. Returns `None` if there
+/// is no evidence of UTF-8.
 pub(super) fn mostly_utf8(bytes: &[u8], other: Charset) -> Option<String> {
     if !other.0.is_single_byte() {
         return None;
@@ -65,7 +67,8 @@ pub(super) fn mostly_utf8(bytes: &[u8], other: Charset) -> Option<String> {
         let next = chunks.peek().and_then(|next| next.valid().chars().next());
         match chunk.invalid() {
             [] => {}
-            // The first byte of a letter of Europe, and then the field ends: the rest was cut off.
+            // The lead byte of a European letter at the end of a field: the character was
+            // truncated.
             [0xC3..=0xC5] if next.is_none_or(|next| !next.is_alphabetic()) => {
                 text.push(char::REPLACEMENT_CHARACTER);
             }
@@ -75,12 +78,13 @@ pub(super) fn mostly_utf8(bytes: &[u8], other: Charset) -> Option<String> {
     Some(text)
 }
 
-/// The likeliest set of bytes that are not UTF-8. They always fit it.
+/// Returns the most likely character set for bytes that are not UTF-8. The bytes are always valid
+/// in it.
 pub(super) fn detect(bytes: &[u8]) -> Charset {
     let western = Charset(encoding_rs::WINDOWS_1252);
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     let mut tells = false;
-    for piece in bytes.chunk_by(|one, next| is_of_word(*one) == is_of_word(*next)) {
+    for piece in bytes.chunk_by(|one, next| is_word_byte(*one) == is_word_byte(*next)) {
         if !is_unit(piece) {
             tells |= !piece.is_ascii();
             detector.feed(piece, false);
@@ -99,12 +103,12 @@ pub(super) fn detect(bytes: &[u8]) -> Charset {
     if is_plausible { guess } else { western }
 }
 
-const fn is_of_word(byte: u8) -> bool {
+const fn is_word_byte(byte: u8) -> bool {
     byte.is_ascii_alphabetic() || !byte.is_ascii()
 }
 
-/// Whether a word is a unit such as `µg`, `°C` or `m²`, whose signs stand at the same place in
-/// most sets of Europe and look like half an ideograph.
+/// Returns whether a word is a unit such as `µg`, `°C` or `m²`. These symbols have the same byte
+/// value in most European character sets and can be mistaken for half of a double-byte ideograph.
 fn is_unit(word: &[u8]) -> bool {
     let is_short = |letters: &[u8]| letters.is_ascii() && letters.len() <= UNIT_LETTERS_MAX;
     match word {
@@ -114,12 +118,13 @@ fn is_unit(word: &[u8]) -> bool {
     }
 }
 
-/// How ideographs, kana and hangul stand in a text.
+/// Statistics on the positions of ideographs, kana and hangul in a text.
 struct EastAsian {
     count: usize,
-    /// Those beside a Latin letter.
+    /// Number of such characters next to a Latin letter.
     inside_words: usize,
-    /// Those with a Latin letter before and a small one behind.
+    /// Number of such characters preceded by a Latin letter and followed by a lower-case Latin
+    /// letter.
     amid_letters: usize,
     has_two_together: bool,
 }
@@ -146,13 +151,14 @@ impl EastAsian {
         found
     }
 
-    /// Nobody writes so: it is another alphabet, read wrongly.
+    /// Returns whether most of the East Asian characters are next to Latin letters, which indicates
+    /// that alphabetic text was decoded with the wrong character set.
     const fn is_mostly_inside_words(&self) -> bool {
         self.inside_words * 2 > self.count
     }
 }
 
-/// Whether an encoding is one of Unicode's own.
+/// Returns whether the encoding is UTF-16.
 pub(super) fn is_wide(encoding: &'static Encoding) -> bool {
     encoding == encoding_rs::UTF_16LE || encoding == encoding_rs::UTF_16BE
 }

@@ -1,5 +1,5 @@
-//! The memory budget of a message. Results, repetitions, components and formatting escapes cost a
-//! few bytes each to send and become values when the message is mapped.
+//! The memory budget of a message. Results, repetitions, components and formatting escapes take
+//! only a few bytes on the wire but expand into much larger values when the message is mapped.
 
 use schema_budget::{Budget, OverBudget, PARSED_ALLOWANCE_BYTES};
 
@@ -7,21 +7,21 @@ use super::{Message, too_large};
 use crate::error::{Hl7Error, MessagePosition};
 use crate::limits::ESCAPE_REPEAT_MAX;
 
-/// Estimated bytes of a repetition that becomes an element or a result of its own.
+/// Estimated memory for a repetition that is mapped to a separate element or result.
 const ELEMENT_BYTES: usize = 4_096;
-/// Estimated bytes of an OBX segment as a result.
+/// Estimated memory for an OBX segment mapped to a result.
 const RESULT_BYTES: usize = 1_536;
-/// Estimated bytes of a repetition that is a line of text or a row of a waveform.
+/// Estimated memory for a repetition that is a line of text or a row of a waveform.
 const LINE_BYTES: usize = 64;
-/// Estimated bytes of a component or subcomponent, such as a sample of a waveform.
+/// Estimated memory for a component or subcomponent, such as a waveform sample.
 const COMPONENT_BYTES: usize = 8;
-/// Copies of a text that exist while it is stored.
+/// Number of copies of a text that are in memory while the text is being stored.
 const TEXT_COPIES: usize = 10;
-/// Value types of which each repetition is a result of its own.
+/// Value types for which each repetition becomes a separate result.
 const SPLIT_TYPES: [&str; 6] = ["NM", "SN", "CE", "CWE", "CNE", "CF"];
 
-/// The characters that the formatting escapes of a text insert, as in `\.sp9\`.
-fn inserted(text: &str, escape: u8) -> usize {
+/// Counts the characters inserted by formatting escapes such as `\.sp9\`.
+fn count_inserted_chars(text: &str, escape: u8) -> usize {
     let counts = text.split(char::from(escape)).filter_map(|piece| {
         let count = piece.strip_prefix(".sp").or_else(|| piece.strip_prefix(".sk"))?;
         count.trim().parse::<usize>().ok()
@@ -29,7 +29,7 @@ fn inserted(text: &str, escape: u8) -> usize {
     counts.map(|count| count.min(ESCAPE_REPEAT_MAX)).sum()
 }
 
-/// Rejects a message with too many of these for its size.
+/// Rejects a message whose estimated memory use exceeds the budget for its size.
 pub(super) fn check(message: &Message) -> Result<(), Hl7Error> {
     if message.text.len() <= PARSED_ALLOWANCE_BYTES / ELEMENT_BYTES {
         return Ok(());
@@ -49,7 +49,7 @@ pub(super) fn check(message: &Message) -> Result<(), Hl7Error> {
         };
         let total = segment.body().bytes().map(cost).sum::<usize>()
             + usize::from(is_result) * RESULT_BYTES
-            + inserted(segment.body(), delimiters.escape) * TEXT_COPIES;
+            + count_inserted_chars(segment.body(), delimiters.escape) * TEXT_COPIES;
         if budget.charge(total).is_err() {
             let (sequence, segment) = (segment.sequence(), Some(segment.name()));
             let position = MessagePosition { segment, sequence, ..MessagePosition::default() };

@@ -1,5 +1,5 @@
-//! Escape sequences: `\F\ \S\ \T\ \R\ \E\ \P\`, hexadecimal, formatting, highlighting and
-//! character-set switches. What is not known stays as it stands, so that nothing is lost.
+//! HL7 v2 escape sequences: `\F\ \S\ \T\ \R\ \E\ \P\`, hexadecimal, formatting, highlighting and
+//! character set switches. Unknown sequences are left unchanged, so that nothing is lost.
 
 use std::borrow::Cow;
 
@@ -8,7 +8,7 @@ use crate::charset::Charset;
 use crate::delimiters::Delimiters;
 use crate::limits::ESCAPE_REPEAT_MAX;
 
-/// The text with its escape sequences resolved. Line breaks become `\n`.
+/// Resolves the escape sequences in `raw`. Line breaks become `\n`.
 pub(crate) fn unescape<'a>(
     raw: &'a str,
     delimiters: &Delimiters,
@@ -29,7 +29,7 @@ pub(crate) fn unescape<'a>(
             rest = after;
             break;
         };
-        if let Some(next) = switch::set_of(sequence) {
+        if let Some(next) = switch::charset_for_sequence(sequence) {
             set = next;
             rest = following;
         } else if let Some((decoded, following)) = hexadecimal_text(after, escape, charset) {
@@ -40,7 +40,7 @@ pub(crate) fn unescape<'a>(
         } else {
             text.push(escape);
             text.push_str(sequence);
-            // The second escape may begin a sequence of its own.
+            // The second escape character may start another sequence.
             rest = &after[sequence.len()..];
             if !could_be_sequence(sequence) {
                 continue;
@@ -62,8 +62,8 @@ fn push_run(text: &mut String, run: &str, set: ActiveCharset, charset: Charset) 
     }
 }
 
-/// The text of the hexadecimal sequences that `after` begins with, and what follows them. A
-/// character may be spread over several.
+/// Decodes the consecutive hexadecimal sequences at the start of `after`, and returns the text and
+/// the remaining input. One character may span several sequences.
 fn hexadecimal_text<'a>(
     after: &'a str,
     escape: char,
@@ -84,15 +84,15 @@ fn hexadecimal_text<'a>(
     together.or_else(|| charset.read(&first).map(|text| (text, after_first)))
 }
 
-/// Whether what stands between two escapes looks like a (local or unknown) sequence rather than
-/// like text with a stray escape in front.
+/// Returns whether the text between two escape characters looks like a local or unknown sequence,
+/// as opposed to ordinary text after a stray escape character.
 fn could_be_sequence(sequence: &str) -> bool {
     let mut characters = sequence.chars();
     characters.next().is_some_and(|first| first.is_ascii_alphabetic() || first == '.')
         && characters.all(|next| next.is_ascii_alphanumeric() || "+-.".contains(next))
 }
 
-/// Writes what `sequence` stands for; `false` when it is not known.
+/// Appends the replacement for `sequence` to `text`. Returns `false` if the sequence is unknown.
 fn resolve(sequence: &str, delimiters: &Delimiters, text: &mut String) -> bool {
     let delimiter = match sequence {
         "F" => Some(delimiters.field),
@@ -113,7 +113,7 @@ fn resolve(sequence: &str, delimiters: &Delimiters, text: &mut String) -> bool {
     sequence.strip_prefix('.').is_some_and(|command| format(command, text))
 }
 
-/// The formatting commands of the FT data type.
+/// Applies a formatting command of the FT data type. Returns `false` if the command is unknown.
 fn format(command: &str, text: &mut String) -> bool {
     let Some((name, argument)) = command.split_at_checked(2) else { return false };
     let argument = argument.trim().trim_start_matches('+');
@@ -128,12 +128,12 @@ fn format(command: &str, text: &mut String) -> bool {
     true
 }
 
-/// The text with everything that would be read as structure escaped, so that
-/// `parse(escape(text))` gives `text` back.
+/// Escapes every character that would be parsed as structure, so that `parse(escape(text))` returns
+/// `text`.
 #[must_use]
 pub fn escape(text: &str, delimiters: &Delimiters) -> String {
     if text == "\"\"" {
-        // Bare, it would mean "delete".
+        // An unescaped `""` is the HL7 null, which deletes the value.
         let mark = char::from(delimiters.escape);
         return format!("{mark}X2222{mark}");
     }
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_character_may_be_written_in_several_sequences() {
+    fn a_character_may_span_several_sequences() {
         check(r"M\XC3\\XBC\ller", "Müller");
         check(r"\XE5B1B1\ \XE5\\XB1\\XB1\", "山 山");
         check(r"\X41\\XFF\", r"A\XFF\");
@@ -207,21 +207,21 @@ mod tests {
     }
 
     #[test]
-    fn sets_are_switched_inside_a_field() {
+    fn character_sets_can_switch_inside_a_field() {
         check(r"\M2442\;3ED\C2842\ Taro", "山田 Taro");
         check(r"\M242943\1h\C2842\", "김");
         check(r"\M242941\@n\C2842\", "李");
         check(r"\M2442\;3\T\x", "山&x");
         check(r"\M2442\%\\C2842\", "ボ");
         let latin = Charset::named("8859/1").unwrap();
-        // The byte 0xA3 is a pound sign in the message's own set.
+        // The byte 0xA3 is a pound sign in the message's character set.
         let raw = r"\C2D42\£ukasz\C2842\ £";
         assert_eq!(unescape(raw, &Delimiters::STANDARD, latin), "Łukasz £");
         check(r"\C2D41\Müller", "Müller");
     }
 
     #[test]
-    fn unknown_sequences_stay() {
+    fn unknown_sequences_are_preserved() {
         check(r"\Zlocal\ x", r"\Zlocal\ x");
         check(r"C:\temp", r"C:\temp");
         check(r"a\ b \F\ c", r"a\ b | c");

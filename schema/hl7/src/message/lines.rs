@@ -1,5 +1,5 @@
-//! From the lines of a message to its segments: text that holds line breaks of its own, and
-//! segments that an editor broke, are put together again. What the names mean is not looked at.
+//! Splits the lines of a message into segments, rejoining text fields that contain line breaks and
+//! segments that an editor has wrapped. Segments are not interpreted.
 
 use std::ops::Range;
 
@@ -7,18 +7,20 @@ use schema_types::error_code::ErrorCode;
 
 use crate::error::{Hl7Error, MessagePosition, SegmentName};
 
-/// Where the segments stand.
+/// The byte ranges of a message's segments.
 pub(super) struct SegmentLines {
-    /// The text with joined segments, where any had to be joined.
+    /// The rewritten text, if any lines had to be joined.
     pub(super) joined: Option<String>,
-    /// One for each segment.
+    /// The byte range of each segment.
     pub(super) segments: Vec<Range<usize>>,
     pub(super) warnings: Vec<Hl7Error>,
 }
 
-/// Segment and field whose text may hold line breaks, whatever ends the segments.
+/// Fields that may contain line breaks regardless of the segment terminator, as segment name and
+/// field number.
 const TEXT_FIELDS: [(&str, usize); 2] = [("OBX", 5), ("NTE", 3)];
-/// Names that are taken in small letters. Any other small word before a separator is text.
+/// Segment names that are also accepted in lower case. Any other lower-case word before a separator
+/// is treated as text.
 const KNOWN_NAMES: [&str; 38] = [
     "ACC", "AL1", "ARV", "CTD", "CTI", "DB1", "DG1", "DRG", "DSC", "EVN", "FT1", "GT1", "IAM",
     "IN1", "IN2", "IN3", "MRG", "MSH", "NK1", "NTE", "OBR", "OBX", "ORC", "PD1", "PDA", "PID",
@@ -32,21 +34,21 @@ enum Break {
     Both,
 }
 
-/// One line that is not blank.
+/// A non-blank line.
 struct SegmentLine<'t> {
     text: &'t str,
     start: usize,
-    /// Blank lines before it.
+    /// Number of blank lines before this line.
     blank: usize,
-    /// Whether only line feeds stand before it although segments end otherwise: then it goes on
-    /// with the text before, unless it is plainly a segment.
+    /// Whether the line is preceded only by line feeds although the message uses a different
+    /// segment terminator. Such a line continues the previous text unless it is clearly a segment.
     is_inner: bool,
 }
 
-/// Finds the segments of `text` from `begin`, where MSH stands.
+/// Finds the segments of `text`, starting with the MSH at offset `begin`.
 ///
 /// # Errors
-/// `MED-HL7-013` when a line looks like a segment with a name that is none.
+/// Returns `MED-HL7-013` if a line looks like a segment but has an invalid name.
 pub(super) fn segments(text: &str, begin: usize, separator: u8) -> Result<SegmentLines, Hl7Error> {
     let mut found = Vec::new();
     let mut lines = lines(text, begin).peekable();
@@ -60,7 +62,7 @@ pub(super) fn segments(text: &str, begin: usize, separator: u8) -> Result<Segmen
     Ok(SegmentLines { joined: None, segments: found, warnings: Vec::new() })
 }
 
-/// As [`segments`], for a message in which some line is not a segment by itself.
+/// Like [`segments`], but for a message in which some lines are not segments and must be joined.
 fn join(text: &str, begin: usize, separator: u8) -> Result<SegmentLines, Hl7Error> {
     let mut joined = String::with_capacity(text.len() - begin);
     let mut found = SegmentLines { joined: None, segments: Vec::new(), warnings: Vec::new() };
@@ -68,7 +70,7 @@ fn join(text: &str, begin: usize, separator: u8) -> Result<SegmentLines, Hl7Erro
     let mut lines = lines(text, begin).peekable();
     while let Some(mut line) = lines.next() {
         number += 1;
-        // MSH holds no text.
+        // The line after MSH never continues a text, because MSH has no free-text fields.
         line.is_inner &= found.segments.len() > 1;
         let opens = opens_segment(&line, lines.peek(), separator);
         if opens || found.segments.is_empty() {
@@ -85,10 +87,10 @@ fn join(text: &str, begin: usize, separator: u8) -> Result<SegmentLines, Hl7Erro
             joined.extend(std::iter::repeat_n('\n', line.blank + 1));
         } else if !line.text.contains([char::from(separator), '^']) {
             if line.text.contains(char::is_alphanumeric) {
-                // This code quarantines the message (LOSS-1).
-                found.warn(ErrorCode::Hl7DataType, number, "text outside a segment was left out");
+                // A warning with this error code causes the message to be quarantined (LOSS-1).
+                found.warn(ErrorCode::Hl7DataType, number, "text outside a segment was skipped");
             } else {
-                found.warn(ErrorCode::Hl7Segment, number, "a line without text was left out");
+                found.warn(ErrorCode::Hl7Segment, number, "a line without text was skipped");
             }
             continue;
         } else {
@@ -106,7 +108,7 @@ fn join(text: &str, begin: usize, separator: u8) -> Result<SegmentLines, Hl7Erro
 }
 
 impl SegmentLines {
-    /// Says each thing once, at its first place.
+    /// Adds a warning, reporting each reason only at its first occurrence.
     fn warn(&mut self, code: ErrorCode, line: usize, reason: &'static str) {
         if self.warnings.iter().all(|warning| warning.reason != reason) {
             let position = MessagePosition::line(line);
@@ -115,16 +117,17 @@ impl SegmentLines {
     }
 }
 
-/// Whether the last segment ends, so far, inside a field that holds text.
+/// Returns whether the segment built so far ends inside a free-text field.
 fn is_in_text(joined: &str, segment: Option<&Range<usize>>, fields: usize) -> bool {
     let name = segment.and_then(|segment| joined.get(segment.start..segment.start + 3));
     name.is_some_and(|name| TEXT_FIELDS.contains(&(&*name.to_ascii_uppercase(), fields)))
 }
 
-/// Whether a segment begins with this line. A name alone, such as `ECG`, is text when text follows.
+/// Returns whether this line starts a segment. A bare name such as `ECG` is treated as text if text
+/// follows it.
 fn opens_segment(line: &SegmentLine<'_>, next: Option<&SegmentLine<'_>>, separator: u8) -> bool {
     let bytes = line.text.as_bytes();
-    if !is_named(bytes) {
+    if !starts_with_segment_name(bytes) {
         return false;
     }
     if bytes.get(3) == Some(&separator) {
@@ -132,13 +135,13 @@ fn opens_segment(line: &SegmentLine<'_>, next: Option<&SegmentLine<'_>>, separat
     }
     let is_end = |next: &SegmentLine<'_>| {
         let next = next.text.as_bytes();
-        is_named(next) && next.get(3).is_none_or(|byte| *byte == separator)
+        starts_with_segment_name(next) && next.get(3).is_none_or(|byte| *byte == separator)
     };
     bytes[3..].trim_ascii().is_empty() && !line.is_inner && next.is_none_or(is_end)
 }
 
-/// Whether a line begins with the name of a segment, in capitals or one of the known ones.
-fn is_named(line: &[u8]) -> bool {
+/// Returns whether a line starts with an upper-case segment name, or with a known name in any case.
+fn starts_with_segment_name(line: &[u8]) -> bool {
     let Some(name) = line.first_chunk::<3>() else { return false };
     if SegmentName::new(*name).is_some() {
         return true;
@@ -148,8 +151,8 @@ fn is_named(line: &[u8]) -> bool {
     SegmentName::new(upper).is_some() && (upper[0] == b'Z' || is_known())
 }
 
-/// Whether a line begins with what was meant as a name: a few characters and a separator, and no
-/// word in small letters.
+/// Returns whether a line starts with a malformed segment name: two to four characters before the
+/// first separator, other than an ordinary lower-case word.
 fn is_misnamed(line: &str, separator: u8) -> bool {
     let Some((name, _)) = line.split_once(char::from(separator)) else { return false };
     let name = name.trim();
@@ -159,7 +162,7 @@ fn is_misnamed(line: &str, separator: u8) -> bool {
         && !name.bytes().skip(1).all(|byte| byte.is_ascii_lowercase())
 }
 
-/// The lines that are not blank.
+/// Returns the non-blank lines.
 fn lines(text: &str, begin: usize) -> impl Iterator<Item = SegmentLine<'_>> {
     let bytes = text.as_bytes();
     let mut at = begin;
@@ -185,13 +188,14 @@ fn lines(text: &str, begin: usize) -> impl Iterator<Item = SegmentLine<'_>> {
     })
 }
 
-/// Whether `before` ends with a line feed alone where segments end otherwise.
+/// Returns whether `before` ends with a bare line feed in a message that uses a different segment
+/// terminator.
 fn is_inner_break(own: Option<Break>, before: &[u8]) -> bool {
     let ends_otherwise = matches!(own, Some(Break::Return | Break::Both));
     ends_otherwise && before.ends_with(b"\n") && !before.ends_with(b"\r\n")
 }
 
-/// The break at `end` and its length.
+/// Returns the kind and length of the line break at `end`.
 fn break_at(bytes: &[u8], end: usize) -> (Option<Break>, usize) {
     match (bytes.get(end), bytes.get(end + 1)) {
         (Some(b'\r'), Some(b'\n')) => (Some(Break::Both), 2),

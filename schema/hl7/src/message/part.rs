@@ -1,5 +1,5 @@
-//! Access to fields, repetitions, components and subcomponents. Splitting and unescaping happen
-//! when asked for; a part only borrows the message.
+//! Access to fields, repetitions, components and subcomponents. A part borrows the message and is
+//! split and unescaped on demand.
 
 use std::borrow::Cow;
 
@@ -7,29 +7,31 @@ use super::escape::unescape;
 use crate::charset::Charset;
 use crate::delimiters::Delimiters;
 
-/// What a part says: HL7 keeps what is empty and deletes what is `""`.
+/// Whether a part is empty, null or has a value. In HL7, an empty field leaves the stored value
+/// unchanged and `""` deletes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
-    /// Nothing said.
+    /// No value was sent.
     Empty,
-    /// `""`: explicitly nothing.
+    /// An explicit null (`""`).
     Null,
     /// A value.
     Value,
 }
 
-/// A field or a piece of one. Numbers count from 1; what is not there is empty.
+/// A field, repetition, component or subcomponent. Numbers are 1-based, and missing parts are
+/// empty.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct FieldPart<'m> {
     pub(super) raw: &'m str,
     pub(super) delimiters: &'m Delimiters,
     pub(super) charset: Charset,
-    /// MSH-1 and MSH-2 hold delimiters and are not split.
+    /// Set for MSH-1 and MSH-2, which contain delimiters and are not split.
     pub(super) whole: bool,
 }
 
 impl std::fmt::Debug for FieldPart<'_> {
-    /// Shows the length only (PHI-1).
+    /// Prints only the length (PHI-1).
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(formatter, "Part({} bytes)", self.raw.len())
     }
@@ -42,7 +44,7 @@ impl<'m> FieldPart<'m> {
         self.raw
     }
 
-    /// The text with escape sequences resolved; delimiters inside stay as they are.
+    /// Returns the text with escape sequences resolved. Nested delimiters are left in place.
     #[must_use]
     pub fn text(&self) -> Cow<'m, str> {
         if self.whole {
@@ -51,29 +53,29 @@ impl<'m> FieldPart<'m> {
         unescape(self.raw, self.delimiters, self.charset)
     }
 
-    /// The text without surrounding blanks; empty when it is `""`.
+    /// Returns the trimmed text, or an empty string for the null value `""`.
     #[must_use]
     pub fn value(&self) -> String {
-        // Most of what is asked for is not there.
+        // Fast path: most requested fields are empty.
         if self.raw.is_empty() || self.is_null() {
             return String::new();
         }
         self.text().trim().to_owned()
     }
 
-    /// Whether nothing is said.
+    /// Returns whether the part is empty or only whitespace.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.raw.trim().is_empty()
     }
 
-    /// Whether this is `""`, which deletes.
+    /// Returns whether the part is the null value `""`, which deletes the stored value.
     #[must_use]
     pub fn is_null(&self) -> bool {
         self.raw.as_bytes().contains(&b'"') && self.raw.trim() == "\"\""
     }
 
-    /// Empty, `""` or a value.
+    /// Returns whether the part is empty, null or has a value.
     #[must_use]
     pub fn presence(&self) -> Presence {
         if self.is_empty() {
@@ -91,12 +93,12 @@ impl<'m> FieldPart<'m> {
         self.nth(self.delimiters.repetition, number)
     }
 
-    /// All repetitions of a field; one empty one when the field is empty.
+    /// Returns all repetitions of a field. An empty field has one empty repetition.
     pub fn repetitions(&self) -> impl Iterator<Item = Self> + use<'m> {
         self.split(self.delimiters.repetition)
     }
 
-    /// The `number`-th component. Of a field with repetitions ask for the repetition first.
+    /// Returns the `number`-th component. For a repeating field, select the repetition first.
     #[must_use]
     pub fn component(&self, number: usize) -> Self {
         self.nth(self.delimiters.component, number)
@@ -133,7 +135,8 @@ impl<'m> FieldPart<'m> {
     }
 }
 
-/// The piece of `text` after `index` delimiters. Delimiters are ASCII, so bytes can be counted.
+/// Returns the part of `text` after `index` delimiters. Delimiters are ASCII, so a bytewise search
+/// is safe.
 fn piece(text: &str, delimiter: u8, index: usize) -> Option<&str> {
     let mut rest = text.as_bytes();
     let mut start = 0;

@@ -3,23 +3,23 @@
 
 use crate::charset::Charset;
 
-/// What the text behind a switch is in.
+/// The character set in effect after a switch sequence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ActiveCharset {
-    /// The message's own set.
+    /// The message's character set.
     Own,
-    /// Bytes beyond ASCII are in this set.
+    /// A single-byte character set that applies to non-ASCII bytes.
     Single(Charset),
-    /// Two bytes for each character.
+    /// A double-byte character set.
     Double {
-        /// The set in its eight-bit form.
+        /// The 8-bit encoding of the character set.
         charset: Charset,
-        /// The byte before each pair in that form.
+        /// The prefix byte of each pair in the 8-bit encoding, if any.
         lead: Option<u8>,
     },
 }
 
-/// Sequences and the sets that they switch to.
+/// Escape sequences and the single-byte character sets that they select.
 const SINGLE: [(&str, &str); 12] = [
     ("C2D41", "8859/1"),
     ("C2D42", "8859/2"),
@@ -42,8 +42,9 @@ const DOUBLE: [(&str, &str, Option<u8>); 5] = [
     ("M242943", "euc-kr", None),
 ];
 
-/// The set that an escape sequence switches to; `None` when it is another sequence.
-pub(super) fn set_of(sequence: &str) -> Option<ActiveCharset> {
+/// Returns the character set that an escape sequence selects, or `None` if it is not a switch
+/// sequence.
+pub(super) fn charset_for_sequence(sequence: &str) -> Option<ActiveCharset> {
     if matches!(sequence, "C2842" | "C284A") {
         return Some(ActiveCharset::Own);
     }
@@ -55,11 +56,12 @@ pub(super) fn set_of(sequence: &str) -> Option<ActiveCharset> {
 }
 
 impl ActiveCharset {
-    /// `run` as this set reads its bytes. What does not fit stays as it stands.
+    /// Reinterprets the bytes of `run` in this character set. Returns `run` unchanged if they are
+    /// invalid.
     pub(super) fn read(self, run: &str, own: Charset) -> String {
         let read = match self {
             Self::Own => None,
-            // Text in Unicode needs no other set.
+            // Non-ASCII text in a UTF-8 message is already decoded correctly.
             Self::Single(_) | Self::Double { .. } if own == Charset::UTF_8 && !run.is_ascii() => {
                 None
             }
@@ -72,8 +74,8 @@ impl ActiveCharset {
         read.unwrap_or_else(|| run.to_owned())
     }
 
-    /// Where the run of text at the start of `rest` ends: at the next escape, of two-byte text at
-    /// the next one that is not half of a character.
+    /// Returns the offset of the next escape character in `rest`. In double-byte text, bytes that
+    /// are the second half of a character are skipped.
     pub(super) fn run_length(self, rest: &str, escape: char) -> Option<usize> {
         let is_double = matches!(self, Self::Double { .. });
         let mut places = rest.match_indices(escape).map(|(at, _)| at);

@@ -1,5 +1,5 @@
-//! Dates and times as senders write them beside the HL7 form: with separators, with a colon in the
-//! offset, with zeros for a day that nobody knows. What was not stated stays out of the result.
+//! Lenient parsing of non-standard dates and times: with separators, with a colon in the offset, or
+//! with zeros for an unknown day. Unspecified parts are omitted from the result.
 
 use chrono::{Duration, NaiveDateTime};
 use schema_types::time::{Precision, StatedTime, Timestamp};
@@ -7,41 +7,43 @@ use schema_types::time::{Precision, StatedTime, Timestamp};
 use super::zone::SourceZone;
 use super::{NOT_A_TIME, iso_date, parse_local, parse_offset};
 
-/// What a field says about a time.
+/// The result of parsing a time field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimeValue {
-    /// A time; its precision says how much of it was stated.
+    /// A valid time, with the precision at which it was specified.
     Time(StatedTime),
-    /// Nothing, or one of the marks for a time that nobody knows (`00000000`, `99999999`).
+    /// An empty field, or a placeholder for an unknown time (`00000000`, `99999999`).
     Unknown,
-    /// Text that is no time; the reason, without the value.
+    /// Text that is not a time. Contains the reason, without the value.
     Unreadable(&'static str),
 }
 
-/// Words that senders write for a time that they do not know.
+/// Placeholders that senders use for an unknown time.
 const UNKNOWN_WORDS: [&str; 8] = ["\"\"", "?", "U", "UNK", "UNKNOWN", "NULL", "N/A", "NA"];
-/// First and last days that databases know; exports are full of them.
+/// The minimum and maximum dates of many databases, which exports often use as placeholders.
 const UNKNOWN_DAYS: [&str; 2] = ["00010101", "99991231"];
 
-/// Reads a date and time; text without an offset is local in `zone`. Of a time that the clock
-/// showed twice it is the first.
+/// Parses a date and time. A value without an offset is interpreted in `zone`. A local time that is
+/// ambiguous because of daylight saving resolves to the earlier instant.
 #[must_use]
 pub fn parse_time_in(text: &str, zone: &SourceZone) -> TimeValue {
     read(text, *zone, None)
 }
 
-/// [`parse_time_in`] for something that cannot lie after `limit`, such as an observation and the
-/// time of its message: of a time that the clock showed twice it is the later one up to there.
+/// Like [`parse_time_in`], for an event that cannot be after `limit`. For example, an observation
+/// cannot be later than the message that reports it. An ambiguous local time resolves to the later
+/// instant unless that is after `limit`.
 #[must_use]
 pub fn parse_time_before(text: &str, zone: &SourceZone, limit: Timestamp) -> TimeValue {
     read(text, *zone, Some(limit))
 }
 
-/// The date that a field states, in ISO 8601 and no more exactly than it does (`1961`, `1961-05`,
-/// `1961-05-04`); `None` when nobody knows it.
+/// Parses a date into ISO 8601 at its original precision (`1961`, `1961-05`, `1961-05-04`). Returns
+/// `None` if the date is unknown.
 ///
 /// # Errors
-/// A reason without the value, when the text is not a date or the day does not exist.
+/// Fails if the text is not a date or the day does not exist. The reason does not contain the
+/// value.
 pub fn parse_date(text: &str) -> Result<Option<String>, &'static str> {
     let Some(written) = TimeDigits::of(text)? else { return Ok(None) };
     let (_, precision) = written.local()?;
@@ -63,7 +65,7 @@ fn read(text: &str, zone: SourceZone, limit: Option<Timestamp>) -> TimeValue {
     }
 }
 
-/// A time taken apart: the digits of date and time as HL7 writes them.
+/// A time normalised to HL7 digits, fraction and offset.
 struct TimeDigits {
     digits: String,
     fraction: Option<String>,
@@ -71,7 +73,7 @@ struct TimeDigits {
 }
 
 impl TimeDigits {
-    /// `None` for what stands for an unknown time.
+    /// Parses `text`. Returns `None` for a placeholder that means an unknown time.
     fn of(text: &str) -> Result<Option<Self>, &'static str> {
         let text = text.trim();
         if text.is_empty() || UNKNOWN_WORDS.iter().any(|word| word.eq_ignore_ascii_case(text)) {
@@ -96,7 +98,7 @@ impl TimeDigits {
     }
 
     fn local(&self) -> Result<(NaiveDateTime, Precision), &'static str> {
-        // The end of a day, written as its hour 24.
+        // Hour 24 denotes the end of the day.
         let is_end_of_day = self.digits.get(8..10) == Some("24")
             && self.digits[10..]
                 .bytes()
@@ -117,7 +119,7 @@ fn is_unknown(digits: &str) -> bool {
     all(b'0') || all(b'9') || UNKNOWN_DAYS.contains(&date)
 }
 
-/// A month or day written as `00` or `99` is not known, nor is what stands behind it.
+/// Truncates the value at a month or day written as `00` or `99`, which means unknown.
 fn cut_unknown_parts(digits: &mut String, fraction: &mut Option<String>) {
     let is_unknown = |at: &usize| matches!(digits.get(*at..at + 2), Some("00" | "99"));
     if let Some(at) = [4, 6].into_iter().find(is_unknown) {
@@ -126,7 +128,7 @@ fn cut_unknown_parts(digits: &mut String, fraction: &mut Option<String>) {
     }
 }
 
-/// What is still to be read.
+/// The remaining input.
 struct UnreadText<'a>(&'a str);
 
 impl<'a> UnreadText<'a> {
@@ -137,7 +139,7 @@ impl<'a> UnreadText<'a> {
         digits
     }
 
-    /// One or two digits behind `separator`, as two.
+    /// Reads one or two digits after `separator` and pads them to two.
     fn pair_after(&mut self, separator: char) -> Option<String> {
         let mut rest = UnreadText(self.0.strip_prefix(separator)?);
         let digits = rest.digits();
@@ -148,7 +150,8 @@ impl<'a> UnreadText<'a> {
         Some(format!("{digits:0>2}"))
     }
 
-    /// The digits of a date, year first; a date without separators may go on with the time.
+    /// Reads a date and returns its digits, year first. A date without separators may include the
+    /// digits of the time.
     fn date(&mut self) -> Option<String> {
         let first = self.digits();
         if first.len() == 4 {
@@ -159,7 +162,7 @@ impl<'a> UnreadText<'a> {
             return Some([first, &month, &day.unwrap_or_default()].concat());
         }
         if matches!(first.len(), 1 | 2) {
-            // With points the day comes first wherever dates are written so.
+            // By convention, dot-separated dates start with the day.
             let month = self.pair_after('.')?;
             self.0 = self.0.strip_prefix('.')?;
             let year = self.digits();
@@ -168,7 +171,7 @@ impl<'a> UnreadText<'a> {
         Some(first.to_owned()).filter(|digits| !digits.is_empty())
     }
 
-    /// The digits of a time of day behind a date; empty when there is none.
+    /// Reads the digits of the time of day after a date. They are empty if there is no time.
     fn time_of_day(&mut self) -> Option<String> {
         let first = self.digits();
         if !self.0.starts_with(':') {
@@ -186,7 +189,7 @@ impl<'a> UnreadText<'a> {
         Some(self.digits().to_owned())
     }
 
-    /// The offset that ends the text.
+    /// Parses the UTC offset at the end of the text.
     fn offset(&mut self) -> Result<Option<i16>, &'static str> {
         let text = self.0.trim();
         if text.is_empty() {

@@ -1,5 +1,5 @@
-//! The zone that times without an offset are in: a fixed distance from UTC, or a place with its
-//! daylight saving by the IANA database. Which zone a sender is in is the caller's to know.
+//! Time zones for values without an offset: a fixed UTC offset, or an IANA zone with daylight
+//! saving rules. The caller determines which zone a sender uses.
 
 use chrono::offset::LocalResult;
 use chrono::{DateTime, Duration, NaiveDateTime, Offset, TimeZone as _};
@@ -8,11 +8,11 @@ use schema_types::time::{MICROS_PER_MINUTE, MICROS_PER_SECOND, Timestamp};
 
 use super::{OFFSET_MINUTES_MAX, parse_offset};
 
-/// Hours before a time that a change of the clock leaves out at which the old offset still holds:
-/// the second for the days that some islands skipped when they changed sides.
+/// How many hours before a skipped local time to look for the previous offset. The second value
+/// covers the entire days that some islands skipped when they moved across the date line.
 const HOURS_BEFORE_GAP: [i64; 2] = [3, 27];
 
-/// Where the times of a sender are local.
+/// The time zone of a sender's local times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SourceZone(ZoneKind);
 
@@ -30,7 +30,7 @@ impl Default for SourceZone {
 }
 
 impl SourceZone {
-    /// Universal time.
+    /// Coordinated Universal Time.
     pub const UTC: Self = Self(ZoneKind::Fixed(0));
 
     /// A zone that is `minutes` east of UTC all year.
@@ -39,8 +39,8 @@ impl SourceZone {
         Self(ZoneKind::Fixed(minutes))
     }
 
-    /// The zone of an IANA name such as `Europe/Berlin`, in any case, or of an offset such as
-    /// `+01:00`; `None` when there is no such zone.
+    /// Parses a case-insensitive IANA name such as `Europe/Berlin`, or an offset such as `+01:00`.
+    /// Returns `None` if there is no such zone.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         let name = name.trim();
@@ -51,7 +51,7 @@ impl SourceZone {
         if name.is_empty() {
             return None;
         }
-        // As it is mostly written, without a walk through all names.
+        // Fast path for the canonical spelling, which avoids scanning all names.
         if let Ok(zone) = name.parse() {
             return Some(Self(ZoneKind::Place(zone)));
         }
@@ -59,7 +59,7 @@ impl SourceZone {
         chrono_tz::TZ_VARIANTS.iter().find(known).map(|zone| Self(ZoneKind::Place(*zone)))
     }
 
-    /// Seconds east of UTC at an instant.
+    /// Returns the UTC offset at an instant, in seconds east.
     #[must_use]
     pub fn east_seconds(self, at: Timestamp) -> i64 {
         let utc = || DateTime::from_timestamp_micros(at.unix_micros());
@@ -71,25 +71,26 @@ impl SourceZone {
         }
     }
 
-    /// The local day of an instant, counted from 1970-01-01.
+    /// Returns the local day of an instant, in days since 1970-01-01.
     #[must_use]
     pub fn day(self, at: Timestamp) -> i64 {
         let local = at.plus_micros(self.east_seconds(at) * MICROS_PER_SECOND);
         local.unix_micros().div_euclid(24 * 60 * MICROS_PER_MINUTE)
     }
 
-    /// Seconds east of UTC at a local time of this zone.
+    /// Returns the UTC offset at a local time in this zone, in seconds east.
     #[must_use]
     pub fn east_seconds_at(self, local: NaiveDateTime) -> i32 {
         let utc = Timestamp::from_unix_micros(local.and_utc().timestamp_micros());
         let seconds = utc.micros_since(self.instant(local, None)) / MICROS_PER_SECOND;
-        // Of the size of a day.
+        // The offset is about a day at most, so it fits in an `i32`.
         i32::try_from(seconds).unwrap_or(0)
     }
 
-    /// The instant of a local time. Where the clock was put back and shows a time twice, it is
-    /// the later one that is not after `not_after`, else the first; where it was put forward and
-    /// left a time out, the offset before the change holds, as in iCalendar (RFC 5545, 3.3.5).
+    /// Converts a local time to an instant. An ambiguous time (clocks set back) resolves to the
+    /// later instant if that is not after `not_after`, and otherwise to the earlier one. A skipped
+    /// time (clocks set forward) uses the offset before the change, as in iCalendar (RFC 5545,
+    /// 3.3.5).
     pub(super) fn instant(self, local: NaiveDateTime, not_after: Option<Timestamp>) -> Timestamp {
         match self.0 {
             ZoneKind::Fixed(minutes) => east_of_utc(local, i64::from(minutes) * 60),
@@ -129,7 +130,7 @@ fn east_of_utc(local: NaiveDateTime, seconds: i64) -> Timestamp {
     Timestamp::from_unix_micros(micros).plus_micros(-seconds * (MICROS_PER_MINUTE / 60))
 }
 
-/// Seconds east of UTC that held before the change of the clock that left `local` out.
+/// Returns the UTC offset, in seconds east, before the clock change that skipped `local`.
 fn seconds_before_gap(zone: Tz, local: NaiveDateTime) -> i64 {
     let offset_at = |hours: &i64| {
         let earlier = local.checked_sub_signed(Duration::hours(*hours))?;
@@ -146,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_begins_at_midnight_where_it_is() {
+    fn a_day_starts_at_local_midnight() {
         let evening = Timestamp::from_unix_seconds(86_400 * 100 - 3_600);
         assert_eq!(SourceZone::UTC.day(evening), 99);
         assert_eq!(SourceZone::fixed(120).day(evening), 100);

@@ -1,4 +1,5 @@
-//! ADT: movements of stays, changes of person data, joining and separating of records.
+//! Decoding of ADT messages: encounter events, demographics updates, and merging and unlinking of
+//! records.
 
 use schema_types::clinical::{EncounterClass, Location, Movement, MovementKind, VisitName};
 use schema_types::error_code::ErrorCode;
@@ -11,7 +12,7 @@ use super::{Adt, Decoder, MessageContent, RecordMerge};
 use crate::error::{Hl7Error, MessagePosition};
 use crate::message::{FieldPart, Segment};
 
-/// The name of the stay of a patient whose messages number no visits.
+/// The encounter id used when a patient's messages have no visit number.
 pub(super) const DEFAULT_ENCOUNTER: &str = "default";
 
 impl<'m> Decoder<'m> {
@@ -27,7 +28,7 @@ impl<'m> Decoder<'m> {
             EventMeaning::Moves(kind) => self.person_events(Some(kind), event_at),
             EventMeaning::Swaps => self.person_events(Some(MovementKind::Transfer), event_at),
             EventMeaning::Person => self.person_events(None, event_at),
-            EventMeaning::RenamesVisit => self.renamed_visit(event_at),
+            EventMeaning::RenamesVisit => self.decode_visit_renumbering(event_at),
             EventMeaning::NotFollowed(reason) => {
                 let position = MessagePosition::segment("MSH", 1).with_field(9);
                 self.warn(Hl7Error::new(ErrorCode::Hl7UnsupportedEvent, position, reason));
@@ -36,7 +37,7 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// Every person of the message with what stands behind PID: a swap of beds has two.
+    /// Decodes each PID together with the segments that follow it. A bed swap has two patients.
     fn person_events(
         &self,
         kind: Option<MovementKind>,
@@ -93,8 +94,8 @@ impl<'m> Decoder<'m> {
         Ok(Adt { patient, event_at, movement, visit, former_visit, observations, labels })
     }
 
-    /// PV1-45, if EVN-6 does not say when a discharge occurred and PV1-45 has a time of day before
-    /// the one at which it was recorded.
+    /// Returns PV1-45 as the discharge time, provided that EVN-6 is empty, PV1-45 includes a time
+    /// of day, and it is after the admission and before the time the event was recorded.
     fn discharged_at(&self, pv1: &Segment<'_>, recorded_at: Timestamp) -> Option<Timestamp> {
         const MINUTE_DIGITS: usize = "YYYYMMDDHHMM".len();
         let occurred = self.message.field("EVN", 6).value();
@@ -106,8 +107,8 @@ impl<'m> Decoder<'m> {
         self.time(pv1, 45).filter(|at| admitted_at < *at && *at < recorded_at)
     }
 
-    /// A stay gets the number in PV1-19; MRG-5 has the one before.
-    fn renamed_visit(&self, event_at: Timestamp) -> Result<MessageContent, Hl7Error> {
+    /// Decodes a change of visit number. PV1-19 contains the new number and MRG-5 the previous one.
+    fn decode_visit_renumbering(&self, event_at: Timestamp) -> Result<MessageContent, Hl7Error> {
         let mut payload = self.person_events(Some(MovementKind::Update), event_at)?;
         let former = self.message.segment("MRG").and_then(|mrg| self.visit_in(&mrg.field(5)));
         if let MessageContent::Adt(people) = &mut payload
@@ -139,7 +140,7 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// The stay in PV1-19, else the account number in PID-18.
+    /// Returns the encounter identified by PV1-19, or else by the account number in PID-18.
     pub(super) fn encounter(
         &self,
         pid: &Segment<'_>,
@@ -148,22 +149,23 @@ impl<'m> Decoder<'m> {
         self.visit_in(&pv1.field(19)).or_else(|| self.visit_in(&pid.field(18)))
     }
 
-    /// A CX field as the name of a stay; without an assigner the sending facility stands in.
+    /// Parses a CX field as an encounter identifier. The assigning authority defaults to the
+    /// sending facility.
     fn visit_in(&self, field: &FieldPart<'_>) -> Option<(EncounterId, VisitName)> {
         let number = field.repetition(1);
         let id = number.component(1).subcomponent(1).value();
         if id.is_empty() {
             return None;
         }
-        self.note_assigner(&number);
-        let assigner = self.known_as(assigner_of(&number));
+        self.record_assigner(&number);
+        let assigner = self.local_authority_name(assigner_of(&number));
         let stand_in = self.header.sending_facility.clone();
         let by = if assigner.is_empty() { &stand_in } else { &assigner };
         let named = EncounterId::new(qualified_name(by, &id));
         Some((named, VisitName { number: id, assigner, stand_in }))
     }
 
-    /// A PL field: ward, room, bed, facility. `None` when it names none of them.
+    /// Parses a PL field: ward, room, bed and facility. Returns `None` if all of them are empty.
     fn location(&self, field: &FieldPart<'_>) -> Option<Location> {
         let place = field.repetition(1);
         let name = |number: usize| place.component(number).subcomponent(1).value();
@@ -176,7 +178,7 @@ impl<'m> Decoder<'m> {
         Some(Location { facility, ward, room, bed })
     }
 
-    /// One join per MRG; each belongs to the PID before it.
+    /// Decodes one merge per MRG segment, paired with the preceding PID.
     fn merges(
         &self,
         event_at: Timestamp,
@@ -191,7 +193,7 @@ impl<'m> Decoder<'m> {
                 "MRG" => {
                     let pid = person.ok_or_else(|| Hl7Error::segment_missing("PID"))?;
                     let survivor = self.identity(&pid, None, stated_at)?;
-                    let retired = self.retired(&segment, stated_at)?;
+                    let retired = self.retired_identity(&segment, stated_at)?;
                     merges.push(RecordMerge { survivor, retired, is_renumbering });
                 }
                 _ => {}
@@ -203,7 +205,7 @@ impl<'m> Decoder<'m> {
         Ok(MessageContent::Merge { event_at, merges })
     }
 
-    /// The second record of a link is joined to the first.
+    /// Decodes a link event as a merge of the second record into the first.
     fn link(&self, event_at: Timestamp) -> Result<MessageContent, Hl7Error> {
         let [survivor, retired] = self.two_people(event_at)?;
         let merges = vec![RecordMerge { survivor, retired, is_renumbering: false }];

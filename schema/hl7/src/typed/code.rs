@@ -1,11 +1,13 @@
-//! Coded elements (CE, CWE, CNE): which of the code triplets to use, and names of code systems.
+//! Coded elements (CE, CWE, CNE): selection among the code triplets and mapping of code system
+//! names.
 
 use schema_types::clinical::Code;
 use schema_types::measure::{LOINC_SYSTEM, MDC_SYSTEM, Measure};
 
 use crate::message::FieldPart;
 
-/// HL7 table 0396 names whose URI in FHIR is certain, so that both formats meet in one code.
+/// HL7 table 0396 names that have an unambiguous FHIR URI. Mapping them gives HL7 v2 and FHIR data
+/// the same codes.
 const SYSTEMS: [(&str, &str); 12] = [
     ("LN", LOINC_SYSTEM),
     ("LOINC", LOINC_SYSTEM),
@@ -21,7 +23,7 @@ const SYSTEMS: [(&str, &str); 12] = [
     ("RXNORM", "http://www.nlm.nih.gov/research/umls/rxnorm"),
 ];
 
-/// The triplets that hold a code, in order: components 1-3, 4-6 and (since 2.7) 10-12.
+/// Returns the triplets that contain a code, in order: components 1-3, 4-6 and (since 2.7) 10-12.
 pub(super) fn triplets(element: &FieldPart<'_>) -> Vec<Code> {
     [1, 4, 10]
         .into_iter()
@@ -33,7 +35,8 @@ pub(super) fn triplets(element: &FieldPart<'_>) -> Vec<Code> {
         .collect()
 }
 
-/// What a person reads where there is no code: component 2, 5, or the original text in 9.
+/// Returns the display text for an element without a code: component 2, 5, or the original text in
+/// 9.
 pub(super) fn text_of(element: &FieldPart<'_>) -> String {
     [2, 5, 9]
         .into_iter()
@@ -42,7 +45,7 @@ pub(super) fn text_of(element: &FieldPart<'_>) -> String {
         .unwrap_or_default()
 }
 
-/// LOINC wherever it stands, else a code with a known measure, else the first.
+/// Returns the LOINC code if there is one, else a code with a known measure, else the first code.
 pub(super) fn preferred(codes: &[Code]) -> Option<&Code> {
     codes
         .iter()
@@ -53,7 +56,7 @@ pub(super) fn preferred(codes: &[Code]) -> Option<&Code> {
         .or_else(|| codes.first())
 }
 
-/// The measure that any of the codes names; LOINC first.
+/// Returns the measure identified by any of the codes, preferring LOINC.
 pub(super) fn measure_of(codes: &[Code]) -> Option<Measure> {
     let (loinc, other): (Vec<&Code>, Vec<&Code>) =
         codes.iter().partition(|code| code.system == LOINC_SYSTEM);

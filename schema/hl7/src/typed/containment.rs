@@ -1,6 +1,7 @@
-//! How monitors say what belongs together (IHE PCD-01): OBX-4 is a path through the device.
-//! `1.0.0.0` is a system, `1.1.0.0` a part of it, `1.1.1.0` a channel; those have no value and are
-//! no results. `1.1.1.150021` is measured, and `1.1.1.150021.1` describes how.
+//! The device containment hierarchy of IHE PCD-01, in which OBX-4 is a path through the device.
+//! `1.0.0.0` is a system, `1.1.0.0` a subsystem and `1.1.1.0` a channel. These rows have no value
+//! and are not results. `1.1.1.150021` is a metric, and `1.1.1.150021.1` is an attribute of that
+//! metric.
 
 use schema_types::Decimal;
 use schema_types::clinical::ObservationValue;
@@ -11,19 +12,19 @@ use super::observation::ResultContext;
 use super::value::decimal;
 use crate::message::Segment;
 
-/// Numbers of the path of what is measured.
+/// Number of levels in the path of a metric.
 const LEVELS: usize = 4;
-/// Milliseconds of a second.
+/// Milliseconds per second.
 const SECOND_MS: i64 = 1_000;
 
-/// Which device is at which place of the paths of a message.
+/// The devices in a message, by containment path.
 #[derive(Default)]
 pub(super) struct Equipment {
     devices: Vec<(Vec<String>, EntityId)>,
 }
 
 impl Equipment {
-    /// The device that a value comes from: the nearest above it that has a name.
+    /// Returns the device that produced a value: its nearest ancestor that has an identifier.
     pub(super) fn of(&self, obx: &Segment<'_>) -> Option<EntityId> {
         let path = path(obx)?;
         let above = self.devices.iter().filter(|(place, _)| path.starts_with(place));
@@ -31,7 +32,7 @@ impl Equipment {
     }
 }
 
-/// OBX-4, when it is a path.
+/// Parses OBX-4 as a containment path, if it is one.
 fn path(obx: &Segment<'_>) -> Option<Vec<String>> {
     let stated = obx.field(4).value();
     let path: Vec<String> = stated.split('.').map(str::to_owned).collect();
@@ -41,8 +42,8 @@ fn path(obx: &Segment<'_>) -> Option<Vec<String>> {
 }
 
 impl Decoder<'_> {
-    /// Reads a row that is about a device or about how something was measured; `false`: it is a
-    /// result.
+    /// Processes an OBX that describes a device or an attribute of a metric. Returns `false` if the
+    /// OBX is a result.
     pub(super) fn is_about_device(&self, obx: &Segment<'_>, scope: &mut ResultContext<'_>) -> bool {
         let Some(path) = path(obx) else { return false };
         if path.len() > LEVELS {
@@ -60,7 +61,8 @@ impl Decoder<'_> {
     }
 }
 
-/// The rate of a curve belongs into its value; the rest is a note.
+/// Applies a metric attribute. A waveform's sample rate is stored in its value, and other
+/// attributes become notes.
 fn describes_metric(
     decoder: &Decoder<'_>,
     obx: &Segment<'_>,
@@ -70,7 +72,9 @@ fn describes_metric(
     let name = [code.component(2).value(), code.component(1).value()]
         .into_iter()
         .find(|name| name.starts_with("MDC_ATTR_"));
-    let (Some(name), Some(metric)) = (name, scope.last_found().last_mut()) else { return false };
+    let (Some(name), Some(metric)) = (name, scope.last_observations().last_mut()) else {
+        return false;
+    };
     let stated = obx.field(5).value();
     if let ("MDC_ATTR_SAMP_RATE", ObservationValue::Sampled { period_ms, .. }) =
         (name.as_str(), &mut metric.value)

@@ -1,34 +1,34 @@
-//! The ADT trigger events (HL7 v2.9 chapter 3) and what they mean here. Every event of the standard
-//! has a row.
+//! The ADT trigger events (HL7 v2.9 chapter 3) and how Medulla handles them. Every standard event
+//! is covered.
 
 use schema_types::clinical::MovementKind;
 
-/// What an ADT event is about.
+/// The effect of an ADT event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum EventMeaning {
-    /// A movement of a stay.
+    /// A change to an encounter, such as an admission, transfer or discharge.
     Moves(MovementKind),
     /// Two patients change beds; each is transferred.
     Swaps,
-    /// The person's data, and what was observed; nobody is moved.
+    /// Updates demographics and observations without changing an encounter.
     Person,
-    /// Records of one person are joined.
+    /// Merges two patient records.
     Merges,
-    /// A person's number is another one from now on.
+    /// Changes a patient identifier.
     Renumbers,
-    /// A stay has another number from now on.
+    /// Changes the visit number of an encounter.
     RenamesVisit,
-    /// Two records are about one person.
+    /// Links two records of the same patient.
     Links,
-    /// They are not.
+    /// Unlinks two records.
     Unlinks,
-    /// Something that no record here can follow; somebody has to look.
+    /// An event that cannot be applied automatically and needs manual review.
     NotFollowed(&'static str),
-    /// Nothing about a patient.
+    /// An event without patient data.
     Nothing,
 }
 
-/// Numbers of the events behind their `A`, and what they mean.
+/// Event numbers, without the `A` prefix, and their effects.
 const EVENTS: [(u8, EventMeaning); 61] = {
     use EventMeaning::{
         Links, Merges, Moves, NotFollowed, Nothing, Person, RenamesVisit, Renumbers, Swaps, Unlinks,
@@ -38,8 +38,8 @@ const EVENTS: [(u8, EventMeaning); 61] = {
         CancelTransfer, Discharge, Leave, PreAdmit, Register, Return, ToInpatient, ToOutpatient,
         Transfer, Update,
     };
-    const MOVED: &str = "data that belong to another patient are not moved: check both records";
-    const DELETED: &str = "a record is not deleted by message";
+    const MOVED: &str = "data is not moved between patients automatically: check both records";
+    const DELETED: &str = "a record cannot be deleted by an HL7 message";
     [
         (1, Moves(Admit)),
         (2, Moves(Transfer)),
@@ -49,19 +49,20 @@ const EVENTS: [(u8, EventMeaning); 61] = {
         (6, Moves(ToInpatient)),
         (7, Moves(ToOutpatient)),
         (8, Moves(Update)),
-        // On the way somewhere, and there: the bed is what A02 says.
+        // Patient tracking (departing, arriving). The bed is assigned by A02.
         (9, Person),
         (10, Moves(Update)),
         (11, Moves(CancelAdmit)),
         (12, Moves(CancelTransfer)),
         (13, Moves(CancelDischarge)),
-        // Pending: an admission is planned, transfers and discharges have not happened.
+        // Pending events. A pending admission is recorded as planned. A pending transfer or
+        // discharge has not happened yet, so it does not change the encounter.
         (14, Moves(PreAdmit)),
         (15, Person),
         (16, Person),
         (17, Swaps),
         (18, Merges),
-        // A query, and the state of a bed.
+        // Patient query and bed status update.
         (19, Nothing),
         (20, Nothing),
         (21, Moves(Leave)),
@@ -78,7 +79,7 @@ const EVENTS: [(u8, EventMeaning); 61] = {
         (32, Person),
         (33, Person),
         (34, Merges),
-        // Accounts are not kept.
+        // Accounts are not stored, so an account merge updates only the patient.
         (35, Person),
         (36, Merges),
         (37, Unlinks),
@@ -98,7 +99,7 @@ const EVENTS: [(u8, EventMeaning); 61] = {
         (51, Person),
         (52, Moves(CancelLeave)),
         (53, Moves(CancelReturn)),
-        // Doctors, allergies.
+        // Changes of doctor, and allergy updates.
         (54, Moves(Update)),
         (55, Moves(Update)),
         (56, Person),
@@ -110,7 +111,7 @@ const EVENTS: [(u8, EventMeaning); 61] = {
     ]
 };
 
-/// What an ADT event means; `None` for one that no version of the standard has.
+/// Returns the effect of an ADT event, or `None` if no version of the standard defines it.
 pub(super) fn meaning(trigger: &str) -> Option<EventMeaning> {
     let number: u8 = trigger.strip_prefix('A').filter(|digits| digits.len() == 2)?.parse().ok()?;
     if number == 62 {

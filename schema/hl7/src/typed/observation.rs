@@ -1,4 +1,5 @@
-//! OBX: observations with their times, status, device and stay; ORU groups them by person.
+//! Decodes OBX segments into observations with time, status, device and encounter, and groups the
+//! results of an ORU by patient.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +23,14 @@ use crate::time::{TimeValue, parse_time_before};
 
 /// LOINC: vital signs panel.
 const VITAL_SIGNS_PANEL: &str = "85353-1";
-/// HL7 and FHIR name of the category.
+/// The vital signs category code in HL7 and FHIR.
 const VITAL_SIGNS: &str = "vital-signs";
-/// HL7 and FHIR name of the category.
+/// The laboratory category code in HL7 and FHIR.
 const LABORATORY: &str = "laboratory";
 
-/// The label of FHIR (v3 ActCode and Confidentiality) for an access restriction of HL7 table 0717.
-/// Those about fields of PID, registries and places restrict no results; a site's own code does.
+/// Maps an access restriction from HL7 table 0717 to a FHIR security label (v3 ActCode and
+/// Confidentiality). Restrictions on PID fields, registries and locations do not apply to results.
+/// Any other code, such as a site-specific one, marks the results as restricted (`R`).
 fn sensitivity(restriction: &str) -> Option<&'static str> {
     Some(match restriction {
         "" | "NO" | "DEM" | "LOC" | "OI" | "OO" | "PID-7" | "PID-17" => return None,
@@ -39,7 +41,7 @@ fn sensitivity(restriction: &str) -> Option<&'static str> {
     })
 }
 
-/// What holds for the observations that follow.
+/// The decoding state that applies to the following observations.
 #[derive(Default)]
 pub(super) struct ResultContext<'m> {
     encounter: Option<EncounterId>,
@@ -52,18 +54,18 @@ pub(super) struct ResultContext<'m> {
     request_index: usize,
     is_vital_signs_panel: bool,
     names: ResultNames,
-    /// How often an order of this message reports a code.
+    /// Number of times each order in the message reports each code and sub-id.
     reported: BTreeMap<(usize, String, String), usize>,
     found: Vec<Observation>,
     other_names: BTreeMap<ObservationId, Vec<ObservationId>>,
     confirmed: Vec<ObservationId>,
-    /// How many of the last observations a PRT or NTE segment is about.
+    /// Number of most recent observations that a PRT or NTE segment applies to.
     latest: usize,
     pub(super) equipment: Equipment,
 }
 
 impl<'m> Decoder<'m> {
-    /// The results of every person in the message.
+    /// Decodes the results of every patient in the message.
     pub(super) fn results(&self) -> Result<MessageContent, Hl7Error> {
         let stated_at = self.sent_at.unwrap_or(self.context.received_at);
         let mut people: Vec<(Segment<'m>, Vec<Segment<'m>>)> = Vec::new();
@@ -92,7 +94,7 @@ impl<'m> Decoder<'m> {
                 encounter,
                 pids: vec![pid.sequence()],
             };
-            // A PID that describes another person under the same number is decided separately.
+            // A PID with the same identifier but different demographics is matched separately.
             match all.iter_mut().find(|one| one.patient.is_repeated_by(&results.patient)) {
                 Some(same) => same.extend(results),
                 None => all.push(results),
@@ -105,7 +107,7 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// What was observed and comes with another event.
+    /// Decodes the observations that accompany another event.
     pub(super) fn observations_of(&self, segments: &[Segment<'m>]) -> Vec<Observation> {
         self.observe(None, segments).found
     }
@@ -125,31 +127,32 @@ impl<'m> Decoder<'m> {
                     scope.visit = named.as_ref().map_or(unnamed, |(_, visit)| visit.clone());
                     scope.encounter = named.map(|(id, _)| id);
                 }
-                "ORC" if self.header.has_orders_behind() => scope.number_request(segment),
+                "ORC" if self.header.has_orc_after_obr() => scope.apply_trailing_orc(segment),
                 "ORC" => scope.common_order = Some(*segment),
                 "OBR" => {
                     scope.begin_request(*segment);
                     scope.collected_at = self.collected_at(segment);
                 }
-                // These have no OBR: the number of their ORC is that of the results.
+                // Pharmacy segments have no OBR, so their results use the order number in the ORC.
                 "RXA" | "RXD" | "RXE" | "RXG" | "RXO" => scope.begin_medication(),
                 "OBX" if self.is_about_device(segment, &mut scope) => {}
                 "OBX" if (self.is_result)(segment) => self.observation(segment, &mut scope),
                 "OBX" => scope.forget_last(),
-                "PRT" => self.add_participant(segment, scope.last_found()),
-                "NTE" => self.add_note(segment, scope.last_found()),
+                "PRT" => self.add_participant(segment, scope.last_observations()),
+                "NTE" => self.add_note(segment, scope.last_observations()),
                 _ => {}
             }
         }
         scope
     }
 
-    /// What ARV segments say of access, wherever they stand: a message is protected as a whole.
+    /// Returns the security labels from all ARV segments. They apply to the entire message
+    /// regardless of their position.
     pub(super) fn labels(&self) -> Vec<String> {
         let restrictions =
             self.message.segments().filter(|segment| segment.name().as_str() == "ARV");
         let mut labels: Vec<String> = restrictions
-            // Deleted restrictions (ARV-2) hold no longer.
+            // Skip restrictions that are marked as deleted (ARV-2).
             .filter(|segment| segment.field(2).value() != "D")
             .flat_map(|segment| segment.field(3).repetitions())
             .filter_map(|restriction| sensitivity(&restriction.component(1).value()))
@@ -193,7 +196,7 @@ impl<'m> Decoder<'m> {
                 is_time_stated,
                 is_report_corrected: scope.request.is_some_and(|obr| obr.field(25).value() == "C"),
             };
-            let (id, others) = scope.names.give(self, &scope.order, &named);
+            let (id, others) = scope.names.assign_id(self, &scope.order, &named);
             if is_confirmation {
                 scope.confirmed.push(id.clone());
             }
@@ -220,7 +223,7 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// Flags, reference range and the time of the message.
+    /// Returns the abnormal flags, the reference range and the message time.
     fn details(&self, obx: &Segment<'_>) -> ResultDetails {
         let flags = obx.field(8).repetitions().map(|flag| flag.component(1).value());
         ResultDetails {
@@ -231,7 +234,7 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// OBR-7. An unreadable one is reported only if a result depends on it.
+    /// Parses OBR-7. An invalid value is reported only if a result depends on it.
     fn collected_at(&self, obr: &Segment<'_>) -> Option<Timestamp> {
         let text = obr.field(7).repetition(1).component(1).value();
         let limit = self.sent_at.unwrap_or(self.context.received_at);
@@ -241,7 +244,8 @@ impl<'m> Decoder<'m> {
         }
     }
 
-    /// OBX-14, else OBR-7, else OBR-22, else MSH-7; and whether it is one of the first two.
+    /// Returns the effective time (OBX-14, else OBR-7, else OBR-22, else MSH-7) and whether it came
+    /// from OBX-14 or OBR-7.
     fn effective_at(&self, obx: &Segment<'_>, scope: &ResultContext<'_>) -> (Timestamp, bool) {
         let of_request = |field: usize| self.time(scope.request.as_ref()?, field);
         let stated = self.time(obx, 14).or_else(|| of_request(7));
@@ -249,7 +253,8 @@ impl<'m> Decoder<'m> {
         (at.unwrap_or(self.context.received_at), stated.is_some())
     }
 
-    /// HL7 table 0085. Another status costs itself: such a result is not known to be final.
+    /// Maps a result status from HL7 table 0085. An unknown status is treated as preliminary,
+    /// because the result is not known to be final.
     fn status(
         &self,
         field: &FieldPart<'_>,
@@ -263,14 +268,14 @@ impl<'m> Decoder<'m> {
             "X" => (ObservationStatus::Final, ValueStatus::Absent("result cannot be obtained")),
             "D" | "W" => (ObservationStatus::Withdrawn, ValueStatus::Value),
             _ => {
-                let reason = "the status is not in HL7 table 0085; taken as preliminary";
-                self.warn(Hl7Error::understood(at.with_field(11), reason));
+                let reason = "the status is not in HL7 table 0085; treated as preliminary";
+                self.warn(Hl7Error::informational(at.with_field(11), reason));
                 (ObservationStatus::Preliminary, ValueStatus::Value)
             }
         }
     }
 
-    /// An EI field as a device.
+    /// Parses an EI field as a device id.
     pub(super) fn device(&self, field: &FieldPart<'_>) -> Option<EntityId> {
         field.repetitions().find_map(|device| {
             let id = device.component(1).value();
@@ -284,7 +289,7 @@ impl<'m> Decoder<'m> {
         })
     }
 
-    /// PRT-10: the device that took part in the observations before it.
+    /// Assigns the device in PRT-10 to the preceding observations that have no device.
     fn add_participant(&self, prt: &Segment<'_>, observations: &mut [Observation]) {
         let Some(device) = self.device(&prt.field(10)) else { return };
         for observation in observations {
@@ -293,14 +298,14 @@ impl<'m> Decoder<'m> {
     }
 }
 
-/// Whether a status says that there is a value.
+/// Whether the result status implies a value.
 enum ValueStatus {
     Value,
-    /// Why there is none.
+    /// There is no value, for the given reason.
     Absent(&'static str),
 }
 
-/// A flag that the instrument's scale ended makes a number a bound.
+/// Turns an exact value into a bound if it is flagged as outside the instrument's scale.
 const fn bound_of(stated: Bound, abnormality: Abnormality) -> Bound {
     match (stated, abnormality) {
         (Bound::Exact, Abnormality::OffScaleLow) => Bound::Below,
@@ -310,7 +315,7 @@ const fn bound_of(stated: Bound, abnormality: Abnormality) -> Bound {
 }
 
 impl Decoder<'_> {
-    /// NTE-3: a note on the observations before it.
+    /// Appends the note in NTE-3 to the preceding observations.
     fn add_note(&self, nte: &Segment<'_>, observations: &mut [Observation]) {
         let lines: Vec<String> =
             nte.field(3).repetitions().map(|line| line.text().trim().to_owned()).collect();
@@ -328,7 +333,7 @@ impl Decoder<'_> {
         let before = observation.details.note.expose();
         let room = NOTE_CHARACTERS_MAX.saturating_sub(before.chars().count());
         if line.chars().nth(room).is_some() {
-            let reason = "the notes of a result exceed the limit; the rest is left out";
+            let reason = "the notes of a result exceed the limit and were truncated";
             self.warn(Hl7Error::data_type(from.position(), reason));
         }
         if room > 0 {
@@ -340,7 +345,7 @@ impl Decoder<'_> {
 }
 
 impl Results {
-    /// Adds what another part of the message says of the same person.
+    /// Adds the same patient's results from another part of the message.
     fn extend(&mut self, more: Self) {
         self.observations.extend(more.observations);
         self.other_names.extend(more.other_names);
@@ -357,64 +362,67 @@ impl<'m> ResultContext<'m> {
         self.latest = 0;
         let codes = triplets(&obr.field(4).repetition(1));
         self.is_vital_signs_panel = codes.iter().any(|code| code.code == VITAL_SIGNS_PANEL);
-        // An ORC is about the OBR behind it.
+        // An ORC applies to the OBR that follows it.
         let common = self.common_order.take();
         self.order = ResultOrder::of(&obr, common.as_ref(), self.request_index);
         self.request = Some(obr);
     }
 
-    /// Medication that was ordered or given has an ORC of its own.
+    /// Starts a medication order or administration, which has its own ORC.
     fn begin_medication(&mut self) {
         let Some(common) = self.common_order.take() else { return };
         self.request_index += 1;
         (self.latest, self.request, self.collected_at) = (0, None, None);
-        // Registries write 9999 for what nobody numbered.
+        // Registries send 9999 when there is no order number.
         let is_numbered = common.field(3).component(1).value() != "9999";
         let numbered = || ResultOrder::of(&common, None, self.request_index);
         self.order = if is_numbered { numbered() } else { ResultOrder::default() };
     }
 
-    /// An ORC behind the OBR that it is about.
-    fn number_request(&mut self, common: &Segment<'m>) {
+    /// Applies an ORC that follows its OBR.
+    fn apply_trailing_orc(&mut self, common: &Segment<'m>) {
         if let Some(obr) = &self.request {
             self.order = ResultOrder::of(obr, Some(common), self.request_index);
         }
     }
 
-    pub(super) fn last_found(&mut self) -> &mut [Observation] {
+    pub(super) fn last_observations(&mut self) -> &mut [Observation] {
         let first = self.found.len().saturating_sub(self.latest);
         &mut self.found[first..]
     }
 
-    /// Counts what each order reports, so that a series is known from its first value.
+    /// Counts the codes that each order reports, so that a series is recognised from its first
+    /// value.
     fn count(&mut self, segments: &[Segment<'m>]) {
         let mut index = 0;
         for segment in segments {
             match segment.name().as_str() {
                 "OBR" => index += 1,
-                "OBX" => *self.reported.entry(what(index, segment)).or_default() += 1,
+                "OBX" => *self.reported.entry(report_count_key(index, segment)).or_default() += 1,
                 _ => {}
             }
         }
     }
 
-    /// What follows is not about the observations before it.
+    /// Stops attaching subsequent segments to the preceding observations.
     pub(super) const fn forget_last(&mut self) {
         self.latest = 0;
     }
 
     fn is_repeated(&self, obx: &Segment<'_>) -> bool {
-        self.reported.get(&what(self.request_index, obx)).is_some_and(|count| *count > 1)
+        self.reported
+            .get(&report_count_key(self.request_index, obx))
+            .is_some_and(|count| *count > 1)
     }
 }
 
-/// Order, code and sub-id.
-fn what(index: usize, obx: &Segment<'_>) -> (usize, String, String) {
+/// Returns the key for counting results: order, code and sub-id.
+fn report_count_key(index: usize, obx: &Segment<'_>) -> (usize, String, String) {
     (index, obx.field(3).component(1).value(), obx.field(4).value())
 }
 
-/// What was observed. Text and documents without a code of their own are the result of the order
-/// (OBR-4); anything that could be scored must say what it is.
+/// Returns the observation code. Text and documents without a code use the order's code (OBR-4).
+/// Any value that could be scored must have its own code.
 fn code_of(
     obx: &Segment<'_>,
     codes: &[Code],

@@ -1,4 +1,4 @@
-//! PID and MRG: whose numbers they are, and what is said about the person.
+//! Decodes patient identifiers and demographics from PID and MRG segments.
 
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::qualified_name;
@@ -16,7 +16,7 @@ use crate::message::{FieldPart, Presence, Segment};
 use crate::time::parse_date;
 
 impl PatientIdentity {
-    /// Whether a later PID of a message has the same number and adds nothing that could differ.
+    /// Returns whether a later PID in the message has the same identifier and no conflicting data.
     pub(super) fn is_repeated_by(&self, later: &Self) -> bool {
         fn repeats<T: PartialEq>(first: &FieldUpdate<T>, later: &FieldUpdate<T>) -> bool {
             first == later || *later == FieldUpdate::Keep
@@ -31,8 +31,8 @@ impl PatientIdentity {
 }
 
 impl Decoder<'_> {
-    /// The person in a PID segment. `pv1` has the number of the stay, which is no number of a
-    /// person although it may stand among them.
+    /// Decodes the patient in a PID segment. `pv1` supplies the visit number, which is not a
+    /// patient identifier even if it is listed among them.
     pub(super) fn identity(
         &self,
         pid: &Segment<'_>,
@@ -61,8 +61,8 @@ impl Decoder<'_> {
             .ok_or_else(|| Hl7Error::field_missing(missing))
     }
 
-    /// The record that an MRG segment retires, with its name if MRG-7 states one.
-    pub(super) fn retired(
+    /// Decodes the record that an MRG segment retires, including the name in MRG-7 if present.
+    pub(super) fn retired_identity(
         &self,
         mrg: &Segment<'_>,
         stated_at: Timestamp,
@@ -77,7 +77,8 @@ impl Decoder<'_> {
             .ok_or_else(|| Hl7Error::field_missing(missing))
     }
 
-    /// `None` when there is no number by which the person could be found.
+    /// Builds the patient identity. Returns `None` if there is no identifier by which the patient
+    /// can be found.
     fn person(
         &self,
         identifiers: Vec<Identifier>,
@@ -92,7 +93,8 @@ impl Decoder<'_> {
         let (mut numbers, others): (Vec<Identifier>, Vec<Identifier>) =
             identifiers.into_iter().partition(|one| one.is_of_person() && !is_visit(one));
         if numbers.is_empty() {
-            // Small systems have one number for the person and the stay.
+            // Small systems use the same number for the patient and the encounter, so fall back to
+            // the visit number.
             numbers.extend(others.into_iter().filter(is_visit));
         }
         let facility = &self.header.sending_facility;
@@ -107,7 +109,8 @@ impl Decoder<'_> {
         Some(PatientIdentity { key, numbers, patch, stated_at })
     }
 
-    /// Every repetition of a CX field that has an id, under the names that are known here.
+    /// Parses every repetition of a CX field that has an id, mapping assigning authorities to their
+    /// local names.
     fn identifiers_of(&self, field: &FieldPart<'_>, default_type: &str) -> Vec<Identifier> {
         let mut found = Vec::new();
         for repetition in field.repetitions() {
@@ -115,8 +118,8 @@ impl Decoder<'_> {
             if value.is_empty() {
                 continue;
             }
-            self.note_assigner(&repetition);
-            let system = self.known_as(self.distinct_assigner(&repetition));
+            self.record_assigner(&repetition);
+            let system = self.local_authority_name(self.distinct_assigner(&repetition));
             let stated = repetition.component(5).value();
             let by_authority = || self.context.profile.numbers.get(&system).cloned();
             let type_code = match stated.is_empty() {
@@ -128,7 +131,8 @@ impl Decoder<'_> {
         found
     }
 
-    /// CX.4 by its universal id, if the message has used its namespace for another authority.
+    /// Returns the assigning authority in CX.4. Its universal id is used if the message has already
+    /// used the same namespace for a different authority.
     fn distinct_assigner(&self, identifier: &FieldPart<'_>) -> String {
         let (name, universal) =
             (assigner_of(identifier), identifier.component(4).subcomponent(2).value());
@@ -139,15 +143,15 @@ impl Decoder<'_> {
         if is_other { universal } else { name }
     }
 
-    /// Notes the names that CX.4 gives to one authority.
-    pub(super) fn note_assigner(&self, identifier: &FieldPart<'_>) {
+    /// Records the namespace and universal id in CX.4 as names of the same authority.
+    pub(super) fn record_assigner(&self, identifier: &FieldPart<'_>) {
         let authority = identifier.component(4);
         let name = |number: usize| authority.subcomponent(number).value();
-        self.note_names(name(1), name(2));
+        self.record_authority_names(name(1), name(2));
     }
 
-    /// The name by which the source's profile knows an authority.
-    pub(super) fn known_as(&self, authority: String) -> String {
+    /// Maps an assigning authority to its name in the source's profile.
+    pub(super) fn local_authority_name(&self, authority: String) -> String {
         self.context.profile.authorities.get(&authority).cloned().unwrap_or(authority)
     }
 
@@ -165,7 +169,8 @@ impl Decoder<'_> {
         }
     }
 
-    /// As much of the date as is stated. One that cannot be read says nothing.
+    /// Parses the birth date at the precision given. An invalid date leaves the stored value
+    /// unchanged.
     fn birth_date(&self, pid: &Segment<'_>) -> FieldUpdate<Phi<String>> {
         let part = pid.field(7).repetition(1).component(1);
         if part.is_null() {
@@ -184,20 +189,21 @@ impl Decoder<'_> {
             at.micros_since(self.context.received_at) > FUTURE_TOLERANCE_MICROS_MAX
         });
         if is_ahead {
-            let reason = "the birth date lies in the future";
+            let reason = "the birth date is in the future";
             self.warn(Hl7Error::new(ErrorCode::ClinicalFuture, position, reason));
             return FieldUpdate::Keep;
         }
         FieldUpdate::Set(Phi::new(stated))
     }
 
-    /// PID-29, or PID-30 alone; `""` or `N` there takes a death back.
+    /// Parses the death from PID-29, or from PID-30 alone. `""` in PID-29 or `N` in PID-30 clears a
+    /// recorded death.
     fn deceased_at(&self, pid: &Segment<'_>) -> FieldUpdate<Timestamp> {
         let indicator = pid.field(30).value().to_ascii_uppercase();
         if indicator == "N" || (pid.field(29).is_null() && indicator != "Y") {
             return FieldUpdate::Clear;
         }
-        match self.past(pid, 29) {
+        match self.past_time(pid, 29) {
             Some(at) => FieldUpdate::Set(at),
             None if indicator == "Y" => FieldUpdate::Set(DECEASED_AT_UNKNOWN),
             None => FieldUpdate::Keep,
@@ -237,12 +243,13 @@ fn person_name(name: &FieldPart<'_>) -> Option<Phi<PersonName>> {
     Some(Phi::new(PersonName { family, given, prefix, suffix }))
 }
 
-/// Further names (PID-5, PID-9), multiple birth (PID-24, PID-25) and unknown identity (PID-31).
+/// Extracts other names (PID-5, PID-9), multiple birth (PID-24, PID-25) and unknown identity
+/// (PID-31).
 fn details_of(pid: &Segment<'_>, current: &FieldUpdate<Phi<PersonName>>) -> IdentityDetails {
     let (names, aliases) = (pid.field(5), pid.field(9));
     let mut other_names = Vec::new();
     if names.repetitions().nth(1).is_some() || !aliases.is_empty() {
-        // Type P is the name of the partner.
+        // Skip name type `P`, which is the name of the partner.
         let all = names.repetitions().chain(aliases.repetitions());
         let own = all.filter(|name| name.component(7).value() != "P");
         other_names.extend(own.filter_map(|name| person_name(&name)));
@@ -254,7 +261,7 @@ fn details_of(pid: &Segment<'_>, current: &FieldUpdate<Phi<PersonName>>) -> Iden
         _ => None,
     };
     let order = pid.field(25).value().trim().parse::<u8>().ok();
-    // Some senders give every single child the birth order 1.
+    // Some senders send birth order 1 for single births, so the order is ignored if PID-24 is `N`.
     let birth_order = match flag(24) {
         Some(true) => Some(order.unwrap_or(0)),
         Some(false) => None,
@@ -276,7 +283,7 @@ fn sex_of(field: &FieldPart<'_>) -> FieldUpdate<AdministrativeSex> {
         "M" | "MALE" => FieldUpdate::Set(AdministrativeSex::Male),
         "O" | "A" | "X" | "OTHER" => FieldUpdate::Set(AdministrativeSex::Other),
         "U" | "UNKNOWN" => FieldUpdate::Set(AdministrativeSex::Unknown),
-        // Local codes mean nothing here and must not overwrite what is known.
+        // Local codes cannot be interpreted and must not overwrite the stored value.
         _ => FieldUpdate::Keep,
     }
 }

@@ -1,7 +1,7 @@
-//! The name of a result: the sender's order, the code and the sub-id. By it a later message finds
-//! what it corrects, takes back or confirms. The time is not part of the name, because it can be
-//! corrected, except in a series such as a monitor's. Results of further collections under the same
-//! order number take consecutive ids ([`Collection`]).
+//! Derives result ids from the sender's order number, the code and the sub-id. A later message uses
+//! the id to find the result that it corrects, withdraws or confirms. The time can be corrected, so
+//! it is not part of the id, except in a series such as a monitor's. Results of further specimen
+//! collections under the same order number get consecutive ids ([`Collection`]).
 
 use std::collections::BTreeMap;
 
@@ -13,17 +13,17 @@ use schema_types::time::Timestamp;
 use super::Decoder;
 use crate::message::{FieldPart, Segment};
 
-/// The order that results belong to, by the numbers of ORC and OBR.
+/// The order that results belong to, identified by the order numbers in ORC and OBR.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ResultOrder {
-    /// The laboratory's number, then that of who ordered; those that are stated.
+    /// The filler and placer order numbers, in that order, where present.
     numbers: Vec<String>,
-    /// Which order of the message, from 1.
+    /// The 1-based index of the order in the message.
     index: usize,
 }
 
 impl ResultOrder {
-    /// The order of an OBR, with the ORC before it if there is one.
+    /// Builds the order from an OBR and its preceding ORC, if any.
     pub(super) fn of(obr: &Segment<'_>, orc: Option<&Segment<'_>>, index: usize) -> Self {
         let number = |field: usize| {
             let stated = number_in(&obr.field(field));
@@ -34,7 +34,7 @@ impl ResultOrder {
     }
 }
 
-/// An EI field: a number and who gave it.
+/// Parses an EI field into a number and its assigning authority.
 fn number_in(field: &FieldPart<'_>) -> Option<String> {
     let number = field.repetition(1);
     let [id, namespace, universal] = [1, 2, 3].map(|part| number.component(part).value());
@@ -42,16 +42,17 @@ fn number_in(field: &FieldPart<'_>) -> Option<String> {
     (!id.is_empty()).then(|| format!("{id}\n{assigner}"))
 }
 
-/// What names a result within its order.
+/// The data that identifies a result within its order.
 pub(super) struct ResultKey<'a> {
     pub(super) obx: &'a Segment<'a>,
     pub(super) code: &'a Code,
-    /// Which repetition of OBX-5.
+    /// The repetition number in OBX-5.
     pub(super) repetition: usize,
     pub(super) effective_at: Timestamp,
-    /// Whether the order reports this again and again, each time with a time of its own.
+    /// Whether the order reports this result repeatedly, each time with its own timestamp.
     pub(super) is_series: bool,
-    /// Whether it is a vital sign. These are not looked up.
+    /// Whether the result is a vital sign. Vital signs are not matched against the results of
+    /// earlier specimen collections.
     pub(super) is_vital: bool,
     /// The collection time of the order (OBR-7).
     pub(super) collected_at: Option<Timestamp>,
@@ -61,7 +62,8 @@ pub(super) struct ResultKey<'a> {
     pub(super) is_report_corrected: bool,
 }
 
-/// What distinguishes a result from those of other collections under the same order number.
+/// Data that distinguishes a result from those of other specimen collections with the same order
+/// number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Collection {
     /// The collection time of the order (OBR-7).
@@ -74,15 +76,15 @@ pub struct Collection {
     pub has_filler_number: bool,
     /// Whether the order reports the code and sub-id several times in this message.
     pub is_series: bool,
-    /// The name of the result, followed by its other names.
+    /// The key from which the result's id is derived, followed by its alternative keys.
     names: Phi<Vec<String>>,
-    /// The id that the first releases gave it.
+    /// The id that early releases assigned to the result.
     former: ObservationId,
 }
 
 impl Collection {
-    /// The id of the result at `position` (from 0) among those with this name, followed by the
-    /// other ids that earlier messages may have given it.
+    /// Returns the id of the result at 0-based `position` among those with the same key, followed
+    /// by alternative ids under which earlier messages may have reported it.
     #[must_use]
     pub fn ids(&self, position: usize) -> Vec<ObservationId> {
         let ids = self.names.expose().iter().map(|name| id_of(name, position + 1));
@@ -90,20 +92,20 @@ impl Collection {
     }
 }
 
-/// The names given in one message.
+/// The result ids assigned within one message.
 #[derive(Default)]
 pub(super) struct ResultNames {
-    /// How often a name was used.
+    /// Number of times each key has been used.
     used: BTreeMap<String, usize>,
-    /// Of the results that have an order number and are not vital signs.
+    /// Collection data for the results that have an order number and are not vital signs.
     pub(super) collections: BTreeMap<ObservationId, Collection>,
 }
 
 impl ResultNames {
-    /// The name of a result, and others under which earlier messages may have reported it: by
-    /// another number of the order, or with its time. The parts are hashed, so that a name is
-    /// short, safe in a URL and shows nothing.
-    pub(super) fn give(
+    /// Assigns an id to a result. Also returns the alternative ids under which earlier messages may
+    /// have reported it, which are derived from the other order number or include the result's
+    /// time. Ids are hashes, so that they are short, URL-safe and reveal no content.
+    pub(super) fn assign_id(
         &mut self,
         decoder: &Decoder<'_>,
         order: &ResultOrder,
@@ -114,7 +116,7 @@ impl ResultNames {
             let (control, index) = (&decoder.header.control_id, order.index);
             let digest = decoder.context.digest.to_hex();
             let place = format!("{source}\n{control}\n{digest}\n{index}\n{}", named.obx.sequence());
-            return (self.hashed(&format!("{place}\n{}", named.repetition)), Vec::new());
+            return (self.next_id_for_key(&format!("{place}\n{}", named.repetition)), Vec::new());
         };
         let display = if named.code.code.is_empty() { named.code.display.as_str() } else { "" };
         let sub = named.obx.field(4).value();
@@ -123,7 +125,8 @@ impl ResultNames {
         let facility = &decoder.header.sending_facility;
         let plain = |number: &str| format!("{facility}\n{number}\n{what}\n{}", named.repetition);
         let timed = |number: &str| format!("{}\n{at}", plain(number));
-        // Names of earlier versions: with the sending application, the bare number and the time.
+        // Earlier releases derived the id from the sending application, the bare order number and
+        // the time.
         let filler = number.trim_start_matches('F').split('\n').next().unwrap_or_default();
         let former = format!("{source}\n{filler}\n{what}\n{at}\n1");
         let own = if named.is_series { timed(number) } else { plain(number) };
@@ -132,7 +135,7 @@ impl ResultNames {
             others.extend([plain(number), timed(number)]);
         }
         others.retain(|other| *other != own);
-        let (id, former) = (self.hashed(&own), hashed(&former));
+        let (id, former) = (self.next_id_for_key(&own), hash_to_id(&former));
         let aliases =
             others.iter().filter(|other| !named.is_series || other.ends_with(&format!("\n{at}")));
         let other_ids = aliases.map(|text| id_of(text, 1)).chain([former.clone()]).collect();
@@ -152,17 +155,17 @@ impl ResultNames {
         (id, other_ids)
     }
 
-    fn hashed(&mut self, name: &str) -> ObservationId {
+    fn next_id_for_key(&mut self, name: &str) -> ObservationId {
         let used = self.used.entry(name.to_owned()).and_modify(|count| *count += 1).or_insert(1);
         id_of(name, *used)
     }
 }
 
 fn id_of(name: &str, used: usize) -> ObservationId {
-    hashed(&format!("{name}\n{used}"))
+    hash_to_id(&format!("{name}\n{used}"))
 }
 
-fn hashed(text: &str) -> ObservationId {
+fn hash_to_id(text: &str) -> ObservationId {
     let digest = MessageDigest::of(text.as_bytes()).to_hex();
     ObservationId::new(format!("hl7-{}", &digest[..32]))
 }

@@ -1,10 +1,10 @@
-//! OBX-6: the unit as sent. What its spelling means is said in `schema_types::units`.
+//! Extracts the unit from OBX-6 as sent. Unit spellings are interpreted in `schema_types::units`.
 
 use super::code::text_of;
 use crate::message::FieldPart;
 
-/// What OBX-6 says: the code as sent, or its text where there is no code.
-pub(super) fn sent(field: &FieldPart<'_>) -> String {
+/// Returns the unit code in OBX-6 as sent, or its text if there is no code.
+pub(super) fn unit_as_sent(field: &FieldPart<'_>) -> String {
     let element = field.repetition(1);
     let code = element.component(1).value();
     if code.is_empty() { text_of(&element) } else { code }

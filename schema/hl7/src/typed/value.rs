@@ -1,5 +1,6 @@
-//! OBX-5 by its data type in OBX-2, and the number that a known measure can use. What does not have
-//! its data type is kept as the text that was sent.
+//! Decodes OBX-5 according to the data type in OBX-2, and converts the values of known measures to
+//! their standard unit. A value that does not match its data type is stored as the text that was
+//! sent.
 
 use schema_types::Decimal;
 use schema_types::clinical::{Bound, Code, ObservationValue};
@@ -16,18 +17,18 @@ use crate::error::{Hl7Error, MessagePosition};
 use crate::message::{FieldPart, Segment};
 use crate::time::{TimeValue, parse_time_in};
 
-const NOT_A_NUMBER: &str = "the value is not a number; it is kept as text";
+const NOT_A_NUMBER: &str = "the value is not a number; it is stored as text";
 
-/// One value of an OBX and what it comes to.
+/// One decoded value of an OBX.
 pub(super) struct ResultValue {
     pub(super) value: ObservationValue,
-    /// What a number is of the value.
+    /// Whether the number is exact, or an upper or lower bound.
     pub(super) bound: Bound,
-    /// The unit of a value that is text.
+    /// The unit of a text value.
     pub(super) unit: String,
-    /// The measure and the number in its unit.
+    /// The measure, and the value converted to that measure's unit.
     pub(super) measured: Option<(Measure, Decimal)>,
-    /// What is doubtful about it.
+    /// Data quality issues found in the value.
     pub(super) issues: Vec<ErrorCode>,
 }
 
@@ -37,13 +38,13 @@ impl ResultValue {
         Self { value, bound: Bound::Exact, unit, measured: None, issues: Vec::new() }
     }
 
-    /// No value, and why.
+    /// Creates an absent value with the given reason.
     pub(super) fn absent(reason: &str) -> Self {
         Self::new(ObservationValue::Absent(reason.to_owned()))
     }
 }
 
-/// An OBX with what is known of its code.
+/// An OBX segment with its parsed codes and measure.
 pub(super) struct ValueContext<'a> {
     pub(super) obx: &'a Segment<'a>,
     pub(super) measure: Option<Measure>,
@@ -59,7 +60,8 @@ impl ValueContext<'_> {
 }
 
 impl Decoder<'_> {
-    /// The values of an OBX, one per repetition of a number or code; never empty.
+    /// Decodes the values of an OBX, one per repetition for numbers and codes. The result is never
+    /// empty.
     pub(super) fn values(&self, said: &ValueContext<'_>) -> Vec<ResultValue> {
         let field = said.obx.field(5);
         if field.is_empty() || field.is_null() {
@@ -93,12 +95,13 @@ impl Decoder<'_> {
             self.warn(Hl7Error::data_type(said.position(), NOT_A_NUMBER));
             return text(one, said);
         };
-        let reason = "the value is not written as a number; it was understood";
-        self.warn(Hl7Error::understood(said.position(), reason));
+        let reason = "the value is in a non-standard number format but could be parsed";
+        self.warn(Hl7Error::informational(said.position(), reason));
         quantity(value, bound, said)
     }
 
-    /// `comparator ^ number ^ separator ^ number`: a number or a bound; a range or a ratio is text.
+    /// Parses an SN value (`comparator ^ number ^ separator ^ number`) as a number or a bound.
+    /// Ranges and ratios are stored as text.
     fn structured_number(&self, one: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
         let [comparator, first, separator, second] =
             [1, 2, 3, 4].map(|component| one.component(component).value());
@@ -118,11 +121,11 @@ impl Decoder<'_> {
         with_unit(ObservationValue::Text(Phi::new(joined)), said)
     }
 
-    /// Text that is nothing but a number is one where the sender gives a unit or the code is of a
+    /// Treats purely numeric text as a number if the sender gives a unit or the code identifies a
     /// measure.
     fn text_or_number(&self, field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
         let is_quantity = said.measure.is_some_and(|measure| measure != Measure::Consciousness)
-            || !unit::sent(&said.obx.field(6)).is_empty();
+            || !unit::unit_as_sent(&said.obx.field(6)).is_empty();
         let stated = field.value();
         let number = decimal(&stated).map(|value| (Bound::Exact, value));
         match number.or_else(|| loose_number(&stated)).filter(|_| is_quantity) {
@@ -139,7 +142,7 @@ impl Decoder<'_> {
     ) -> ResultValue {
         for one in field.repetitions().filter(|one| !one.is_empty() && !one.is_null()) {
             let stated = one.component(1).value();
-            // A time of day is read as one of a day that exists.
+            // Prefix an arbitrary valid date so that a time of day can be parsed.
             let stated = if kind == "TM" { format!("20000101{stated}") } else { stated };
             match parse_time_in(&stated, &self.zone) {
                 TimeValue::Time(_) => {}
@@ -152,8 +155,9 @@ impl Decoder<'_> {
         text(field, said)
     }
 
-    /// Arrays of numbers: components are samples, repetitions are rows. The interval between
-    /// samples is not in the message, so it is given as 0. What is no number is a gap.
+    /// Parses a numeric array in which components are samples and repetitions are rows. The
+    /// sampling interval is not in this segment, so it is set to 0. A non-numeric sample becomes a
+    /// gap.
     fn samples(&self, field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
         let mut data = String::new();
         for row in field.repetitions() {
@@ -161,14 +165,14 @@ impl Decoder<'_> {
                 let value = sample.value();
                 let is_number = decimal(&value).is_some();
                 if !is_number && !value.is_empty() {
-                    let reason = "a sample is not a number; it is left out";
+                    let reason = "a sample is not a number and was skipped";
                     self.warn(Hl7Error::data_type(said.position(), reason));
                 }
                 data.push_str(if data.is_empty() { "" } else { " " });
                 data.push_str(if is_number { &value } else { "E" });
             }
         }
-        let unit = unit::sent(&said.obx.field(6));
+        let unit = unit::unit_as_sent(&said.obx.field(6));
         ResultValue::new(ObservationValue::Sampled {
             origin: Quantity { value: Decimal::ZERO, unit },
             period_ms: Decimal::ZERO,
@@ -177,29 +181,29 @@ impl Decoder<'_> {
         })
     }
 
-    /// Finds the number in the unit of the measure. A value that a score needs and that cannot be
-    /// used is worth a warning: nobody would miss it on the chart.
+    /// Converts the value to the measure's unit. An unusable value produces a warning. It still
+    /// appears on the chart, so without a warning its absence from scores would go unnoticed.
     fn measure(&self, read: &mut ResultValue, said: &ValueContext<'_>) {
         let Some(measure) = said.measure else { return };
-        let (field, reason) = match self.measured(measure, &read.value, said) {
+        let (field, reason) = match self.convert_to_measure(measure, &read.value, said) {
             Ok(number) => {
                 read.measured = number.map(|number| (measure, number));
                 return;
             }
             Err(MeasureError::Implausible) => {
                 read.issues.push(ErrorCode::ClinicalImplausible);
-                (5, "the value cannot come from a living person; it is shown and not scored")
+                (5, "the value is physiologically implausible; it is displayed but not scored")
             }
             Err(_) => {
                 read.issues.push(ErrorCode::ClinicalUnit);
-                (6, "the unit is missing or cannot be read; the value is shown and not scored")
+                (6, "the unit is missing or not recognised; the value is displayed but not scored")
             }
         };
         let code = read.issues.last().copied().unwrap_or(ErrorCode::ClinicalUnit);
         self.warn(Hl7Error::new(code, said.obx.position().with_field(field), reason));
     }
 
-    fn measured(
+    fn convert_to_measure(
         &self,
         measure: Measure,
         value: &ObservationValue,
@@ -209,7 +213,8 @@ impl Decoder<'_> {
             said.codes.iter().any(|code| matches!(&*code.system, MEDULLA_SYSTEM | "MEDULLA"));
         let level = |text: &str| Acvpu::from_text(text).map(|level| Decimal::from(level.number()));
         match value {
-            // A bare number could come from any scale (AVPU, Glasgow, sedation).
+            // A bare number could come from any scale (AVPU, Glasgow, sedation), so it is not
+            // converted to a level of consciousness.
             ObservationValue::Quantity(_) if measure == Measure::Consciousness && !own_code => {
                 Ok(None)
             }
@@ -253,12 +258,12 @@ impl Decoder<'_> {
 }
 
 fn quantity(value: Decimal, bound: Bound, said: &ValueContext<'_>) -> ResultValue {
-    let unit = unit::sent(&said.obx.field(6));
+    let unit = unit::unit_as_sent(&said.obx.field(6));
     ResultValue { bound, ..ResultValue::new(ObservationValue::Quantity(Quantity { value, unit })) }
 }
 
 fn with_unit(value: ObservationValue, said: &ValueContext<'_>) -> ResultValue {
-    ResultValue { unit: unit::sent(&said.obx.field(6)), ..ResultValue::new(value) }
+    ResultValue { unit: unit::unit_as_sent(&said.obx.field(6)), ..ResultValue::new(value) }
 }
 
 fn text(field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
@@ -266,7 +271,8 @@ fn text(field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
     with_unit(ObservationValue::Text(Phi::new(lines.join("\n"))), said)
 }
 
-/// An HL7 NM: optional sign, digits, optional point. No exponent, no separators.
+/// Parses an HL7 NM value: optional sign, digits and optional decimal point. Exponents and
+/// separators are not allowed.
 pub(super) fn decimal(text: &str) -> Option<Decimal> {
     let text = text.trim();
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
@@ -278,9 +284,9 @@ pub(super) fn decimal(text: &str) -> Option<Decimal> {
     Decimal::from_str_exact(text).ok()
 }
 
-/// A number as people type it: with a sign of comparison before it, or a decimal comma. Three
-/// digits behind a comma could be thousands, so that is no number, unless only a zero stands before
-/// it.
+/// Parses a hand-typed number that may have a leading comparator or a decimal comma. A comma
+/// followed by three digits could be a thousands separator, so it is rejected unless the integer
+/// part is zero.
 fn loose_number(text: &str) -> Option<(Bound, Decimal)> {
     let text = text.trim();
     let digits = text.trim_start_matches(['<', '>', '=', '\u{2264}', '\u{2265}']);
@@ -313,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_as_people_type_them_are_read_where_they_are_clear() {
+    fn hand_typed_numbers_are_parsed_when_unambiguous() {
         let number = |text: &str| text.parse::<Decimal>().unwrap();
         for (text, bound, value) in [
             ("<0.5", Bound::Below, "0.5"),

@@ -1,8 +1,8 @@
-//! Answers: who they go to, what they echo, and the two forms of ERR.
+//! Tests of ACKs: addressing, echoed fields and the two ERR formats.
 
 use schema_hl7::ack::{
-    AckCode, AckProblem, Acknowledgement, acknowledge, condition, is_answered_once, messages,
-    wanted,
+    AckCode, AckProblem, Acknowledgement, acknowledge, condition, expects_single_ack, messages,
+    requested_acks,
 };
 use schema_hl7::time::SourceZone;
 use schema_hl7::{Header, Message, MessagePosition};
@@ -29,7 +29,7 @@ fn acceptance_goes_back_to_the_sender() {
 }
 
 #[test]
-fn errors_name_place_condition_and_code() {
+fn errors_report_position_condition_and_code() {
     let request = replaced(&admission(), "4711^^^NORTH^MR", "");
     let text = answer(&request, AckCode::Error);
     let lines: Vec<&str> = text.split('\r').collect();
@@ -42,7 +42,7 @@ fn errors_name_place_condition_and_code() {
 }
 
 #[test]
-fn older_versions_get_the_older_form() {
+fn versions_before_2_5_get_the_legacy_err_format() {
     let request = replaced(&admission(), "|2.5.1|", "|2.3|");
     let request = replaced(&request, "4711^^^NORTH^MR", "");
     let text = answer(&request, AckCode::Error);
@@ -61,7 +61,7 @@ fn delimiters_of_the_sender_are_used() {
 }
 
 #[test]
-fn without_a_header_the_answer_is_a_rejection_to_nobody() {
+fn a_message_without_a_header_gets_an_unaddressed_rejection() {
     let text = answer(b"PID|1||4711", AckCode::Reject);
     let lines: Vec<&str> = text.split('\r').collect();
     assert_eq!(lines[0], "MSH|^~\\&|||||20261123000000+0000||ACK|M1|P|2.5.1");
@@ -70,7 +70,7 @@ fn without_a_header_the_answer_is_a_rejection_to_nobody() {
 }
 
 #[test]
-fn an_unsupported_version_is_answered_in_one_we_know() {
+fn an_unsupported_version_is_acknowledged_in_version_2_5_1() {
     let request = replaced(&admission(), "|2.5.1|", "|9.9|");
     let text = answer(&request, AckCode::Reject);
     assert!(text.contains("|P|2.5.1|") && text.contains("MSA|AR|C1"), "{text}");
@@ -95,7 +95,7 @@ fn the_character_set_of_the_sender_is_used() {
 }
 
 #[test]
-fn each_mode_gets_the_acknowledgements_that_it_asks_for() {
+fn each_mode_gets_the_requested_acknowledgements() {
     let cases = [
         ("", "", "AA", "AE", "AR"),
         ("AL", "NE", "CA", "CE", "CR"),
@@ -120,13 +120,13 @@ fn each_mode_gets_the_acknowledgements_that_it_asks_for() {
             [(AckCode::Accept, success), (AckCode::Error, error), (AckCode::Reject, reject)];
         for (outcome, expected) in outcomes {
             let codes: Vec<&str> =
-                wanted(Some(&header), outcome).into_iter().map(AckCode::as_str).collect();
+                requested_acks(Some(&header), outcome).into_iter().map(AckCode::as_str).collect();
             assert_eq!(codes.join(" "), expected, "{accept} {application} {outcome:?}");
         }
         let is_once = [success, error, reject].iter().all(|codes| codes.len() == 2);
-        assert_eq!(is_answered_once(&header), is_once, "{accept} {application}");
+        assert_eq!(expects_single_ack(&header), is_once, "{accept} {application}");
     }
-    assert_eq!(wanted(None, AckCode::Reject), [AckCode::Reject]);
+    assert_eq!(requested_acks(None, AckCode::Reject), [AckCode::Reject]);
 }
 
 #[test]
@@ -143,9 +143,9 @@ fn two_acknowledgements_are_two_messages_and_a_batch_is_one() {
     assert_eq!(messages(batch.as_bytes()).count(), 1);
 }
 
-/// An acceptance with warnings: the place of each, and no sign of an error.
+/// An ACK for a message accepted with warnings lists their positions and reports no error.
 #[test]
-fn warnings_stand_beside_an_acceptance() {
+fn an_accepting_ack_can_include_warnings() {
     let position = MessagePosition::segment("OBX", 2).with_field(5);
     let warning =
         |reason| AckProblem { code: ErrorCode::Hl7DataType, position, reason, is_warning: true };
@@ -175,7 +175,7 @@ fn warnings_stand_beside_an_acceptance() {
 }
 
 #[test]
-fn wide_text_is_answered_in_utf_8() {
+fn utf_16_messages_are_acknowledged_in_utf_8() {
     let request = replaced(&admission(), "UNICODE UTF-8", "UNICODE UTF-16");
     let text = String::from_utf8(request).unwrap();
     let wide: Vec<u8> =

@@ -1,4 +1,4 @@
-//! ADT: movements, person data, joins and separations.
+//! Tests of ADT decoding: encounter events, demographics, merges and unlinks.
 
 use schema_hl7::MessageContent;
 use schema_hl7::typed::Adt;
@@ -25,7 +25,7 @@ fn event(trigger: &str) -> Vec<u8> {
 }
 
 #[test]
-fn each_trigger_has_its_movement() {
+fn each_trigger_maps_to_its_movement_kind() {
     let cases = [
         ("A01", MovementKind::Admit),
         ("A02", MovementKind::Transfer),
@@ -53,7 +53,7 @@ fn each_trigger_has_its_movement() {
 }
 
 #[test]
-fn a_movement_says_what_when_and_where() {
+fn an_adt_event_has_kind_time_and_location() {
     let (encounter, movement) = movement(&admission());
     let place = |ward: &str, room: &str, bed: &str| Location {
         facility: "NORTH".into(),
@@ -90,7 +90,7 @@ fn the_time_of_an_event_falls_back() {
 }
 
 #[test]
-fn the_stay_falls_back_to_account_and_default() {
+fn the_encounter_id_falls_back_to_account_then_default() {
     let no_visit = replaced(&admission(), "V900^^^NORTH^VN", "");
     assert_eq!(movement(&no_visit).0.as_str(), "default");
     let account = replaced(&no_visit, "||555-0100", "||555-0100|||||A55^^^BILL");
@@ -124,7 +124,7 @@ fn the_key_is_the_best_identifier() {
 }
 
 #[test]
-fn person_data_are_read() {
+fn demographics_are_decoded() {
     let patient = adt(&admission()).patient;
     let name = PersonName {
         family: "Canary".into(),
@@ -193,7 +193,7 @@ fn merges_pair_each_patient_with_the_retired_record() {
 }
 
 #[test]
-fn incomplete_merges_are_refused() {
+fn incomplete_merges_are_rejected() {
     let cases: [(&[&str], &str); 4] = [
         (&["PID|1||1^^^N^MR"], "MED-HL7-008 at MRG"),
         (&["PID|1||1^^^N^MR", "MRG|"], "MED-HL7-009 at MRG-1"),
@@ -236,7 +236,7 @@ fn a_swap_moves_two_people() {
 }
 
 #[test]
-fn an_unreadable_field_costs_itself() {
+fn an_invalid_field_does_not_affect_other_fields() {
     let cases = [
         ("19610504", "1961-13-04", "MED-HL7-010 at PID-7"),
         ("19610504", "20610504", "MED-CLIN-001 at PID-7"),
@@ -255,7 +255,7 @@ fn an_unreadable_field_costs_itself() {
 }
 
 #[test]
-fn the_whole_name_is_read() {
+fn all_name_parts_are_decoded() {
     let bytes = replaced(&admission(), "Canary^Ada^Maria^^^^L", "Canary^John^Q^JR^DR^^L");
     let FieldUpdate::Set(name) = adt(&bytes).patient.patch.name else { panic!("no name") };
     let PersonName { prefix, suffix, .. } = name.expose();
@@ -263,14 +263,14 @@ fn the_whole_name_is_read() {
 }
 
 #[test]
-fn what_was_measured_on_admission_is_read() {
+fn observations_in_an_admission_are_decoded() {
     let weight = "OBX|1|NM|29463-7^Body weight^LN||72|kg|||||F";
     let bytes = join(&[&msh("ADT^A01"), &evn("A01"), PID, PV1, weight]);
     assert_eq!(adt(&bytes).observations.len(), 1);
 }
 
 #[test]
-fn a_death_is_told_with_and_without_its_time() {
+fn a_death_is_decoded_with_or_without_its_time() {
     let of = |rest: &str| {
         let pid = format!("PID|1||1^^^N^MR{}{rest}", "|".repeat(26));
         adt(&join(&[&msh("ADT^A31"), &evn("A31"), &pid])).patient.patch.deceased_at

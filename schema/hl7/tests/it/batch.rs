@@ -1,11 +1,12 @@
-//! Files: messages one after the other, batches with and without trailers, recorded streams.
+//! Tests of file splitting: concatenated messages, batches with and without trailers, and recorded
+//! streams.
 
 use schema_hl7::batch::{BatchItem, split};
 use schema_types::error_code::ErrorCode;
 
 use crate::fixture::{admission, join, msh, vitals};
 
-/// `M` for a message, else the code of the refusal or warning.
+/// Summarises each item as `M` for a message, or else as the code of the error or warning.
 fn shape(bytes: &[u8]) -> Vec<String> {
     split(bytes)
         .iter()
@@ -29,10 +30,10 @@ const FHS: &str = "FHS|^~\\&|SND|FAC|RCV|FAC|20261120000000";
 const BHS: &str = "BHS|^~\\&|SND|FAC|RCV|FAC|20261120000000";
 const NO_FTS: &str = "012 the file has no trailer";
 const NO_BTS: &str = "012 the batch has no trailer";
-const COUNT: &str = "012 the count is not what the file holds";
+const COUNT: &str = "012 the trailer count does not match the file's content";
 
 #[test]
-fn batches_deliver_their_messages_whatever_their_counts_say() {
+fn batches_deliver_their_messages_despite_wrong_counts() {
     let header = msh("ORU^R01");
     let m = header.as_str();
     let cases: [(&[&str], &[&str]); 14] = [
@@ -46,7 +47,7 @@ fn batches_deliver_their_messages_whatever_their_counts_say() {
         (&[FHS, BHS, m, "BTS|x", "FTS|1"], &["M", "012 the count is not a number"]),
         (&[FHS, BHS, m, "PID|1"], &["M", NO_BTS, NO_FTS]),
         (&[FHS, BHS, m, "BTS|1"], &["M", NO_FTS]),
-        (&[FHS, BHS, "BTS|0", "FTS|1"], &["012 the batch holds no message"]),
+        (&[FHS, BHS, "BTS|0", "FTS|1"], &["012 the batch contains no messages"]),
         (&[BHS, m, BHS, "PID|1", "BTS|1"], &["M", NO_BTS, "refused 001", COUNT]),
         (&[m, "BTS|1"], &["M", "012 a batch trailer without its header"]),
         (&["EVN|A01", "PID|1"], &["refused 001"]),
@@ -61,10 +62,10 @@ fn batches_deliver_their_messages_whatever_their_counts_say() {
 }
 
 #[test]
-fn headings_blanks_and_marks_between_messages_cost_nothing() {
+fn headings_blanks_and_boms_between_messages_are_tolerated() {
     let header = msh("ORU^R01");
     let one = format!("{header}\nPID|1\n");
-    let left_out = "012 a line between messages was left out";
+    let left_out = "012 a line between messages was skipped";
     let cases = [
         (format!("Message 1:\n{one}"), vec![left_out, "M"]),
         (format!("\n\n{one}\n\n \n{one}\n"), vec!["M", "M"]),
@@ -76,7 +77,7 @@ fn headings_blanks_and_marks_between_messages_cost_nothing() {
     for (text, expected) in cases {
         assert_eq!(shape(text.as_bytes()), expected, "{text:?}");
     }
-    // What stands behind a message is its own business.
+    // Text after a message becomes part of that message and is handled by the parser.
     let (first, second) = (admission(), vitals());
     let titled = [&first[..], b"\nMessage 2:\n", &second].concat();
     for item in split(&titled) {
@@ -86,7 +87,7 @@ fn headings_blanks_and_marks_between_messages_cost_nothing() {
 }
 
 #[test]
-fn a_file_that_is_nothing_is_refused_whole() {
+fn a_file_without_messages_is_rejected_entirely() {
     for bytes in [&b""[..], b"\r\n\r\n", b"{\"json\": true}", b"MSHX|no", b"\x00\x01\x02"] {
         assert_eq!(shape(bytes), ["refused 001"], "{bytes:?}");
     }
@@ -107,7 +108,7 @@ fn recorded_streams_are_read_frame_by_frame() {
 }
 
 #[test]
-fn a_mark_in_front_and_two_byte_characters_are_no_obstacle() {
+fn a_leading_bom_and_utf_16_are_supported() {
     let marked = [b"\xEF\xBB\xBF", admission().as_slice()].concat();
     assert_eq!(shape(&marked), ["M"]);
     let text = String::from_utf8(admission()).unwrap();

@@ -1,4 +1,5 @@
-//! Names in the character sets of their senders, declared, not declared and declared wrongly.
+//! Tests decoding of patient names when the character set is declared, undeclared or wrongly
+//! declared.
 
 use schema_hl7::Message;
 use schema_hl7::charset::Charset;
@@ -6,7 +7,7 @@ use schema_types::error_code::ErrorCode;
 
 use crate::fixture::{msh, replaced};
 
-/// A result for a person of that name, and what MSH-18 says.
+/// Builds a result message with `name` encoded in `written` and MSH-18 set to `declared`.
 fn bytes(name: &str, written: &str, declared: &str) -> Vec<u8> {
     let head = replaced(msh("ORU^R01").as_bytes(), "UNICODE UTF-8", declared);
     let charset = Charset::named(written).unwrap();
@@ -15,7 +16,7 @@ fn bytes(name: &str, written: &str, declared: &str) -> Vec<u8> {
     [&head[..], b"\rPID|1||4711^^^OWN^MR||", &name, rest].concat()
 }
 
-/// PID-5 and the warnings.
+/// Parses the message and returns PID-5 and the number of warnings.
 fn read(bytes: &[u8], default: Option<&str>) -> (String, usize) {
     let default = default.map(|name| Charset::named(name).unwrap());
     let message = Message::parse_from(bytes, default).unwrap();
@@ -52,7 +53,7 @@ fn declared_sets_are_read() {
 
 /// The second byte of these characters is `|`, `^`, `\` or `~`.
 #[test]
-fn half_a_character_is_no_delimiter() {
+fn a_trail_byte_is_not_treated_as_a_delimiter() {
     let cases = [("ポール^ソ予構表", "ISO IR14"), ("許^功蓋", "BIG-5"), ("愙^亅亊", "GB 18030")];
     for (name, charset) in cases {
         let bytes = bytes(name, charset, charset);
@@ -62,7 +63,7 @@ fn half_a_character_is_no_delimiter() {
     }
 }
 
-/// Names of one kind of letters each: the set must come from a single name.
+/// Each name uses one alphabet. The character set must be detected from that name alone.
 #[test]
 fn undeclared_sets_are_guessed_from_single_names() {
     let western = [
@@ -129,7 +130,7 @@ fn undeclared_sets_are_guessed_from_single_names() {
 }
 
 #[test]
-fn signs_of_units_tell_nothing() {
+fn unit_symbols_do_not_affect_detection() {
     for unit in ["5 µg/l", "µmol/L", "37 °C", "1.8 m²", "Müller^5 µg/l", "Åse^µg"] {
         assert_eq!(read(&bytes(unit, "8859/1", ""), None).0, unit);
     }
@@ -137,7 +138,7 @@ fn signs_of_units_tell_nothing() {
 }
 
 #[test]
-fn the_set_of_a_site_stands_in_for_msh_18() {
+fn the_site_default_applies_when_msh_18_is_empty() {
     let cases = [("Şahin", "8859/9"), ("Łukasz", "8859/2"), ("Müller", "8859/1"), ("李^明", "GBK")];
     for (name, charset) in cases {
         assert_eq!(read(&bytes(name, charset, ""), Some(charset)), (name.to_owned(), 0));
@@ -175,7 +176,7 @@ fn a_wrong_declaration_is_noticed() {
 }
 
 #[test]
-fn text_of_two_sources_and_cut_letters_spoil_nothing_else() {
+fn mixed_encodings_and_truncated_characters_are_tolerated() {
     let mut mixed = bytes("Müller^Jörg", "UTF-8", "UNICODE UTF-8");
     let place = mixed.windows(2).position(|pair| pair == "ö".as_bytes()).unwrap();
     mixed.splice(place..place + 2, [0xF6]);
@@ -187,7 +188,7 @@ fn text_of_two_sources_and_cut_letters_spoil_nothing_else() {
 }
 
 #[test]
-fn wide_text_is_known_by_its_mark_or_its_zeros() {
+fn utf_16_is_detected_by_its_bom_or_zero_bytes() {
     let text = "MSH|^~\\&|Å\r";
     let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();

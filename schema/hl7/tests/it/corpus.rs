@@ -1,4 +1,5 @@
-//! Every file of the public corpus: nothing panics, nothing vanishes, good messages are taken.
+//! Runs every file of the public corpus, checking that nothing panics, nothing is lost and valid
+//! messages are accepted.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -20,7 +21,7 @@ fn corpus() -> Option<PathBuf> {
     found
 }
 
-/// Name and bytes of every file below `folder`, archives opened.
+/// Collects the name and bytes of every file under `folder`, including archive members.
 fn files(folder: &Path, found: &mut Vec<(String, Vec<u8>)>) {
     let mut entries: Vec<PathBuf> =
         std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
@@ -47,7 +48,7 @@ fn files(folder: &Path, found: &mut Vec<(String, Vec<u8>)>) {
     }
 }
 
-/// What became of one item: `accepted`, `warning` or a code.
+/// Returns the outcome for one item: `accepted`, `warning` or an error code.
 fn outcome(item: &BatchItem) -> String {
     match item {
         BatchItem::Warning(error) => format!("warning {}", error.code),
@@ -59,7 +60,8 @@ fn outcome(item: &BatchItem) -> String {
     }
 }
 
-/// Why a message of a supported type may be refused at all: what it lacks or gets wrong.
+/// The only errors for which a message of a supported type may be rejected: missing or invalid
+/// content.
 const CONTENT_ERRORS: [ErrorCode; 9] = [
     ErrorCode::Hl7NotProduction,
     ErrorCode::Hl7Version,
@@ -112,9 +114,9 @@ fn every_file_of_the_corpus_is_accounted_for() {
     }
 }
 
-/// The stream from which the census is folded must be taken to the last message.
+/// Every message of the ADT stream from which the census is computed must be accepted.
 #[test]
-fn the_adt_stream_is_taken_whole() {
+fn the_entire_adt_stream_is_accepted() {
     let Some(corpus) = corpus() else { return };
     let packed = std::fs::File::open(corpus.join("adt-stream/adt-stream.hl7.gz")).unwrap();
     let mut bytes = Vec::new();

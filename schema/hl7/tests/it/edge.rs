@@ -1,4 +1,4 @@
-//! The oddities that real senders produce, one fixture each: what is taken and what is refused.
+//! Tests which quirks of real senders are accepted and which are rejected, with one fixture each.
 
 use schema_hl7::{AckRefusal, Message, MessageContent, decode};
 use schema_types::clinical::ObservationValue;
@@ -23,7 +23,7 @@ fn a_byte_order_mark_is_ignored() {
 }
 
 #[test]
-fn undeclared_latin_is_taken_and_names_come_out_right() {
+fn undeclared_latin_1_is_accepted_and_decoded_correctly() {
     let undeclared = replaced(&admission(), "UNICODE UTF-8", "");
     let latin: Vec<u8> = String::from_utf8(replaced(&undeclared, "Canary", "Bj\u{F6}rn"))
         .unwrap()
@@ -36,14 +36,14 @@ fn undeclared_latin_is_taken_and_names_come_out_right() {
 }
 
 #[test]
-fn line_feeds_and_a_missing_last_return_are_taken() {
+fn line_feeds_and_a_missing_final_cr_are_accepted() {
     let text = String::from_utf8(admission()).unwrap();
     assert!(read(text.replace('\r', "\n").as_bytes()).is_ok());
     assert!(read(text.trim_end().as_bytes()).is_ok());
 }
 
 #[test]
-fn what_is_cut_or_lacks_a_part_is_refused() {
+fn truncated_or_incomplete_messages_are_rejected() {
     refused(&admission()[120..], "MED-HL7-001", AckRefusal::Reject);
     let cut = join(&[&msh("ADT^A01"), &evn("A01"), "PID|1||4711^^^NORTH^MR||Canary^Ada||1961"]);
     assert_eq!(read(&cut).unwrap().warnings.len(), 1, "an admission without PV1");
@@ -81,7 +81,7 @@ fn header_fields_are_checked() {
 }
 
 #[test]
-fn lower_case_segment_names_are_taken_with_a_warning() {
+fn lower_case_segment_names_are_accepted_with_a_warning() {
     let bytes = replaced(&admission(), "PID|", "pid|");
     let message = Message::parse(&bytes).unwrap();
     assert_eq!(message.warnings().len(), 1);
@@ -98,7 +98,7 @@ fn z_segments_anywhere_are_kept_and_ignored() {
 }
 
 #[test]
-fn every_escape_reaches_the_text() {
+fn all_escape_sequences_are_resolved_in_text() {
     let obx = "OBX|1|FT|8251-1^Note^LN||a\\F\\b\\S\\c\\T\\d\\R\\e\\E\\f\\.br\\g\\H\\h\\N\\\\X41\\";
     let incoming = read(&join(&[&msh("ORU^R01"), PID, obx])).unwrap();
     let MessageContent::Observations(people) = incoming.payload else { panic!("no ORU") };
@@ -107,7 +107,7 @@ fn every_escape_reaches_the_text() {
 }
 
 #[test]
-fn empty_address_and_phone_keep_what_is_stored() {
+fn empty_address_and_phone_keep_the_stored_values() {
     let update = replaced(&admission(), "1 Quay^^Port^^1000||555-0100", "||");
     let MessageContent::Adt(adt) = read(&update).unwrap().payload else { panic!("no ADT") };
     assert_eq!(adt[0].patient.patch.address, FieldUpdate::Keep);
@@ -115,7 +115,7 @@ fn empty_address_and_phone_keep_what_is_stored() {
 }
 
 #[test]
-fn a_repeat_has_the_same_content_and_another_message_has_not() {
+fn only_duplicates_have_the_same_content_digest() {
     let digest = |bytes: &[u8]| Message::parse(bytes).unwrap().content_digest();
     assert_eq!(digest(&admission()), digest(&replaced(&admission(), "\r", "\r\n")));
     assert_ne!(digest(&admission()), digest(&replaced(&admission(), "Canary", "Finch")));

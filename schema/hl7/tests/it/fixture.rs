@@ -15,7 +15,7 @@ pub(crate) const PID: &str =
 pub(crate) const PV1: &str = "PV1|1|I|W2^R4^B1^NORTH|||W1^R1^B2^NORTH|||||||||||||V900^^^NORTH^VN";
 pub(crate) const OBR: &str = "OBR|1|P77|F88|85353-1^Vital signs panel^LN|||20261120080000";
 
-/// A header of version 2.5.1 in UTF-8 with a type and a control id.
+/// Builds a version 2.5.1 UTF-8 header with the given message type and a control id.
 pub(crate) fn msh(kind: &str) -> String {
     format!(
         "MSH|^~\\&|APP|NORTH|MED|NORTH|20261120090000||{kind}|C1|P|2.5.1|||AL|NE||UNICODE UTF-8"
@@ -26,7 +26,7 @@ pub(crate) fn evn(trigger: &str) -> String {
     format!("EVN|{trigger}|20261120085900|||OP|20261120083000")
 }
 
-/// Segments ended as the standard says.
+/// Joins segments with the standard terminator.
 pub(crate) fn join(segments: &[&str]) -> Vec<u8> {
     segments.iter().flat_map(|segment| [segment.as_bytes(), b"\r"].concat()).collect()
 }
@@ -64,7 +64,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<DecodedMessage, Hl7Error> {
     decode(&Message::parse(bytes)?, &context(bytes))
 }
 
-/// The bytes with a piece of text replaced; the piece must be there.
+/// Replaces `from` with `to` in the message. Panics if `from` does not occur.
 pub(crate) fn replaced(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
     let text = std::str::from_utf8(bytes).unwrap();
     assert!(text.contains(from), "the fixture does not hold {from}");

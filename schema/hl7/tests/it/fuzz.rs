@@ -1,4 +1,4 @@
-//! Seeded mutations of good messages: the fuzz target's properties on stable Rust.
+//! Checks the fuzz target's invariants on stable Rust, using seeded mutations of valid messages.
 
 use schema_hl7::fuzz_entry;
 use schema_hl7::mllp::encode_frame;

@@ -1,4 +1,4 @@
-//! Segments, fields and parts; and that encoding is undone by parsing.
+//! Tests of segment, field and component access, and of encoding round trips.
 
 use proptest::prelude::*;
 use schema_hl7::Message;
@@ -54,14 +54,14 @@ fn any_line_ends_give_the_same_message() {
 }
 
 #[test]
-fn a_line_feed_inside_text_stays_where_carriage_returns_end_segments() {
+fn line_feeds_in_text_are_preserved_when_cr_ends_segments() {
     let text = "MSH|^~\\&|A\rOBX|1|TX|||first\nsecond|x\rOBX|2\nOBX|3\r";
     let message = Message::parse_text(text).unwrap();
     assert_eq!(message.field("OBX", 5).text(), "first\nsecond");
     assert_eq!(message.segments().count(), 4);
 }
 
-/// What OBX-5 of a report says, and how many segments there are.
+/// Returns the text of OBX-5 in a report and the number of segments.
 fn report(text: &str) -> (String, usize) {
     let message = Message::parse_text(text).unwrap();
     assert_eq!(message.field("OBX", 11).value(), "F", "{text:?}");
@@ -71,7 +71,7 @@ fn report(text: &str) -> (String, usize) {
 }
 
 #[test]
-fn text_keeps_its_lines_blank_ones_too() {
+fn text_preserves_line_breaks_and_blank_lines() {
     let texts = [
         "Findings: clear lungs.\nImpression: normal.",
         "Findings: clear lungs.\n\nImpression: normal.",
@@ -94,7 +94,7 @@ fn text_keeps_its_lines_blank_ones_too() {
 }
 
 #[test]
-fn a_segment_that_an_editor_broke_is_joined() {
+fn a_segment_wrapped_by_an_editor_is_rejoined() {
     let whole = "MSH|^~\\&|LAB\nPID|1||4711^^^N^MR||Canary^Ada||19610504|F\nPV1|1|I|W1";
     let standard = Message::parse_text(whole).unwrap();
     for place in ["11^^^N", "|Canary", "anary^", "9610504", "^^N", "||19", "ry^Ada", "a||19"] {
@@ -111,7 +111,7 @@ fn a_segment_that_an_editor_broke_is_joined() {
 }
 
 #[test]
-fn malformed_messages_are_refused_with_their_place() {
+fn malformed_messages_are_rejected_with_a_position() {
     let cases = [
         ("", "MED-HL7-001 at line 1"),
         ("PID|1", "MED-HL7-001 at line 1"),
@@ -132,7 +132,7 @@ fn malformed_messages_are_refused_with_their_place() {
 }
 
 #[test]
-fn limits_are_kept_lim_1() {
+fn limits_are_enforced_lim_1() {
     let many_fields = format!("MSH|^~\\&|A\rPID{}", "|".repeat(1_001));
     let many_segments = format!("MSH|^~\\&|A\r{}", "ZZZ\r".repeat(50_000));
     let large = format!("MSH|^~\\&|{}", "x".repeat(16 << 20));
@@ -142,9 +142,9 @@ fn limits_are_kept_lim_1() {
     }
 }
 
-/// PHI-1: neither `Debug` nor errors show what the message holds.
+/// PHI-1: neither `Debug` output nor errors contain message content.
 #[test]
-fn nothing_of_the_content_is_shown_phi_1() {
+fn debug_and_errors_contain_no_content_phi_1() {
     let message = Message::parse(&admission()).unwrap();
     let incoming = crate::fixture::read(&admission()).unwrap();
     let shown = [
@@ -207,12 +207,12 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_bytes_do_no_harm(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bytes_do_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
         schema_hl7::fuzz_entry(&bytes);
     }
 
     #[test]
-    fn arbitrary_segments_do_no_harm(body in SEGMENTS) {
+    fn arbitrary_segments_do_not_panic(body in SEGMENTS) {
         for kind in ["ADT^A01", "ADT^A40", "ADT^A37", "ADT^A08", "ORU^R01"] {
             let text = format!("MSH|^~\\&|A|B|C|D|20261120||{kind}|1|P|2.5{body}");
             schema_hl7::fuzz_entry(text.as_bytes());

@@ -1,4 +1,5 @@
-//! Framing: split anywhere, several at once, and every way in which it goes wrong.
+//! Tests of MLLP framing: input split at any byte, several frames per read, and every framing
+//! error.
 
 use schema_hl7::mllp::{FrameDecoder, FrameProblem, encode_frame, is_confirmation};
 use schema_types::error_code::ErrorCode;
@@ -23,7 +24,7 @@ fn read(bytes: &[u8], chunk: usize, limit: usize) -> Vec<Piece> {
 }
 
 #[test]
-fn every_stream_reads_the_same_however_it_is_cut() {
+fn decoding_is_independent_of_read_boundaries() {
     let ok = |text: &str| -> Piece { Ok(text.as_bytes().to_vec()) };
     let bad = |problem, text: &str| -> Piece { Err((problem, text.as_bytes().to_vec())) };
     let cases: [(&str, Vec<Piece>); 21] = [
@@ -71,7 +72,7 @@ fn errors_carry_their_codes() {
 }
 
 #[test]
-fn a_sender_that_omits_the_last_byte_is_answered_after_a_silence() {
+fn a_frame_without_the_final_cr_completes_after_an_idle_period() {
     let mut decoder = FrameDecoder::new(100);
     decoder.push(b"\x0BA\x1C");
     assert!(decoder.next().is_none());
@@ -82,9 +83,9 @@ fn a_sender_that_omits_the_last_byte_is_answered_after_a_silence() {
     assert!(matches!(decoder.next(), Some(Ok(frame)) if frame.bytes.expose() == b"B"));
 }
 
-/// LIM-1: a message of 100 MB is refused while it arrives and is never held.
+/// LIM-1: a 100 MB message is rejected while it is being received and is never buffered in full.
 #[test]
-fn a_huge_message_is_refused_and_the_next_one_is_read_lim_1() {
+fn a_huge_message_is_rejected_and_the_next_one_is_read_lim_1() {
     let mut decoder = FrameDecoder::new(1 << 20);
     decoder.push(b"\x0BMSH|^~\\&|");
     let chunk = vec![b'x'; 1 << 16];
@@ -104,7 +105,7 @@ fn a_huge_message_is_refused_and_the_next_one_is_read_lim_1() {
 }
 
 #[test]
-fn confirmations_of_answers_are_known() {
+fn mllp_commit_acknowledgements_are_recognised() {
     assert!(is_confirmation(b"\x06") && is_confirmation(b"\x15\r"));
     assert!(!is_confirmation(b"") && !is_confirmation(b"MSH|") && !is_confirmation(b"\x06\x06"));
 }

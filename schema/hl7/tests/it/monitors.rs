@@ -1,5 +1,5 @@
-//! ORU of monitors and pumps after IHE PCD-01: codes and units of IEEE 11073, and a path through
-//! the device in OBX-4.
+//! Tests of IHE PCD-01 ORU messages from monitors and pumps: IEEE 11073 codes and units, and
+//! containment paths in OBX-4.
 
 use schema_hl7::MessageContent;
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue};
@@ -21,7 +21,7 @@ const OBR: &str =
     "OBR|1|AB1^Monitor|CD1^Monitor|182777000^monitoring of patient^SCT|||20261120080000+0000";
 
 #[test]
-fn rows_about_the_monitor_are_no_results() {
+fn device_rows_are_not_results() {
     let found = observations(&[
         OBR,
         "OBX|1||69965^MDC_DEV_MON_PHYSIO_MULTI_PARAM_MDS^MDC|1.0.0.0|||||||X|||||||MON7^WARD1",
@@ -57,7 +57,7 @@ fn rows_about_the_monitor_are_no_results() {
 }
 
 #[test]
-fn a_curve_has_the_rate_that_its_monitor_states() {
+fn a_waveform_uses_the_sample_rate_sent_by_the_monitor() {
     let found = observations(&[
         OBR,
         "OBX|1|NA|131329^MDC_ECG_LEAD_I^MDC|1.1.1.1001|0.0^0.03^-0.1|\

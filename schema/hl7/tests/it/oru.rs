@@ -1,4 +1,5 @@
-//! ORU: values of every type, times, status, devices, and what may be scored.
+//! Tests of ORU decoding: all value types, times, statuses, devices, and which values can be
+//! scored.
 
 use schema_hl7::MessageContent;
 use schema_types::Decimal;
@@ -63,7 +64,7 @@ fn a_panel_becomes_measures_in_their_units() {
 }
 
 #[test]
-fn values_are_kept_as_their_type_says() {
+fn values_are_decoded_according_to_their_data_type() {
     let coded = |code: &str, display: &str, system: &str| {
         let (code, display, system) = (code.into(), display.into(), system.into());
         ObservationValue::Coded(Code { system, code, display })
@@ -108,7 +109,7 @@ fn values_are_kept_as_their_type_says() {
 }
 
 #[test]
-fn a_value_that_is_not_of_its_type_hides_nothing_else() {
+fn an_invalid_value_does_not_affect_other_results() {
     let cases = [
         ("NM|X||ninety", "-5", text("ninety")),
         ("NM|X||TNP", "-5", text("TNP")),
@@ -150,7 +151,7 @@ fn bounds_flags_ranges_and_notes_are_kept() {
 }
 
 #[test]
-fn loinc_is_preferred_wherever_it_stands() {
+fn loinc_is_preferred_in_any_triplet() {
     let cases = [
         ("8867-4^Heart rate^LN^HR^Puls^99L", "8867-4"),
         ("HR^Puls^99L^8867-4^Heart rate^LN", "8867-4"),
@@ -168,7 +169,7 @@ fn loinc_is_preferred_wherever_it_stands() {
 }
 
 #[test]
-fn doubtful_values_are_kept_and_not_scored() {
+fn doubtful_values_are_stored_but_not_scored() {
     let cases = [
         ("NM|8867-4^^LN||900|/min", Some(ErrorCode::ClinicalImplausible)),
         ("NM|8867-4^^LN||70|furlong", Some(ErrorCode::ClinicalUnit)),
@@ -211,7 +212,7 @@ fn units_and_types_that_senders_really_use_are_scored() {
 }
 
 #[test]
-fn status_says_how_final_a_value_is() {
+fn result_status_codes_are_mapped() {
     let cases = [
         ("F", ObservationStatus::Final, true),
         ("", ObservationStatus::Final, true),
@@ -249,7 +250,7 @@ fn the_same_result_keeps_its_id_and_another_gets_its_own() {
 }
 
 #[test]
-fn devices_are_named_by_obx_18_or_prt() {
+fn devices_are_identified_by_obx_18_or_prt() {
     let with = |segments: &[&str]| of(segments)[0].device.clone();
     let named = with(&[OBR, "OBX|1|NM|8867-4^^LN||70|/min|||||F|||||||MON7^WARD"]).unwrap();
     assert_eq!(named.key(), "WARD.MON7");
@@ -272,7 +273,7 @@ fn times_fall_back() {
 }
 
 #[test]
-fn every_person_in_a_message_has_its_results() {
+fn results_are_grouped_by_patient() {
     let other = "PID|2||4712^^^NORTH^MR";
     let obx = "OBX|1|ST|X||v";
     let mixed = join(&[&msh("ORU^R01"), PID, OBR, obx, other, OBR, obx]);
@@ -289,7 +290,7 @@ fn every_person_in_a_message_has_its_results() {
     }
 }
 
-/// The order may be named in ORC or OBR, by the laboratory or by who ordered.
+/// The order may be identified in ORC or OBR, by filler or placer order number.
 #[test]
 fn a_correction_finds_its_result_by_the_order() {
     let potassium = "OBX|1|NM|2823-3^Potassium^LN||7.9|mmol/L|||||F|||20261120080000";

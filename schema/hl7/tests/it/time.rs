@@ -1,4 +1,4 @@
-//! Times in zones with daylight saving, and the forms that senders write beside the standard's.
+//! Tests of time zones with daylight saving, and of non-standard time formats.
 
 use schema_hl7::time::{
     SourceZone, TimeValue, parse_date, parse_time, parse_time_before, parse_time_in,
@@ -9,7 +9,7 @@ fn zone(name: &str) -> SourceZone {
     SourceZone::named(name).unwrap()
 }
 
-/// An instant written in UTC.
+/// Parses a time in UTC.
 fn utc(text: &str) -> Timestamp {
     parse_time(text, 0).unwrap().at
 }
@@ -21,7 +21,7 @@ fn time_in(text: &str, zone: &SourceZone) -> (Timestamp, Precision) {
 }
 
 #[test]
-fn noon_is_noon_on_the_wall_in_winter_and_in_summer() {
+fn local_times_follow_daylight_saving() {
     let cases = [
         ("Europe/Berlin", "20260115120000", "20260115110000"),
         ("Europe/Berlin", "20260715120000", "20260715100000"),
@@ -46,14 +46,14 @@ fn noon_is_noon_on_the_wall_in_winter_and_in_summer() {
 }
 
 #[test]
-fn a_stated_offset_wins_over_the_zone() {
+fn an_explicit_offset_overrides_the_zone() {
     for text in ["20260715120000+0000", "20260715140000+0200", "20260715T120000Z"] {
         assert_eq!(time_in(text, &zone("America/New_York")).0, utc("20260715120000"), "{text}");
     }
 }
 
 #[test]
-fn a_time_that_the_clock_shows_twice_is_the_first_unless_the_second_has_come() {
+fn an_ambiguous_time_is_the_earlier_unless_the_later_has_passed() {
     let berlin = zone("Europe/Berlin");
     let (first, second) = (utc("20261025003000"), utc("20261025013000"));
     assert_eq!(time_in("20261025023000", &berlin).0, first);
@@ -69,12 +69,12 @@ fn a_time_that_the_clock_shows_twice_is_the_first_unless_the_second_has_come() {
 }
 
 #[test]
-fn a_time_that_the_clock_leaves_out_has_the_offset_from_before() {
+fn a_skipped_local_time_uses_the_previous_offset() {
     let cases = [
         ("Europe/Berlin", "20260329023000", "20260329013000"),
         ("America/New_York", "20260308023000", "20260308073000"),
         ("Australia/Lord_Howe", "20261004021500", "20261003154500"),
-        // The island went from the day before to the day after.
+        // Samoa skipped this entire day.
         ("Pacific/Apia", "20111230120000", "20111230220000"),
     ];
     for (name, text, expected) in cases {
@@ -83,7 +83,7 @@ fn a_time_that_the_clock_leaves_out_has_the_offset_from_before() {
 }
 
 #[test]
-fn forms_beside_the_standard_are_read() {
+fn non_standard_formats_are_parsed() {
     let (minute, second, fraction) = (Precision::Minute, Precision::Second, Precision::Fraction);
     let cases = [
         ("2026-12-22 08:30:00", "20261222083000", second),
@@ -117,7 +117,7 @@ fn forms_beside_the_standard_are_read() {
 }
 
 #[test]
-fn unknown_is_not_unreadable() {
+fn unknown_times_are_distinguished_from_invalid_times() {
     let unknown = [
         "",
         " ",
@@ -166,7 +166,7 @@ fn unknown_is_not_unreadable() {
 }
 
 #[test]
-fn a_birth_date_says_what_is_known_of_it() {
+fn a_birth_date_keeps_its_precision() {
     let cases = [
         ("19610504", "1961-05-04"),
         ("1961-05-04", "1961-05-04"),

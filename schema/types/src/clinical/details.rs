@@ -1,5 +1,5 @@
-//! What a sender says beside the value of a result: bounds, flags, ranges, notes. What follows from
-//! them is not decided here.
+//! Details that a sender reports with a result value: bounds, flags, reference ranges and notes.
+//! They are not interpreted here.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,21 +7,22 @@ use crate::ids::EntityId;
 use crate::phi::Phi;
 use crate::time::Timestamp;
 
-/// How a number stands to what was measured: laboratories report `<0.5` below their range.
+/// The relation of a reported number to the true value. For example, a laboratory reports `<0.5`
+/// for a value below its measuring range.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub enum Bound {
-    /// It is the value.
+    /// The number is the exact value.
     #[default]
     Exact,
-    /// `<`: the value is less.
+    /// `<`: the value is less than the number.
     Below,
-    /// `<=`: the value is not more.
+    /// `<=`: the value is at most the number.
     AtMost,
-    /// `>=`: the value is not less.
+    /// `>=`: the value is at least the number.
     AtLeast,
-    /// `>`: the value is more.
+    /// `>`: the value is greater than the number.
     Above,
 }
 
@@ -30,7 +31,7 @@ impl Bound {
     pub const ALL: &'static [Self] =
         &[Self::Exact, Self::Below, Self::AtMost, Self::AtLeast, Self::Above];
 
-    /// The sign before the number, as FHIR and HL7 v2 write it; empty for a value.
+    /// Returns the comparator as written in FHIR and HL7 v2. It is empty for an exact value.
     #[must_use]
     pub const fn sign(self) -> &'static str {
         match self {
@@ -42,7 +43,7 @@ impl Bound {
         }
     }
 
-    /// The bound of a sign; `=` and nothing are the value itself.
+    /// Parses a comparator. `=` and the empty string mean an exact value.
     #[must_use]
     pub fn from_sign(sign: &str) -> Option<Self> {
         match sign.trim() {
@@ -56,12 +57,12 @@ impl Bound {
     }
 }
 
-/// What the sender says of a result as a whole (HL7 table 0078, FHIR interpretation).
+/// The sender's interpretation of a result (HL7 table 0078, FHIR interpretation).
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub enum Abnormality {
-    /// Nothing that is known here.
+    /// No recognised interpretation.
     #[default]
     Unstated,
     /// `N`.
@@ -70,7 +71,7 @@ pub enum Abnormality {
     Low,
     /// `H`: above the reference range.
     High,
-    /// `A`: abnormal, for results that are no numbers.
+    /// `A`: abnormal, for non-numeric results.
     Abnormal,
     /// `<`: below what the instrument can measure.
     OffScaleLow,
@@ -80,12 +81,13 @@ pub enum Abnormality {
     CriticalLow,
     /// `HH`: above the sender's panic limit.
     CriticalHigh,
-    /// `AA`: very abnormal, for results that are no numbers.
+    /// `AA`: critically abnormal, for non-numeric results.
     CriticalAbnormal,
 }
 
 impl Abnormality {
-    /// Every word, in the order of the stable numbers: what comes later asks for more attention.
+    /// All variants in the order of their stable numbers, which is also the order of increasing
+    /// urgency.
     pub const ALL: &'static [Self] = &[
         Self::Unstated,
         Self::Normal,
@@ -99,7 +101,7 @@ impl Abnormality {
         Self::CriticalAbnormal,
     ];
 
-    /// The code in HL7 table 0078 and in FHIR; empty when nothing was stated.
+    /// Returns the code in HL7 table 0078 and FHIR. It is empty if there is no interpretation.
     #[must_use]
     pub const fn code(self) -> &'static str {
         match self {
@@ -116,7 +118,7 @@ impl Abnormality {
         }
     }
 
-    /// The word of a code; others say nothing here.
+    /// Parses an interpretation code. An unrecognised code gives `Unstated`.
     #[must_use]
     pub fn from_code(code: &str) -> Self {
         let code = code.trim().to_ascii_uppercase();
@@ -138,29 +140,30 @@ impl Abnormality {
     }
 }
 
-/// What a sender says beside the value of a result.
+/// Details that a sender reports with a result value.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ResultDetails {
-    /// When the sender said it (MSH-7): of two statements about one result the later one counts.
-    /// The beginning of 1970: not known.
+    /// The message time (MSH-7). If a result is reported twice, the later report applies. The Unix
+    /// epoch means unknown.
     pub stated_at: Timestamp,
-    /// What a number is of the value, in `Observation::value` and `Observation::measured`.
+    /// Whether the number in `Observation::value` and `Observation::measured` is exact or a bound.
     pub bound: Bound,
-    /// The unit of a value that is text; numbers carry their own.
+    /// The unit of a text value. Quantities contain their own unit.
     pub unit: String,
     /// Abnormal flags as sent.
     pub flags: Vec<String>,
     /// The reference range as sent.
     pub reference_range: String,
-    /// Notes on the result, one a line.
+    /// Notes on the result, one per line.
     pub note: Phi<String>,
-    /// The patient that a device's message named. The value never moves to another one (DEV-10).
+    /// The patient identified in a device's message. Such a value is never reattributed to another
+    /// patient (DEV-10).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub named_patient: Option<EntityId>,
 }
 
 impl ResultDetails {
-    /// What the flags say: the one that asks for most attention.
+    /// Returns the most urgent interpretation among the flags.
     #[must_use]
     pub fn abnormality(&self) -> Abnormality {
         let words = self.flags.iter().map(|flag| Abnormality::from_code(flag));

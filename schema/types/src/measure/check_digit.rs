@@ -1,4 +1,5 @@
-//! Check digits of terminologies, computed while compiling, so that a mistyped code is no code.
+//! Check digits of terminology codes. They are verified at compile time, so a mistyped code fails
+//! the build.
 
 /// Whether a LOINC code ends with its check digit (modulo 10, every second digit doubled).
 pub(super) const fn is_loinc(code: &str) -> bool {
@@ -31,14 +32,14 @@ pub(super) const fn is_snomed(code: &str) -> bool {
         if !byte.is_ascii_digit() {
             return false;
         }
-        check = multiplied(check, permuted(byte - b'0', place));
+        check = dihedral_multiply(check, permute_digit(byte - b'0', place));
         place += 1;
     }
     check == 0 && bytes.len() >= 6
 }
 
 /// Multiplication in the dihedral group of ten elements.
-const fn multiplied(left: u8, right: u8) -> u8 {
+const fn dihedral_multiply(left: u8, right: u8) -> u8 {
     match (left < 5, right < 5) {
         (true, true) => (left + right) % 5,
         (true, false) => 5 + (left + right) % 5,
@@ -47,7 +48,7 @@ const fn multiplied(left: u8, right: u8) -> u8 {
     }
 }
 
-const fn permuted(digit: u8, times: usize) -> u8 {
+const fn permute_digit(digit: u8, times: usize) -> u8 {
     const PERMUTATION: [u8; 10] = [1, 5, 7, 6, 2, 8, 3, 0, 9, 4];
     let mut digit = digit;
     let mut done = 0;

@@ -1,4 +1,4 @@
-//! Levels of consciousness (ACVPU), and the codes and words that name them.
+//! Levels of consciousness (ACVPU), with their codes and text synonyms.
 //!
 //! Sources: LOINC answer list LL1845-8 of 67775-7; CareConnect-ACVPU of HL7 UK for SNOMED CT.
 
@@ -30,7 +30,7 @@ const FINDINGS: [(&str, Acvpu); 6] = [
     ("300202002", Voice),
     ("450847001", Pain),
     ("422768004", Unresponsive),
-    // Used here before for the same.
+    // Earlier releases used this code for the same level.
     ("422107003", Unresponsive),
 ];
 
@@ -91,7 +91,7 @@ impl Acvpu {
         }
     }
 
-    /// The level of a measure's value.
+    /// Returns the level for a measure value.
     #[must_use]
     pub fn from_value(value: Decimal) -> Option<Self> {
         [Self::Alert, Self::Confusion, Self::Voice, Self::Pain, Self::Unresponsive]
@@ -99,7 +99,8 @@ impl Acvpu {
             .find(|level| Decimal::from(level.number()) == value)
     }
 
-    /// The level named by a code, an answer code (LOINC, SNOMED CT) or a word; case is ignored.
+    /// Parses a level from its letter, a LOINC or SNOMED CT answer code, or a text synonym,
+    /// ignoring case.
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         let text = text.trim();
@@ -113,14 +114,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_and_words_name_levels() {
+    fn parses_levels_from_codes_and_synonyms() {
         let cases = [
             ("422768004", Some(Unresponsive)),
             ("LA9343-0", Some(Unresponsive)),
             ("LA6560-2", Some(Confusion)),
             (" Responds to Voice ", Some(Voice)),
             ("P", Some(Pain)),
-            // Incomprehensible words, an answer of the Glasgow coma scale.
+            // "Incomprehensible words" is a Glasgow coma scale answer, not an ACVPU level.
             ("LA6558-6", None),
             ("drowsy", None),
             ("", None),

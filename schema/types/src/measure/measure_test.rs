@@ -1,4 +1,4 @@
-//! The table of measures: numbers, labels, codes, plausibility and units.
+//! Tests of the measure table: numbers, labels, codes, plausibility and units.
 
 use super::*;
 
@@ -35,7 +35,7 @@ fn plausible_is_exact_at_every_precision() {
 }
 
 #[test]
-fn normalises_units_and_refuses_nonsense() {
+fn normalises_units_and_rejects_invalid_values() {
     let temperature = Measure::BodyTemperature;
     let fever = temperature.normalise(Decimal::new(1004, 1), "[degF]").unwrap();
     assert_eq!(fever, Decimal::from(38));
@@ -58,7 +58,7 @@ fn normalises_units_and_refuses_nonsense() {
 }
 
 #[test]
-fn codes_lead_to_one_measure() {
+fn each_code_maps_to_one_measure() {
     let mut seen = std::collections::BTreeMap::new();
     for measure in Measure::ALL {
         for code in measure.loinc_codes() {

@@ -1,38 +1,38 @@
-//! Reference ranges as senders write them.
+//! Parsing of reference range text.
 
 use rust_decimal::Decimal;
 
-use crate::units;
+use crate::quantity::units;
 
-/// The lower and the upper bound, as far as each was given, in the unit of the value.
+/// The optional lower and upper bounds, in the unit of the value.
 pub type ReferenceRange = (Option<Decimal>, Option<Decimal>);
 
-/// Longest text that is taken for a range, in bytes.
+/// The maximum length of reference range text, in bytes.
 const RANGE_BYTES_MAX: usize = 100;
 
-/// The bounds of a text such as `3.9-5.8`, `3,9 - 5,8 mmol/L`, `70 to 99`, `<5` or `>= 60`. `None`
-/// when anything in it is not understood: several ranges, remarks, or a comma that could part
-/// thousands.
+/// Parses the bounds from text such as `3.9-5.8`, `3,9 - 5,8 mmol/L`, `70 to 99`, `<5` or `>= 60`.
+/// Returns `None` if any part is unrecognised or ambiguous: several ranges, remarks, or a comma
+/// that could be a thousands separator.
 #[must_use]
 pub fn parse_reference_range(text: &str) -> Option<ReferenceRange> {
     StatedRange::parse(text).map(|range| (range.low, range.high))
 }
 
-/// A range with all that its text says.
+/// A parsed reference range, including its unit and whether the bound is exclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StatedRange<'a> {
     /// The lower bound.
     pub low: Option<Decimal>,
     /// The upper bound.
     pub high: Option<Decimal>,
-    /// Whether the bound itself is outside: `<5`.
+    /// Whether the bound is exclusive, as in `<5`.
     pub is_open: bool,
-    /// The unit behind the numbers; empty when there is none.
+    /// The unit after the numbers, or empty if there is none.
     pub unit: &'a str,
 }
 
 impl<'a> StatedRange<'a> {
-    /// What [`parse_reference_range`] understands.
+    /// Parses the same syntax as [`parse_reference_range`].
     #[must_use]
     pub fn parse(text: &'a str) -> Option<Self> {
         if text.len() > RANGE_BYTES_MAX {
@@ -41,9 +41,9 @@ impl<'a> StatedRange<'a> {
         let text = text.trim();
         let within = |open, close| text.strip_prefix(open)?.strip_suffix(close);
         let text = within('[', ']').or_else(|| within('(', ')')).unwrap_or(text).trim();
-        let ((low, high), behind) = match bound(text) {
+        let ((low, high), behind) = match parse_one_sided(text) {
             Some(one_sided) => one_sided,
-            None => both(text)?,
+            None => parse_two_sided(text)?,
         };
         let unit = behind.trim();
         let is_understood = unit.is_empty() || units::meanings(unit).is_some();
@@ -52,37 +52,37 @@ impl<'a> StatedRange<'a> {
     }
 }
 
-/// `<5`, `>= 60`
-fn bound(text: &str) -> Option<(ReferenceRange, &str)> {
+/// Parses a one-sided range, such as `<5` or `>= 60`.
+fn parse_one_sided(text: &str) -> Option<(ReferenceRange, &str)> {
     const UPPER: [&str; 5] = ["<=", "=<", "≤", "<", "up to "];
     const LOWER: [&str; 4] = [">=", "=>", "≥", ">"];
     let strip = |signs: &[&str]| signs.iter().find_map(|sign| text.strip_prefix(sign));
     if let Some(rest) = strip(&UPPER) {
-        let (limit, behind) = number(rest)?;
+        let (limit, behind) = parse_leading_number(rest)?;
         return Some(((None, Some(limit)), behind));
     }
-    let (limit, behind) = number(strip(&LOWER)?)?;
+    let (limit, behind) = parse_leading_number(strip(&LOWER)?)?;
     Some(((Some(limit), None), behind))
 }
 
-/// `3.9-5.8`, `-2 - +2`
-fn both(text: &str) -> Option<(ReferenceRange, &str)> {
+/// Parses a two-sided range, such as `3.9-5.8` or `-2 - +2`.
+fn parse_two_sided(text: &str) -> Option<(ReferenceRange, &str)> {
     const BETWEEN: [&str; 9] = ["-", "–", "—", "−", "to ", "bis ", "..", "~", "^"];
-    let (low, behind) = number(text)?;
+    let (low, behind) = parse_leading_number(text)?;
     let behind = behind.trim_start();
     let rest = BETWEEN.iter().find_map(|sign| behind.strip_prefix(sign))?;
-    let (high, behind) = number(rest)?;
+    let (high, behind) = parse_leading_number(rest)?;
     (low <= high).then_some(((Some(low), Some(high)), behind))
 }
 
-/// A number at the beginning, and what follows it.
-fn number(text: &str) -> Option<(Decimal, &str)> {
+/// Parses a leading number and returns it with the remaining text.
+fn parse_leading_number(text: &str) -> Option<(Decimal, &str)> {
     let text = text.trim_start();
     let unsigned = text.strip_prefix(['-', '+', '−']).unwrap_or(text);
     let sign = if text.starts_with(['-', '−']) { "-" } else { "" };
     let length = unsigned.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b',' | b'.'));
     let (digits, behind) = unsigned.split_at(length.count());
-    // 3.9..5.8
+    // In `3.9..5.8`, the two dots separate the bounds.
     let (digits, behind) = match digits.split_once("..") {
         Some((first, _)) => unsigned.split_at(first.len()),
         None => (digits, behind),
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_senders_write() {
+    fn parses_common_range_formats() {
         let cases = [
             ("3.9-5.8", Some("3.9"), Some("5.8")),
             ("3,9 - 5,8", Some("3.9"), Some("5.8")),
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn says_its_unit_and_whether_the_bound_is_in_it() {
+    fn parses_unit_and_exclusive_bound() {
         let said = |text| StatedRange::parse(text).map(|range| (range.is_open, range.unit));
         assert_eq!(said("3.9 - 5.8 mmol/L"), Some((false, "mmol/L")));
         assert_eq!(said("<5"), Some((true, "")));
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn is_silent_when_unsure() {
+    fn returns_none_for_ambiguous_text() {
         let long = format!("1-2{}", " ".repeat(RANGE_BYTES_MAX));
         let cases = [
             "",

@@ -1,41 +1,42 @@
-//! What a number means that came with or without a unit.
+//! Interpretation of numeric values, including unit inference when no unit was sent.
 //!
-//! No unit is invented. Where none was sent, the source's profile says it; else all units in which
-//! the measure is customarily reported are tried, and the value is read only if the reference range
-//! of the sender, the property of its code (mass or substance) and what a living person can have
-//! leave one. The customs are in [`super::habits`].
+//! Units are never guessed. If none was sent, the default from the source profile applies.
+//! Otherwise every customary unit of the measure is tried, and the value is accepted only if
+//! exactly one is consistent with the sender's reference range, the property of the code (mass or
+//! substance) and the values possible in a living person. The customary units are in
+//! [`super::customary_units`].
 
 use rust_decimal::Decimal;
 use smol_str::SmolStr;
 
-use super::habits::{CustomaryUnit, ReportingHabit, habit, property};
+use super::customary_units::{CustomaryUnit, ReportingConvention, property, reporting_convention};
 use super::{Measure, MeasureError, ReferenceRange, rounding};
-use crate::quantity::{ConversionError, Quantity, convert};
-use crate::units;
+use crate::quantity::{ConversionError, Quantity, convert, units};
 
-/// What a sender says around a number.
+/// The context sent with a number, used to determine its unit.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct UnitClues<'a> {
-    /// The unit in each form that was sent, the best first; empty without any.
+    /// Every representation of the unit that was sent, the preferred one first. Empty if no unit
+    /// was sent.
     pub units: &'a [&'a str],
     /// Code system and code of the observation.
     pub code: (&'a str, &'a str),
     /// The sender's reference range.
     pub range: Option<ReferenceRange>,
-    /// The unit that the source is known to mean when it sends none.
+    /// The source system's default unit, used when it sends none.
     pub default_unit: Option<&'a str>,
 }
 
-/// A value as the measure has it.
+/// A value converted to the measure's canonical unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MeasureReading {
-    /// In [`Measure::unit`].
+    /// The value in `Measure::unit`.
     pub value: Decimal,
-    /// UCUM code of the unit in which the number was read.
+    /// The UCUM code of the unit in which the original number was interpreted.
     pub unit: SmolStr,
 }
 
-/// What senders write where they have no unit.
+/// Returns whether the text is a placeholder that senders use for "no unit".
 fn is_absent(unit: &str) -> bool {
     const NOTHING: [&str; 8] = ["", "\"\"", "-", ".", "n/a", "none", "null", "no unit"];
     NOTHING.iter().any(|nothing| nothing.eq_ignore_ascii_case(unit.trim()))
@@ -46,12 +47,12 @@ fn is_within(value: Decimal, tenths: (i64, i64)) -> bool {
 }
 
 impl Measure {
-    /// What a number means, as far as the clues decide.
+    /// Interprets a number as a value of this measure, using `clues` to determine its unit.
     ///
     /// # Errors
-    /// [`MeasureError::Unit`] when a unit was sent and none of its forms is one of this measure,
-    /// [`MeasureError::Implausible`] when no living person has the value, and
-    /// [`MeasureError::Unstated`] when no unit was sent and several are possible.
+    /// Returns `MeasureError::Unit` if a unit was sent but none of its representations applies to
+    /// this measure, [`MeasureError::Implausible`] if the value is impossible in a living person,
+    /// and [`MeasureError::Unstated`] if no unit was sent and several are possible.
     pub fn read(
         self,
         value: Decimal,
@@ -72,8 +73,8 @@ impl Measure {
             None | Some(Err(MeasureError::Unit(_))) => {}
             Some(decided) => return decided,
         }
-        match habit(self) {
-            Some(habit) => self.read_in(value, habit.unit(self, value, clues)?),
+        match reporting_convention(self) {
+            Some(habit) => self.read_in(value, habit.infer_unit(self, value, clues)?),
             None => self.read_in(value, self.unit()),
         }
     }
@@ -83,19 +84,19 @@ impl Measure {
         let unit = if unit == self.unit() {
             SmolStr::new_static(self.unit())
         } else {
-            self.meant(unit).unwrap_or_else(|| SmolStr::new(unit))
+            self.resolve_unit_code(unit).unwrap_or_else(|| SmolStr::new(unit))
         };
         Ok(MeasureReading { value, unit })
     }
 
-    /// The unit in which a number was read when it became this value; `None` when that may have
-    /// been more than one.
+    /// Returns the unit in which `sent` was interpreted to produce `value`, or `None` if that is
+    /// ambiguous.
     pub(crate) fn unit_of(self, sent: &Quantity, value: Decimal) -> Option<&str> {
         let is_it = |unit: &&str| self.normalise(sent.value, unit) == Ok(value);
         if let Some(unit) = Some(sent.unit.as_str()).filter(|unit| !is_absent(unit)).filter(is_it) {
             return Some(unit);
         }
-        let customs = habit(self).into_iter().flat_map(|habit| habit.customs);
+        let customs = reporting_convention(self).into_iter().flat_map(|habit| habit.customs);
         let mut possible = customs.map(|custom| custom.unit).filter(is_it);
         match (possible.next(), possible.next()) {
             (None, _) => Some(self.unit()).filter(is_it),
@@ -104,22 +105,22 @@ impl Measure {
         }
     }
 
-    /// Whether a range without a unit may be in this one: not when it is a range of the measure in
-    /// another unit alone.
+    /// Returns whether a range sent without a unit may be in `unit`. It may if it fits `unit`, or
+    /// if it fits none of the measure's customary units.
     pub(crate) fn may_be_range_in(self, unit: &str, range: ReferenceRange) -> bool {
-        habit(self).is_none_or(|habit| {
+        reporting_convention(self).is_none_or(|habit| {
             let fits = |unit: &str| habit.fits(self, unit, range);
             fits(unit) || !habit.customs.iter().any(|custom| fits(custom.unit))
         })
     }
 
-    /// A number in the measure's unit, with the digits that it is certain to.
+    /// Converts a number to the canonical unit, keeping only its significant digits.
     pub(crate) fn converted(self, value: Decimal, unit: &str) -> Result<Decimal, ConversionError> {
         rounding::convert(value, unit, self)
     }
 
-    /// The code of a unit that can be converted to the measure's own.
-    fn meant(self, unit: &str) -> Option<SmolStr> {
+    /// Returns the UCUM interpretation of `unit` that is convertible to the canonical unit.
+    fn resolve_unit_code(self, unit: &str) -> Option<SmolStr> {
         let meanings = units::meanings(unit)?;
         let is_own = |code: &&str| {
             convert(Decimal::ONE, code, self.unit(), self.analyte())
@@ -129,9 +130,9 @@ impl Measure {
     }
 }
 
-impl ReportingHabit {
-    /// The one unit in which a number without any can be meant.
-    fn unit(
+impl ReportingConvention {
+    /// Infers the only unit that fits a number sent without one.
+    fn infer_unit(
         &self,
         measure: Measure,
         value: Decimal,
@@ -160,13 +161,14 @@ impl ReportingHabit {
         match (expected.as_slice(), others.as_slice()) {
             ([], []) => Err(MeasureError::Implausible),
             ([only], others) if is_usual(only) || !others.iter().any(is_usual) => Ok(only.unit),
-            // The code says a unit in which nobody can have the value.
+            // The value is impossible in the unit that the code implies, so use the only other
+            // possible unit, provided that the value is common in that unit.
             ([], [only]) if is_usual(only) => Ok(only.unit),
             _ => Err(MeasureError::Unstated),
         }
     }
 
-    /// Whether a reference range is one of this measure in a unit.
+    /// Returns whether a reference range is typical of this measure in the given unit.
     fn fits(&self, measure: Measure, unit: &str, (low, high): ReferenceRange) -> bool {
         let is_at = |bound: Option<Decimal>, tenths| {
             bound.is_none_or(|bound| {

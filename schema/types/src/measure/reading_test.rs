@@ -1,4 +1,4 @@
-//! Numbers without a unit: read where the clues leave one, and never guessed.
+//! Tests of unit inference: a number without a unit is accepted only if exactly one unit fits.
 
 use super::super::{LOINC_SYSTEM, MDC_SYSTEM, parse_reference_range};
 use super::*;
@@ -17,7 +17,8 @@ fn read(
     measure.read(value.parse().unwrap(), &clues)
 }
 
-/// Each: measure, value, code, range, value in the measure's unit, unit.
+/// A test case: measure, value, code, range, expected value in the measure's unit, and inferred
+/// unit.
 type Case<'a> = (Measure, &'a str, &'a str, &'a str, &'a str, &'a str);
 
 fn check(cases: &[Case<'_>]) {
@@ -49,7 +50,7 @@ fn the_reference_range_decides() {
         (Measure::Bilirubin, "12", "1975-2", "3-21", "0.7", "umol/L"),
         (Measure::UreaNitrogen, "15", "14937-7", "5-18", "15", "mg/dL"),
         (Measure::UreaNitrogen, "5", "3094-0", "1.8-6.4", "14", "mmol/L"),
-        // Newborns: what the range leaves open, the code decides.
+        // Newborns: the code decides when the range is ambiguous.
         (Measure::Bilirubin, "18", "1975-2", "0.0-12.0", "18", "mg/dL"),
         (Measure::Glucose, "2.0", "2345-7", "2.2-3.3", "36", "mmol/L"),
         (Measure::Haemoglobin, "18.1", "718-7", "14-22", "18.1", "g/dL"),
@@ -61,7 +62,7 @@ fn the_reference_range_decides() {
 }
 
 #[test]
-fn one_possible_unit_is_read() {
+fn infers_the_only_possible_unit() {
     check(&[
         (Measure::Potassium, "7.9", "2823-3", "", "7.9", "mmol/L"),
         (Measure::HeartRate, "150", "8867-4", "", "150", "/min"),
@@ -124,7 +125,7 @@ fn several_possible_units_are_not_guessed() {
 }
 
 #[test]
-fn a_unit_that_was_sent_counts_before_everything_else() {
+fn explicit_unit_takes_precedence() {
     let range = parse_reference_range("3.9-5.8");
     let read = |units: &[&str], default_unit| {
         let clues = UnitClues { units, code: (LOINC_SYSTEM, "2345-7"), range, default_unit };
@@ -144,9 +145,9 @@ fn a_unit_that_was_sent_counts_before_everything_else() {
     assert_eq!((white.value, white.unit.as_str()), (Decimal::from(12), "10*9/L"));
 }
 
-/// Numbers and texts are not trusted.
+/// Numbers and text are untrusted input.
 #[test]
-fn survives_everything() {
+fn extreme_input_is_rejected_or_plausible() {
     let values = [
         Decimal::MAX,
         Decimal::MIN,

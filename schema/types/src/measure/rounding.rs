@@ -1,22 +1,23 @@
-//! How many digits a converted value keeps.
+//! Rounding of converted values.
 //!
-//! A conversion makes no measurement more exact: 36 mg/dL of lactate are 4.0 mmol/L. As limits
-//! stand at whole numbers or tenths of a unit, at least tenths are kept, and nothing is rounded to
-//! a whole number that is another value in the unit in which it was sent: 4.26 kPa stay below
-//! 32 mmHg, which are 4.27.
+//! Conversion must not add precision: 36 mg/dL of lactate becomes 4.0 mmol/L. Because clinical
+//! limits are integers or tenths, at least one decimal place is kept. A value is also never rounded
+//! to an integer that would convert back to a different original value. For example, 4.26 kPa stays
+//! below 32 mmHg, because 32 mmHg is 4.27 kPa.
 
 use rust_decimal::{Decimal, RoundingStrategy};
 
 use super::Measure;
 use crate::quantity::{self, ConversionError};
 
-/// Decimals that limits need at least.
+/// Returns the minimum number of decimal places needed to compare with clinical limits.
 const fn decimals_min(measure: Measure) -> u32 {
-    // The stages of kidney injury compare thousandths, see KDIGO.
+    // KDIGO staging of acute kidney injury compares thousandths.
     if matches!(measure, Measure::Creatinine) { 3 } else { 1 }
 }
 
-/// The value in the measure's unit; with the digits that were sent where nothing is converted.
+/// Converts a value to the measure's unit. If the value is unchanged, the digits that were sent are
+/// preserved.
 pub(super) fn convert(
     sent: Decimal,
     unit: &str,
@@ -27,7 +28,7 @@ pub(super) fn convert(
     if exact == sent {
         return Ok(sent);
     }
-    // One more in the last digit sent, converted: what the value is certain to.
+    // The precision of the result is one unit in the last digit sent, after conversion.
     let step = Decimal::new(1, sent.scale());
     let next = sent.checked_add(step).and_then(|next| convert(next).ok());
     let certain = next.and_then(|next| next.checked_sub(exact));
@@ -46,7 +47,7 @@ pub(super) fn convert(
     Ok(if decimals > 0 && rounded.scale() == 0 { with_tenths(rounded) } else { rounded })
 }
 
-/// The place of the decimal that is nearest to a step, by ratio: 0.06 counts as tenths.
+/// Returns the decimal place closest to `step` by ratio: 0.06 is treated as tenths.
 fn decimals_of(step: Decimal) -> u32 {
     let limit = Decimal::new(316, 3);
     let scaled = |decimals: &u32| step.checked_mul(Decimal::from(10_u64.pow(*decimals)));
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn stays_on_its_side_of_a_limit() {
+    fn rounding_does_not_cross_a_clinical_limit() {
         let cases = [
             // Hypoglycaemia below 40 mg/dL, hypocapnia below 32 mmHg, fever above 38 Cel.
             (Measure::Glucose, "2.2", "mmol/L", 40, false),

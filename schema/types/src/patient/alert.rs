@@ -1,5 +1,5 @@
-//! Alerts: what they are about, their status, who was notified and why nobody is. When to notify
-//! somebody is not decided here.
+//! Alert types: conditions, status, notification history and muting. The logic that decides when to
+//! notify is elsewhere.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -15,39 +15,40 @@ use crate::time::Timestamp;
 /// How urgent an alert is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Severity {
-    /// Someone should look within the hour.
+    /// Needs attention within an hour.
     Warning,
-    /// Someone must look now.
+    /// Needs immediate attention.
     Critical,
 }
 
-/// What an alert is about. At most one page per condition is active.
+/// The condition that an alert reports. At most one pager notification per condition is active.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AlertCondition {
     /// A risk score reached its threshold.
     Score(ScoreModel),
     /// A laboratory value or vital sign is critical by itself.
     CriticalValue(Measure),
-    /// A device associated with the patient went silent.
+    /// A device associated with the patient stopped sending data.
     DeviceSilent(EntityId),
-    /// The sender itself flags a result as critical that no limit here is known for: its code.
+    /// The sender flagged a result as critical, and Medulla has no limit for it. Contains the
+    /// result's code.
     FlaggedResult(String),
-    /// A result that is expected of the patient at home did not come: its label.
+    /// An expected remote monitoring result was not received. Contains its label.
     OverdueResult(String),
-    /// Values are beyond a limit that is the patient's own.
+    /// Values are outside a patient-specific limit.
     PersonalLimit(Measure),
 }
 
-/// Where an alert is in its life.
+/// The lifecycle status of an alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlertStatus {
-    /// Raised, nobody answered yet.
+    /// Raised and not yet acknowledged.
     Active,
-    /// Nobody answered in time; a wider circle was told.
+    /// Not acknowledged in time; more people were notified.
     Escalated,
-    /// Somebody acknowledged it.
+    /// Acknowledged by a user.
     Acknowledged,
-    /// Over.
+    /// Resolved.
     Resolved,
 }
 
@@ -56,60 +57,60 @@ pub enum AlertStatus {
 pub struct Alert {
     /// Unique within the patient.
     pub id: AlertId,
-    /// What it is about.
+    /// The condition that the alert reports.
     pub condition: AlertCondition,
     /// How urgent it is.
     pub severity: Severity,
-    /// Where it is in its life.
+    /// The lifecycle status.
     pub status: AlertStatus,
-    /// When the triggering value was true of the patient.
+    /// The clinical time of the triggering value.
     pub observed_at: Timestamp,
-    /// When it was raised here.
+    /// When Medulla raised the alert.
     pub raised_at: Timestamp,
     /// When it last changed.
     pub changed_at: Timestamp,
     /// How often it was escalated.
     pub escalations: u32,
-    /// How many further triggers were folded into it without a new page.
+    /// The number of further triggers that were added to the alert without paging anyone again.
     pub suppressed: u32,
     /// How many results in a row were below the threshold (hysteresis).
     pub calm_results: u32,
-    /// Who acknowledged it.
+    /// The user who acknowledged the alert.
     pub acknowledged_by: Option<PrincipalId>,
     /// Whether the triggering value was dated in the future.
     pub future_dated: bool,
-    /// The number that triggered it: a score's minimum or a value.
+    /// The triggering value: a score's minimum or a measured value.
     pub trigger: Decimal,
     /// The observation that triggered it.
     pub observation: Option<ObservationId>,
-    /// When the one who has it took it.
+    /// When the user in `acknowledged_by` acknowledged the alert.
     #[serde(default, skip_serializing_if = "is_default")]
     pub acknowledged_at: Option<Timestamp>,
-    /// When somebody first answered: took it, muted it or ended it.
+    /// When a user first responded by acknowledging, muting or resolving the alert.
     #[serde(default, skip_serializing_if = "is_default")]
     pub answered_at: Option<Timestamp>,
     /// Where the patient was when it was raised.
     #[serde(default, skip_serializing_if = "is_default")]
     pub raised_in: Option<Location>,
-    /// Why nobody is called about it, and until when.
+    /// The reason for and duration of muting, if the alert is muted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub muted: Option<Mute>,
-    /// Whom the ward wants called, in order; empty: it has no call list.
+    /// The ward's call list, in order. Empty if the ward has none.
     #[serde(default, skip_serializing_if = "is_default")]
     pub call_list: Vec<CallStep>,
-    /// Who was called, oldest first; the newest ones.
+    /// The most recent notifications, oldest first.
     #[serde(default, skip_serializing_if = "is_default")]
     pub calls: Vec<Call>,
 }
 
 impl Alert {
-    /// Whether it is open and nobody is called about it for a while.
+    /// Returns whether the alert is open and muted.
     #[must_use]
     pub fn is_muted(&self) -> bool {
         self.muted.is_some() && self.status != AlertStatus::Resolved
     }
 
-    /// Where it is in its life, in a word for people and applications.
+    /// Returns the status as a label for users and applications.
     #[must_use]
     pub fn standing(&self) -> &'static str {
         match self.status {
@@ -126,95 +127,97 @@ impl Alert {
     }
 }
 
-/// Nobody is called about an alert for a while.
+/// A temporary suppression of notifications for an alert.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mute {
-    /// Who wants it so.
+    /// The user who muted the alert.
     pub by: PrincipalId,
-    /// Why, in their words.
+    /// The free-text reason that the user gave.
     pub reason: Phi<String>,
-    /// From when on.
+    /// The start of the mute period.
     pub since: Timestamp,
-    /// When it waits for an answer again.
+    /// The end of the mute period, after which the alert needs a response again.
     pub until: Timestamp,
-    /// The number that its condition had then: a much worse one ends it earlier.
+    /// The condition's value when the alert was muted. A much worse value ends the mute period
+    /// early.
     pub trigger: Decimal,
 }
 
-/// How a call reaches somebody.
+/// A notification channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum CallWay {
-    /// On the console and in applications that follow alerts.
+    /// The console and applications that subscribe to alerts.
     Screen,
-    /// By the paging system of the site.
+    /// The site's paging system.
     Pager,
 }
 
 /// A step of a call list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallStep {
-    /// How long nobody has answered by then, minutes. Warnings wait longer.
+    /// The minutes without a response after which this step is notified. The delay is longer for
+    /// warnings.
     pub after_minutes: u32,
-    /// Who is called: a name or a role.
+    /// The recipient: a name or a role.
     pub whom: String,
-    /// How.
+    /// The notification channel.
     pub way: CallWay,
 }
 
-/// The outcome of a call.
+/// The delivery status of a notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallOutcome {
-    /// The paging system has not taken it yet.
+    /// The paging system has not accepted the notification yet.
     Waiting,
-    /// It is on the screens, or the paging system took it.
+    /// The notification is displayed on screen, or the paging system accepted it.
     Delivered,
-    /// The paging system did not take it.
+    /// The paging system did not accept the notification.
     Failed,
 }
 
 /// A person was notified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
-    /// Counts the calls of an alert, from 1.
+    /// The sequence number within the alert, starting at 1.
     pub number: u32,
-    /// When.
+    /// The time of the notification.
     pub at: Timestamp,
-    /// Who was called; empty: whoever follows alerts.
+    /// The recipient. Empty means all alert subscribers.
     pub whom: String,
-    /// How.
+    /// The notification channel.
     pub way: CallWay,
-    /// The person who wanted it; `None`: nobody had answered in time.
+    /// The user who requested the notification, or `None` for an automatic escalation.
     pub by: Option<PrincipalId>,
-    /// Its outcome.
+    /// The delivery status.
     pub outcome: CallOutcome,
 }
 
-/// What is done with an open alert beside taking and ending it.
+/// An action on an open alert other than acknowledging or resolving it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlertHandling {
-    /// Nobody is called about it for a while.
+    /// Notifications are temporarily suppressed.
     Muted {
-        /// When it waits for an answer again.
+        /// The end of the mute period, after which the alert needs a response again.
         until: Timestamp,
-        /// Why.
+        /// The reason for muting.
         reason: Phi<String>,
-        /// The number that its condition has.
+        /// The condition's current value.
         trigger: Decimal,
     },
-    /// It waits for an answer again.
+    /// The alert was unmuted and needs a response again.
     Unmuted,
-    /// The next step of escalation was requested at once.
+    /// Immediate escalation to the next step was requested.
     Called,
-    /// The call list of its ward holds for it.
+    /// The ward's call list was attached to the alert.
     Listed {
-        /// The steps, by their time.
+        /// The steps, ordered by delay.
         steps: Vec<CallStep>,
     },
-    /// A call reached the paging system, or did not.
+    /// The outcome of delivering a notification to the paging system.
     Told {
-        /// Its number.
+        /// The sequence number of the notification.
         call: u32,
-        /// Whether it was taken.
+        /// Whether the paging system accepted it.
         delivered: bool,
     },
 }

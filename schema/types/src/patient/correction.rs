@@ -57,7 +57,8 @@ pub struct CorrectedItem {
     pub change: ItemChange,
     /// The version that a revert restores; 0 if the record did not have the resource.
     pub previous_version: u64,
-    /// Hash of the removed or written content. It identifies a resend under another id.
+    /// Hash of the removed or written content. It is used to recognise the same content if it is
+    /// resent under another id.
     pub fingerprint: u64,
 }
 
@@ -76,20 +77,22 @@ pub struct Correction {
     pub reason: Phi<String>,
     /// The user.
     pub by: PrincipalId,
-    /// When it was made.
+    /// When the correction was made.
     pub at: Timestamp,
-    /// Journal sequence number of its event. Removals precede the event, additions follow it.
+    /// Journal sequence number of the correction's event. The correction's removals precede that
+    /// event in the journal, and its additions follow it.
     pub sequence: u64,
     /// The changed resources, sorted by key.
     pub items: Vec<CorrectedItem>,
     /// The source messages of a split, sorted.
     pub messages: Vec<MessageDigest>,
-    /// Encounters that lose the movements of `messages`, or all movements if it is empty.
+    /// Encounters from which the ADT events of `messages` are removed, or all ADT events if
+    /// `messages` is empty.
     pub encounters: Vec<EncounterId>,
 }
 
 impl Correction {
-    /// The entry of a resource.
+    /// Returns the entry for a resource.
     #[must_use]
     pub fn item(&self, resource_type: &str, id: &str) -> Option<&CorrectedItem> {
         let found = self.items.binary_search_by(|item| {
@@ -104,7 +107,7 @@ impl Correction {
         self.messages.binary_search(message).is_ok()
     }
 
-    /// Whether it removes a movement of an encounter from this record.
+    /// Returns whether the correction removes the given ADT event of an encounter from this record.
     #[must_use]
     pub fn removes_movement(&self, encounter: &EncounterId, provenance: &Provenance) -> bool {
         self.encounters.contains(encounter)

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Identifier, PersonName};
 use crate::phi::Phi;
 
-/// Details for the identity decision (ID-1). In a patch, the lists are additions and `None` keeps
+/// Details used for patient matching (ID-1). In a patch, the lists are additions and `None` keeps
 /// the stored value.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct IdentityDetails {
@@ -17,7 +17,8 @@ pub struct IdentityDetails {
     pub birth_order: Option<u8>,
     /// Whether the name is an alias because the identity is unknown (PID-31).
     pub is_unidentified: Option<bool>,
-    /// Identifiers that a deliberate correction removes; always empty in a record.
+    /// Identifiers that a deliberate correction removes. Used only in a patch, and always empty in
+    /// a stored record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed_identifiers: Vec<Identifier>,
 }

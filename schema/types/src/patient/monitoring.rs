@@ -1,5 +1,5 @@
-//! Monitoring at home: which results are expected of a patient and when, and the limits that are
-//! the patient's own, as a resource says it. What becomes of missing results is not decided here.
+//! Remote patient monitoring plans, as defined by a resource: the expected results, their schedules
+//! and patient-specific limits. Missing results are handled elsewhere.
 
 use std::collections::BTreeMap;
 
@@ -9,21 +9,23 @@ use serde::{Deserialize, Serialize};
 use crate::measure::Measure;
 use crate::time::Timestamp;
 
-/// What a resource says of monitoring at home. Most say nothing.
+/// The remote monitoring plan that a resource defines. It is empty for most resources.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct MonitoringPlan {
-    /// The zone of its local times: an IANA name, or an offset such as `+01:00`; may be empty.
+    /// The time zone of the plan's local times: an IANA name, or an offset such as `+01:00`; may be
+    /// empty.
     pub zone: String,
-    /// Whether the resource does not name the zone: that of the patient goes first.
+    /// Whether the resource specifies no time zone, in which case the patient's time zone takes
+    /// precedence.
     pub is_zone_assumed: bool,
-    /// Results that have to come.
+    /// The expected results.
     pub expected: Vec<ExpectedResult>,
-    /// Limits whose crossing somebody wants to hear of.
+    /// Limits that trigger a notification when crossed.
     pub limits: Vec<PersonalLimit>,
 }
 
 impl MonitoringPlan {
-    /// Whether nothing is said.
+    /// Returns whether the plan specifies nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         let has_zone = !self.zone.is_empty() && !self.is_zone_assumed;
@@ -31,18 +33,18 @@ impl MonitoringPlan {
     }
 }
 
-/// A result that has to come again and again.
+/// A result that is expected on a recurring schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedResult {
-    /// Which.
+    /// The kind of result.
     pub what: ResultKind,
-    /// When.
+    /// The schedule.
     pub rhythm: Rhythm,
-    /// How long after its time nobody is told that it is missing.
+    /// The grace period after the due time, in minutes, before a missing result is reported.
     pub grace_minutes: u32,
-    /// From when on; [`Timestamp::MIN`]: not stated.
+    /// The start of the schedule, or [`Timestamp::MIN`] if unspecified.
     pub from: Timestamp,
-    /// Until when, exclusive.
+    /// The end of the schedule, exclusive.
     pub until: Timestamp,
 }
 
@@ -56,7 +58,7 @@ pub enum ResultKind {
 }
 
 impl ResultKind {
-    /// A short name: that of the measure, or the code.
+    /// Returns a short name: the measure's label, or the code.
     #[must_use]
     pub fn label(&self) -> &str {
         match self {
@@ -66,29 +68,29 @@ impl ResultKind {
     }
 }
 
-/// When something has to come.
+/// The schedule of an expected result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rhythm {
     /// At these instants, in order.
     Instants(Vec<Timestamp>),
-    /// Once in every so many minutes; never 0.
+    /// Once per interval of this many minutes; never 0.
     Minutes(u32),
-    /// By the calendar of the patient's zone.
+    /// A calendar schedule in the patient's time zone.
     Calendar(CalendarRhythm),
 }
 
-/// Days, weeks or months in which something has to come.
+/// A schedule that repeats by day, week or month.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CalendarRhythm {
-    /// In every so many units; never 0.
+    /// The repeat interval, as a number of `unit`s; never 0.
     pub every: u16,
     /// The unit.
     pub unit: CalendarUnit,
-    /// On which days of the week: bit 0 is Monday; 0: on any.
+    /// A bit mask of weekdays, where bit 0 is Monday. 0 means any day.
     pub weekdays: u8,
-    /// In which parts of the day, in order; empty: at any time.
+    /// The time windows within a day, in order. Empty means any time.
     pub parts: Vec<DayPart>,
-    /// How many results each time; never 0.
+    /// The number of results per occurrence; never 0.
     pub count: u16,
 }
 
@@ -99,48 +101,48 @@ pub enum CalendarUnit {
     Day,
     /// Seven days.
     Week,
-    /// From the first to the last.
+    /// A calendar month, from its first day to its last.
     Month,
 }
 
-/// A part of a day by local time, in minutes since midnight. One that begins on the day before has
-/// a later begin than end.
+/// A time window in local time, in minutes since midnight. If the window starts on the previous
+/// day, its start is greater than its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DayPart {
-    /// From when on a result counts.
+    /// The start of the window in which a result is accepted.
     pub from_minute: u16,
-    /// When it has to be there; at most 1440.
+    /// The end of the window, when the result is due; at most 1440.
     pub until_minute: u16,
 }
 
-/// A limit of one patient for a value.
+/// A patient-specific limit for a measure.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PersonalLimit {
-    /// Of what.
+    /// The measure.
     pub measure: Measure,
-    /// Which values are beyond it.
+    /// The comparison that defines a violation.
     pub sign: LimitSign,
-    /// The number, in the unit of the measure.
+    /// The threshold, in the unit of the measure.
     pub value: Decimal,
-    /// How many values in a row have to be beyond it; never 0.
+    /// The number of consecutive values that must violate the limit; never 0.
     pub times: u8,
 }
 
-/// Which values are beyond a limit.
+/// The comparison that defines which values violate a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LimitSign {
-    /// Higher ones.
+    /// Values greater than the limit.
     Above,
-    /// Higher ones and the limit itself.
+    /// Values greater than or equal to the limit.
     AtLeast,
-    /// Lower ones.
+    /// Values less than the limit.
     Below,
-    /// Lower ones and the limit itself.
+    /// Values less than or equal to the limit.
     AtMost,
 }
 
 impl PersonalLimit {
-    /// Whether a value is beyond the limit.
+    /// Returns whether a value violates the limit.
     #[must_use]
     pub fn is_crossed_by(&self, value: Decimal) -> bool {
         match self.sign {
@@ -152,14 +154,15 @@ impl PersonalLimit {
     }
 }
 
-/// A plan in force.
+/// An active monitoring plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptPlan {
-    /// What the resource says.
+    /// The plan as defined by the resource.
     pub plan: MonitoringPlan,
-    /// Since when these results are expected.
+    /// The time from which these results are expected.
     pub since: Timestamp,
-    /// When results that are expected by their code were last true of the patient.
+    /// For each expected result that is identified by a code (`ResultKind::Code`), the latest
+    /// effective time at which it was seen.
     pub seen: BTreeMap<String, Timestamp>,
 }
 
@@ -168,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_is_crossed_on_its_side() {
+    fn limit_is_crossed_according_to_its_sign() {
         let crossed = |sign, value: i64| {
             let limit = Decimal::from(160);
             let limit =
@@ -185,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn an_assumed_zone_says_nothing() {
+    fn plan_with_only_an_assumed_zone_is_empty() {
         let zone = "Europe/Berlin".to_owned();
         let mut plan = MonitoringPlan { zone, is_zone_assumed: true, ..MonitoringPlan::default() };
         assert!(plan.is_empty());

@@ -1,83 +1,86 @@
-//! What other entities tell a patient.
+//! Notices that other entities send to a patient entity.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{KeptPlan, MeasuredValue};
+use super::KeptPlan;
 use crate::clinical::{Movement, Observation, Provenance, ResourceKey};
 use crate::ids::{EncounterId, EntityId};
 use crate::measure::Measure;
+use crate::patient::value::MeasuredValue;
 use crate::time::Timestamp;
 
-/// What other entities tell a patient, by outbox: delivered at least once, one effect (ONCE-1).
+/// A notice from another entity to a patient entity. It is delivered through the outbox at least
+/// once and takes effect exactly once (ONCE-1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PatientNotice {
-    /// A record was retired into this one: take its values into account.
+    /// Values from a record that was merged into this one.
     Contribution {
         /// The retired record.
         from: EntityId,
         /// Values per measure.
         values: Vec<(Measure, MeasuredValue)>,
     },
-    /// Stays and devices of a record that was retired into this one.
+    /// Encounters and devices of a record that was merged into this one.
     Parts {
         /// The retired record.
         from: EntityId,
-        /// Stays that changed, whole.
+        /// The encounters that changed, each with all its ADT events.
         stays: Vec<(EncounterId, Vec<Movement>)>,
-        /// All its devices, when they changed.
+        /// All devices of the retired record, if they changed.
         devices: Option<BTreeMap<EntityId, Timestamp>>,
-        /// All its plans for monitoring at home, when they changed.
+        /// All remote monitoring plans of the retired record, if they changed.
         #[serde(default, skip_serializing_if = "crate::serial::is_default")]
         plans: Option<BTreeMap<ResourceKey, KeptPlan>>,
     },
-    /// A movement of a stay that this record keeps was told to the one that it was retired into.
+    /// An ADT event for one of this record's encounters, forwarded by the surviving record that
+    /// received it.
     Movement {
-        /// The stay.
+        /// The encounter.
         encounter: EncounterId,
-        /// The movement.
+        /// The ADT event.
         movement: Box<Movement>,
     },
-    /// This record was retired into another.
+    /// This record was merged into another.
     Retired {
         /// The surviving record.
         into: EntityId,
-        /// When.
+        /// The time of the merge.
         at: Timestamp,
-        /// Where the statement came from.
+        /// The origin of the merge request.
         provenance: Provenance,
     },
-    /// This record was separated again.
+    /// This record was unmerged.
     Separated {
         /// The other record.
         from: EntityId,
-        /// When.
+        /// The time of the unmerge.
         at: Timestamp,
     },
-    /// A device measured this patient.
+    /// A device reported observations for this patient.
     DeviceObservations {
         /// The device.
         device: EntityId,
-        /// What it measured.
+        /// The observations.
         observations: Vec<Observation>,
     },
-    /// A device began or ceased to measure this patient.
+    /// A device was associated with or dissociated from this patient.
     DeviceAssociation {
         /// The device.
         device: EntityId,
-        /// Whether it measures this patient from now on.
+        /// Whether the device is now associated with this patient.
         associated: bool,
-        /// Since when.
+        /// The time of the change.
         at: Timestamp,
     },
-    /// A device that measures this patient went silent, or spoke again.
+    /// An associated device stopped or resumed sending data.
     DeviceSilence {
         /// The device.
         device: EntityId,
-        /// Whether it is silent now.
+        /// Whether the device is now inactive.
         silent: bool,
-        /// Since when.
+        /// The time of the change.
         at: Timestamp,
     },
 }

@@ -1,4 +1,4 @@
-//! A value of a known measure as a record holds it, with how and when its sender stated it.
+//! A value of a named measure as stored in a record, with its source timestamp and qualifiers.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
@@ -8,16 +8,16 @@ use crate::ids::ObservationId;
 use crate::patient::ReferenceStanding;
 use crate::time::Timestamp;
 
-/// How and when the sender stated a value.
+/// The source timestamp and qualifiers that the sender gave for a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statement {
-    /// When the sender said it (MSH-7); the beginning of 1970: not known.
+    /// The message time (MSH-7). The Unix epoch means unknown.
     pub at: Timestamp,
-    /// What the number is of the value.
+    /// Whether the number is the exact value or a bound on it.
     pub bound: Bound,
-    /// How final it is.
+    /// The result status.
     pub status: ObservationStatus,
-    /// What the sender thinks of it.
+    /// The sender's abnormal flag.
     pub abnormality: Abnormality,
 }
 
@@ -34,39 +34,41 @@ impl Default for Statement {
 
 /// A value of a known measure, with what is needed to explain its use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-// As it stands: what scores read lies together in the first 64 bytes, before the origin.
+// The field order is fixed so that the fields that scores read are in the first 64 bytes, before
+// `provenance`.
 #[repr(C)]
 pub struct MeasuredValue {
     /// The value in the measure's unit.
     pub value: Decimal,
-    /// When it was true of the patient.
+    /// The clinically effective time.
     pub effective_at: Timestamp,
-    /// When it was recorded here.
+    /// When Medulla recorded the value.
     pub recorded_at: Timestamp,
-    /// Which observation.
+    /// The source observation.
     pub observation: ObservationId,
-    /// Whether it was dated after its arrival by more than the tolerance; such values are only
-    /// ever combined with each other.
+    /// Whether the value was dated after its arrival by more than the tolerance. Future-dated
+    /// values are combined only with other future-dated values.
     pub future_dated: bool,
-    /// Where it came from.
+    /// The origin of the value.
     pub provenance: FactOrigin,
-    /// How and when the sender stated it.
+    /// The sender's timestamp and qualifiers.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub statement: Statement,
-    /// What is usual, by the range that came with it.
+    /// The reference range sent with the value.
     #[serde(default, skip_serializing_if = "crate::serial::is_default")]
     pub usual: Option<Box<ReferenceStanding>>,
 }
 
 impl MeasuredValue {
-    /// When the sender stated it, as far as that can be: by a clock that is ahead, on arrival.
+    /// Returns the source timestamp, capped at the arrival time in case the sender's clock is
+    /// ahead.
     #[must_use]
     pub fn stated_at(&self) -> Timestamp {
         self.statement.at.min(self.recorded_at)
     }
 
-    /// By how much the sender's clock was ahead of ours at least, microseconds: its times say
-    /// nothing more exact than that.
+    /// Returns a lower bound, in microseconds, on how far the sender's clock was ahead of the local
+    /// clock. The sender's times are no more accurate than this.
     #[must_use]
     pub fn clock_ahead_micros(&self) -> i64 {
         self.statement.at.micros_since(self.recorded_at).max(0)

@@ -1,4 +1,4 @@
-//! Tests that an error code means one thing.
+//! Tests that error codes are unique.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The official functional tests of UCUM, where `MEDULLA_CORPUS` names the corpus.
+//! The official UCUM functional tests. They run if `MEDULLA_CORPUS` points to the corpus.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use schema_types::Decimal;
 use schema_types::quantity::{Analyte, convert};
 use schema_types::units::unit_code;
 
-/// Conversions by units of physics whose results do not fit a decimal of 28 digits.
+/// Test cases with physics units whose results do not fit in a 28-digit decimal.
 const TOO_SMALL: [&str; 1] = ["3-128"];
 
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
@@ -32,7 +32,7 @@ fn get<'a>(case: &'a [(String, String)], name: &str) -> Option<&'a str> {
     case.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
 }
 
-/// Every valid code is read, and as the same unit.
+/// Every valid code parses to the same unit.
 #[test]
 fn reads_every_valid_code() {
     let mut wrong = Vec::new();
@@ -54,9 +54,9 @@ fn reads_every_valid_code() {
     assert!(wrong.is_empty(), "{wrong:?}");
 }
 
-/// To the digits in which the outcome is written.
+/// Results are compared at the precision of the expected outcome.
 #[test]
-fn converts_as_the_official_outcomes_say() {
+fn conversions_match_the_official_outcomes() {
     let mut wrong = Vec::new();
     for case in cases() {
         let Some(outcome) = get(&case, "outcome") else { continue };

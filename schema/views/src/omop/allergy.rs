@@ -1,23 +1,24 @@
-//! Allergies: an observation that there is one of this kind, whose value is the substance.
+//! Allergies. Each becomes an observation whose concept is the kind of allergy and whose value is
+//! the substance.
 
-use super::concepts::fixed;
+use super::concepts::fixed_concept;
 use super::events::{Event, start};
 use super::fhir::{Code, has_code, items, text};
-use super::mapper::{Mapped, Work};
+use super::mapper::{Mapped, MappingInput};
 use super::row::Reason;
 
-pub(super) fn allergy(work: &Work<'_>, out: &mut Mapped) {
+pub(super) fn allergy(work: &MappingInput<'_>, out: &mut Mapped) {
     let resource = work.resource;
     let verification = &resource["verificationStatus"];
     if has_code(verification, &["refuted", "entered-in-error"]) {
-        return out.leave("observation", Reason::NotDone);
+        return out.record_skipped("observation", Reason::NotDone);
     }
     let kind = text(resource, "type").unwrap_or("allergy");
     let category = items(&resource["category"]).find_map(|category| category.as_str());
     let source_value = category.map_or_else(|| kind.to_owned(), |one| format!("{kind}: {one}"));
     let code = Code { source_value: Some(source_value), ..Code::default() };
-    let mut event = Event::new(work, "observation", code, fixed("type", "ehr"));
-    event.set("observation_concept_id", fixed(kind, category.unwrap_or_default()));
+    let mut event = Event::new(work, "observation", code, fixed_concept("type", "ehr"));
+    event.set("observation_concept_id", fixed_concept(kind, category.unwrap_or_default()));
     let substance = Code::of(&resource["code"], work.context);
     event.set("value_as_concept_id", substance.concept_id());
     event.set("value_source_value", substance.source_value);

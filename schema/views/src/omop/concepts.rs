@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use super::row::{Draft, OmopRow};
+use super::row::{OmopRow, OmopRowBuilder};
 
 static FIXED: LazyLock<Vec<Fixed>> = LazyLock::new(|| {
     let lines = include_str!("../../omop/concepts.tsv").lines();
@@ -29,23 +29,23 @@ fn read(line: &'static str) -> Option<Fixed> {
     })
 }
 
-/// The concept for a code; 0 where none is fixed.
-pub(super) fn fixed(purpose: &str, code: &str) -> i64 {
+/// Returns the fixed concept for a code, or 0 if there is none.
+pub(super) fn fixed_concept(purpose: &str, code: &str) -> i64 {
     let found = FIXED.iter().find(|concept| concept.purpose == purpose && concept.code == code);
     found.map_or(0, |concept| concept.id)
 }
 
-/// Rows for `concept`, `vocabulary`, `domain` and `concept_class` that hold the concepts which rows
-/// refer to while no vocabularies are loaded, so that foreign keys can be on. They are
-/// placeholders: id, name and domain are the concept's own; vocabulary, class, code and dates are
-/// not. A site that loads the vocabularies of Athena loads them instead of these.
+/// Returns rows for `concept`, `vocabulary`, `domain` and `concept_class` that define the concepts
+/// referenced when no vocabularies are loaded, so that foreign keys can be enabled. They are
+/// placeholders: the id, name and domain are real, but the vocabulary, class, code and dates are
+/// not. A site that loads the Athena vocabularies uses those instead.
 #[must_use]
 pub fn concepts() -> Vec<OmopRow> {
     let by_id: BTreeMap<i64, &Fixed> = FIXED.iter().map(|concept| (concept.id, concept)).collect();
     let domains: BTreeSet<&str> = FIXED.iter().map(|concept| concept.domain).collect();
     let mut drafts = Vec::new();
     for concept in by_id.values() {
-        let mut draft = Draft::new("concept");
+        let mut draft = OmopRowBuilder::new("concept");
         draft.set("concept_id", concept.id).set("concept_name", concept.name);
         draft.set("domain_id", concept.domain).set("vocabulary_id", "None");
         draft.set("concept_class_id", "Undefined").set("concept_code", concept.id.to_string());
@@ -59,8 +59,8 @@ pub fn concepts() -> Vec<OmopRow> {
     drafts.into_iter().filter_map(|draft| draft.finish().ok()).collect()
 }
 
-fn named(table: &str, name: &str) -> Draft {
-    let mut draft = Draft::new(table);
+fn named(table: &str, name: &str) -> OmopRowBuilder {
+    let mut draft = OmopRowBuilder::new(table);
     draft.set(&format!("{table}_id"), name).set(&format!("{table}_name"), name);
     draft.set(&format!("{table}_concept_id"), 0);
     draft

@@ -1,16 +1,17 @@
-//! What happened to a patient, before it has a table: the domain of its concept decides which.
+//! Clinical events before they are assigned to a table. The domain of an event's concept determines
+//! its table.
 
 use serde_json::Value;
 
+use super::dates::When;
 use super::fhir::{Code, identity, identity_of, items};
-use super::mapper::{Mapped, Work};
-use super::row::Draft;
-use super::when::When;
+use super::mapper::{Mapped, MappingInput};
+use super::row::OmopRowBuilder;
 
-/// A stay within a stay within a stay: deeper than this is a circle.
+/// The maximum nesting depth of encounters. Deeper nesting is treated as a cycle.
 const PARTS_MAX: usize = 8;
 
-/// How the fields of a table begin.
+/// The field name prefixes of a table.
 struct Shape {
     table: &'static str,
     concept: &'static str,
@@ -37,22 +38,27 @@ const SHAPES: [Shape; 6] = [
 ];
 
 pub(super) struct Event {
-    /// What its id is computed from.
+    /// The name from which the row id is derived.
     name: String,
-    /// The table where the vocabularies do not say another.
+    /// The default table, used unless the vocabularies specify another.
     pub(super) table: &'static str,
-    /// Whether it stands there whatever its concept's domain.
+    /// Whether `table` is used regardless of the concept's domain.
     pub(super) is_table_fixed: bool,
     pub(super) code: Code,
     pub(super) start: Option<When>,
     pub(super) end: Option<When>,
-    /// Further fields, which count in the tables that have them.
+    /// Additional fields, which are written only to tables that have them.
     values: Vec<(&'static str, Value)>,
 }
 
 impl Event {
-    /// With patient, visit and provenance of the resource.
-    pub(super) fn new(work: &Work<'_>, table: &'static str, code: Code, provenance: i64) -> Self {
+    /// Creates an event with the resource's patient, visit and provenance.
+    pub(super) fn new(
+        work: &MappingInput<'_>,
+        table: &'static str,
+        code: Code,
+        provenance: i64,
+    ) -> Self {
         let resource = work.resource;
         let mut event = Self {
             name: identity_of(resource).unwrap_or_default(),
@@ -77,10 +83,10 @@ impl Event {
         self
     }
 
-    /// The first practitioner among these references.
+    /// Sets the provider to the first practitioner among the references.
     pub(super) fn provider<'v>(
         &mut self,
-        work: &Work<'_>,
+        work: &MappingInput<'_>,
         references: impl IntoIterator<Item = &'v Value>,
     ) -> &mut Self {
         let mut ids = references.into_iter().filter_map(|who| work.id_of(who, "Practitioner"));
@@ -88,14 +94,14 @@ impl Event {
         self.set("provider_id", id)
     }
 
-    /// A part of the same resource.
+    /// Creates an event for a part of the same resource, such as a component of an Observation.
     pub(super) fn part(&self, part: &str, code: Code) -> Self {
         Self { name: part_of(&self.name, part), code, values: self.values.clone(), ..*self }
     }
 
-    /// One row for each standard concept, as a code can map to several; one without any, if it maps
-    /// to none.
-    pub(super) fn write(&self, work: &Work<'_>, out: &mut Mapped) {
+    /// Writes one row per standard concept, since a code can map to several. If the code maps to
+    /// none, writes one row with concept 0.
+    pub(super) fn write(&self, work: &MappingInput<'_>, out: &mut Mapped) {
         if self.code.standard.is_empty() {
             out.add(self.draft(work, self.table, 0, &self.name));
         }
@@ -109,10 +115,16 @@ impl Event {
         }
     }
 
-    fn draft(&self, work: &Work<'_>, table: &str, concept_id: i64, name: &str) -> Draft {
+    fn draft(
+        &self,
+        work: &MappingInput<'_>,
+        table: &str,
+        concept_id: i64,
+        name: &str,
+    ) -> OmopRowBuilder {
         let shape = SHAPES.iter().find(|shape| shape.table == table).unwrap_or(&SHAPES[0]);
         let Shape { table, concept, start, end } = shape;
-        let mut draft = Draft::new(table);
+        let mut draft = OmopRowBuilder::new(table);
         if !name.is_empty() {
             draft.set(&format!("{table}_id"), work.mapper.id(name));
         }
@@ -122,7 +134,8 @@ impl Event {
         draft.period(start, self.start);
         let mut ended = self.end;
         if *table == "drug_exposure" {
-            // Required there; what is given once ends as it starts, and nothing ends before.
+            // This table requires an end date. It defaults to the start, as for a single dose, and
+            // is never before the start.
             ended = ended.filter(|end| self.start.is_none_or(|start| end.date >= start.date));
             ended = ended.or(self.start);
         }
@@ -139,13 +152,13 @@ impl Event {
     }
 }
 
-/// The name of a part; what has no name has none for its parts.
+/// Returns the name from which the row id of a resource's part, such as a component, is derived. It
+/// is empty if the parent has no name.
 fn part_of(name: &str, part: &str) -> String {
     if name.is_empty() { String::new() } else { format!("{name}#{part}") }
 }
 
-/// Concepts of these domains have to stand in their tables; for all others, `observation` is
-/// right.
+/// Returns the table for a concept domain. Domains without a table of their own use `observation`.
 fn table_of(domain: &str) -> &'static str {
     match domain {
         "Condition" => "condition_occurrence",
@@ -157,17 +170,18 @@ fn table_of(domain: &str) -> &'static str {
     }
 }
 
-impl Draft {
-    /// Date and time of fields that begin like this.
+impl OmopRowBuilder {
+    /// Sets the date and datetime fields with the given prefix.
     pub(super) fn period(&mut self, start: &str, when: Option<When>) {
         self.set(&format!("{start}_date"), when.map(|when| when.date_text()));
         self.set(&format!("{start}_datetime"), when.and_then(|when| when.time_text()));
     }
 }
 
-/// The visit of an encounter, and the part of it that the encounter is if it is a part. A part
-/// whose resource cannot be found passes for a visit until [`super::Numbers`] has seen both.
-pub(super) fn visit(work: &Work<'_>, encounter: &Value) -> (Option<i64>, Option<i64>) {
+/// Returns the visit id of an encounter and, if it is part of another encounter, its visit detail
+/// id. A sub-encounter whose resource cannot be found is treated as a visit until
+/// [`super::Numbers`] has processed both.
+pub(super) fn visit(work: &MappingInput<'_>, encounter: &Value) -> (Option<i64>, Option<i64>) {
     let Some(part) = identity(encounter, "Encounter", work.context) else { return (None, None) };
     let mut whole = part.clone();
     for _ in 0..PARTS_MAX {
@@ -180,15 +194,15 @@ pub(super) fn visit(work: &Work<'_>, encounter: &Value) -> (Option<i64>, Option<
     (Some(work.mapper.id(&whole)), detail)
 }
 
-/// The first of these elements that is a day or time, or the start of a period.
-pub(super) fn start(work: &Work<'_>, value: &Value, names: &[&str]) -> Option<When> {
+/// Returns the first of the named elements that is a date, a time or a period with a start.
+pub(super) fn start(work: &MappingInput<'_>, value: &Value, names: &[&str]) -> Option<When> {
     names.iter().find_map(|name| {
         let element = value.get(name)?;
         work.when(element).or_else(|| work.when(&element["start"]))
     })
 }
 
-/// The references in a list of backbone elements, as in `performer[].actor`.
+/// Returns the references in a list of backbone elements, as in `performer[].actor`.
 pub(super) fn each<'v>(list: &'v Value, name: &'v str) -> impl Iterator<Item = &'v Value> {
     items(list).filter_map(move |item| item.get(name))
 }

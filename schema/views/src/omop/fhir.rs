@@ -1,19 +1,18 @@
-//! What is read from resources in many places: references, codes, quantities.
+//! Shared helpers that read references, codes and quantities from resources.
 
 use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::concepts::fixed;
+use super::concepts::fixed_concept;
 use super::mapper::Context;
 use super::vocabulary::{Concept, Standard};
 
-/// Systems whose codes go first, as HL7's guide orders them: the standard vocabularies of the
-/// model.
-const FIRST: [&str; 3] =
+/// The code systems that take priority, as in HL7's guide: the standard vocabularies of the model.
+const PREFERRED_SYSTEMS: [&str; 3] =
     ["http://snomed.info/sct", "http://www.nlm.nih.gov/research/umls/rxnorm", "http://loinc.org"];
 
-/// A code as a row holds it.
+/// A code as represented in a row.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Code {
     pub(super) source_value: Option<String>,
@@ -26,11 +25,14 @@ impl Code {
         self.standard.first().map_or(0, |standard| standard.concept_id)
     }
 
-    /// Of a `CodeableConcept`: the coding that the vocabularies know best, or else the first.
+    /// Converts a `CodeableConcept`, using the coding with the best match in the vocabularies, or
+    /// else the first.
     pub(super) fn of(concept: &Value, context: &Context<'_>) -> Self {
         let mut codings: Vec<&Value> =
             items(&concept["coding"]).filter(|coding| coding["code"].is_string()).collect();
-        codings.sort_by_key(|coding| !FIRST.contains(&text(coding, "system").unwrap_or_default()));
+        codings.sort_by_key(|coding| {
+            !PREFERRED_SYSTEMS.contains(&text(coding, "system").unwrap_or_default())
+        });
         let found: Vec<Option<Concept>> =
             codings.iter().map(|coding| concept_of(coding, context)).collect();
         let is_standard = |found: &Option<Concept>| {
@@ -66,13 +68,13 @@ fn concept_of(coding: &Value, context: &Context<'_>) -> Option<Concept> {
     context.vocabulary.concept(text(coding, "system")?, text(coding, "code")?)
 }
 
-/// The first code of a `CodeableConcept` that has a fixed concept, with that concept; else the
-/// first code, or the text, with 0.
+/// Returns the first code of a `CodeableConcept` that has a fixed concept, with that concept.
+/// Otherwise returns the first code, or the text, with concept 0.
 pub(super) fn fixed_of(purpose: &str, concept: &Value) -> Option<(i64, String)> {
     let codes = || items(&concept["coding"]).filter_map(|coding| text(coding, "code"));
-    let known = codes().find(|code| fixed(purpose, code) != 0);
+    let known = codes().find(|code| fixed_concept(purpose, code) != 0);
     let code = known.or_else(|| codes().next()).or_else(|| text(concept, "text"))?;
-    Some((fixed(purpose, code), code.to_owned()))
+    Some((fixed_concept(purpose, code), code.to_owned()))
 }
 
 pub(super) fn text<'a>(value: &'a Value, name: &str) -> Option<&'a str> {
@@ -89,9 +91,9 @@ pub(super) fn has_code(concept: &Value, codes: &[&str]) -> bool {
         .any(|code| codes.contains(&code))
 }
 
-/// `Type/id` of what a reference means, if it is of this type. One that is written as a search, or
-/// as a name within a bundle, is looked up; what cannot be found keeps the name within the bundle,
-/// which many senders also use as id.
+/// Returns the `Type/id` of a reference's target, if it has the given type. Conditional and
+/// bundle-local references are looked up. An unresolved `urn:uuid:` reference uses the UUID as the
+/// id, as many senders do.
 pub(super) fn identity(reference: &Value, kind: &str, context: &Context<'_>) -> Option<String> {
     let written = text(reference, "reference")?;
     if written.contains('?') || written.starts_with("urn:") {
@@ -114,8 +116,8 @@ pub(super) fn identity_of(resource: &Value) -> Option<String> {
     Some(format!("{}/{}", text(resource, "resourceType")?, text(resource, "id")?))
 }
 
-/// The resource behind a reference, contained or not.
-pub(super) fn behind<'a>(
+/// Resolves a reference to a contained or external resource.
+pub(super) fn resolve_reference<'a>(
     reference: &Value,
     resource: &'a Value,
     context: &Context<'a>,

@@ -1,4 +1,4 @@
-//! Rows as the files that loaders of the model take.
+//! Writes rows as the CSV files that OMOP loaders accept.
 
 use std::io::Write;
 
@@ -7,13 +7,12 @@ use serde_json::Value;
 use super::row::OmopRow;
 use super::tables::table;
 
-/// Writes the rows of one table, after a line with the official names of its fields. Null is an
-/// empty cell; dates are `2026-12-24` and times `2026-12-24 18:00:00`. Rows of other tables are
-/// passed over, so that all rows can be given for each table in turn. A name that is no table's
-/// writes nothing.
+/// Writes the rows of one table, after a header with the official field names. Null is an empty
+/// cell; dates are `2026-12-24` and times `2026-12-24 18:00:00`. Rows of other tables are skipped,
+/// so the same rows can be passed for each table in turn. Writes nothing if `name` is not a table.
 ///
 /// # Errors
-/// When the writer fails.
+/// Fails if the writer fails.
 pub fn write_csv<'a>(
     name: &str,
     rows: impl IntoIterator<Item = &'a OmopRow>,

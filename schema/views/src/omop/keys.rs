@@ -1,21 +1,21 @@
-//! Ids of rows, computed from those of resources.
+//! Row ids derived from resource ids.
 //!
-//! SipHash-2-4 (Aumasson, Bernstein: "`SipHash`: a fast short-input PRF", 2012) with a key of the
-//! site, so that nobody else can compute which resource a row is from.
+//! Uses SipHash-2-4 (Aumasson, Bernstein: "`SipHash`: a fast short-input PRF", 2012) with a site
+//! key, so that a row cannot be linked to its resource without the key.
 
-/// The key with which a site computes its ids. Another key gives other ids.
+/// The key from which a site derives its ids. A different key produces different ids.
 #[derive(Clone)]
 pub struct Keys([u64; 2]);
 
 impl Keys {
-    /// From 16 bytes that are secret and stay the same.
+    /// Creates a key from 16 secret bytes, which must not change between exports.
     #[must_use]
     pub fn new(secret: [u8; 16]) -> Self {
         let (low, high) = secret.split_at(8);
         Self([word(low), word(high)])
     }
 
-    /// The id of what has this name: positive, 63 bits.
+    /// Returns the positive 63-bit id for a name.
     pub(super) fn id(&self, name: &str) -> i64 {
         let id = self.hash(name.as_bytes()) >> 1;
         i64::try_from(id).unwrap_or(i64::MAX).max(1)
@@ -43,7 +43,7 @@ impl Keys {
     }
 }
 
-/// Up to eight bytes, the lowest first.
+/// Reads up to eight bytes as a little-endian integer.
 fn word(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |word, byte| (word << 8) | u64::from(*byte))
 }
@@ -65,7 +65,7 @@ fn round([a, b, c, d]: &mut [u64; 4]) {
 mod tests {
     use super::*;
 
-    /// Of the paper's appendix, and of its reference program.
+    /// Test vectors from the paper's appendix and its reference implementation.
     #[test]
     fn hashes_as_published() {
         let secret: [u8; 16] = std::array::from_fn(|place| u8::try_from(place).unwrap());

@@ -1,49 +1,49 @@
-//! From a resource to its rows: which part of this module has its type, and what all of them need.
+//! Maps a resource to rows: dispatch by resource type, and the context that all mappings share.
 
 use std::borrow::Cow;
 
 use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime};
 use serde_json::Value;
 
+use super::dates::When;
 use super::fhir::{identity, identity_of};
 use super::keys::Keys;
-use super::row::{Draft, Left, OmopRow, Reason};
+use super::row::{OmopRow, OmopRowBuilder, Reason, SkippedRow};
 use super::vocabulary::{NoVocabulary, Vocabulary};
-use super::when::When;
 use super::{allergy, drugs, findings, observations, people, places, visits};
 
-/// Maps resources to rows. It remembers nothing: equal resources give equal rows.
+/// Maps resources to rows. It is stateless, so equal resources produce equal rows.
 #[derive(Clone)]
 pub struct Mapper {
     keys: Keys,
 }
 
-/// What is known beside the resource. [`Context::default`] knows nothing, which is enough for rows;
-/// everything that is added makes them better.
+/// Additional inputs for mapping a resource. [`Context::default`] is empty, which is enough to
+/// produce rows; each field that is set improves them.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     /// The site's vocabularies.
     pub vocabulary: &'a dyn Vocabulary,
-    /// Finds other resources: the drug of a prescription, the visit of a diagnosis without a date.
+    /// Resolves other resources, such as the drug of a prescription or the encounter of an undated
+    /// diagnosis.
     pub resources: &'a dyn Resources,
-    /// The day on which the data left their source: the end of stays that go on.
+    /// The extraction date, used as the end date of ongoing encounters.
     pub extracted_on: Option<NaiveDate>,
-    /// The wall clock of the site for a time. The model has no zones, so all rows have to be of
-    /// one. Without it, times stay as they are written, which is right where all sources write
+    /// Converts a time to the site's local time. The model has no time zones, so all rows must use
+    /// the same one. If unset, times are used as written, which is correct if all sources write
     /// local time.
     pub local: Option<&'a dyn Fn(DateTime<FixedOffset>) -> NaiveDateTime>,
 }
 
 /// Finds resources by reference.
 pub trait Resources {
-    /// The resource that a reference means, as it is written: `Encounter/1`, `urn:uuid:…`,
-    /// `Practitioner?identifier=…`.
+    /// Resolves a reference as written: `Encounter/1`, `urn:uuid:…` or `Practitioner?identifier=…`.
     fn find(&self, reference: &str) -> Option<Cow<'_, Value>>;
 }
 
-struct Nothing;
+struct NoResources;
 
-impl Resources for Nothing {
+impl Resources for NoResources {
     fn find(&self, _reference: &str) -> Option<Cow<'_, Value>> {
         None
     }
@@ -51,44 +51,45 @@ impl Resources for Nothing {
 
 impl Default for Context<'_> {
     fn default() -> Self {
-        Self { vocabulary: &NoVocabulary, resources: &Nothing, extracted_on: None, local: None }
+        Self { vocabulary: &NoVocabulary, resources: &NoResources, extracted_on: None, local: None }
     }
 }
 
-/// What a resource gives.
+/// The result of mapping a resource.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Mapped {
-    /// Its rows.
+    /// The generated rows.
     pub rows: Vec<OmopRow>,
-    /// The rows that it would have given, with what is missing.
-    pub left: Vec<Left>,
+    /// The rows that were skipped, with the reasons.
+    pub left: Vec<SkippedRow>,
 }
 
 impl Mapped {
-    pub(super) fn add(&mut self, draft: Draft) {
+    pub(super) fn add(&mut self, draft: OmopRowBuilder) {
         match draft.finish() {
             Ok(row) => self.rows.push(row),
             Err(left) => self.left.push(left),
         }
     }
 
-    pub(super) fn leave(&mut self, table: &'static str, reason: Reason) {
-        self.left.push(Left { table, reason });
+    pub(super) fn record_skipped(&mut self, table: &'static str, reason: Reason) {
+        self.left.push(SkippedRow { table, reason });
     }
 }
 
 impl Mapper {
-    /// A mapper whose ids are computed with these keys.
+    /// Creates a mapper that derives ids with the given keys.
     #[must_use]
     pub fn new(keys: Keys) -> Self {
         Self { keys }
     }
 
-    /// The rows of a resource. Their ids fit `bigint`; [`super::Numbers`] makes them fit `integer`.
+    /// Maps a resource to rows. Their ids fit in `bigint`; [`super::Numbers`] renumbers them to fit
+    /// in `integer`.
     #[must_use]
     pub fn rows(&self, resource: &Value, context: &Context<'_>) -> Mapped {
         let mut mapped = Mapped::default();
-        let work = Work { mapper: self, context, resource };
+        let work = MappingInput { mapper: self, context, resource };
         let out = &mut mapped;
         match resource["resourceType"].as_str().unwrap_or_default() {
             "Patient" => people::patient(&work, out),
@@ -108,32 +109,33 @@ impl Mapper {
             "MedicationDispense" => drugs::dispense(&work, out),
             "MedicationStatement" => drugs::statement(&work, out),
             "Immunization" => drugs::immunization(&work, out),
-            _ => out.leave("", Reason::NoTable),
+            _ => out.record_skipped("", Reason::NoTable),
         }
         mapped
     }
 
-    /// The id that a resource has in the tables, by `Type/id`: of `Patient/1` the `person_id`.
+    /// Returns the table id for a resource's `Type/id`, for example the `person_id` for
+    /// `Patient/1`.
     #[must_use]
     pub fn id(&self, identity: &str) -> i64 {
         self.keys.id(identity)
     }
 }
 
-/// A resource at work.
-pub(super) struct Work<'a> {
+/// The resource being mapped, with its mapper and context.
+pub(super) struct MappingInput<'a> {
     pub(super) mapper: &'a Mapper,
     pub(super) context: &'a Context<'a>,
     pub(super) resource: &'a Value,
 }
 
-impl Work<'_> {
+impl MappingInput<'_> {
     /// The id of the resource.
     pub(super) fn id(&self) -> Option<i64> {
         identity_of(self.resource).map(|identity| self.mapper.id(&identity))
     }
 
-    /// The id of what a reference means, if it is of this type.
+    /// Returns the id of a reference's target, if it has the given type.
     pub(super) fn id_of(&self, reference: &Value, kind: &str) -> Option<i64> {
         identity(reference, kind, self.context).map(|identity| self.mapper.id(&identity))
     }

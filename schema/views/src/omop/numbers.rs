@@ -1,5 +1,5 @@
-//! From the rows of many resources to a database: ids that fit `integer`, and no reference to a row
-//! that is not there.
+//! Turns the rows of many resources into a consistent database, with ids that fit in `integer` and
+//! no dangling references.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
@@ -7,10 +7,10 @@ use std::io::{BufRead, Write};
 use serde_json::Value;
 
 use super::mapper::Mapped;
-use super::row::{Left, OmopRow, Reason};
+use super::row::{OmopRow, Reason, SkippedRow};
 use super::tables::{Table, table};
 
-/// The tables that rows are made for, each after those that it refers to.
+/// The tables for which rows are generated, each listed after the tables that it references.
 pub const LOAD_ORDER: [&str; 19] = [
     "vocabulary",
     "domain",
@@ -33,17 +33,17 @@ pub const LOAD_ORDER: [&str; 19] = [
     "cdm_source",
 ];
 
-/// Tables whose ids are OHDSI's own.
+/// Tables whose ids are assigned by OHDSI.
 const VOCABULARY: [&str; 5] = ["vocabulary", "domain", "concept_class", "concept", "relationship"];
-/// Parts of parts of a visit: more than this is a circle.
+/// The maximum nesting depth of visit details. Deeper nesting is treated as a cycle.
 const PARTS_MAX: usize = 8;
 
-/// The numbers of rows. An id has the same one for ever if they are stored between exports. Each
-/// takes about 20 bytes in memory.
+/// The mapping from 63-bit ids to sequential row numbers. If it is persisted between exports, an id
+/// keeps its number permanently. Each entry uses about 20 bytes of memory.
 #[derive(Debug, Default)]
 pub struct Numbers {
     tables: BTreeMap<&'static str, BTreeMap<i64, Entry>>,
-    /// Parts of visits, with what they are part of.
+    /// Maps each visit detail to its parent.
     parts: BTreeMap<i64, i64>,
 }
 
@@ -59,8 +59,8 @@ pub enum NumbersError {
     /// The file cannot be read.
     #[error("stored numbers cannot be read")]
     Unreadable(#[from] std::io::Error),
-    /// A line is not a table, an id and a number, or repeats one.
-    #[error("stored numbers, line {0}: not a table, an id and a number of its own")]
+    /// A line does not consist of a table, an id and a number, or duplicates an id or number.
+    #[error("stored numbers, line {0}: expected a table, a unique id and a unique number")]
     Line(usize),
     /// A line is missing.
     #[error("stored numbers have a gap: a line is missing")]
@@ -68,15 +68,15 @@ pub enum NumbersError {
 }
 
 impl Numbers {
-    /// Numbers all rows and puts them in the order in which they load. What refers to a row that is
-    /// not there loses the reference, or is left out where it is required.
+    /// Renumbers all rows and sorts them into load order. A dangling reference is set to null or,
+    /// if the field is required, its row is skipped.
     pub fn all(&mut self, mut rows: Vec<OmopRow>) -> Mapped {
         self.start();
-        rows.iter().for_each(|row| self.note(row));
+        rows.iter().for_each(|row| self.record_visit_detail(row));
         rows.sort_by_key(|row| LOAD_ORDER.iter().position(|name| *name == row.table));
         let mut out = Mapped::default();
         for row in rows {
-            match self.fit(row) {
+            match self.renumber_row(row) {
                 Ok(row) => out.rows.push(row),
                 Err(left) => out.left.push(left),
             }
@@ -84,34 +84,34 @@ impl Numbers {
         out
     }
 
-    /// Begins an export: no row is there yet. For rows that do not fit into memory,
-    /// [`Numbers::note`] takes all `visit_detail` rows next, and [`Numbers::fit`] then all rows,
-    /// table by table in [`LOAD_ORDER`].
+    /// Starts an export by marking all rows as not yet written. If the rows do not fit in memory,
+    /// next pass all `visit_detail` rows to [`Numbers::record_visit_detail`], then pass all rows to
+    /// [`Numbers::renumber_row`], table by table in [`LOAD_ORDER`].
     pub fn start(&mut self) {
         let entries = self.tables.values_mut().flat_map(BTreeMap::values_mut);
         entries.for_each(|entry| entry.is_written = false);
         self.parts.clear();
     }
 
-    /// Learns from a row of `visit_detail` what it is part of; other rows say nothing.
-    pub fn note(&mut self, row: &OmopRow) {
+    /// Records the parent of a `visit_detail` row. Other rows are ignored.
+    pub fn record_visit_detail(&mut self, row: &OmopRow) {
         let ids = (row.get("visit_detail_id").as_i64(), row.get("visit_occurrence_id").as_i64());
         if let ("visit_detail", (Some(part), Some(whole))) = (row.table, ids) {
             self.parts.insert(part, whole);
         }
     }
 
-    /// The row with numbers for ids.
+    /// Replaces the ids in a row with their numbers.
     ///
     /// # Errors
-    /// When a row that it needs is not there, or another has its id.
-    pub fn fit(&mut self, mut row: OmopRow) -> Result<OmopRow, Left> {
+    /// Fails if a required referenced row is missing, or another row has the same id.
+    pub fn renumber_row(&mut self, mut row: OmopRow) -> Result<OmopRow, SkippedRow> {
         let Some(table) = table(row.table) else { return Ok(row) };
         if VOCABULARY.contains(&table.name) {
             return Ok(row);
         }
         self.find_visit(table, &mut row);
-        let left = |reason| Left { table: table.name, reason };
+        let left = |reason| SkippedRow { table: table.name, reason };
         for (field, value) in table.fields.iter().zip(&mut row.values) {
             let (Some(to), Some(id)) = (field.refers_to, value.as_i64()) else { continue };
             if !VOCABULARY.contains(&to) {
@@ -121,10 +121,10 @@ impl Numbers {
                 }
             }
         }
-        // Last, so that only a row that is really there gets a number.
+        // Assign the key last, so that only rows that are actually written get a number.
         for (field, value) in table.fields.iter().zip(&mut row.values) {
             if let (true, Some(id)) = (field.is_key, value.as_i64()) {
-                *value = Value::from(self.take(table.name, id).map_err(left)?);
+                *value = Value::from(self.assign_number(table.name, id).map_err(left)?);
             }
         }
         Ok(row)
@@ -135,7 +135,7 @@ impl Numbers {
         entry.is_written.then_some(entry.number)
     }
 
-    fn take(&mut self, table: &'static str, id: i64) -> Result<i32, Reason> {
+    fn assign_number(&mut self, table: &'static str, id: i64) -> Result<i32, Reason> {
         let entries = self.tables.entry(table).or_default();
         let next = i32::try_from(entries.len() + 1).map_err(|_| Reason::Full)?;
         let entry = entries.entry(id).or_insert(Entry { number: next, is_written: false });
@@ -146,7 +146,8 @@ impl Numbers {
         Ok(entry.number)
     }
 
-    /// A resource alone cannot know whether its encounter is a visit or part of one.
+    /// Resolves a row's encounter to a visit and a visit detail, which cannot be determined from
+    /// one resource alone.
     fn find_visit(&self, table: &Table, row: &mut OmopRow) {
         let place = |name| table.position(name).filter(|_| table.name != "visit_occurrence");
         let Some(visit) = place("visit_occurrence_id") else { return };
@@ -167,10 +168,10 @@ impl Numbers {
         }
     }
 
-    /// Stores the numbers: a line for each, with table, id and number, between tabs.
+    /// Writes the mapping, one tab-separated line of table, id and number per entry.
     ///
     /// # Errors
-    /// When the writer fails.
+    /// Fails if the writer fails.
     pub fn write(&self, mut writer: impl Write) -> std::io::Result<()> {
         for (table, entries) in &self.tables {
             for (id, entry) in entries {
@@ -180,10 +181,10 @@ impl Numbers {
         writer.flush()
     }
 
-    /// Reads what [`Numbers::write`] wrote.
+    /// Reads the output of [`Numbers::write`].
     ///
     /// # Errors
-    /// When a line is not one of its lines.
+    /// Fails if a line is malformed, duplicated or missing.
     pub fn read(reader: impl BufRead) -> Result<Self, NumbersError> {
         let mut numbers = Self::default();
         let mut taken = BTreeMap::new();
@@ -196,7 +197,7 @@ impl Numbers {
                 return Err(NumbersError::Line(place + 1));
             }
         }
-        // Numbers go up without a gap, so that the next one is free.
+        // The numbers must be contiguous, so that the next number is unused.
         let is_whole = |(name, entries): (&&'static str, &BTreeMap<i64, Entry>)| {
             let count = i32::try_from(entries.len()).unwrap_or(i32::MAX);
             taken

@@ -1,30 +1,30 @@
-//! Observations: measurements, or else observations in the words of the model.
+//! Maps FHIR Observations to the OMOP `measurement` or `observation` table.
 
 use serde_json::Value;
 
-use super::concepts::fixed;
+use super::concepts::fixed_concept;
 use super::events::{Event, start};
 use super::fhir::{Code, has_code, items, text};
-use super::mapper::{Mapped, Work};
+use super::mapper::{Mapped, MappingInput};
 use super::row::Reason;
 
 const MEASURED: [&str; 3] = ["laboratory", "vital-signs", "vital-sign"];
 const OBSERVED: [&str; 7] =
     ["social-history", "survey", "imaging", "exam", "therapy", "activity", "procedure"];
 
-pub(super) fn observation(work: &Work<'_>, out: &mut Mapped) {
+pub(super) fn observation(work: &MappingInput<'_>, out: &mut Mapped) {
     let resource = work.resource;
     let table = table_of(resource);
     if !matches!(text(resource, "status"), Some("final" | "amended" | "corrected")) {
-        return out.leave(table, Reason::NotDone);
+        return out.record_skipped(table, Reason::NotDone);
     }
     let code = Code::of(&resource["code"], work.context);
-    let mut event = Event::new(work, table, code, fixed("type", "ehr"));
+    let mut event = Event::new(work, table, code, fixed_concept("type", "ehr"));
     let times = ["effectiveDateTime", "effectivePeriod", "effectiveInstant", "issued"];
     event.start = start(work, resource, &times);
     event.provider(work, items(&resource["performer"]));
     let components = resource["component"].as_array().map_or(&[][..], Vec::as_slice);
-    // A blood pressure is two measurements; what holds them together is none.
+    // A blood pressure becomes two measurements; the enclosing panel gets no row.
     for (place, component) in components.iter().enumerate() {
         let code = Code::of(&component["code"], work.context);
         let part = event.part(&format!("component-{place}"), code);
@@ -35,11 +35,11 @@ pub(super) fn observation(work: &Work<'_>, out: &mut Mapped) {
     }
 }
 
-fn write(work: &Work<'_>, mut event: Event, holder: &Value, out: &mut Mapped) {
+fn write(work: &MappingInput<'_>, mut event: Event, holder: &Value, out: &mut Mapped) {
     match value_of(holder) {
         Some((kind, value)) => set_value(work, &mut event, kind, value),
         None if holder["dataAbsentReason"].is_object() => {
-            return out.leave(event.table, Reason::NoValue);
+            return out.record_skipped(event.table, Reason::NoValue);
         }
         None => {}
     }
@@ -55,7 +55,7 @@ fn write(work: &Work<'_>, mut event: Event, holder: &Value, out: &mut Mapped) {
     event.write(work, out);
 }
 
-/// By category; without one that says it, by the kind of value.
+/// Chooses the table by category or, if no category decides, by the type of the value.
 fn table_of(resource: &Value) -> &'static str {
     let is_among = |codes: &[&str]| items(&resource["category"]).any(|one| has_code(one, codes));
     let has_number = || {
@@ -68,13 +68,13 @@ fn table_of(resource: &Value) -> &'static str {
     }
 }
 
-/// The value with its type, as in `Quantity`.
+/// Returns the `value[x]` element with its type name, such as `Quantity`.
 fn value_of(holder: &Value) -> Option<(&str, &Value)> {
     let mut members = holder.as_object()?.iter();
     members.find_map(|(name, value)| Some((name.strip_prefix("value")?, value)))
 }
 
-fn set_value(work: &Work<'_>, event: &mut Event, kind: &str, value: &Value) {
+fn set_value(work: &MappingInput<'_>, event: &mut Event, kind: &str, value: &Value) {
     let words = match kind {
         "Quantity" => {
             set_quantity(work, event, value);
@@ -104,18 +104,18 @@ fn set_value(work: &Work<'_>, event: &mut Event, kind: &str, value: &Value) {
             let part = |name: &str| text(value, name).unwrap_or_default();
             format!("{} to {}", part("start"), part("end"))
         }
-        // A curve has no place in a row; that it was taken has.
+        // A waveform does not fit in a row, so the row only records that it was captured.
         "SampledData" => return,
         _ => value.as_str().map_or_else(|| value.to_string(), |text| text.trim().to_owned()),
     };
     event.set("value_as_string", words.clone()).set("value_source_value", words);
 }
 
-fn set_quantity(work: &Work<'_>, event: &mut Event, value: &Value) {
+fn set_quantity(work: &MappingInput<'_>, event: &mut Event, value: &Value) {
     event.set("value_as_number", value["value"].clone());
     event.set("value_source_value", quantity(value));
     if let Some(comparator) = text(value, "comparator") {
-        event.set("operator_concept_id", fixed("operator", comparator));
+        event.set("operator_concept_id", fixed_concept("operator", comparator));
     }
     if let Some(unit) = Code::of_unit(value, work.context) {
         event.set("unit_concept_id", unit.concept_id()).set("unit_source_value", unit.source_value);
@@ -123,7 +123,7 @@ fn set_quantity(work: &Work<'_>, event: &mut Event, value: &Value) {
     }
 }
 
-/// As people write it: `<5 mg/dL`.
+/// Formats a quantity for display: `<5 mg/dL`.
 fn quantity(value: &Value) -> String {
     let number = value.get("value").map(Value::to_string).unwrap_or_default();
     let unit = text(value, "unit").or_else(|| text(value, "code")).unwrap_or_default();

@@ -1,22 +1,23 @@
-//! Patients and those who treat them.
+//! Patients and practitioners.
 
 use serde_json::Value;
 
-use super::concepts::fixed;
+use super::concepts::fixed_concept;
 use super::fhir::{items, text};
-use super::mapper::{Mapped, Work};
+use super::mapper::{Mapped, MappingInput};
 use super::places::{Place, address};
-use super::row::{Draft, Reason};
+use super::row::{OmopRowBuilder, Reason};
 
 const US_CORE: &str = "http://hl7.org/fhir/us/core/StructureDefinition/us-core-";
 const NPI: &str = "http://hl7.org/fhir/sid/us-npi";
 
-pub(super) fn patient(work: &Work<'_>, out: &mut Mapped) {
+pub(super) fn patient(work: &MappingInput<'_>, out: &mut Mapped) {
     let resource = work.resource;
     let id = work.id();
-    // Where somebody lives is known by town: a street would say who it is.
+    // Only the town of a patient's address is exported, because the street would identify the
+    // patient.
     let location = address(work, &resource["address"][0], Place::default(), out);
-    let mut draft = Draft::new("person");
+    let mut draft = OmopRowBuilder::new("person");
     draft.set("person_id", id).set("location_id", location);
     draft.set("person_source_value", text(resource, "id"));
     birth(&mut draft, resource);
@@ -29,10 +30,10 @@ pub(super) fn patient(work: &Work<'_>, out: &mut Mapped) {
         [] => 0,
         [race] => race,
         _ => {
-            // Each of them would be an observation, which needs a day that the resource does not
-            // have.
-            out.leave("observation", Reason::Lacks("observation_date"));
-            fixed("race", "several")
+            // With several races, each would need its own `observation` row. That table requires a
+            // date, which the resource does not have, so these rows are reported as skipped.
+            out.record_skipped("observation", Reason::Lacks("observation_date"));
+            fixed_concept("race", "several")
         }
     };
     draft.set("race_concept_id", race).set("race_source_value", source_value);
@@ -48,20 +49,20 @@ pub(super) fn patient(work: &Work<'_>, out: &mut Mapped) {
     death(work, id, out);
 }
 
-fn death(work: &Work<'_>, person: Option<i64>, out: &mut Mapped) {
+fn death(work: &MappingInput<'_>, person: Option<i64>, out: &mut Mapped) {
     let day = &work.resource["deceasedDateTime"];
     if day.is_null() && work.resource["deceasedBoolean"] != true {
         return;
     }
-    let mut draft = Draft::new("death");
-    draft.set("person_id", person).set("death_type_concept_id", fixed("type", "ehr"));
+    let mut draft = OmopRowBuilder::new("death");
+    draft.set("person_id", person).set("death_type_concept_id", fixed_concept("type", "ehr"));
     draft.period("death", work.when(day));
     out.add(draft);
 }
 
-pub(super) fn practitioner(work: &Work<'_>, out: &mut Mapped) {
+pub(super) fn practitioner(work: &MappingInput<'_>, out: &mut Mapped) {
     let resource = work.resource;
-    let mut draft = Draft::new("provider");
+    let mut draft = OmopRowBuilder::new("provider");
     draft.set("provider_id", work.id());
     draft.set("provider_source_value", text(resource, "id"));
     draft.set("provider_name", name(&resource["name"][0]));
@@ -81,8 +82,8 @@ fn name(name: &Value) -> Option<String> {
     text(name, "text").map(str::to_owned).or(Some(joined).filter(|name| !name.is_empty()))
 }
 
-/// Year, month and day, as far as they are known.
-fn birth(draft: &mut Draft, resource: &Value) {
+/// Sets whichever of the year, month and day of birth are available.
+fn birth(draft: &mut OmopRowBuilder, resource: &Value) {
     let born = text(resource, "birthDate");
     draft.set("year_of_birth", number(born, 0..4)).set("month_of_birth", number(born, 5..7));
     let day = number(born, 8..10);
@@ -94,21 +95,22 @@ fn number(text: Option<&str>, digits: std::ops::Range<usize>) -> Option<u32> {
     text?.get(digits)?.parse().ok()
 }
 
-/// Sex at birth. Others than these two have no standard concept.
+/// Returns the concept for sex at birth. Only male and female have standard concepts.
 fn gender(sex: Option<&str>) -> i64 {
     match sex {
-        Some("M") => fixed("gender", "male"),
-        Some("F") => fixed("gender", "female"),
-        sex => fixed("gender", sex.unwrap_or_default()),
+        Some("M") => fixed_concept("gender", "male"),
+        Some("F") => fixed_concept("gender", "female"),
+        sex => fixed_concept("gender", sex.unwrap_or_default()),
     }
 }
 
-/// The concepts of race or ethnicity, each once, and all that the resource says about it.
+/// Returns the distinct race or ethnicity concepts, and the source value with all of the resource's
+/// codes.
 fn groups(resource: &Value, kind: &str) -> (Vec<i64>, Option<String>) {
     let parts = || items(&extension(resource, kind).unwrap_or(&Value::Null)["extension"]);
     let codes = parts().filter_map(|part| text(&part["valueCoding"], "code"));
     let codes: Vec<&str> = codes.collect();
-    let mut concepts: Vec<i64> = codes.iter().map(|code| fixed(kind, code)).collect();
+    let mut concepts: Vec<i64> = codes.iter().map(|code| fixed_concept(kind, code)).collect();
     concepts.retain(|concept| *concept != 0);
     concepts.sort_unstable();
     concepts.dedup();

@@ -1,37 +1,37 @@
-//! Where care is given: organisations, wards, addresses.
+//! Care sites and locations: organisations, wards and addresses.
 
 use serde_json::Value;
 
 use super::fhir::{items, text};
-use super::mapper::{Mapped, Work};
-use super::row::Draft;
+use super::mapper::{Mapped, MappingInput};
+use super::row::OmopRowBuilder;
 
-/// What a place has beside its address.
+/// The attributes of a location other than its address.
 #[derive(Default)]
 pub(super) struct Place<'a> {
-    /// Its name, for places that are no homes.
+    /// The name, for locations that are not home addresses.
     name: Option<&'a str>,
     position: Option<&'a Value>,
 }
 
-pub(super) fn organization(work: &Work<'_>, out: &mut Mapped) {
+pub(super) fn organization(work: &MappingInput<'_>, out: &mut Mapped) {
     let resource = work.resource;
     let place = Place { name: text(resource, "name"), position: None };
     let location = address(work, &resource["address"][0], place, out);
     site(work, location, &resource["type"][0], out);
 }
 
-/// A ward is a site of care as well as a place.
-pub(super) fn location(work: &Work<'_>, out: &mut Mapped) {
+/// Maps a FHIR Location, such as a ward, to both a care site and a location.
+pub(super) fn location(work: &MappingInput<'_>, out: &mut Mapped) {
     let resource = work.resource;
     let place = Place { name: text(resource, "name"), position: resource.get("position") };
     let location = address(work, &resource["address"], place, out);
     site(work, location, &resource["physicalType"], out);
 }
 
-fn site(work: &Work<'_>, location: Option<i64>, kind: &Value, out: &mut Mapped) {
+fn site(work: &MappingInput<'_>, location: Option<i64>, kind: &Value, out: &mut Mapped) {
     let resource = work.resource;
-    let mut draft = Draft::new("care_site");
+    let mut draft = OmopRowBuilder::new("care_site");
     draft.set("care_site_id", work.id());
     draft.set("care_site_name", text(resource, "name")).set("location_id", location);
     draft.set("care_site_source_value", text(resource, "id"));
@@ -40,9 +40,10 @@ fn site(work: &Work<'_>, location: Option<i64>, kind: &Value, out: &mut Mapped) 
     out.add(draft);
 }
 
-/// The row of an address, and its id. Its lines are those of a place with a name.
+/// Adds the row for an address and returns its id. Street lines are included only for named
+/// locations.
 pub(super) fn address(
-    work: &Work<'_>,
+    work: &MappingInput<'_>,
     address: &Value,
     place: Place<'_>,
     out: &mut Mapped,
@@ -53,14 +54,15 @@ pub(super) fn address(
         return None;
     }
     let id = work.id()?;
-    let mut draft = Draft::new("location");
+    let mut draft = OmopRowBuilder::new("location");
     draft.set("location_id", id).set("location_source_value", place.name);
     if is_place {
         let mut lines = items(&address["line"]).filter_map(Value::as_str);
         draft.set("address_1", lines.next()).set("address_2", lines.next());
     }
     draft.set("city", text(address, "city")).set("county", text(address, "district"));
-    // Two letters, as in the United States: half of another name would be another place.
+    // The field holds two letters, as in the United States. Truncating a longer name could denote a
+    // different place.
     let state = text(address, "state").filter(|state| state.chars().count() <= 2);
     let zip = text(address, "postalCode").map(|zip| zip.replace(['-', ' '], ""));
     draft.set("state", state).set("zip", zip);

@@ -1,4 +1,4 @@
-//! A row, how it is filled, and what is said where there is none.
+//! Rows, the row builder and the reasons for skipping a row.
 
 use serde_json::Value;
 
@@ -9,39 +9,39 @@ use super::tables::{Field, Kind, Table, table};
 pub struct OmopRow {
     /// The table's name.
     pub table: &'static str,
-    /// The values in the order of the table's official fields: numbers, texts, nulls.
+    /// The values in the order of the table's official fields: numbers, strings or nulls.
     pub values: Vec<Value>,
 }
 
-/// A row that there is not.
+/// A row that was skipped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Left {
-    /// The table that it would stand in; empty for a resource that the model has no table for.
+pub struct SkippedRow {
+    /// The target table. Empty if the model has no table for the resource.
     pub table: &'static str,
-    /// Why it does not.
+    /// The reason for skipping the row.
     pub reason: Reason,
 }
 
-/// Why there is no row.
+/// The reason why a row was skipped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Reason {
     /// The model has no table for this type of resource.
     #[error("no table holds resources of this type")]
     NoTable,
     /// Planned, cancelled, not done, refuted, preliminary, or entered in error.
-    #[error("its status or intent does not say that it happened")]
+    #[error("its status or intent does not indicate that it happened")]
     NotDone,
-    /// The resource says why there is no value.
-    #[error("it has a reason for its absence instead of a value")]
+    /// The resource has a data-absent reason instead of a value.
+    #[error("it has a data-absent reason instead of a value")]
     NoValue,
-    /// A required field that the resource says nothing for.
-    #[error("nothing in it for {0}, which is required")]
+    /// The resource has no value for a required field.
+    #[error("it has no value for the required field {0}")]
     Lacks(&'static str),
-    /// A required field refers to a row that is not there.
-    #[error("the row that {0} refers to is not there")]
+    /// A required field references a row that does not exist.
+    #[error("the row that {0} refers to does not exist")]
     Dangling(&'static str),
-    /// Another row of the table has its primary key.
-    #[error("another row has its id")]
+    /// Another row of the table has the same primary key.
+    #[error("another row has the same id")]
     Repeated,
     /// More rows than an `integer` can number.
     #[error("the table has more rows than an integer can number")]
@@ -49,7 +49,7 @@ pub enum Reason {
 }
 
 impl OmopRow {
-    /// The value of a field; null where the table has no such field.
+    /// Returns the value of a field, or null if the table has no such field.
     #[must_use]
     pub fn get(&self, field: &str) -> &Value {
         let position = table(self.table).and_then(|table| table.position(field));
@@ -57,15 +57,15 @@ impl OmopRow {
     }
 }
 
-/// A row that is being filled.
-pub(super) struct Draft {
+/// A row under construction.
+pub(super) struct OmopRowBuilder {
     table: &'static Table,
     values: Vec<Value>,
 }
 
-impl Draft {
-    /// Of a table of the model: any other name is a mistake of this module, and gives a row of the
-    /// first.
+impl OmopRowBuilder {
+    /// Starts a row of the named table. An unknown name is a bug in this module and falls back to
+    /// the first table.
     pub(super) fn new(name: &str) -> Self {
         let found = table(name);
         debug_assert!(found.is_some(), "no table {name}");
@@ -73,7 +73,7 @@ impl Draft {
         Self { table, values: vec![Value::Null; table.fields.len()] }
     }
 
-    /// Sets a field that the table has.
+    /// Sets a field, which must exist in the table.
     pub(super) fn set(&mut self, field: &str, value: impl Into<Value>) -> &mut Self {
         debug_assert!(self.table.position(field).is_some(), "{} has no {field}", self.table.name);
         self.set_if_there(field, value)
@@ -87,14 +87,14 @@ impl Draft {
         self
     }
 
-    /// The row, if it has what is required. A concept that is not known is 0.
-    pub(super) fn finish(mut self) -> Result<OmopRow, Left> {
+    /// Returns the row if all required fields are set. An unknown concept becomes 0.
+    pub(super) fn finish(mut self) -> Result<OmopRow, SkippedRow> {
         for (field, value) in self.table.fields.iter().zip(&mut self.values) {
-            fit(field, value);
+            coerce_to_field(field, value);
             if value.is_null() && field.is_required {
                 if field.refers_to != Some("concept") {
                     let reason = Reason::Lacks(field.name);
-                    return Err(Left { table: self.table.name, reason });
+                    return Err(SkippedRow { table: self.table.name, reason });
                 }
                 *value = Value::from(0);
             }
@@ -103,10 +103,10 @@ impl Draft {
     }
 }
 
-/// A text is cut to the length of its field, as source values usually are; a number that is none,
-/// or that an `integer` cannot hold, is null. Ids are larger until [`super::Numbers`] has seen
-/// them.
-fn fit(field: &Field, value: &mut Value) {
+/// Coerces a value to its field's type. Text is truncated to the field length, as is usual for
+/// source values. A non-numeric value in a numeric field, or one that overflows `integer`, becomes
+/// null. Ids may be larger until [`super::Numbers`] renumbers them.
+fn coerce_to_field(field: &Field, value: &mut Value) {
     let is_id = field.is_key || field.refers_to.is_some();
     let keeps = match (field.kind, &*value) {
         (Kind::Integer, Value::Number(number)) => {

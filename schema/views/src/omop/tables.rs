@@ -7,7 +7,7 @@ static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| read(include_str!("../../
 /// A table of the model.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table {
-    /// Its name, in small letters.
+    /// The name, in lower case.
     pub name: &'static str,
     /// Its fields in the official order.
     pub fields: Vec<Field>,
@@ -16,26 +16,27 @@ pub struct Table {
 /// A field of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field {
-    /// Its name, in small letters.
+    /// The name, in lower case.
     pub name: &'static str,
-    /// What it holds.
+    /// The data type.
     pub kind: Kind,
     /// Whether it is never null.
     pub is_required: bool,
     /// Whether it is the primary key.
     pub is_key: bool,
-    /// The table whose primary key it holds.
+    /// The referenced table, if the field is a foreign key.
     pub refers_to: Option<&'static str>,
 }
 
-/// What a field holds.
+/// The data type of a field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// A whole number; 32 bits in most databases.
+    /// The first condition was recorded in a nested sub-encounter. Its link to the visit cannot be
+    /// derived from any single resource.
     Integer,
     /// A decimal number.
     Float,
-    /// A text of at most so many characters.
+    /// Text, with an optional maximum length in characters.
     Text(Option<usize>),
     /// `2026-12-24`.
     Date,

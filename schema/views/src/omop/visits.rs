@@ -1,25 +1,25 @@
-//! Encounters: visits, their parts, and the wards in which they went on.
+//! Maps encounters to visits, and their sub-encounters and ward locations to visit details.
 
 use serde_json::Value;
 
-use super::concepts::fixed;
+use super::concepts::fixed_concept;
+use super::dates::When;
 use super::events::{each, visit};
 use super::fhir::{fixed_of, has_code, identity_of, items, text};
-use super::mapper::{Mapped, Work};
-use super::row::{Draft, Reason};
-use super::when::When;
+use super::mapper::{Mapped, MappingInput};
+use super::row::{OmopRowBuilder, Reason};
 
-pub(super) fn encounter(work: &Work<'_>, out: &mut Mapped) {
+pub(super) fn encounter(work: &MappingInput<'_>, out: &mut Mapped) {
     let resource = work.resource;
     let (above, _) = visit(work, &resource["partOf"]);
     let table = if above.is_some() { "visit_detail" } else { "visit_occurrence" };
     let status = text(resource, "status").unwrap_or_default();
     if !["finished", "in-progress", "arrived", "triaged", "onleave"].contains(&status) {
-        return out.leave(table, Reason::NotDone);
+        return out.record_skipped(table, Reason::NotDone);
     }
-    let stay = Stay::of(work);
+    let stay = VisitFields::of(work);
     let id = work.id();
-    let mut draft = Draft::new(table);
+    let mut draft = OmopRowBuilder::new(table);
     stay.fill(&mut draft, table, id);
     draft.set("visit_occurrence_id", above.or(id));
     draft.set("care_site_id", work.id_of(&resource["serviceProvider"], "Organization"));
@@ -34,11 +34,11 @@ pub(super) fn encounter(work: &Work<'_>, out: &mut Mapped) {
         }
     }
     out.add(draft);
-    moves(work, &stay, above.or(id), out);
+    add_location_details(work, &stay, above.or(id), out);
 }
 
-/// What the rows of an encounter have in common.
-struct Stay {
+/// The fields that all rows of an encounter share.
+struct VisitFields {
     person: Option<i64>,
     provider: Option<i64>,
     class: Option<String>,
@@ -48,12 +48,12 @@ struct Stay {
     provenance: &'static str,
 }
 
-impl Stay {
-    fn of(work: &Work<'_>) -> Self {
+impl VisitFields {
+    fn of(work: &MappingInput<'_>) -> Self {
         let resource = work.resource;
         let class = &resource["class"];
         let class = text(class, "code").or_else(|| text(&class["coding"][0], "code"));
-        let concept = fixed("visit", class.unwrap_or_default());
+        let concept = fixed_concept("visit", class.unwrap_or_default());
         let start = work.when(&resource["period"]["start"]);
         let is_attending =
             |one: &&Value| items(&one["type"]).any(|kind| has_code(kind, &["ATND", "PPRF"]));
@@ -76,13 +76,14 @@ impl Stay {
         }
     }
 
-    fn fill(&self, draft: &mut Draft, table: &str, id: Option<i64>) {
-        // `visit_occurrence` shortens its name in its other fields, `visit_detail` does not.
+    fn fill(&self, draft: &mut OmopRowBuilder, table: &str, id: Option<i64>) {
+        // The fields of `visit_occurrence` use the short prefix `visit`; those of `visit_detail`
+        // use the full table name.
         let word = if table == "visit_detail" { "visit_detail" } else { "visit" };
         draft.set(&format!("{table}_id"), id).set("person_id", self.person);
         draft.set("provider_id", self.provider);
         draft.set(&format!("{word}_concept_id"), self.concept);
-        draft.set(&format!("{word}_type_concept_id"), fixed("type", self.provenance));
+        draft.set(&format!("{word}_type_concept_id"), fixed_concept("type", self.provenance));
         draft.set(&format!("{word}_source_value"), self.class.clone());
         draft.set(&format!("{word}_source_concept_id"), 0);
         draft.period(&format!("{word}_start"), self.start);
@@ -90,11 +91,12 @@ impl Stay {
     }
 }
 
-/// The end of a visit that names none, and where it is from, by the definition of the field: a
-/// visit without a night ends as it starts, and a stay that goes on ends with the data. One that is
-/// over has an end that is not known.
-fn end(work: &Work<'_>, concept: i64, start: Option<When>) -> (Option<When>, &'static str) {
-    let has_nights = concept == fixed("visit", "IMP") || concept == fixed("visit", "OBSENC");
+/// Infers the end, and its provenance, of a visit that specifies none, following the field
+/// definition. A visit without an overnight stay ends on its start date, and an ongoing inpatient
+/// visit ends on the extraction date. The end of a finished inpatient visit remains unknown.
+fn end(work: &MappingInput<'_>, concept: i64, start: Option<When>) -> (Option<When>, &'static str) {
+    let has_nights =
+        concept == fixed_concept("visit", "IMP") || concept == fixed_concept("visit", "OBSENC");
     match text(work.resource, "status") {
         Some("finished") if has_nights => (None, "encounter"),
         _ if has_nights => (work.context.extracted_on.map(When::day), "still-patient"),
@@ -102,8 +104,13 @@ fn end(work: &Work<'_>, concept: i64, start: Option<When>) -> (Option<When>, &'s
     }
 }
 
-/// A stay in several places has a part for each.
-fn moves(work: &Work<'_>, stay: &Stay, visit: Option<i64>, out: &mut Mapped) {
+/// Adds a visit detail for each location of an encounter that has several.
+fn add_location_details(
+    work: &MappingInput<'_>,
+    stay: &VisitFields,
+    visit: Option<i64>,
+    out: &mut Mapped,
+) {
     let places = || items(&work.resource["location"]).filter(|place| place["period"].is_object());
     let count = places().count();
     let name = identity_of(work.resource);
@@ -111,13 +118,13 @@ fn moves(work: &Work<'_>, stay: &Stay, visit: Option<i64>, out: &mut Mapped) {
     for (number, place) in places().enumerate() {
         let period = &place["period"];
         let last = stay.end.filter(|_| number + 1 == count);
-        let part = Stay {
+        let part = VisitFields {
             start: work.when(&period["start"]),
             end: work.when(&period["end"]).or(last),
             class: stay.class.clone(),
             ..*stay
         };
-        let mut draft = Draft::new("visit_detail");
+        let mut draft = OmopRowBuilder::new("visit_detail");
         let id = work.mapper.id(&format!("{name}#location-{number}"));
         part.fill(&mut draft, "visit_detail", Some(id));
         draft.set("visit_occurrence_id", visit);

@@ -1,5 +1,5 @@
-//! The vocabularies that a site loads: what concept a code is, and which standard concepts it maps
-//! to.
+//! The OMOP vocabularies that a site loads: the concept of each code, and the standard concepts
+//! that it maps to.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use csv::{ReaderBuilder, StringRecord};
 
-/// Systems of FHIR and the vocabularies of OMOP that hold their codes.
+/// FHIR code systems and the OMOP vocabularies that contain their codes.
 const SYSTEMS: [(&str, &[&str]); 21] = [
     ("http://snomed.info/sct", &["SNOMED"]),
     ("http://loinc.org", &["LOINC"]),
@@ -34,7 +34,8 @@ const SYSTEMS: [(&str, &[&str]); 21] = [
 
 /// Finds concepts for codes.
 pub trait Vocabulary {
-    /// The concept of a code of a FHIR system; none where the vocabularies do not have it.
+    /// Returns the concept for a code in a FHIR code system, or `None` if the vocabularies do not
+    /// contain it.
     fn concept(&self, system: &str, code: &str) -> Option<Concept>;
 }
 
@@ -43,7 +44,7 @@ pub trait Vocabulary {
 pub struct Concept {
     /// Its own id, standard or not.
     pub concept_id: i64,
-    /// The standard concepts that stand for it: itself, those that it maps to, or none.
+    /// The standard concepts that represent it: itself, those that it maps to, or none.
     pub standard: Vec<Standard>,
 }
 
@@ -56,7 +57,7 @@ pub struct Standard {
     pub domain: Arc<str>,
 }
 
-/// No vocabularies: concepts are 0, and codes stay as source values.
+/// An empty vocabulary: concepts are 0, and codes are kept only as source values.
 pub(super) struct NoVocabulary;
 
 impl Vocabulary for NoVocabulary {
@@ -65,10 +66,10 @@ impl Vocabulary for NoVocabulary {
     }
 }
 
-/// Vocabularies as OHDSI's Athena gives them. In memory, a concept takes about 100 bytes.
+/// Vocabularies downloaded from OHDSI's Athena. Each concept uses about 100 bytes of memory.
 #[derive(Debug, Default)]
 pub struct Athena {
-    /// By vocabulary and code.
+    /// Concept ids by vocabulary and code.
     codes: BTreeMap<Arc<str>, BTreeMap<Box<str>, i64>>,
     /// Domains of the standard concepts.
     domains: BTreeMap<i64, Arc<str>>,
@@ -78,10 +79,10 @@ pub struct Athena {
 /// Why a vocabulary cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum VocabularyError {
-    /// The file cannot be read as lines of cells.
+    /// The file cannot be parsed as CSV.
     #[error("the vocabulary cannot be read")]
     Unreadable(#[from] csv::Error),
-    /// The first line does not name a column that is needed.
+    /// The header line lacks a required column.
     #[error("{file} has no column {column} in its first line")]
     NoColumn {
         /// `CONCEPT.csv` or `CONCEPT_RELATIONSHIP.csv`.
@@ -89,8 +90,8 @@ pub enum VocabularyError {
         /// The column.
         column: &'static str,
     },
-    /// An id is no number.
-    #[error("{file}, line {line}: {column} is no number")]
+    /// An id is not a number.
+    #[error("{file}, line {line}: {column} is not a number")]
     NoNumber {
         /// `CONCEPT.csv` or `CONCEPT_RELATIONSHIP.csv`.
         file: &'static str,
@@ -102,12 +103,12 @@ pub enum VocabularyError {
 }
 
 impl Athena {
-    /// Reads the files `CONCEPT.csv` and `CONCEPT_RELATIONSHIP.csv`, with tabs as Athena writes
-    /// them, or with commas. Concepts and mappings that are no longer valid are passed over, as far
-    /// as a code that is no longer valid maps to one that is.
+    /// Reads `CONCEPT.csv` and `CONCEPT_RELATIONSHIP.csv`, either tab-separated as Athena writes
+    /// them or comma-separated. Mappings that are no longer valid are skipped. An obsolete code can
+    /// still map to a valid concept.
     ///
     /// # Errors
-    /// When a column is missing, or an id is no number.
+    /// Fails if a column is missing or an id is not a number.
     pub fn read(concepts: impl Read, relationships: impl Read) -> Result<Self, VocabularyError> {
         let mut athena = Self::default();
         let columns =
@@ -123,7 +124,7 @@ impl Athena {
             if standard == "S" {
                 athena.domains.insert(id, shared(domain));
             }
-            // Of two concepts with one code, the standard one counts: the other was replaced.
+            // If two concepts share a code, the standard one wins, because the other was replaced.
             let codes = athena.codes.entry(shared(vocabulary)).or_default();
             if standard == "S" || !codes.contains_key(code) {
                 codes.insert(code.into(), id);
@@ -183,7 +184,8 @@ fn each<const N: usize>(
     let mut source = BufReader::with_capacity(1 << 16, source);
     let start = source.fill_buf().map_err(csv::Error::from)?;
     let has_tabs = start.iter().take_while(|byte| **byte != b'\n').any(|byte| *byte == b'\t');
-    // Athena's names hold quotation marks that do not quote.
+    // Athena's concept names contain literal quotation marks, so quoting is disabled for its
+    // tab-separated files.
     let delimiter = if has_tabs { b'\t' } else { b',' };
     let mut reader =
         ReaderBuilder::new().delimiter(delimiter).quoting(!has_tabs).from_reader(source);

@@ -1,8 +1,9 @@
-//! The views that are there without a definition of one's own.
+//! The built-in views.
 
-/// The definitions by name, each a `ViewDefinition` as JSON. One row a resource; where FHIR allows
-/// several values, the first. Those named `..._coding` have a row for each code, those named
-/// `..._member` one for each member. Times are as they were recorded, dates in part included.
+/// Returns the built-in definitions by name, each a `ViewDefinition` in JSON. Views have one row
+/// per resource and use the first value where FHIR allows several. Views named `..._coding` have
+/// one row per code, and those named `..._member` one per member. Times are as recorded, including
+/// partial dates.
 #[must_use]
 pub fn built_in() -> &'static [(&'static str, &'static str)] {
     &[

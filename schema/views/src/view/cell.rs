@@ -1,17 +1,17 @@
-//! What a path found as the value of a column.
+//! Converts the result of a path to a column value.
 
-use schema_r4::fhirpath::Item;
+use schema_fhir_r4::fhirpath::Item;
 use serde_json::{Number, Value, json};
 
 use super::{Column, ColumnKind, ViewFault};
 
-/// The value of a column; `null` where nothing was found.
+/// Returns the value of a column, or `null` if the path yielded nothing.
 pub(super) fn of_column(
     items: &[Item<'_>],
     column: &Column,
     is_key: bool,
 ) -> Result<Value, ViewFault> {
-    let value = |item: &Item<'_>| fitting(plain(item, is_key), column.kind);
+    let value = |item: &Item<'_>| coerce_to_column(item_to_json(item, is_key), column.kind);
     if column.is_collection {
         return items.iter().map(value).collect::<Result<Vec<_>, _>>().map(Value::Array);
     }
@@ -22,8 +22,8 @@ pub(super) fn of_column(
     }
 }
 
-/// An item as JSON. Of a key, which names the type too, the id: that is what tables are joined by.
-fn plain(item: &Item<'_>, is_key: bool) -> Value {
+/// Converts an item to JSON. A key is reduced from `Type/id` to the id, on which tables are joined.
+fn item_to_json(item: &Item<'_>, is_key: bool) -> Value {
     match item {
         Item::Node(node) => node.value.clone(),
         Item::Boolean(value) => Value::Bool(*value),
@@ -37,7 +37,7 @@ fn plain(item: &Item<'_>, is_key: bool) -> Value {
         }
         Item::String(text) => Value::from(&**text),
         Item::Quantity(quantity) => json!({
-            "value": plain(&Item::Decimal(quantity.value), false),
+            "value": item_to_json(&Item::Decimal(quantity.value), false),
             "unit": quantity.unit.to_string(),
         }),
         Item::Date(value) => Value::String(value.to_string()),
@@ -46,8 +46,9 @@ fn plain(item: &Item<'_>, is_key: bool) -> Value {
     }
 }
 
-/// The value as its column has it: text takes whatever can be written as such.
-fn fitting(value: Value, kind: ColumnKind) -> Result<Value, ViewFault> {
+/// Coerces a value to the column's type. A text column accepts any value that can be written as
+/// text.
+fn coerce_to_column(value: Value, kind: ColumnKind) -> Result<Value, ViewFault> {
     let is_fitting = match (&value, kind) {
         (Value::Null, _) => true,
         (Value::Bool(_) | Value::Number(_), ColumnKind::Text) => {
@@ -70,15 +71,15 @@ fn fitting(value: Value, kind: ColumnKind) -> Result<Value, ViewFault> {
     if is_fitting { Ok(value) } else { Err(ViewFault::TypeDiffers) }
 }
 
-/// About how many bytes a value takes.
-pub(super) fn weight(value: &Value) -> usize {
+/// Estimates the size of a value in bytes.
+pub(super) fn estimated_size(value: &Value) -> usize {
     let inner = match value {
         Value::Null | Value::Bool(_) => 0,
         Value::Number(number) => number.as_str().len(),
         Value::String(text) => text.len(),
-        Value::Array(values) => values.iter().map(weight).sum(),
+        Value::Array(values) => values.iter().map(estimated_size).sum(),
         Value::Object(members) => {
-            members.iter().map(|(name, value)| name.len() + weight(value)).sum()
+            members.iter().map(|(name, value)| name.len() + estimated_size(value)).sum()
         }
     };
     size_of::<Value>() + inner

@@ -1,8 +1,8 @@
-//! The constants of a definition as values of its paths.
+//! The constants of a definition, as values for its paths.
 
 use std::borrow::Cow;
 
-use schema_r4::fhirpath::{Item, Node};
+use schema_fhir_r4::fhirpath::{Item, Node};
 use serde_json::Value;
 
 use super::member::{Members, is_name};
@@ -15,11 +15,11 @@ pub(super) struct Constant<'d> {
     pub(super) value: Item<'static>,
 }
 
-/// Names that mean something without a definition.
-pub(super) const TAKEN: [&str; 7] =
+/// The names of predefined variables.
+pub(super) const RESERVED_NAMES: [&str; 7] =
     ["rowIndex", "resource", "rootResource", "context", "ucum", "sct", "loinc"];
 
-/// The members that hold a value, with their types.
+/// The `value[x]` members, with their types.
 const VALUES: [(&str, &str); 19] = [
     ("valueBase64Binary", "base64Binary"),
     ("valueBoolean", "boolean"),
@@ -46,12 +46,12 @@ const VALUES: [(&str, &str); 19] = [
 pub(super) fn constants<'d>(view: &Members<'d>) -> Result<Vec<Constant<'d>>, ViewError> {
     let mut constants: Vec<Constant<'d>> = Vec::new();
     for members in view.objects("constant")? {
-        let name = members.needed("name")?;
+        let name = members.required_text("name")?;
         let at_name = members.place_of("name");
         if !is_name(name) {
             return Err(ViewFault::BadName.at(&at_name));
         }
-        if TAKEN.contains(&name) || constants.iter().any(|known| known.name == name) {
+        if RESERVED_NAMES.contains(&name) || constants.iter().any(|known| known.name == name) {
             return Err(ViewFault::NameTaken(name.into()).at(&at_name));
         }
         constants.push(constant(&members, name)?);
@@ -62,19 +62,20 @@ pub(super) fn constants<'d>(view: &Members<'d>) -> Result<Vec<Constant<'d>>, Vie
 fn constant<'d>(members: &Members<'d>, name: &'d str) -> Result<Constant<'d>, ViewError> {
     let known: Vec<&str> =
         VALUES.iter().map(|(member, _)| *member).chain(["name", "description"]).collect();
-    members.refuse_others(&known)?;
+    members.reject_unknown(&known)?;
     let mut stated =
         VALUES.iter().filter_map(|(member, of)| Some((member, of, members.get(member)?)));
     let (Some((member, of, json)), None) = (stated.next(), stated.next()) else {
         return Err(ViewFault::Wanted("one value, such as valueCode").at(members.place()));
     };
     let value = value(json, of);
-    let value = value.ok_or_else(|| ViewFault::Wanted(wanted(of)).at(&members.place_of(member)))?;
+    let value = value
+        .ok_or_else(|| ViewFault::Wanted(expected_format(of)).at(&members.place_of(member)))?;
     Ok(Constant { name, of, value })
 }
 
-/// What a value of a type looks like.
-fn wanted(of: &str) -> &'static str {
+/// Describes the expected format of a type, for error messages.
+fn expected_format(of: &str) -> &'static str {
     match of {
         "boolean" => "true or false",
         "decimal" => "a number",
@@ -87,7 +88,8 @@ fn wanted(of: &str) -> &'static str {
 }
 
 fn value(json: &Value, of: &str) -> Option<Item<'static>> {
-    // JSON of later versions writes these as text, as many readers of numbers are too narrow.
+    // Later FHIR versions encode `integer64` as a JSON string, because many JSON parsers lack the
+    // precision.
     if of == "integer64" {
         let whole = json.as_i64().or_else(|| json.as_str()?.parse().ok());
         return whole.map(Item::Integer);
@@ -95,7 +97,7 @@ fn value(json: &Value, of: &str) -> Option<Item<'static>> {
     let value = Item::from(Node::element(json, None, of)?).value()?;
     let is_moment = matches!(of, "date" | "dateTime" | "instant" | "time");
     Some(match value {
-        // What is no date stays text.
+        // An invalid date or time is parsed as a string, so reject it.
         Item::String(_) if is_moment => return None,
         Item::String(text) => Item::String(Cow::Owned(text.into_owned())),
         Item::Boolean(value) => Item::Boolean(value),
@@ -108,7 +110,7 @@ fn value(json: &Value, of: &str) -> Option<Item<'static>> {
     })
 }
 
-/// The constant as a value that a path can hold without a copy of its text.
-pub(super) fn lent<'a>(value: &'a Item<'static>) -> Item<'a> {
+/// Borrows a constant, so that a path can use it without copying its text.
+pub(super) fn borrow_constant<'a>(value: &'a Item<'static>) -> Item<'a> {
     if let Item::String(text) = value { Item::String(Cow::Borrowed(text)) } else { value.clone() }
 }

@@ -1,30 +1,31 @@
-//! What can be wrong with a definition or its rows. Names the place in the definition and words of
-//! the definition, never a value of a resource.
+//! Errors in a view definition or in producing its rows. They give the location in the definition
+//! and may quote the definition, but never include a value from a resource.
 
-use schema_r4::fhirpath::PathError;
+use schema_fhir_r4::fhirpath::PathError;
 use thiserror::Error;
 
-/// Why a definition could not be read, or gives no rows of a resource.
+/// An error in parsing a definition or in producing the rows of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{}{fault}", if .place.is_empty() { String::new() } else { format!("{}: ", .place) })]
 pub struct ViewError {
-    /// Where in the definition: `select[0].column[2].path`. Empty: the definition as a whole.
+    /// The location in the definition, such as `select[0].column[2].path`. Empty means the entire
+    /// definition.
     pub place: Box<str>,
-    /// What is wrong there.
+    /// The fault at that location.
     pub fault: ViewFault,
 }
 
-/// What is wrong.
+/// The kind of fault.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ViewFault {
-    /// Something is missing or has another form.
+    /// A member is missing or has the wrong format.
     #[error("{0} is needed here")]
     Wanted(&'static str),
-    /// No definition has this member.
+    /// The member is not allowed here.
     #[error("there is no such member here")]
     UnknownMember,
-    /// An extension changes the meaning of the definition in a way that is not known.
-    #[error("an extension changes the meaning, and it is not known how")]
+    /// An unsupported modifier extension changes the meaning of the definition.
+    #[error("modifier extensions are not supported")]
     Modified,
     /// The definition is for another version of FHIR.
     #[error("the definition is not for FHIR R4")]
@@ -32,32 +33,32 @@ pub enum ViewFault {
     /// There is no such type.
     #[error("FHIR R4 has no type of this name")]
     UnknownType,
-    /// The name could not be that of a column or constant.
-    #[error("a name has letters, digits and underscores, and begins with a letter")]
+    /// The name is not valid for a column or constant.
+    #[error("a name must start with a letter and contain only letters, digits and underscores")]
     BadName,
-    /// Another one has the name; capital letters make no difference.
+    /// The name is already in use. Case is ignored.
     #[error("the name `{0}` is taken")]
     NameTaken(Box<str>),
     /// The path could not be read or evaluated.
     #[error(transparent)]
     Path(#[from] PathError),
-    /// The path asks for a constant that the definition does not have.
+    /// The path uses a constant that the definition does not declare.
     #[error("there is no constant `{0}`")]
     UnknownConstant(Box<str>),
     /// More than one of `forEach`, `forEachOrNull` and `repeat`.
-    #[error("only one of forEach, forEachOrNull and repeat can stand in a select")]
+    #[error("a select can have only one of forEach, forEachOrNull and repeat")]
     SeveralLoops,
     /// The selects of `unionAll` give different columns.
-    #[error("this select has other columns than the first of its unionAll")]
+    #[error("this select's columns differ from the first in its unionAll")]
     UnionDiffers,
-    /// The values have elements, and the definition does not say their type.
-    #[error("the values have elements: their type must be declared")]
+    /// The values are complex, and the definition does not declare their type.
+    #[error("the values are complex, so their type must be declared")]
     TypeMissing,
-    /// The values are of another kind than was declared.
+    /// The values are not of the declared type.
     #[error("the values are not of the declared type")]
     TypeDiffers,
     /// Several values for one cell.
-    #[error("several values, and the column is no collection")]
+    #[error("there are several values, but the column is not a collection")]
     SeveralValues,
     /// A condition of `where` is neither true nor false.
     #[error("a condition must be true or false")]
@@ -68,7 +69,7 @@ pub enum ViewFault {
     /// There are too many columns.
     #[error("there are more than {0} columns")]
     TooManyColumns(usize),
-    /// One resource gives too many rows.
+    /// A resource produces too many rows.
     #[error("one resource gives more than {0} rows")]
     TooManyRows(usize),
     /// The rows of one resource are too large.
@@ -77,7 +78,7 @@ pub enum ViewFault {
 }
 
 impl ViewFault {
-    /// The fault at a place of the definition.
+    /// Attaches a location in the definition to the fault.
     pub(super) fn at(self, place: &str) -> ViewError {
         ViewError { place: place.into(), fault: self }
     }

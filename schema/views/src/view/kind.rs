@@ -1,23 +1,24 @@
-//! What the values of a column are.
+//! The types of the columns of a view.
 
-use schema_r4::definitions::{STRUCTURE_URL, TypeKind, type_definition};
+use schema_fhir_r4::definitions::{STRUCTURE_URL, TypeKind, type_definition};
 
-/// What the values of a column are, and how they look in JSON.
+/// The type of a column's values, and their JSON representation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColumnKind {
     /// `true` or `false`.
     Boolean,
     /// A whole number.
     Integer,
-    /// A number with the digits that were written.
+    /// A decimal number with its original digits.
     Decimal,
-    /// Text. Also what has no declared type and could be anything: numbers then come as text.
+    /// Text. Also used if the type is neither declared nor inferable, in which case numbers are
+    /// converted to text.
     Text,
-    /// A date as text, whole or in part: `1974-12`.
+    /// A complete or partial date as text: `1974-12`.
     Date,
     /// A date with or without time, as text.
     DateTime,
-    /// A moment with its zone, as text.
+    /// An instant with its time zone, as text.
     Instant,
     /// A time of day, as text.
     Time,
@@ -27,19 +28,20 @@ pub enum ColumnKind {
     Elements,
 }
 
-/// Where the types of the expression language lie.
+/// The URL prefix of the `FHIRPath` system types.
 const SYSTEM_URL: &str = "http://hl7.org/fhirpath/";
 
-/// The name of the FHIR type that a definition declares: an address or only its end. Types of the
-/// expression language have the name of the same type in FHIR.
-pub(super) fn declared(text: &str) -> Option<&'static str> {
+/// Returns the name of the FHIR type that a definition declares, either as a URL or as a bare name.
+/// `FHIRPath` system types map to the equivalent FHIR type.
+pub(super) fn parse_declared_type(text: &str) -> Option<&'static str> {
     let text = text.strip_prefix(STRUCTURE_URL).or(text.strip_prefix(SYSTEM_URL)).unwrap_or(text);
     if let Some(name) = text.strip_prefix("System.") {
         return system(name);
     }
     let text = text.strip_prefix("FHIR.").unwrap_or(text);
     match text {
-        // Of later versions; its values are whole numbers in any.
+        // `integer64` comes from later FHIR versions and has no R4 definition. It is accepted
+        // because its values are ordinary integers.
         "integer64" => Some("integer64"),
         "xhtml" => Some("xhtml"),
         _ => type_definition(text).map(|definition| definition.name).or_else(|| system(text)),
@@ -61,7 +63,7 @@ fn system(name: &str) -> Option<&'static str> {
 }
 
 impl ColumnKind {
-    /// The kind of a FHIR type.
+    /// Returns the column kind for a FHIR type.
     pub(super) fn of(name: &str) -> Self {
         match name {
             "boolean" => Self::Boolean,
@@ -80,8 +82,8 @@ impl ColumnKind {
         }
     }
 
-    /// Whether values of the other kind can stand in a column of this one.
-    pub(super) fn takes(self, other: Self) -> bool {
+    /// Returns whether a column of this kind accepts values of the other kind.
+    pub(super) fn accepts_kind(self, other: Self) -> bool {
         match self {
             Self::Text => other != Self::Elements,
             Self::Decimal => matches!(other, Self::Decimal | Self::Integer),

@@ -1,15 +1,16 @@
 //! Limits (LIM-1).
 
-/// Selects within each other.
+/// The maximum nesting depth of selects.
 pub(super) const NESTING_MAX: usize = 16;
-/// Columns of a view.
+/// The maximum number of columns in a view.
 pub(super) const COLUMNS_MAX: usize = 1_000;
-/// Rows of one resource, and items that `repeat` finds in it. The longest questionnaires and claims
-/// have some thousand entries; selects beside each other multiply.
+/// The maximum number of rows per resource, and of items that `repeat` finds in it. The longest
+/// questionnaires and claims have a few thousand entries, and sibling selects multiply the row
+/// count.
 pub(super) const ROWS_MAX: usize = 100_000;
-/// Bytes of the values of one resource, copies included: a column can repeat a document that lies
-/// in the resource in every row.
+/// The maximum size of one resource's values, in bytes, including copies: a column can repeat an
+/// embedded document in every row.
 pub(super) const ROW_BYTES_MAX: usize = 64 << 20;
-/// Operators and parentheses that are followed to learn what kind a column has. What lies deeper
-/// is text, unless its type is declared.
+/// The maximum depth of operators and parentheses analysed to infer a column's type. Deeper
+/// expressions are treated as text unless their type is declared.
 pub(super) const SHAPE_NESTING_MAX: usize = 24;

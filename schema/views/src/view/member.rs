@@ -1,4 +1,4 @@
-//! The members of a definition, each with its place.
+//! Access to the JSON members of a definition, tracking their locations for error messages.
 
 use serde_json::{Map, Value};
 
@@ -22,13 +22,13 @@ impl<'d> Members<'d> {
         &self.place
     }
 
-    /// The place of a member, whether it is there or not.
+    /// Returns the location of a member, whether or not it exists.
     pub(super) fn place_of(&self, name: &str) -> String {
         if self.place.is_empty() { name.to_owned() } else { format!("{}.{name}", self.place) }
     }
 
-    /// Refuses members that are not known: one that is misspelt would change the rows unseen.
-    pub(super) fn refuse_others(&self, known: &[&str]) -> Result<(), ViewError> {
+    /// Rejects unknown members, because a misspelt one would silently change the rows.
+    pub(super) fn reject_unknown(&self, known: &[&str]) -> Result<(), ViewError> {
         for name in self.object.keys() {
             if name == "modifierExtension" {
                 return Err(ViewFault::Modified.at(&self.place_of(name)));
@@ -53,7 +53,7 @@ impl<'d> Members<'d> {
         }
     }
 
-    pub(super) fn needed(&self, name: &str) -> Result<&'d str, ViewError> {
+    pub(super) fn required_text(&self, name: &str) -> Result<&'d str, ViewError> {
         self.text(name)?.ok_or_else(|| ViewFault::Wanted("text").at(&self.place_of(name)))
     }
 
@@ -65,7 +65,8 @@ impl<'d> Members<'d> {
         }
     }
 
-    /// The entries of a list with their places; none when it is not there.
+    /// Returns the entries of a list with their locations. The result is empty if the list is
+    /// absent.
     pub(super) fn list(&self, name: &str) -> Result<Vec<(&'d Value, String)>, ViewError> {
         let place = self.place_of(name);
         let entry = |(index, value)| (value, format!("{place}[{index}]"));
@@ -81,7 +82,7 @@ impl<'d> Members<'d> {
     }
 }
 
-/// Whether a name can be that of a column or constant.
+/// Returns whether text is a valid column or constant name.
 pub(super) fn is_name(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphabetic())
         && text.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')

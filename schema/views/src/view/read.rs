@@ -1,21 +1,21 @@
-//! Reads definitions.
+//! Parses view definitions.
 
-use schema_r4::definitions::resource_types;
-use schema_r4::fhirpath::{Path, PathFault};
+use schema_fhir_r4::definitions::resource_types;
+use schema_fhir_r4::fhirpath::{Path, PathFault};
 use serde_json::Value;
 
-use super::constant::{TAKEN, constants};
-use super::keys;
+use super::constant::{RESERVED_NAMES, constants};
 use super::kind::{self, ColumnKind};
 use super::limits::{COLUMNS_MAX, NESTING_MAX};
 use super::member::{Members, is_name};
 use super::select::{Cell, Origin, Part, Select, Source};
-use super::shape::{End, Known, Shape};
-use super::words::{Word, words};
-use super::{Column, Expression, Row, View, ViewError, ViewFault};
+use super::shape::{End, Shape, TypeContext};
+use super::tokens::{PathToken, tokenize_path};
+use super::{Column, Expression, Row, View, ViewError, ViewFault, keys};
 
-/// What a definition says of rows, and what it says of itself as any published resource does.
-const OF_VIEW: [&str; 37] = [
+/// The allowed members of a definition: those that define rows, and the metadata common to all
+/// published resources.
+const VIEW_MEMBERS: [&str; 37] = [
     "resource",
     "fhirVersion",
     "constant",
@@ -54,27 +54,29 @@ const OF_VIEW: [&str; 37] = [
     "topic",
     "relatedArtifact",
 ];
-const OF_SELECT: [&str; 6] = ["column", "select", "forEach", "forEachOrNull", "repeat", "unionAll"];
-const OF_COLUMN: [&str; 7] = ["path", "name", "type", "collection", "description", "tag", "tags"];
-const OF_CONDITION: [&str; 2] = ["path", "description"];
+const SELECT_MEMBERS: [&str; 6] =
+    ["column", "select", "forEach", "forEachOrNull", "repeat", "unionAll"];
+const COLUMN_MEMBERS: [&str; 7] =
+    ["path", "name", "type", "collection", "description", "tag", "tags"];
+const CONDITION_MEMBERS: [&str; 2] = ["path", "description"];
 
-/// Versions of FHIR with the resources of R4: itself and R4B, which renews a few.
+/// The supported FHIR versions: R4, and R4B, which revises a few resources.
 const VERSIONS: [&str; 3] = ["4.0", "4.1", "4.3"];
 
-/// A column that is being read.
-struct Draft {
+/// A column that is being parsed.
+struct PendingColumn {
     name: Box<str>,
-    /// What its values are, as far as the definition says or lets conclude.
+    /// The type of the values, if declared or inferable.
     kind: Option<ColumnKind>,
     is_collection: bool,
-    /// Whether it is `%rowIndex`, which is there even where nothing else is.
+    /// Whether the column is `%rowIndex`, which has a value even in an otherwise empty row.
     is_index: bool,
     place: String,
 }
 
-impl Draft {
-    /// Whether another select of a union can have this column too. What one of them leaves open,
-    /// the other says.
+impl PendingColumn {
+    /// Merges in the corresponding column from another select of a union, and returns whether the
+    /// two are compatible. If one has no type, it takes the other's.
     fn merge(&mut self, other: &Self) -> bool {
         let is_same_kind = self.kind.zip(other.kind).is_none_or(|(one, other)| one == other);
         self.kind = self.kind.or(other.kind);
@@ -87,18 +89,18 @@ pub(super) fn view(definition: &Value) -> Result<View, ViewError> {
     if members.text("resourceType")?.is_some_and(|of| of != "ViewDefinition") {
         return Err(ViewFault::Wanted("a ViewDefinition").at("resourceType"));
     }
-    members.refuse_others(&OF_VIEW)?;
+    members.reject_unknown(&VIEW_MEMBERS)?;
     let name = members.text("name")?;
     if name.is_some_and(|name| !is_name(name)) {
         return Err(ViewFault::BadName.at("name"));
     }
-    let resource = members.needed("resource")?;
+    let resource = members.required_text("resource")?;
     let resource = resource_types().iter().find(|of| **of == resource);
     let resource = *resource.ok_or_else(|| ViewFault::UnknownType.at("resource"))?;
     check_version(&members)?;
     let constants = constants(&members)?;
     let types: Vec<_> = constants.iter().map(|one| (one.name, one.of)).collect();
-    let known = Known { resource, constants: &types };
+    let known = TypeContext { resource, constants: &types };
     let mut reader = Reader { known, warnings: Vec::new() };
     let this = Shape::of(resource);
     let filters = reader.filters(&members, &this)?;
@@ -129,8 +131,8 @@ fn check_version(members: &Members<'_>) -> Result<(), ViewError> {
     if is_other { Err(ViewFault::OtherVersion.at("fhirVersion")) } else { Ok(()) }
 }
 
-/// The columns of the whole view. Tables do not tell capital letters apart in the names of theirs.
-fn columns(drafts: Vec<Draft>) -> Result<Vec<Column>, ViewError> {
+/// Returns the columns of the entire view. Names are compared case-insensitively, as in SQL tables.
+fn columns(drafts: Vec<PendingColumn>) -> Result<Vec<Column>, ViewError> {
     let mut columns: Vec<Column> = Vec::new();
     for draft in drafts {
         if columns.iter().any(|known| known.name.eq_ignore_ascii_case(&draft.name)) {
@@ -145,7 +147,7 @@ fn columns(drafts: Vec<Draft>) -> Result<Vec<Column>, ViewError> {
     Ok(columns)
 }
 
-/// Where a select stands: behind how many columns, within how many others.
+/// The position of a select: the number of preceding columns and the nesting depth.
 #[derive(Clone, Copy)]
 struct Position {
     start: usize,
@@ -153,14 +155,14 @@ struct Position {
 }
 
 impl Position {
-    /// That of a select within, behind some columns of this one.
+    /// Returns the position of a nested select that follows `columns` columns of this one.
     fn inner(self, columns: usize) -> Self {
         Self { start: self.start + columns, depth: self.depth + 1 }
     }
 }
 
 struct Reader<'v> {
-    known: Known<'v>,
+    known: TypeContext<'v>,
     warnings: Vec<ViewError>,
 }
 
@@ -172,8 +174,8 @@ impl Reader<'_> {
     ) -> Result<Vec<Expression>, ViewError> {
         let mut filters = Vec::new();
         for condition in members.objects("where")? {
-            condition.refuse_others(&OF_CONDITION)?;
-            let (text, place) = (condition.needed("path")?, condition.place_of("path"));
+            condition.reject_unknown(&CONDITION_MEMBERS)?;
+            let (text, place) = (condition.required_text("path")?, condition.place_of("path"));
             let (filter, shape) = self.expression(text, &place, this)?;
             if shape.kind().is_some_and(|kind| kind != ColumnKind::Boolean) {
                 return Err(ViewFault::NoCondition.at(&place));
@@ -183,17 +185,17 @@ impl Reader<'_> {
         Ok(filters)
     }
 
-    /// A select, and the columns that it adds.
+    /// Parses a select and returns it with the columns that it adds.
     fn select(
         &mut self,
         members: &Members<'_>,
         around: &Shape,
         position: Position,
-    ) -> Result<(Select, Vec<Draft>), ViewError> {
+    ) -> Result<(Select, Vec<PendingColumn>), ViewError> {
         if position.depth > NESTING_MAX {
             return Err(ViewFault::TooDeep(NESTING_MAX).at(members.place()));
         }
-        members.refuse_others(&OF_SELECT)?;
+        members.reject_unknown(&SELECT_MEMBERS)?;
         let (origin, this) = self.origin(members, around)?;
         self.content(members, origin, &this, position)
     }
@@ -204,7 +206,7 @@ impl Reader<'_> {
         mut origin: Origin,
         this: &Shape,
         position: Position,
-    ) -> Result<(Select, Vec<Draft>), ViewError> {
+    ) -> Result<(Select, Vec<PendingColumn>), ViewError> {
         let (mut cells, mut parts, mut drafts) = (Vec::new(), Vec::new(), Vec::new());
         for column in members.objects("column")? {
             let (source, draft) = self.column(&column, this)?;
@@ -236,8 +238,8 @@ impl Reader<'_> {
         branches: &[Members<'_>],
         this: &Shape,
         position: Position,
-    ) -> Result<(Vec<Select>, Vec<Draft>), ViewError> {
-        let (mut selects, mut drafts) = (Vec::new(), None::<Vec<Draft>>);
+    ) -> Result<(Vec<Select>, Vec<PendingColumn>), ViewError> {
+        let (mut selects, mut drafts) = (Vec::new(), None::<Vec<PendingColumn>>);
         for branch in branches {
             let (select, more) = self.select(branch, this, position)?;
             selects.push(select);
@@ -254,7 +256,7 @@ impl Reader<'_> {
         Ok((selects, drafts.unwrap_or_default()))
     }
 
-    /// The items that a select has rows for, and their shape.
+    /// Returns the items over which a select iterates, and their shape.
     fn origin(
         &mut self,
         members: &Members<'_>,
@@ -278,9 +280,10 @@ impl Reader<'_> {
                 let mut expressions = Vec::new();
                 for (text, place) in paths {
                     let text = text.as_str().ok_or_else(|| ViewFault::Wanted("text").at(place))?;
-                    // Most paths lead on from what another found, not from here.
+                    // Most `repeat` paths are applied to the result of another path, so their input
+                    // shape is unknown.
                     expressions.push(self.expression(text, place, &Shape::OPEN)?.0);
-                    texts.push(words(text));
+                    texts.push(tokenize_path(text));
                 }
                 (Origin::Repeat(expressions), self.repeated(&texts, around))
             }
@@ -288,9 +291,9 @@ impl Reader<'_> {
         })
     }
 
-    /// The shape of all that paths lead to when they are followed again and again.
-    fn repeated(&self, paths: &[Vec<Word<'_>>], around: &Shape) -> Shape {
-        /// Types lead back to themselves within a few steps.
+    /// Returns the shape of everything reachable by applying the paths repeatedly.
+    fn repeated(&self, paths: &[Vec<PathToken<'_>>], around: &Shape) -> Shape {
+        /// Recursive types reach a fixed point within a few steps.
         const ROUNDS_MAX: usize = 8;
         let (mut from, mut found) = (around.clone(), Shape::none());
         for _ in 0..ROUNDS_MAX {
@@ -309,13 +312,13 @@ impl Reader<'_> {
         &mut self,
         members: &Members<'_>,
         this: &Shape,
-    ) -> Result<(Source, Draft), ViewError> {
-        members.refuse_others(&OF_COLUMN)?;
-        let text = members.needed("path")?;
-        // An element alone names its column too.
+    ) -> Result<(Source, PendingColumn), ViewError> {
+        members.reject_unknown(&COLUMN_MEMBERS)?;
+        let text = members.required_text("path")?;
+        // A path that is a single element name also serves as the column name.
         let name = match members.text("name")? {
             None if is_name(text) => text,
-            _ => members.needed("name")?,
+            _ => members.required_text("name")?,
         };
         if !is_name(name) {
             return Err(ViewFault::BadName.at(&members.place_of("name")));
@@ -326,7 +329,7 @@ impl Reader<'_> {
         let at_type = members.place_of("type");
         let kind = match members.text("type")? {
             Some(declared) => {
-                let declared = kind::declared(declared);
+                let declared = kind::parse_declared_type(declared);
                 let declared = declared.ok_or_else(|| ViewFault::UnknownType.at(&at_type))?;
                 Some(ColumnKind::of(declared))
             }
@@ -335,10 +338,10 @@ impl Reader<'_> {
             }
             None => found,
         };
-        if kind.zip(found).is_some_and(|(kind, found)| !kind.takes(found)) {
+        if kind.zip(found).is_some_and(|(kind, found)| !kind.accepts_kind(found)) {
             return Err(ViewFault::TypeDiffers.at(&at_type));
         }
-        let is_index = words(text) == [Word::Variable("rowIndex")];
+        let is_index = tokenize_path(text) == [PathToken::Variable("rowIndex")];
         let source = match shape.end {
             End::Other if is_index => Source::Index,
             End::Other => Source::Path(expression),
@@ -347,10 +350,10 @@ impl Reader<'_> {
         };
         let is_collection = members.flag("collection")?;
         let place = members.place().to_owned();
-        Ok((source, Draft { name: name.into(), kind, is_collection, is_index, place }))
+        Ok((source, PendingColumn { name: name.into(), kind, is_collection, is_index, place }))
     }
 
-    /// Reads a path that begins at items of a shape.
+    /// Parses a path whose input items have the given shape.
     fn expression(
         &mut self,
         text: &str,
@@ -360,17 +363,17 @@ impl Reader<'_> {
         let parse =
             |text: &str| Path::parse(text).map_err(|fault| ViewFault::from(fault).at(place));
         let written = parse(text)?;
-        let words = words(text);
-        let has_own = words.contains(&Word::Name("defineVariable"));
+        let words = tokenize_path(text);
+        let has_own = words.contains(&PathToken::Name("defineVariable"));
         let is_known = |name: &str| {
             has_own
                 || self.known.constants.iter().any(|(known, _)| *known == name)
-                || TAKEN.contains(&name)
+                || RESERVED_NAMES.contains(&name)
                 || name.starts_with("vs-")
                 || name.starts_with("ext-")
         };
         for word in &words {
-            if let Word::Variable(name) = word
+            if let PathToken::Variable(name) = word
                 && !is_known(name)
             {
                 return Err(ViewFault::UnknownConstant((*name).into()).at(place));
@@ -383,8 +386,8 @@ impl Reader<'_> {
             self.warnings.push(ViewFault::from(error).at(place));
         }
         let shape = self.known.shape(&words, this);
-        let has_index = words.contains(&Word::Variable("rowIndex"));
-        let (path, added) = match keys::of_each(text) {
+        let has_index = words.contains(&PathToken::Variable("rowIndex"));
+        let (path, added) = match keys::rewrite_per_item(text) {
             Some((text, added)) => (parse(&text)?, added),
             None => (written, Vec::new()),
         };

@@ -1,12 +1,12 @@
-//! The rows of one resource.
+//! Evaluates a view to produce the rows of one resource.
 
 use std::slice;
 
-use schema_r4::fhirpath::{Environment, Item, Node};
+use schema_fhir_r4::fhirpath::{Environment, Item, Node};
 use serde_json::Value;
 
-use super::cell::{of_column, weight};
-use super::constant::lent;
+use super::cell::{estimated_size, of_column};
+use super::constant::borrow_constant;
 use super::keys::original;
 use super::limits::{ROW_BYTES_MAX, ROWS_MAX};
 use super::select::{Cell, Origin, Part, Select, Source};
@@ -18,12 +18,12 @@ pub(super) fn rows(view: &View, resource: &Value) -> Result<Vec<Row>, ViewError>
     }
     let mut environment = Environment::new(resource);
     for (name, value) in &view.constants {
-        environment = environment.with_variable(name, vec![lent(value)]);
+        environment = environment.with_variable(name, vec![borrow_constant(value)]);
     }
     let run = Run { view, environment, bytes: Default::default() };
     let focus = Item::from(Node::resource(resource));
     for filter in &view.filters {
-        if !run.holds(filter, &focus)? {
+        if !run.matches_filter(filter, &focus)? {
             return Ok(Vec::new());
         }
     }
@@ -33,7 +33,7 @@ pub(super) fn rows(view: &View, resource: &Value) -> Result<Vec<Row>, ViewError>
 struct Run<'a> {
     view: &'a View,
     environment: Environment<'a>,
-    /// Bytes of the values that were made so far.
+    /// The total size, in bytes, of the values produced so far.
     bytes: std::cell::Cell<usize>,
 }
 
@@ -58,8 +58,8 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Whether a condition is true. One that gives nothing is not.
-    fn holds(&self, filter: &Expression, focus: &Item<'a>) -> Result<bool, ViewError> {
+    /// Returns whether a condition is true. An empty result is false.
+    fn matches_filter(&self, filter: &Expression, focus: &Item<'a>) -> Result<bool, ViewError> {
         let items = self.items(filter, focus, 0)?;
         match &items[..] {
             [] => Ok(false),
@@ -78,7 +78,7 @@ impl<'a> Run<'a> {
         index: usize,
     ) -> Result<Vec<Row>, ViewError> {
         let items = match &select.origin {
-            Origin::Same => return self.joined(select, focus, index),
+            Origin::Same => return self.rows_for_item(select, focus, index),
             Origin::Each(path) => self.items(path, focus, index)?,
             Origin::EachOr(path, blank) => {
                 let items = self.items(path, focus, index)?;
@@ -87,19 +87,18 @@ impl<'a> Run<'a> {
                 }
                 items
             }
-            Origin::Repeat(paths) => self.repeated(paths, focus, index)?,
+            Origin::Repeat(paths) => self.traverse_repeat(paths, focus, index)?,
         };
         let mut rows = Vec::new();
         for (index, item) in items.iter().enumerate() {
-            rows.extend(self.joined(select, item, index)?);
+            rows.extend(self.rows_for_item(select, item, index)?);
             self.check_count(rows.len())?;
         }
         Ok(rows)
     }
 
-    /// All that the paths lead to when they are followed from each item that they found, each item
-    /// before those that it leads to.
-    fn repeated(
+    /// Returns all items reachable by applying the paths recursively, in pre-order.
+    fn traverse_repeat(
         &self,
         paths: &[Expression],
         focus: &Item<'a>,
@@ -133,8 +132,9 @@ impl<'a> Run<'a> {
         value.map_err(|fault| fault.at(&path.place))
     }
 
-    /// The columns of one item, with every combination of the rows that the parts have for it.
-    fn joined(
+    /// Returns the cross join of one item's own columns with the rows of the nested selects and
+    /// unions.
+    fn rows_for_item(
         &self,
         select: &Select,
         focus: &Item<'a>,
@@ -143,7 +143,7 @@ impl<'a> Run<'a> {
         let mut own = Row::new();
         for cell in &select.cells {
             let value = self.value(cell, focus, index)?;
-            self.spend(weight(&value))?;
+            self.spend(estimated_size(&value))?;
             own.push(value);
         }
         let mut rows = vec![own];
@@ -159,18 +159,18 @@ impl<'a> Run<'a> {
                     found
                 }
             };
-            rows = self.combined(rows, found)?;
+            rows = self.cross_join(rows, found)?;
         }
         Ok(rows)
     }
 
-    fn combined(&self, mut rows: Vec<Row>, mut found: Vec<Row>) -> Result<Vec<Row>, ViewError> {
+    fn cross_join(&self, mut rows: Vec<Row>, mut found: Vec<Row>) -> Result<Vec<Row>, ViewError> {
         if let ([row], [other]) = (&mut rows[..], &mut found[..]) {
             row.append(other);
             return Ok(rows);
         }
         self.check_count(rows.len().saturating_mul(found.len()))?;
-        let bytes = |rows: &[Row]| rows.iter().flatten().map(weight).sum::<usize>();
+        let bytes = |rows: &[Row]| rows.iter().flatten().map(estimated_size).sum::<usize>();
         self.spend(bytes(&rows).saturating_mul(found.len()))?;
         self.spend(bytes(&found).saturating_mul(rows.len()))?;
         let pairs = rows.iter().flat_map(|row| found.iter().map(move |other| (row, other)));

@@ -1,8 +1,8 @@
-//! A select as it runs.
+//! The compiled form of a select.
 
 use super::{Expression, Row};
 
-/// Gives rows whose columns stand beside each other: its own, those of its parts, in order.
+/// A compiled select. Its rows contain its own columns followed by those of its parts, in order.
 #[derive(Debug, Clone)]
 pub(super) struct Select {
     pub(super) origin: Origin,
@@ -10,30 +10,30 @@ pub(super) struct Select {
     pub(super) parts: Vec<Part>,
 }
 
-/// The items that a select has rows for.
+/// The items over which a select iterates.
 #[derive(Debug, Clone)]
 pub(super) enum Origin {
-    /// The item of the select around it.
+    /// The current item of the enclosing select.
     Same,
     Each(Expression),
-    /// Each item, or this row when there is none.
+    /// Each item, or the given row if there are no items.
     EachOr(Expression, Row),
-    /// What is found by following paths again and again.
+    /// The items found by applying the paths recursively.
     Repeat(Vec<Expression>),
 }
 
-/// What is joined with the columns of a select.
+/// A nested select or union, which is joined with the columns of a select.
 #[derive(Debug, Clone)]
 pub(super) enum Part {
     Select(Select),
-    /// One after the other, all with the same columns.
+    /// The concatenated rows of several selects with the same columns.
     Union(Vec<Select>),
 }
 
 /// One value of a row.
 #[derive(Debug, Clone)]
 pub(super) struct Cell {
-    /// The place of its column in the view.
+    /// The index of its column in the view.
     pub(super) column: usize,
     pub(super) source: Source,
 }
@@ -44,8 +44,9 @@ pub(super) enum Source {
     /// `%rowIndex`
     Index,
     Path(Expression),
-    /// A path that gives a key, of which the column has the id.
+    /// A path that yields a key. The column contains the key's id.
     Key(Expression),
-    /// A path that joins texts. SQL on FHIR joins none to empty text, `FHIRPath` to nothing.
+    /// A path that ends in `join()`. For empty input, SQL on FHIR returns an empty string, whereas
+    /// `FHIRPath` returns an empty collection.
     Join(Expression),
 }

@@ -1,26 +1,26 @@
-//! What types the items of a path can have, as far as the definitions of FHIR say it without a
-//! resource. Where they do not, the answer is open, never a guess.
+//! Static type inference for paths, based on the FHIR definitions. If the definitions do not
+//! determine a type, it is left open (unknown) rather than guessed.
 
-use schema_r4::definitions::{TypeKind, type_definition};
+use schema_fhir_r4::definitions::{TypeKind, type_definition};
 
 use super::kind::{self, ColumnKind};
 use super::limits::SHAPE_NESTING_MAX;
-use super::words::Word;
+use super::tokens::PathToken;
 
-/// What is known of the items of a path.
+/// The inferred type information for the items of a path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Shape {
-    /// The FHIR types that they can have; nothing when that is open.
+    /// The possible FHIR types, or `None` if unknown.
     pub(super) types: Option<Vec<&'static str>>,
     pub(super) end: End,
 }
 
-/// What a path ends with, where that matters to its column.
+/// The final function of a path, if it affects the column's value.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum End {
     /// A key of a resource.
     Key,
-    /// `join()`, which makes text of nothing too.
+    /// `join()`, which yields a string even for empty input.
     Join,
     #[default]
     Other,
@@ -29,7 +29,7 @@ pub(super) enum End {
 impl Shape {
     pub(super) const OPEN: Self = Self { types: None, end: End::Other };
 
-    /// That of a path that leads to no element.
+    /// Returns the shape of a path that matches no element.
     pub(super) fn none() -> Self {
         Self { types: Some(Vec::new()), end: End::Other }
     }
@@ -38,13 +38,14 @@ impl Shape {
         Self { types: Some(vec![name]), end: End::Other }
     }
 
-    /// The shape behind a function that keeps items or leaves some out. Keys stay keys.
-    fn kept(&self) -> Self {
+    /// Returns the shape after a function that only passes through or filters items. Keys remain
+    /// keys.
+    fn after_filter(&self) -> Self {
         let end = if self.end == End::Key { End::Key } else { End::Other };
         Self { types: self.types.clone(), end }
     }
 
-    /// What either of two can be.
+    /// Returns the union of two shapes.
     pub(super) fn or(self, other: Self) -> Self {
         let types = self.types.zip(other.types).map(|(mut types, more)| {
             let more: Vec<_> = more.into_iter().filter(|one| !types.contains(one)).collect();
@@ -52,10 +53,10 @@ impl Shape {
             types
         });
         let end = if self.end == other.end { self.end } else { End::Other };
-        Self { types, end }.kept()
+        Self { types, end }.after_filter()
     }
 
-    /// The kind of a column of such items, when all have the same.
+    /// Returns the column kind for these items, if all their types have the same kind.
     pub(super) fn kind(&self) -> Option<ColumnKind> {
         let mut kinds = self.types.iter().flatten().map(|name| ColumnKind::of(name));
         let first = kinds.next()?;
@@ -63,16 +64,16 @@ impl Shape {
     }
 }
 
-/// What expressions of a definition can name.
-pub(super) struct Known<'v> {
+/// The names available to the expressions of a definition.
+pub(super) struct TypeContext<'v> {
     pub(super) resource: &'static str,
     /// The constants with their types.
     pub(super) constants: &'v [(&'v str, &'static str)],
 }
 
-/// How strongly an operator binds, weakest first.
+/// Operator precedence, lowest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Strength {
+enum Precedence {
     Logic,
     Union,
     Type,
@@ -80,62 +81,67 @@ enum Strength {
     Product,
 }
 
-fn strength(word: Word<'_>) -> Option<Strength> {
-    let (Word::Name(text) | Word::Sign(text)) = word else { return None };
+fn precedence(word: PathToken<'_>) -> Option<Precedence> {
+    let (PathToken::Name(text) | PathToken::Sign(text)) = word else { return None };
     Some(match text {
         "=" | "!=" | "~" | "!~" | "<" | ">" | "<=" | ">=" | "and" | "or" | "xor" | "implies"
-        | "in" | "contains" => Strength::Logic,
-        "|" => Strength::Union,
-        "is" | "as" => Strength::Type,
-        "+" | "-" | "&" => Strength::Sum,
-        "*" | "/" | "div" | "mod" => Strength::Product,
+        | "in" | "contains" => Precedence::Logic,
+        "|" => Precedence::Union,
+        "is" | "as" => Precedence::Type,
+        "+" | "-" | "&" => Precedence::Sum,
+        "*" | "/" | "div" | "mod" => Precedence::Product,
         _ => return None,
     })
 }
 
-/// How many parentheses and brackets are open behind a word.
-fn nested(depth: usize, word: Word<'_>) -> usize {
+/// Returns the bracket nesting depth after a token.
+fn depth_after(depth: usize, word: PathToken<'_>) -> usize {
     match word {
-        Word::Sign("(" | "[" | "{") => depth + 1,
-        Word::Sign(")" | "]" | "}") => depth.saturating_sub(1),
-        Word::Sign(_)
-        | Word::Name(_)
-        | Word::Variable(_)
-        | Word::Text
-        | Word::Number(_)
-        | Word::Moment(_) => depth,
+        PathToken::Sign("(" | "[" | "{") => depth + 1,
+        PathToken::Sign(")" | "]" | "}") => depth.saturating_sub(1),
+        PathToken::Sign(_)
+        | PathToken::Name(_)
+        | PathToken::Variable(_)
+        | PathToken::Text
+        | PathToken::Number(_)
+        | PathToken::Moment(_) => depth,
     }
 }
 
-/// The weakest operator outside of parentheses, the last of several.
-fn split<'w, 't>(words: &'w [Word<'t>]) -> Option<(&'w [Word<'t>], Word<'t>, &'w [Word<'t>])> {
+/// Splits at the last operator of the lowest precedence outside parentheses.
+fn split<'w, 't>(
+    words: &'w [PathToken<'t>],
+) -> Option<(&'w [PathToken<'t>], PathToken<'t>, &'w [PathToken<'t>])> {
     let (mut depth, mut found) = (0, None);
-    // An operator stands behind a value: what comes first, or behind a point, is a name or a sign.
+    // A binary operator must follow a value. A token at the start or after a dot is a name or a
+    // sign.
     let mut is_behind_value = false;
     for (place, word) in words.iter().enumerate() {
         let before = depth;
-        depth = nested(depth, *word);
+        depth = depth_after(depth, *word);
         if before > 0 || depth > 0 {
             is_behind_value = true;
             continue;
         }
-        let strength = strength(*word).filter(|_| is_behind_value);
+        let strength = precedence(*word).filter(|_| is_behind_value);
         if let Some(strength) = strength
             && found.is_none_or(|(weakest, _)| strength <= weakest)
         {
             found = Some((strength, place));
         }
-        is_behind_value = strength.is_none() && !matches!(word, Word::Sign(_));
+        is_behind_value = strength.is_none() && !matches!(word, PathToken::Sign(_));
     }
     let (_, place) = found?;
     Some((words.get(..place)?, *words.get(place)?, words.get(place + 1..)?))
 }
 
-/// What stands within the parentheses or brackets at the beginning, and what comes behind them.
-fn enclosed<'w, 't>(words: &'w [Word<'t>]) -> (&'w [Word<'t>], &'w [Word<'t>]) {
+/// Returns the tokens inside the leading parentheses or brackets, and the tokens after them.
+fn split_enclosed<'w, 't>(
+    words: &'w [PathToken<'t>],
+) -> (&'w [PathToken<'t>], &'w [PathToken<'t>]) {
     let mut depth = 0;
     let end = words.iter().position(|word| {
-        depth = nested(depth, *word);
+        depth = depth_after(depth, *word);
         depth == 0
     });
     let end = end.unwrap_or(words.len());
@@ -143,16 +149,16 @@ fn enclosed<'w, 't>(words: &'w [Word<'t>]) -> (&'w [Word<'t>], &'w [Word<'t>]) {
 }
 
 /// The arguments of a function.
-fn arguments<'w, 't>(words: &'w [Word<'t>]) -> Vec<&'w [Word<'t>]> {
+fn arguments<'w, 't>(words: &'w [PathToken<'t>]) -> Vec<&'w [PathToken<'t>]> {
     let mut depth = 0;
-    let is_comma = |word: &Word<'_>| {
-        depth = nested(depth, *word);
-        depth == 0 && *word == Word::Sign(",")
+    let is_comma = |word: &PathToken<'_>| {
+        depth = depth_after(depth, *word);
+        depth == 0 && *word == PathToken::Sign(",")
     };
     words.split(is_comma).collect()
 }
 
-/// What an expression begins at, and how many others stand around it.
+/// The input shape of an expression, and its nesting depth.
 #[derive(Clone, Copy)]
 struct Scope<'s> {
     this: &'s Shape,
@@ -165,13 +171,13 @@ impl<'s> Scope<'s> {
     }
 }
 
-impl Known<'_> {
-    /// The shape of an expression that begins at items of another.
-    pub(super) fn shape(&self, words: &[Word<'_>], this: &Shape) -> Shape {
+impl TypeContext<'_> {
+    /// Infers the shape of an expression whose input items have the shape `this`.
+    pub(super) fn shape(&self, words: &[PathToken<'_>], this: &Shape) -> Shape {
         self.expression(words, Scope { this, depth: 0 })
     }
 
-    fn expression(&self, words: &[Word<'_>], scope: Scope<'_>) -> Shape {
+    fn expression(&self, words: &[PathToken<'_>], scope: Scope<'_>) -> Shape {
         if scope.depth > SHAPE_NESTING_MAX {
             return Shape::OPEN;
         }
@@ -179,59 +185,64 @@ impl Known<'_> {
             return self.path(words, scope);
         };
         let side = |words| self.expression(words, scope.inner(scope.this));
-        match (strength(operator), operator) {
-            (Some(Strength::Logic), _) | (_, Word::Name("is")) => Shape::of("boolean"),
-            (Some(Strength::Union), _) => side(left).or(side(right)),
-            (_, Word::Name("as")) => named(right),
-            (_, Word::Sign("&")) => Shape::of("string"),
-            _ => computed(operator, &side(left), &side(right)),
+        match (precedence(operator), operator) {
+            (Some(Precedence::Logic), _) | (_, PathToken::Name("is")) => Shape::of("boolean"),
+            (Some(Precedence::Union), _) => side(left).or(side(right)),
+            (_, PathToken::Name("as")) => type_specifier_shape(right),
+            (_, PathToken::Sign("&")) => Shape::of("string"),
+            _ => arithmetic_result(operator, &side(left), &side(right)),
         }
     }
 
     /// A path without operators.
-    fn path(&self, words: &[Word<'_>], scope: Scope<'_>) -> Shape {
+    fn path(&self, words: &[PathToken<'_>], scope: Scope<'_>) -> Shape {
         let this = scope.this;
-        let signs = words.iter().take_while(|word| matches!(word, Word::Sign("-" | "+"))).count();
+        let signs =
+            words.iter().take_while(|word| matches!(word, PathToken::Sign("-" | "+"))).count();
         let words = words.get(signs..).unwrap_or_default();
         let (mut shape, mut rest) = match words {
-            [Word::Sign("("), ..] => {
-                let (inner, rest) = enclosed(words);
+            [PathToken::Sign("("), ..] => {
+                let (inner, rest) = split_enclosed(words);
                 (self.expression(inner, scope.inner(this)), rest)
             }
-            [Word::Number(_), Word::Name(_) | Word::Text, rest @ ..] => {
+            [PathToken::Number(_), PathToken::Name(_) | PathToken::Text, rest @ ..] => {
                 (Shape::of("Quantity"), rest)
             }
-            [Word::Number(digits), rest @ ..] => {
+            [PathToken::Number(digits), rest @ ..] => {
                 (Shape::of(if digits.contains('.') { "decimal" } else { "integer" }), rest)
             }
-            [Word::Text, rest @ ..] => (Shape::of("string"), rest),
-            [Word::Moment(text), rest @ ..] => {
+            [PathToken::Text, rest @ ..] => (Shape::of("string"), rest),
+            [PathToken::Moment(text), rest @ ..] => {
                 let date = if text.contains('T') { "dateTime" } else { "date" };
                 (Shape::of(if text.starts_with('T') { "time" } else { date }), rest)
             }
-            [Word::Variable(name), rest @ ..] => (self.variable(name), rest),
-            [Word::Name("$this"), rest @ ..] => (this.clone(), rest),
-            [Word::Name("$index"), rest @ ..] => (Shape::of("integer"), rest),
-            [Word::Name("$total") | Word::Sign(_), ..] | [] => return Shape::OPEN,
-            [Word::Name(name), Word::Sign("("), ..] => {
-                let (inner, rest) = enclosed(words.get(1..).unwrap_or_default());
-                (self.called(name, inner, this, scope), rest)
+            [PathToken::Variable(name), rest @ ..] => (self.variable(name), rest),
+            [PathToken::Name("$this"), rest @ ..] => (this.clone(), rest),
+            [PathToken::Name("$index"), rest @ ..] => (Shape::of("integer"), rest),
+            [PathToken::Name("$total") | PathToken::Sign(_), ..] | [] => return Shape::OPEN,
+            [PathToken::Name(name), PathToken::Sign("("), ..] => {
+                let (inner, rest) = split_enclosed(words.get(1..).unwrap_or_default());
+                (self.function_result(name, inner, this, scope), rest)
             }
-            [Word::Name("true" | "false"), rest @ ..] => (Shape::of("boolean"), rest),
-            // The name of the type of what is there changes nothing.
-            [Word::Name(name), rest @ ..] if this.types.iter().flatten().any(|of| of == name) => {
+            [PathToken::Name("true" | "false"), rest @ ..] => (Shape::of("boolean"), rest),
+            // A leading type name that matches the input type leaves the shape unchanged.
+            [PathToken::Name(name), rest @ ..]
+                if this.types.iter().flatten().any(|of| of == name) =>
+            {
                 (this.clone(), rest)
             }
-            [Word::Name(name), rest @ ..] => (member(this, name), rest),
+            [PathToken::Name(name), rest @ ..] => (member(this, name), rest),
         };
         loop {
             (shape, rest) = match rest {
-                [Word::Sign("["), ..] => (shape.kept(), enclosed(rest).1),
-                [Word::Sign("."), Word::Name(name), Word::Sign("("), ..] => {
-                    let (inner, after) = enclosed(rest.get(2..).unwrap_or_default());
-                    (self.called(name, inner, &shape, scope), after)
+                [PathToken::Sign("["), ..] => (shape.after_filter(), split_enclosed(rest).1),
+                [PathToken::Sign("."), PathToken::Name(name), PathToken::Sign("("), ..] => {
+                    let (inner, after) = split_enclosed(rest.get(2..).unwrap_or_default());
+                    (self.function_result(name, inner, &shape, scope), after)
                 }
-                [Word::Sign("."), Word::Name(name), rest @ ..] => (member(&shape, name), rest),
+                [PathToken::Sign("."), PathToken::Name(name), rest @ ..] => {
+                    (member(&shape, name), rest)
+                }
                 _ => return shape,
             };
         }
@@ -246,8 +257,14 @@ impl Known<'_> {
         }
     }
 
-    /// What a function gives that is called on items of a shape.
-    fn called(&self, name: &str, inner: &[Word<'_>], found: &Shape, scope: Scope<'_>) -> Shape {
+    /// Infers the result of calling a function on items of the given shape.
+    fn function_result(
+        &self,
+        name: &str,
+        inner: &[PathToken<'_>],
+        found: &Shape,
+        scope: Scope<'_>,
+    ) -> Shape {
         let argument = |place: usize, this: &Shape| match arguments(inner).get(place) {
             Some(words) => self.expression(words, Scope { this, depth: scope.depth + 1 }),
             None => Shape::OPEN,
@@ -255,15 +272,15 @@ impl Known<'_> {
         match name {
             "where" | "first" | "last" | "tail" | "skip" | "take" | "single" | "distinct"
             | "trace" | "exclude" | "intersect" | "sort" | "min" | "max" | "sum" | "abs"
-            | "getValue" => found.kept(),
-            // Half a unit beside a whole number is none.
+            | "getValue" => found.after_filter(),
+            // The boundary of an integer is half a unit away, so it is a decimal.
             "lowBoundary" | "highBoundary" => match found.kind() {
                 Some(ColumnKind::Integer) => Shape::of("decimal"),
-                _ => found.kept(),
+                _ => found.after_filter(),
             },
-            "select" => argument(0, found).kept(),
-            "ofType" | "as" => named(inner),
-            "union" | "combine" => found.kept().or(argument(0, scope.this)),
+            "select" => argument(0, found).after_filter(),
+            "ofType" | "as" => type_specifier_shape(inner),
+            "union" | "combine" => found.after_filter().or(argument(0, scope.this)),
             "iif" => argument(1, found).or(argument(2, found)),
             "extension" => Shape::of("Extension"),
             "exists" | "empty" | "all" | "not" | "is" | "hasValue" | "hasExtension" | "allTrue"
@@ -286,31 +303,32 @@ impl Known<'_> {
     }
 }
 
-/// The type that is named: `Quantity`, `FHIR.Quantity`, `System.String`.
-fn named(words: &[Word<'_>]) -> Shape {
+/// Returns the shape of a type specifier: `Quantity`, `FHIR.Quantity` or `System.String`.
+fn type_specifier_shape(words: &[PathToken<'_>]) -> Shape {
     match words {
-        [Word::Name("System"), Word::Sign("."), Word::Name(name), ..] => {
-            kind::declared(&format!("System.{name}")).map_or(Shape::OPEN, Shape::of)
+        [PathToken::Name("System"), PathToken::Sign("."), PathToken::Name(name), ..] => {
+            kind::parse_declared_type(&format!("System.{name}")).map_or(Shape::OPEN, Shape::of)
         }
-        [Word::Name("FHIR"), Word::Sign("."), Word::Name(name), ..] | [Word::Name(name), ..] => {
-            kind::declared(name).map_or(Shape::OPEN, Shape::of)
+        [PathToken::Name("FHIR"), PathToken::Sign("."), PathToken::Name(name), ..]
+        | [PathToken::Name(name), ..] => {
+            kind::parse_declared_type(name).map_or(Shape::OPEN, Shape::of)
         }
         _ => Shape::OPEN,
     }
 }
 
-/// The elements of a name.
+/// Returns the shape of the child elements with the given name.
 fn member(of: &Shape, name: &str) -> Shape {
     let Some(types) = &of.types else { return Shape::OPEN };
     let mut found = Shape::none();
     for definition in types.iter().map(|name| type_definition(name)) {
-        // What a primitive has besides its value, and the value itself, is left open.
+        // The children of a primitive, including its value, have an unknown type.
         let Some(definition) = definition.filter(|one| one.kind != TypeKind::Primitive) else {
             return Shape::OPEN;
         };
         let types = definition.element(name).map(|element| element.types.iter());
         let types: Vec<_> = types.into_iter().flatten().map(|one| one.name).collect();
-        // Any resource can lie there.
+        // The element can contain a resource of any type, so its shape is unknown.
         if types.contains(&"Resource") {
             return Shape::OPEN;
         }
@@ -319,14 +337,14 @@ fn member(of: &Shape, name: &str) -> Shape {
     found
 }
 
-/// What a sum or product is.
-fn computed(operator: Word<'_>, left: &Shape, right: &Shape) -> Shape {
+/// Infers the result of an arithmetic operation.
+fn arithmetic_result(operator: PathToken<'_>, left: &Shape, right: &Shape) -> Shape {
     let (Some(left), Some(right)) = (left.kind(), right.kind()) else { return Shape::OPEN };
     match (left, right) {
-        (ColumnKind::Integer, ColumnKind::Integer) if operator != Word::Sign("/") => {
+        (ColumnKind::Integer, ColumnKind::Integer) if operator != PathToken::Sign("/") => {
             Shape::of("integer")
         }
-        _ if ColumnKind::Decimal.takes(left) && ColumnKind::Decimal.takes(right) => {
+        _ if ColumnKind::Decimal.accepts_kind(left) && ColumnKind::Decimal.accepts_kind(right) => {
             Shape::of("decimal")
         }
         (ColumnKind::Text, ColumnKind::Text) => Shape::of("string"),

@@ -1,4 +1,4 @@
-//! Tables from resources, as outside definitions want them.
+//! Tests of the tables generated from resources against external specifications.
 
 mod omop;
 mod view;

@@ -1,5 +1,5 @@
-//! OMOP tables: single resources, whole sets judged by the official constraints, and the public
-//! corpus, where `MEDULLA_CORPUS` names it.
+//! Tests of the OMOP tables: single resources, complete sets checked against the official
+//! constraints, and the public corpus if `MEDULLA_CORPUS` is set.
 
 #![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
 
@@ -13,34 +13,34 @@ mod sets;
 mod visits;
 mod vocabulary;
 
-use schema_views::omop::{Context, Keys, Left, Mapped, Mapper, OmopRow, Reason};
+use schema_views::omop::{Context, Keys, Mapped, Mapper, OmopRow, Reason, SkippedRow};
 use serde_json::{Value, json};
 
 fn mapper() -> Mapper {
     Mapper::new(Keys::new(*b"a secret of ours"))
 }
 
-/// The rows of a resource alone.
+/// Maps a resource without any context.
 fn rows(resource: &Value) -> Mapped {
     mapper().rows(resource, &Context::default())
 }
 
-/// The only row of a resource alone.
+/// Maps a resource without any context and returns its only row.
 fn row(resource: &Value) -> OmopRow {
     let mapped = rows(resource);
     assert_eq!((mapped.rows.len(), &mapped.left[..]), (1, &[][..]), "{:?}", mapped.rows);
     mapped.rows.into_iter().next().unwrap()
 }
 
-/// What a resource that gives no row says.
+/// Returns the table and skip reason for a resource that produces no row.
 fn left(resource: &Value) -> (&'static str, Reason) {
     let mapped = rows(resource);
     assert_eq!((mapped.rows.len(), mapped.left.len()), (0, 1), "{:?}", mapped.rows);
-    let Left { table, reason } = mapped.left.into_iter().next().unwrap();
+    let SkippedRow { table, reason } = mapped.left.into_iter().next().unwrap();
     (table, reason)
 }
 
-/// These fields of a row.
+/// Returns the named fields of a row.
 fn fields<const N: usize>(row: &OmopRow, names: [&str; N]) -> Value {
     names.map(|name| row.get(name).clone()).into_iter().collect()
 }

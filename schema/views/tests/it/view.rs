@@ -1,5 +1,4 @@
-//! `ViewDefinition`s: reading them, their rows, the official tests, and the views that are built
-//! in.
+//! Tests of `ViewDefinition`s: parsing, rows, the official test suite and the built-in views.
 
 mod built_in;
 mod corpus;
@@ -11,7 +10,7 @@ use std::path::PathBuf;
 use schema_views::view::{Row, View, ViewError};
 use serde_json::Value;
 
-/// The folder of the public test sets, when there is one.
+/// Returns the folder of the public test sets, if it is configured.
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
 #[expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
 fn corpus() -> Option<PathBuf> {
@@ -22,7 +21,7 @@ fn corpus() -> Option<PathBuf> {
     folder
 }
 
-/// The rows of all resources, one after the other.
+/// Returns the concatenated rows of all resources.
 fn rows(definition: &Value, resources: &[Value]) -> Result<Vec<Row>, ViewError> {
     let view = View::read(definition)?;
     let mut rows = Vec::new();

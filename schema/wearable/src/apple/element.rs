@@ -1,19 +1,18 @@
-//! The elements right below the root, one after the other.
+//! Streams the direct children of the root element.
 
-use quick_xml::Reader;
-use quick_xml::XmlVersion;
 use quick_xml::events::{BytesStart, Event};
+use quick_xml::{Reader, XmlVersion};
 use schema_budget::{Budget, OverBudget};
-use schema_drafts::Refusal;
+use schema_conversion::Refusal;
 use schema_types::error_code::ErrorCode;
 
-use crate::left::Problem;
 use crate::limits::{ELEMENT_MEMORY_BYTES, XML_DEPTH_MAX};
+use crate::skipped::Problem;
 
-/// The root.
+/// The start of the root tag.
 pub(super) const ROOT: &str = "<HealthData";
 
-/// An element with what is in it; text is not used by this format.
+/// An element with its attributes and children. This format does not use text content.
 #[derive(Default)]
 pub(crate) struct Element {
     pub(crate) name: String,
@@ -22,7 +21,7 @@ pub(crate) struct Element {
 }
 
 impl Element {
-    /// An attribute; empty when there is none.
+    /// Returns an attribute's value, or an empty string if it is absent.
     pub(crate) fn attribute(&self, name: &str) -> &str {
         let found = self.attributes.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| value.as_str()).unwrap_or_default()
@@ -39,39 +38,40 @@ impl Element {
 /// The start of a record.
 const RECORD: &[u8] = b"<Record";
 
-/// Reads elements as they are asked for.
+/// Reads elements lazily.
 pub(super) struct Elements<'a> {
     reader: Reader<&'a [u8]>,
     budget: Budget,
 }
 
 impl<'a> Elements<'a> {
-    /// Begins within the root. Whatever stands before it is skipped: the rules that some versions
-    /// of iOS write there are no XML.
+    /// Starts reading inside the root element. Everything before it is skipped, because some iOS
+    /// versions write a DTD that is not well-formed.
     pub(super) fn new(text: &'a str) -> Result<Self, Refusal> {
         let unreadable = |reason: &str| Refusal::new(ErrorCode::FileUnreadable, "", reason);
         let root = text.find(ROOT).ok_or_else(|| unreadable("there is no element HealthData"))?;
         let mut reader = Reader::from_str(text.get(root..).unwrap_or_default());
         match reader.read_event() {
             Ok(Event::Start(_)) => Ok(Self { reader, budget: Budget::for_input(text.len()) }),
-            _ => Err(unreadable("HealthData has nothing in it")),
+            _ => Err(unreadable("the HealthData element is empty")),
         }
     }
 
-    /// The next one; `None`: the root ended.
+    /// Reads the next element. Returns `None` at the end of the root.
     pub(super) fn next_element(&mut self) -> Result<Option<Element>, Problem> {
         let mut open: Vec<Element> = Vec::new();
         loop {
             let event = match self.reader.read_event() {
                 Ok(event) => event,
-                // What is opened and never closed.
-                Err(quick_xml::Error::Syntax(_)) => return Err(self.cut()),
-                Err(_) => return Err(self.broken()),
+                // A syntax error means that a construct was opened but never closed, so it is
+                // reported as truncation.
+                Err(quick_xml::Error::Syntax(_)) => return Err(self.truncated_error()),
+                Err(_) => return Err(self.malformed_error()),
             };
             let closed = match event {
                 Event::Start(start) => {
                     if open.len() >= XML_DEPTH_MAX {
-                        return Err(self.broken());
+                        return Err(self.malformed_error());
                     }
                     open.push(self.element(&start)?);
                     continue;
@@ -81,7 +81,7 @@ impl<'a> Elements<'a> {
                     Some(element) => element,
                     None => return self.end().map(|()| None),
                 },
-                Event::Eof => return Err(self.cut()),
+                Event::Eof => return Err(self.truncated_error()),
                 Event::Text(_)
                 | Event::CData(_)
                 | Event::Comment(_)
@@ -98,9 +98,10 @@ impl<'a> Elements<'a> {
     }
 
     fn element(&mut self, start: &BytesStart<'_>) -> Result<Element, Problem> {
-        // After a quotation mark that is not closed, the tag runs on into the next records.
+        // Reject a tag that contains the start of another record. This happens when an unclosed
+        // quotation mark makes the tag extend into the following records.
         if start.windows(RECORD.len()).any(|bytes| bytes == RECORD) {
-            return Err(self.broken());
+            return Err(self.malformed_error());
         }
         let element = element(start);
         match self.budget.charge((2 + element.attributes.len()) * ELEMENT_MEMORY_BYTES) {
@@ -117,7 +118,9 @@ impl<'a> Elements<'a> {
         loop {
             match self.reader.read_event() {
                 Ok(Event::Eof) => return Ok(()),
-                Ok(Event::Start(_) | Event::Empty(_)) | Err(_) => return Err(self.broken()),
+                Ok(Event::Start(_) | Event::Empty(_)) | Err(_) => {
+                    return Err(self.malformed_error());
+                }
                 Ok(_) => {}
             }
         }
@@ -127,13 +130,13 @@ impl<'a> Elements<'a> {
         format!("byte {} of HealthData", self.reader.buffer_position())
     }
 
-    fn cut(&self) -> Problem {
-        let reason = "the export ends in the middle".to_owned();
+    fn truncated_error(&self) -> Problem {
+        let reason = "the export is truncated".to_owned();
         Problem { code: ErrorCode::FileCut, place: self.place(), reason }
     }
 
-    fn broken(&self) -> Problem {
-        let reason = "this is no XML from here on; what stands before it was read".to_owned();
+    fn malformed_error(&self) -> Problem {
+        let reason = "the XML is malformed from here on; the preceding content was read".to_owned();
         Problem { code: ErrorCode::FileUnreadable, place: self.place(), reason }
     }
 }
@@ -142,7 +145,7 @@ fn element(start: &BytesStart<'_>) -> Element {
     let mut attributes = start.attributes();
     let attributes = attributes.with_checks(false).flatten().map(|attribute| {
         let name = String::from_utf8_lossy(attribute.key.as_ref()).into_owned();
-        // An entity that XML does not have is left as it stands.
+        // An entity that XML does not predefine is left unchanged.
         let value = attribute.normalized_value(XmlVersion::Explicit1_0);
         let value = value.map_or_else(
             |_| String::from_utf8_lossy(&attribute.value).into_owned(),

@@ -1,31 +1,32 @@
-//! `Record`: one value of a type, at a time, by a device.
+//! `Record` elements: one value of a given type, time and device.
 
 use std::collections::BTreeMap;
 use std::str::FromStr as _;
 
 use chrono::{DateTime, FixedOffset, NaiveDate};
-use schema_drafts::json_without_gaps;
+use schema_conversion::strip_empty_json;
 use schema_types::Decimal;
 use serde_json::{Value, json};
 
 use super::element::Element;
 use super::{sleep, types};
 use crate::day::{Amount, Day, Sample};
-use crate::left::{Left, Problem};
-use crate::observation::{About, When, instant, observation, quantity};
-use crate::parts::{Maker, PartsOf};
+use crate::observation::{MeasurementContext, When, instant, observation, quantity};
+use crate::parts::{DeviceInfo, PersonPartsBuilder};
+use crate::skipped::{Problem, SkippedItems};
 use crate::unit::ucum;
 
 const QUANTITY: &str = "HKQuantityTypeIdentifier";
 const CATEGORY: &str = "HKCategoryTypeIdentifier";
 pub(super) const PRESSURE: &str = "HKQuantityTypeIdentifierBloodPressure";
 
-/// What belongs to one Observation, unless it is one of few values.
+/// The key by which values are grouped into one Observation. A group with only a few values gets
+/// one Observation per value instead.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     kind: String,
     unit: String,
-    maker: Maker,
+    maker: DeviceInfo,
     is_typed: bool,
     day: NaiveDate,
 }
@@ -34,35 +35,36 @@ struct Key {
 #[derive(Default)]
 pub(super) struct Records {
     days: BTreeMap<Key, Vec<Sample>>,
-    pressures: BTreeMap<(Maker, DateTime<FixedOffset>), [Option<Sample>; 2]>,
+    pressures: BTreeMap<(DeviceInfo, DateTime<FixedOffset>), [Option<Sample>; 2]>,
     nights: sleep::Nights,
-    events: Vec<(String, String, Maker, Sample)>,
-    left: Left,
+    events: Vec<(String, String, DeviceInfo, Sample)>,
+    left: SkippedItems,
 }
 
-/// A time as Apple writes it: `2026-01-05 07:50:00 +0100`.
+/// Parses a time in Apple's format: `2026-01-05 07:50:00 +0100`.
 pub(super) fn time(text: &str) -> Option<DateTime<FixedOffset>> {
     let text = text.trim();
     let apple = DateTime::parse_from_str(text, "%Y-%m-%d %H:%M:%S %z");
     apple.or_else(|_| DateTime::parse_from_rfc3339(text)).ok()
 }
 
-/// A number with its digits.
+/// Parses a number, preserving its digits.
 pub(super) fn number(text: &str) -> Option<Decimal> {
     let text = text.trim();
     Decimal::from_str(text).or_else(|_| Decimal::from_scientific(text)).ok()
 }
 
-/// What `device` says: `<<HKDevice: 0x..>, name:Apple Watch, manufacturer:Apple Inc., ...>`.
-pub(super) fn maker(element: &Element) -> Maker {
-    // Editors fold long values, and what stands between two fields is any blank.
+/// Parses the `device` attribute: `<<HKDevice: 0x..>, name:Apple Watch, manufacturer:Apple Inc.,
+/// ...>`.
+pub(super) fn parse_device(element: &Element) -> DeviceInfo {
+    // Editors wrap long values, so fields can be separated by any whitespace.
     let device = element.attribute("device").split_whitespace().collect::<Vec<_>>().join(" ");
     let of = |name: &str| {
         let (_, after) = device.split_once(&format!(", {name}:")).unwrap_or_default();
         let value = after.split(", ").next().unwrap_or_default();
         value.trim_end_matches('>').trim().to_owned()
     };
-    Maker {
+    DeviceInfo {
         name: element.attribute("sourceName").trim().to_owned(),
         manufacturer: of("manufacturer"),
         model: of("hardware"),
@@ -71,28 +73,28 @@ pub(super) fn maker(element: &Element) -> Maker {
 }
 
 impl Records {
-    pub(super) fn take(&mut self, element: &Element, place: String) {
-        if let Err(problem) = self.sort(element, &place) {
+    pub(super) fn add_record(&mut self, element: &Element, place: String) {
+        if let Err(problem) = self.classify_record(element, &place) {
             self.left.push(problem.within(&place));
         }
     }
 
-    fn sort(&mut self, element: &Element, place: &str) -> Result<(), Problem> {
+    fn classify_record(&mut self, element: &Element, place: &str) -> Result<(), Problem> {
         let kind = element.attribute("type");
         let read = |name| {
             let at = time(element.attribute(name));
-            at.ok_or_else(|| Problem::value(name, "is no time with a zone"))
+            at.ok_or_else(|| Problem::value(name, "is not a time with a time zone"))
         };
         let (start, end) = (read("startDate")?, read("endDate")?);
         if end < start {
             return Err(Problem::value("endDate", "is before startDate"));
         }
-        let maker = maker(element);
+        let maker = parse_device(element);
         let sample = |value| Sample { start, end, value, place: place.to_owned() };
         if let Some(event) = kind.strip_prefix(CATEGORY) {
             let value = element.attribute("value").to_owned();
             if event == "SleepAnalysis" {
-                return self.nights.take(&value, maker, sample(Decimal::ZERO));
+                return self.nights.add_stage(&value, maker, sample(Decimal::ZERO));
             }
             self.events.push((event.to_owned(), value, maker, sample(Decimal::ZERO)));
             return Ok(());
@@ -100,9 +102,9 @@ impl Records {
         let name = kind.strip_prefix(QUANTITY);
         let name = name.or_else(|| kind.strip_prefix("HKDataType"));
         let name = name.filter(|name| !name.is_empty());
-        let name = name.ok_or_else(|| Problem::kind("type", "is no type of Apple Health"))?;
+        let name = name.ok_or_else(|| Problem::kind("type", "is not an Apple Health type"))?;
         let value = number(element.attribute("value"));
-        let value = value.ok_or_else(|| Problem::value("value", "is no number"))?;
+        let value = value.ok_or_else(|| Problem::value("value", "is not a number"))?;
         let unit = ucum(element.attribute("unit"));
         let value = if unit == "%" { percent(value) } else { value };
         let is_typed = matches!(element.metadata("HKWasUserEntered"), "1" | "true");
@@ -120,7 +122,7 @@ impl Records {
         Ok(())
     }
 
-    pub(super) fn add(self, parts: &mut PartsOf) {
+    pub(super) fn add(self, parts: &mut PersonPartsBuilder) {
         for (key, samples) in self.days {
             let about = about(parts, &key.maker, key.is_typed);
             let (kind, code) = types::quantity(&key.kind, &key.unit);
@@ -147,21 +149,27 @@ impl Records {
             let own = format!("{CATEGORY}{name}");
             let more = json!({ "valueCodeableConcept": { "text": text } });
             let when = When::During(sample.start, sample.end);
-            let resource = observation(types::own(&own, None), "survey", &when, &about, more);
+            let resource =
+                observation(types::healthkit_concept(&own, None), "survey", &when, &about, more);
             let name = format!("{name}|{value}|{}|{}", maker.name, instant(sample.start));
             parts.push(&name, sample.place, resource);
         }
-        self.left.finish().into_iter().for_each(|left| parts.leave(left));
+        self.left.finish().into_iter().for_each(|left| parts.record_skipped(left));
     }
 }
 
-pub(super) fn about(parts: &mut PartsOf, maker: &Maker, is_typed: bool) -> About {
+pub(super) fn about(
+    parts: &mut PersonPartsBuilder,
+    maker: &DeviceInfo,
+    is_typed: bool,
+) -> MeasurementContext {
     let device = parts.device(maker);
     let method = if is_typed { "entered by the user" } else { "" };
-    About { subject: parts.owner.link.clone(), device, method }
+    MeasurementContext { subject: parts.owner.link.clone(), device, method }
 }
 
-/// Apple writes `0.97` with the unit `%`. The digits stay, the point moves.
+/// Converts a fraction to a percentage, preserving its digits. Apple writes `0.97` with the unit
+/// `%`.
 fn percent(value: Decimal) -> Decimal {
     if value > Decimal::ONE {
         return value;
@@ -173,10 +181,10 @@ fn percent(value: Decimal) -> Decimal {
     moved.unwrap_or_else(|| (value * Decimal::ONE_HUNDRED).normalize())
 }
 
-/// Both pressures of a measurement. Where one is missing, that is said.
+/// Adds a blood pressure with both components. A missing component gets a data-absent reason.
 fn add_pressure(
-    parts: &mut PartsOf,
-    maker: &Maker,
+    parts: &mut PersonPartsBuilder,
+    maker: &DeviceInfo,
     at: DateTime<FixedOffset>,
     pair: [Option<Sample>; 2],
 ) {
@@ -190,7 +198,7 @@ fn add_pressure(
     };
     let names = ["BloodPressureSystolic", "BloodPressureDiastolic"];
     let components: Vec<Value> = names.into_iter().zip(&pair).map(component).collect();
-    let more = json_without_gaps(json!({ "component": components }));
+    let more = strip_empty_json(json!({ "component": components }));
     let resource =
         observation(types::pressure(), "vital-signs", &When::During(at, at), &about, more);
     let name = format!("BloodPressure|{}|{}", maker.name, instant(at));
@@ -199,5 +207,5 @@ fn add_pressure(
 
 fn absent() -> Value {
     let system = "http://terminology.hl7.org/CodeSystem/data-absent-reason";
-    schema_drafts::concept(system, "unknown", "")
+    schema_conversion::concept(system, "unknown", "")
 }

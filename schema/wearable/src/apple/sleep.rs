@@ -1,20 +1,20 @@
-//! Nights: stages of sleep, added up from noon to noon.
+//! Sleep: stage durations summed per night, from noon to noon.
 
 use std::collections::BTreeMap;
 
 use chrono::{NaiveDate, TimeDelta};
-use schema_drafts::coding;
+use schema_conversion::coding;
 use schema_types::Decimal;
 use serde_json::{Value, json};
 
 use super::record::about;
 use super::types;
 use crate::day::Sample;
-use crate::left::Problem;
 use crate::observation::{LOINC, When, instant, observation, quantity};
-use crate::parts::{Maker, PartsOf};
+use crate::parts::{DeviceInfo, PersonPartsBuilder};
+use crate::skipped::Problem;
 
-/// A stage as Apple names it, whether somebody sleeps in it, and how it is shown.
+/// Each stage's Apple name, whether it is sleep, and its LOINC code and display text.
 const STAGES: [(&str, bool, (&str, &str)); 7] = [
     ("InBed", false, ("", "In bed")),
     ("Awake", false, ("", "Awake")),
@@ -28,19 +28,19 @@ const STAGES: [(&str, bool, (&str, &str)); 7] = [
 /// Stages by device and night.
 #[derive(Default)]
 pub(super) struct Nights {
-    stages: BTreeMap<(Maker, NaiveDate), Vec<(usize, Sample)>>,
+    stages: BTreeMap<(DeviceInfo, NaiveDate), Vec<(usize, Sample)>>,
 }
 
 impl Nights {
-    pub(super) fn take(
+    pub(super) fn add_stage(
         &mut self,
         value: &str,
-        maker: Maker,
+        maker: DeviceInfo,
         sample: Sample,
     ) -> Result<(), Problem> {
         let name = value.trim_start_matches("HKCategoryValueSleepAnalysis");
         let stage = STAGES.iter().position(|(known, ..)| *known == name);
-        let stage = stage.ok_or_else(|| Problem::value("value", "is no stage of sleep"))?;
+        let stage = stage.ok_or_else(|| Problem::value("value", "is not a sleep stage"))?;
         // A night belongs to the day on which it ends.
         let night = (sample.start + TimeDelta::hours(12)).date_naive();
         let stages = self.stages.entry((maker, night)).or_default();
@@ -50,7 +50,7 @@ impl Nights {
         Ok(())
     }
 
-    pub(super) fn add(self, parts: &mut PartsOf) {
+    pub(super) fn add(self, parts: &mut PersonPartsBuilder) {
         for ((maker, _), stages) in self.stages {
             let samples = || stages.iter().map(|(_, sample)| sample);
             let (Some(start), Some(end)) =
@@ -76,7 +76,7 @@ impl Nights {
                 }
                 components.push(json!({ "code": code, "valueQuantity": minutes(length) }));
             }
-            let sleep = types::own(
+            let sleep = types::healthkit_concept(
                 "HKCategoryTypeIdentifierSleepAnalysis",
                 Some(("93832-4", "Sleep duration")),
             );

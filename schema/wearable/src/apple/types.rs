@@ -1,22 +1,23 @@
-//! What Apple's types measure. A type that is not listed is kept under its own code.
+//! The catalogue of HealthKit types and their codes. An unlisted type is stored under its HealthKit
+//! code.
 
-use schema_drafts::coding;
+use schema_conversion::coding;
 use serde_json::{Value, json};
 
 use crate::day::Amount;
 use crate::observation::LOINC;
 
-/// The system of Apple's own names.
+/// The code system of HealthKit type identifiers.
 const HEALTHKIT: &str = "http://developer.apple.com/documentation/healthkit";
 
-/// What a quantity type measures.
+/// The definition of a quantity type.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Kind {
     /// The name after `HKQuantityTypeIdentifier`.
     name: &'static str,
     pub(super) amount: Amount,
     pub(super) category: &'static str,
-    /// What is counted, in UCUM, where the unit is `count`.
+    /// The UCUM annotation for the counted item, used if the unit is `count`.
     pub(super) counted: &'static str,
     /// LOINC codes with their displays.
     codes: &'static [(&'static str, &'static str)],
@@ -99,7 +100,7 @@ const KINDS: [Kind; 45] = [
 
 const PRESSURE: &str = "Blood pressure panel with all children optional";
 
-/// A quantity type with its code; `unit` is in UCUM.
+/// Returns the definition and code of a quantity type. `unit` is a UCUM code.
 pub(super) fn quantity(name: &str, unit: &str) -> (Kind, Value) {
     if name == "BloodGlucose" {
         let code = match unit {
@@ -109,7 +110,8 @@ pub(super) fn quantity(name: &str, unit: &str) -> (Kind, Value) {
         return (level("BloodGlucose", "laboratory", &[]), concept(&[code], name));
     }
     let known = KINDS.iter().find(|kind| kind.name == name).copied();
-    // Food is eaten in portions that add up; what Apple adds later may be anything.
+    // Unlisted dietary and distance types are cumulative. Other unlisted types are treated as
+    // levels.
     let is_eaten = name.starts_with("Dietary") || name.starts_with("Distance");
     let kind = known.unwrap_or(match is_eaten {
         true => sum("", "{count}", &[]),
@@ -126,7 +128,7 @@ fn concept(codes: &[(&str, &str)], name: &str) -> Value {
     json!({ "coding": codes, "text": words })
 }
 
-/// The words of a name: `AppleStandTime` is `Apple Stand Time`.
+/// Splits a camel-case name into words: `AppleStandTime` becomes `Apple Stand Time`.
 fn words(name: &str) -> String {
     let mut words = String::new();
     let mut was_small = false;
@@ -140,13 +142,13 @@ fn words(name: &str) -> String {
     words
 }
 
-/// The code of both pressures together.
+/// Returns the code of the blood pressure panel.
 pub(super) fn pressure() -> Value {
     json!({ "coding": [coding(LOINC, "85354-9", PRESSURE)] })
 }
 
-/// A code of Apple with one of LOINC, if there is one.
-pub(super) fn own(name: &str, loinc: Option<(&str, &str)>) -> Value {
+/// Returns a concept with the HealthKit code and, if given, a LOINC code.
+pub(super) fn healthkit_concept(name: &str, loinc: Option<(&str, &str)>) -> Value {
     let plain = name.trim_start_matches("HKCategoryTypeIdentifier").trim_start_matches("HK");
     let words = loinc.is_none().then(|| words(plain));
     let loinc = loinc.map(|(code, display)| coding(LOINC, code, display));

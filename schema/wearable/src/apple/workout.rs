@@ -1,35 +1,45 @@
-//! Workouts and the rings of a day; what else an export may have.
+//! Workouts, daily activity summaries (the activity rings) and other elements of an export.
 
 use chrono::NaiveDate;
 use schema_types::Decimal;
 use serde_json::{Value, json};
 
 use super::element::Element;
-use super::record::{about, maker, number, time};
+use super::record::{about, number, parse_device, time};
 use super::types;
-use crate::left::Problem;
-use crate::observation::{About, When, instant, observation, quantity};
-use crate::parts::PartsOf;
+use crate::observation::{MeasurementContext, When, instant, observation, quantity};
+use crate::parts::PersonPartsBuilder;
+use crate::skipped::Problem;
 use crate::unit::ucum;
 
 const EXERCISE: (&str, &str) = ("73985-4", "Exercise activity");
 const DURATION: (&str, &str) = ("55411-3", "Exercise duration");
 
-/// Adds what is no `Record`.
-pub(super) fn add(element: &Element, place: &str, parts: &mut PartsOf) -> Result<(), Problem> {
+/// Adds an element other than `Record`.
+pub(super) fn add(
+    element: &Element,
+    place: &str,
+    parts: &mut PersonPartsBuilder,
+) -> Result<(), Problem> {
     match element.name.as_str() {
         "Workout" => add_workout(element, place, parts),
         "ActivitySummary" => add_summary(element, place, parts),
-        "ClinicalRecord" => {
-            Err(Problem::kind("", "clinical records lie beside the export as FHIR: send those"))
-        }
-        name => Err(Problem::kind("", format!("{name} has no place here"))),
+        "ClinicalRecord" => Err(Problem::kind(
+            "",
+            "clinical records are FHIR files next to the export: send those files instead",
+        )),
+        name => Err(Problem::kind("", format!("the element {name} is not supported"))),
     }
 }
 
-fn add_workout(element: &Element, place: &str, parts: &mut PartsOf) -> Result<(), Problem> {
+fn add_workout(
+    element: &Element,
+    place: &str,
+    parts: &mut PersonPartsBuilder,
+) -> Result<(), Problem> {
     let read = |name| {
-        time(element.attribute(name)).ok_or_else(|| Problem::value(name, "is no time with a zone"))
+        time(element.attribute(name))
+            .ok_or_else(|| Problem::value(name, "is not a time with a time zone"))
     };
     let (start, end) = (read("startDate")?, read("endDate")?);
     if end < start {
@@ -38,10 +48,9 @@ fn add_workout(element: &Element, place: &str, parts: &mut PartsOf) -> Result<()
     let activity = element.attribute("workoutActivityType");
     let activity = activity.trim_start_matches("HKWorkoutActivityType");
     let mut components = Vec::new();
-    if let Some(duration) = measured(element, "duration", "durationUnit") {
-        components.push(
-            json!({ "code": types::own("duration", Some(DURATION)), "valueQuantity": duration }),
-        );
+    if let Some(duration) = quantity_attribute(element, "duration", "durationUnit") {
+        components.push(json!({ "code": types::healthkit_concept("duration", Some(DURATION)),
+                "valueQuantity": duration }));
     }
     let totals = [
         ("totalEnergyBurned", "totalEnergyBurnedUnit", "ActiveEnergyBurned"),
@@ -49,7 +58,7 @@ fn add_workout(element: &Element, place: &str, parts: &mut PartsOf) -> Result<()
     ];
     for (value, unit, kind) in totals {
         if let Some(quantity) =
-            measured(element, value, unit).filter(|one| one["value"] != json!(0))
+            quantity_attribute(element, value, unit).filter(|one| one["value"] != json!(0))
         {
             let (_, code) = types::quantity(kind, "");
             components.push(json!({ "code": code, "valueQuantity": quantity }));
@@ -62,32 +71,36 @@ fn add_workout(element: &Element, place: &str, parts: &mut PartsOf) -> Result<()
         for (name, words) in
             [("sum", ""), ("average", "average"), ("minimum", "minimum"), ("maximum", "maximum")]
         {
-            let Some(quantity) = measured(one, name, "unit") else { continue };
+            let Some(quantity) = quantity_attribute(one, name, "unit") else { continue };
             if !words.is_empty() {
                 code["text"] = json!(format!("{kind}, {words}"));
             }
             components.push(json!({ "code": code, "valueQuantity": quantity }));
         }
     }
-    let maker = maker(element);
+    let maker = parse_device(element);
     let about = about(parts, &maker, false);
     let more = json!({ "valueCodeableConcept": { "text": activity }, "component": components });
-    let code = types::own("HKWorkoutTypeIdentifier", Some(EXERCISE));
+    let code = types::healthkit_concept("HKWorkoutTypeIdentifier", Some(EXERCISE));
     let resource = observation(code, "activity", &When::During(start, end), &about, more);
     let name = format!("Workout|{activity}|{}|{}", maker.name, instant(start));
     parts.push(&name, place.to_owned(), resource);
     Ok(())
 }
 
-fn measured(element: &Element, value: &str, unit: &str) -> Option<Value> {
+fn quantity_attribute(element: &Element, value: &str, unit: &str) -> Option<Value> {
     Some(quantity(number(element.attribute(value))?, &ucum(element.attribute(unit))))
 }
 
-/// What the watch says of a day: phone and watch are one in it.
-fn add_summary(element: &Element, place: &str, parts: &mut PartsOf) -> Result<(), Problem> {
+/// Adds a daily activity summary, which combines the data of phone and watch.
+fn add_summary(
+    element: &Element,
+    place: &str,
+    parts: &mut PersonPartsBuilder,
+) -> Result<(), Problem> {
     let day = element.attribute("dateComponents").trim();
     if NaiveDate::parse_from_str(day, "%Y-%m-%d").is_err() {
-        return Err(Problem::value("dateComponents", "is no date"));
+        return Err(Problem::value("dateComponents", "is not a date"));
     }
     let energy = ucum(element.attribute("activeEnergyBurnedUnit"));
     let members = [
@@ -100,16 +113,17 @@ fn add_summary(element: &Element, place: &str, parts: &mut PartsOf) -> Result<()
     for (name, unit, words) in members {
         let value = number(element.attribute(name));
         let Some(value) = value.filter(|value| *value != Decimal::ZERO) else { continue };
-        let mut code = types::own(name, None);
+        let mut code = types::healthkit_concept(name, None);
         code["text"] = json!(words);
         components.push(json!({ "code": code, "valueQuantity": quantity(value, unit) }));
     }
-    // Days before somebody had a watch are there too, with nothing in them.
+    // Skip empty summaries, which the export contains for days before the user had a watch.
     if components.is_empty() {
         return Ok(());
     }
-    let about = About { subject: parts.owner.link.clone(), ..About::default() };
-    let code = types::own("HKActivitySummary", None);
+    let about =
+        MeasurementContext { subject: parts.owner.link.clone(), ..MeasurementContext::default() };
+    let code = types::healthkit_concept("HKActivitySummary", None);
     let when = When::At(day.to_owned());
     let more = json!({ "component": components });
     let resource = observation(code, "activity", &when, &about, more);

@@ -1,28 +1,28 @@
-//! Dates and times as tables have them after people saved them.
+//! Parses dates and times in tables that may have been reformatted by a spreadsheet.
 
 use std::collections::BTreeSet;
 
 use chrono::{NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike as _};
 
-/// How a table writes its times.
+/// The date and time format of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Clock {
     /// Whether the day comes before the month.
     is_day_first: bool,
-    /// Whether hours come twice a day because AM and PM were lost.
+    /// Whether hours occur twice a day because the AM/PM distinction was lost.
     pub(super) has_lost_halves: bool,
 }
 
-/// What a time is written of.
-struct Written<'a> {
+/// The components of a timestamp's text.
+struct TimestampParts<'a> {
     date: [u32; 3],
     separator: char,
     time: &'a str,
 }
 
 impl Clock {
-    /// Looks at all times: a number above 12 is a day, whatever its place. Where every date could
-    /// be either, the month comes first, as Fitbit writes it.
+    /// Detects the format from all timestamps. A number above 12 must be a day. If every date is
+    /// ambiguous, the month comes first, as Fitbit writes it.
     pub(super) fn of(times: impl Iterator<Item = (usize, String)>) -> Self {
         let (mut is_day_first, mut comes_again, mut has_afternoon) = (false, false, false);
         let (mut day, mut seen) = ((0, String::new()), BTreeSet::new());
@@ -37,14 +37,14 @@ impl Clock {
                 seen.clear();
             }
             has_afternoon |= clock.ends_with("PM") && !clock.starts_with("12");
-            // Tables of days have midnight in each row.
+            // Daily tables have midnight in every row, which does not count as a repeated hour.
             let is_within = clock.ends_with('M') && !clock.starts_with("12:00");
             comes_again |= is_within && !seen.insert(clock);
         }
         Self { is_day_first, has_lost_halves: comes_again && !has_afternoon }
     }
 
-    /// A time; a date alone is its midnight.
+    /// Parses a timestamp. A date without a time means midnight.
     pub(super) fn read(self, text: String) -> Option<NaiveDateTime> {
         let written = split(&text)?;
         let [first, second, third] = written.date;
@@ -66,24 +66,24 @@ impl Clock {
     }
 }
 
-fn split(text: &str) -> Option<Written<'_>> {
+fn split(text: &str) -> Option<TimestampParts<'_>> {
     let text = text.trim();
     let (date, time) = text.split_once([' ', 'T']).unwrap_or((text, ""));
     let separator = date.chars().find(|letter| !letter.is_ascii_digit())?;
     let mut numbers = date.split(separator).map(|number| number.parse::<u32>().ok());
     let date = [numbers.next()??, numbers.next()??, numbers.next()??];
     let is_date = numbers.next().is_none() && matches!(separator, '/' | '-' | '.');
-    is_date.then_some(Written { date, separator, time })
+    is_date.then_some(TimestampParts { date, separator, time })
 }
 
-/// Gives hours their half of the day by the order of the rows.
+/// Restores AM and PM from the order of the rows.
 #[derive(Debug, Default)]
-pub(super) struct Halves {
+pub(super) struct MeridiemTracker {
     last: Option<NaiveDateTime>,
     is_afternoon: bool,
 }
 
-impl Halves {
+impl MeridiemTracker {
     pub(super) fn next(&mut self, at: NaiveDateTime) -> NaiveDateTime {
         let (_, hour) = at.hour12();
         let morning = at.date().and_time(at.time().with_hour(hour % 12).unwrap_or(at.time()));
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_are_read_in_their_spellings() {
+    fn parses_common_date_formats() {
         assert_eq!(read(&["4/12/16"]), ["2016-04-12 00:00:00"], "the month comes first");
         assert_eq!(
             read(&["04/05/2016", "13/05/2016 7:05"]),
@@ -124,12 +124,12 @@ mod tests {
     }
 
     #[test]
-    fn lost_halves_of_a_day_are_told_by_the_order() {
+    fn lost_am_pm_is_inferred_from_row_order() {
         let hours = ["12:00 PM", "1:00 AM", "11:00 AM", "12:00 PM", "1:00 AM"];
         let times: Vec<String> = hours.iter().map(|hour| format!("04/12/16 {hour}")).collect();
         let clock = Clock::of(times.iter().map(|time| (0, time.clone())));
         assert!(clock.has_lost_halves);
-        let mut halves = Halves::default();
+        let mut halves = MeridiemTracker::default();
         let read = times.into_iter().map(|time| halves.next(clock.read(time).unwrap()).hour());
         assert_eq!(read.collect::<Vec<_>>(), [0, 1, 11, 12, 13]);
         let whole = ["4/12/16 1:00 AM", "4/12/16 1:00 AM", "4/12/16 1:00 PM"];

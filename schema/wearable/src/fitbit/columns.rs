@@ -1,16 +1,16 @@
-//! What the columns of a table mean.
+//! The roles of a table's columns.
 
 use chrono::TimeDelta;
-use schema_drafts::coding;
+use schema_conversion::coding;
 use serde_json::{Value, json};
 
 use crate::day::Amount;
 use crate::observation::LOINC;
 
-/// The system of Fitbit's own names.
+/// The code system of Fitbit's metric names.
 pub(super) const FITBIT: &str = "urn:medulla:fitbit";
 
-/// What is measured more than once a day.
+/// A metric that is measured more than once a day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     Steps,
@@ -26,7 +26,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// Fitbit's name, the unit, the category, and code and display of LOINC.
+    /// Returns Fitbit's name, the unit, the category, and the LOINC code and display text.
     const fn facts(
         self,
     ) -> (&'static str, &'static str, &'static str, (&'static str, &'static str)) {
@@ -86,7 +86,7 @@ impl Kind {
     }
 }
 
-/// What a row covers.
+/// The time span that a row covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Span {
     Day,
@@ -101,7 +101,7 @@ pub(super) struct ValueColumn {
     pub(super) column: usize,
     pub(super) name: String,
     pub(super) kind: Kind,
-    /// In tables with a column for each minute of an hour.
+    /// The minute within the hour, for tables with one column per minute.
     pub(super) minute: i64,
 }
 
@@ -109,16 +109,16 @@ pub(super) struct ValueColumn {
 #[derive(Debug)]
 pub(super) struct Columns {
     pub(super) user: usize,
-    /// Date, and time where it has a column of its own.
+    /// The index of the date column, and of the time column if it is separate.
     when: (usize, Option<usize>),
     pub(super) span: Span,
     pub(super) values: Vec<ValueColumn>,
-    /// All names, as they are compared.
+    /// All column names, normalised for comparison.
     pub(super) names: Vec<String>,
 }
 
 impl Columns {
-    /// `None`: it is no table of Fitbit.
+    /// Identifies the columns. Returns `None` if this is not a Fitbit table.
     pub(super) fn of(names: &csv::StringRecord) -> Option<Self> {
         let plain = |name: &str| name.to_ascii_lowercase().replace([' ', '_', '"', '\u{feff}'], "");
         let names: Vec<String> = names.iter().map(plain).collect();
@@ -130,7 +130,7 @@ impl Columns {
             (None, Some(hour), _) => ((hour, None), Span::Hour),
             (_, _, Some(minute)) => ((minute, None), Span::Minute),
             (Some(day), None, None) => ((day, None), Span::Day),
-            // Stages of sleep are a minute long; a heart rate and a weight are of an instant.
+            // Sleep stages last one minute; heart rates and weights are instantaneous.
             (None, None, None) => match (at("date"), at("time")) {
                 (Some(date), _) if at("value").is_some() => ((date, None), Span::Minute),
                 (Some(date), _) => ((date, None), Span::Instant),
@@ -153,7 +153,7 @@ impl Columns {
         let at = |column| row.get(column).unwrap_or_default();
         match self.when {
             (date, None) => at(date).to_owned(),
-            // Some tables have the date in both.
+            // Some tables repeat the date in the time column.
             (_, Some(time)) if at(time).contains(['/', '-', '.']) => at(time).to_owned(),
             (date, Some(time)) => format!("{} {}", at(date), at(time)),
         }
@@ -163,7 +163,7 @@ impl Columns {
         self.names.get(self.when.0).map(String::as_str).unwrap_or_default()
     }
 
-    /// How long a value lasted.
+    /// Returns the duration that a value covers.
     pub(super) fn span_of(&self, value: &ValueColumn) -> TimeDelta {
         let is_minute = value.name.ends_with(|letter: char| letter.is_ascii_digit());
         match self.span {

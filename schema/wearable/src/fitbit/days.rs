@@ -1,17 +1,17 @@
 //! Tables with a row for each day.
 
 use chrono::NaiveDate;
-use schema_drafts::coding;
+use schema_conversion::coding;
 use schema_types::Decimal;
 use serde_json::{Value, json};
 
 use super::columns::{Columns, FITBIT};
 use super::number_of;
-use crate::left::Problem;
-use crate::observation::{About, LOINC, When, observation, quantity};
-use crate::parts::PartsOf;
+use crate::observation::{LOINC, MeasurementContext, When, observation, quantity};
+use crate::parts::PersonPartsBuilder;
+use crate::skipped::Problem;
 
-/// Column, unit, and code and display of LOINC, of what is an Observation of its own.
+/// The totals that each become an Observation: column, unit, and LOINC code and display text.
 const TOTALS: [(&str, &str, (&str, &str)); 6] = [
     ("totalsteps", "{steps}", ("41950-7", "Number of steps in 24 hour Measured")),
     ("steptotal", "{steps}", ("41950-7", "Number of steps in 24 hour Measured")),
@@ -21,7 +21,7 @@ const TOTALS: [(&str, &str, (&str, &str)); 6] = [
     ("totaltimeinbed", "min", ("", "Time in bed")),
 ];
 
-/// What belongs together: how long and how far somebody moved, by effort.
+/// Activity time and distance by intensity, which become the components of one Observation.
 const EFFORT: [(&str, &str, &str); 10] = [
     ("sedentaryminutes", "min", "Sedentary"),
     ("lightlyactiveminutes", "min", "Lightly active"),
@@ -35,11 +35,13 @@ const EFFORT: [(&str, &str, &str); 10] = [
     ("loggedactivitiesdistance", "km", "Distance of logged activities"),
 ];
 
-/// Adds what a row says of a day.
+/// Adds the Observations for a daily row.
 pub(super) fn add(
-    parts: &mut PartsOf,
-    about: &About,
-    (columns, row, place): (&Columns, &csv::StringRecord, &str),
+    parts: &mut PersonPartsBuilder,
+    about: &MeasurementContext,
+    columns: &Columns,
+    row: &csv::StringRecord,
+    place: &str,
     day: NaiveDate,
 ) -> Vec<Problem> {
     let mut problems = Vec::new();
@@ -48,7 +50,7 @@ pub(super) fn add(
         let text = row.get(column).filter(|text| !text.is_empty())?;
         let number = number_of(text);
         if number.is_none() {
-            problems.push(Problem::value(name, "is no number"));
+            problems.push(Problem::value(name, "is not a number"));
         }
         number
     };

@@ -1,21 +1,21 @@
-//! Measurements of a message as Observations.
+//! Converts the measurements in a message to Observations.
 
-use schema_drafts::{coding, concept, json_without_gaps};
+use schema_conversion::{coding, concept, strip_empty_json};
 use schema_types::Decimal;
 use serde_json::{Map, Value, json};
 
-use super::names::{HOUSEKEEPING, plain};
-use crate::left::Problem;
+use super::names::{HOUSEKEEPING, normalise_name};
 use crate::observation::{LOINC, quantity};
+use crate::skipped::Problem;
 
 const MDC: &str = "urn:iso:std:iso:11073:10101";
 const CATEGORIES: &str = "http://terminology.hl7.org/CodeSystem/observation-category";
-/// The reason for which the value of a sensor that is off is left out.
+/// The skip reason for the value of a sensor that is off.
 pub(super) const SENSOR_OFF: &str = "the sensor measured nothing";
 const UNKNOWN: &str = "the name of the measurement is not recognised";
 const ABSENT: &str = "http://terminology.hl7.org/CodeSystem/data-absent-reason";
 
-/// What a name means.
+/// The definition of a measurement and the names by which it is sent.
 struct Kind {
     names: &'static [&'static str],
     group: Group,
@@ -26,7 +26,7 @@ struct Kind {
     mdc: (&'static str, &'static str),
 }
 
-/// What goes into one Observation.
+/// How measurements are grouped into Observations.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Group {
     Alone(&'static str),
@@ -165,35 +165,37 @@ impl Kind {
     }
 }
 
-/// What was found in a message.
+/// The Observations and problems found in a message.
 #[derive(Default)]
 pub(super) struct Found {
     pub(super) observations: Vec<Value>,
     pub(super) problems: Vec<Problem>,
 }
 
-/// What a sensor says.
+/// A sensor reading.
 enum Reading {
     Measured(Decimal),
     Off,
 }
 
-/// The Observations of the measurements of one moment.
+/// Converts measurements taken at the same time to Observations.
 pub(super) fn observations(values: &Map<String, Value>, at: Option<&str>) -> Found {
     let mut found = Found::default();
     let (mut pressures, mut pump) = (Vec::new(), Vec::new());
     let (mut is_pressure, mut words) = (false, Vec::new());
-    for (name, value) in flat(values) {
-        let Some(kind) = KINDS.iter().find(|kind| kind.names.contains(&plain(&name).as_str()))
+    for (name, value) in flatten_members(values) {
+        let Some(kind) =
+            KINDS.iter().find(|kind| kind.names.contains(&normalise_name(&name).as_str()))
         else {
             match value {
                 Value::String(text) if !text.trim().is_empty() => words.push((name, text.clone())),
-                Value::Number(_) if HOUSEKEEPING.contains(&plain(&name).as_str()) => {}
+                Value::Number(_) if HOUSEKEEPING.contains(&normalise_name(&name).as_str()) => {}
                 Value::Number(_) => found.problems.push(Problem::kind(name, UNKNOWN)),
                 Value::Array(_) | Value::Object(_) if has_number(value) => {
                     found.problems.push(Problem::kind(name, UNKNOWN));
                 }
-                // What is empty, true or false describes the device.
+                // Empty and Boolean values describe the device, not the patient, so they are
+                // ignored.
                 Value::Null
                 | Value::Bool(_)
                 | Value::String(_)
@@ -234,7 +236,8 @@ pub(super) fn observations(values: &Map<String, Value>, at: Option<&str>) -> Fou
         let panel = json!({ "code": { "text": "Infusion pump" }, "component": pump });
         found.observations.push(observation("therapy", panel, at));
     } else if let [Value::Object(only)] = found.observations.as_mut_slice() {
-        // Words beside one value explain it, such as whether somebody had eaten.
+        // Text members next to a single value qualify it, for example whether the patient had
+        // eaten.
         let words: Vec<Value> = words.collect();
         if !words.is_empty() && !only.contains_key("component") {
             only.insert("component".to_owned(), json!(words));
@@ -244,8 +247,8 @@ pub(super) fn observations(values: &Map<String, Value>, at: Option<&str>) -> Fou
 }
 
 /// Whether a name is that of a measurement.
-pub(super) fn is_known(name: &str) -> bool {
-    let name = plain(name);
+pub(super) fn is_measurement_name(name: &str) -> bool {
+    let name = normalise_name(name);
     KINDS.iter().any(|kind| kind.names.contains(&name.as_str()))
 }
 
@@ -260,8 +263,8 @@ fn has_number(value: &Value) -> bool {
     }
 }
 
-/// Members of members too: `nibp.sys`.
-fn flat(values: &Map<String, Value>) -> Vec<(String, &Value)> {
+/// Flattens nested members, such as `nibp.sys`.
+fn flatten_members(values: &Map<String, Value>) -> Vec<(String, &Value)> {
     let mut flat = Vec::new();
     for (name, value) in values {
         match value {
@@ -280,12 +283,13 @@ fn flat(values: &Map<String, Value>) -> Vec<(String, &Value)> {
     }
     let of_known = |name: &String| {
         let last = name.rsplit('.').next().unwrap_or(name);
-        if is_known(name) { name.clone() } else { last.to_owned() }
+        if is_measurement_name(name) { name.clone() } else { last.to_owned() }
     };
     flat.into_iter().map(|(name, value)| (of_known(&name), value)).collect()
 }
 
-/// None of these measures can be below zero, and 16 or 32 bits full of ones are no value.
+/// Classifies a value. Negative numbers and maximum-integer sentinels, such as all ones in 16 or 32
+/// bits, mean that the sensor is off.
 fn reading(value: &Value) -> Reading {
     const FULL: [i64; 6] = [32_767, 65_535, 8_388_607, 16_777_215, 2_147_483_647, 4_294_967_295];
     let is_measured = |number: &Decimal| {
@@ -324,5 +328,5 @@ fn observation(category: &str, part: Value, at: Option<&str>) -> Value {
     if let (Value::Object(resource), Value::Object(part)) = (&mut resource, part) {
         resource.extend(part);
     }
-    json_without_gaps(resource)
+    strip_empty_json(resource)
 }

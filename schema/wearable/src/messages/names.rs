@@ -1,5 +1,5 @@
-//! The names that gateways give to the same things. They are compared without case, spaces and
-//! punctuation.
+//! The member names that different gateways use for the same fields. Comparison ignores case,
+//! spaces and punctuation.
 
 use serde_json::{Map, Value};
 
@@ -38,7 +38,8 @@ pub(super) const VALUES: [&str; 9] = [
     "data",
     "metrics",
 ];
-/// Record numbers first: another member may hold a name or the gateway's own id.
+/// Member names that identify the patient. Record numbers come first, because the other members may
+/// contain a name or the gateway's own id.
 pub(super) const PATIENTS: [&str; 8] = [
     "mrn",
     "patientmrn",
@@ -49,7 +50,7 @@ pub(super) const PATIENTS: [&str; 8] = [
     "subject",
     "subjectid",
 ];
-/// Objects that hold the members which describe a message.
+/// Envelope objects, whose members describe a message.
 pub(super) const ENVELOPES: [&str; 5] = ["header", "headers", "meta", "metadata", "context"];
 pub(super) const RESULTS: [&str; 2] = ["value", "val"];
 /// Numbers that describe the gateway or its connection.
@@ -73,16 +74,16 @@ pub(super) const HOUSEKEEPING: [&str; 16] = [
 ];
 pub(super) const KINDS: [&str; 6] = ["name", "code", "type", "metric", "kind", "parameter"];
 
-/// A name as it is compared.
-pub(super) fn plain(name: &str) -> String {
+/// Normalises a name for comparison.
+pub(super) fn normalise_name(name: &str) -> String {
     let letters = name.chars().filter(|letter| letter.is_alphanumeric());
     letters.flat_map(char::to_lowercase).collect()
 }
 
-/// The member with the first of the names.
+/// Returns the member that matches the earliest entry of `names`.
 pub(super) fn first<'a>(members: &'a Map<String, Value>, names: &[&str]) -> Option<&'a Value> {
     names.iter().find_map(|wanted| {
-        members.iter().find(|(name, _)| plain(name) == *wanted).map(|(_, value)| value)
+        members.iter().find(|(name, _)| normalise_name(name) == *wanted).map(|(_, value)| value)
     })
 }
 
@@ -94,16 +95,16 @@ pub(super) fn time(members: &Map<String, Value>) -> Option<&Value> {
 
 /// Whether a member that is not among [`TIMES`] is named like a time, such as `eventTime`.
 fn is_like_time(name: &str) -> bool {
-    let name = plain(name);
+    let name = normalise_name(name);
     let is_dated = ["time", "timestamp", "date", "utc"].iter().any(|end| name.ends_with(end));
     let is_measured = ["measure", "effective", "event", "sample", "observ", "record", "captur"];
     let is_measured = is_measured.iter().any(|start| name.starts_with(start));
     name.starts_with("timestamp") || is_measured && (is_dated || name.ends_with("at"))
 }
 
-/// Whether a member says something of the message, not of a patient.
+/// Returns whether a member is message metadata rather than patient data.
 pub(super) fn describes_message(name: &str) -> bool {
-    let name = plain(name);
+    let name = normalise_name(name);
     let lists: [&[&str]; 6] = [&DEVICES, &SEQUENCES, &TIMES, &BATTERIES, &PATIENTS, &ENVELOPES];
     lists.iter().any(|list| list.contains(&name.as_str())) || is_like_time(&name)
 }

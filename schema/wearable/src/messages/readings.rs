@@ -8,8 +8,8 @@ use schema_types::time::Timestamp;
 use serde_json::{Map, Value};
 
 use super::{measurement, names};
-use crate::left::Problem;
 use crate::limits::{MEASUREMENTS_MAX, NAME_BYTES_MAX, READING_DEPTH_MAX};
+use crate::skipped::Problem;
 
 /// The members that describe a reading.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(super) struct Header {
     pub(super) patient: Option<String>,
 }
 
-/// The readings of a message in its order, and the parts that could not be read.
+/// The readings of a message in order, and the parts that could not be read.
 #[derive(Default)]
 pub(super) struct Readings {
     pub(super) found: Vec<(Header, Map<String, Value>)>,
@@ -33,8 +33,8 @@ impl Header {
         self.device.iter().chain(&self.patient).any(|name| name.len() > NAME_BYTES_MAX)
     }
 
-    /// The header of an object, with the values of `self` where it specifies none. The `id` of a
-    /// nested object is its own and not the device's.
+    /// Returns the header of an object, inheriting from `self` the values that it does not specify.
+    /// The `id` of a nested object identifies that object, not the device.
     fn within(&self, members: &Map<String, Value>, depth: usize) -> Result<Self, Problem> {
         let devices = names::DEVICES.iter().copied().filter(|name| depth == 0 || *name != "id");
         let text = |names: &[&str]| {
@@ -44,8 +44,9 @@ impl Header {
         let sequence = names::first(members, &names::SEQUENCES)
             .and_then(|number| number.as_u64().or_else(|| number.as_str()?.trim().parse().ok()));
         let time = names::time(members).filter(|time| !time.is_null());
-        let time =
-            time.map(|time| timestamp(time).ok_or_else(|| Problem::value("time", "is no time")));
+        let time = time.map(|time| {
+            timestamp(time).ok_or_else(|| Problem::value("time", "is not a valid time"))
+        });
         let battery = names::first(members, &names::BATTERIES).and_then(Value::as_f64);
         let battery = battery.filter(|percent| (0.0..=100.0).contains(percent));
         let battery = battery.and_then(|percent| format!("{percent:.0}").parse().ok());
@@ -63,28 +64,30 @@ impl Readings {
     /// Adds the readings of a message. `outer` has the device that its topic names.
     pub(super) fn add_message(&mut self, value: &Value, outer: &Header) {
         match value {
-            Value::Array(list) => list.iter().for_each(|one| self.add(one, outer, (None, 0))),
+            Value::Array(list) => list.iter().for_each(|one| self.add(one, outer, None, 0)),
             Value::Null
             | Value::Bool(_)
             | Value::Number(_)
             | Value::String(_)
             | Value::Object(_) => {
-                self.add(value, outer, (None, 0));
+                self.add(value, outer, None, 0);
             }
         }
     }
 
-    /// Adds an object that stands under the member `name`, or in a list there.
-    fn add(&mut self, value: &Value, outer: &Header, (name, depth): (Option<&str>, usize)) {
+    /// Adds an object that is the value of the member `name`, or an item of an array in that
+    /// member.
+    fn add(&mut self, value: &Value, outer: &Header, name: Option<&str>, depth: usize) {
         let Some(members) = value.as_object().filter(|_| depth <= READING_DEPTH_MAX) else {
             let place = name.unwrap_or_default();
-            return self.problems.push(Problem::kind(place, "is no message of a device"));
+            return self.problems.push(Problem::kind(place, "is not a device message"));
         };
         let envelope = names::first(members, &names::ENVELOPES).and_then(Value::as_object);
         let outer = envelope.map_or_else(|| Ok(outer.clone()), |one| outer.within(one, depth + 1));
         let header = match outer.and_then(|outer| outer.within(members, depth)) {
             Ok(header) if header.has_long_name() => {
-                let reason = format!("a device or patient name has at most {NAME_BYTES_MAX} bytes");
+                let reason =
+                    format!("a device or patient name must not exceed {NAME_BYTES_MAX} bytes");
                 return self.problems.push(Problem::value("", reason));
             }
             Ok(header) => header,
@@ -92,10 +95,10 @@ impl Readings {
         };
         let kind = names::first(members, &names::KINDS).map(plain_text);
         let kind = kind.or_else(|| name.map(str::to_owned));
-        let has_more = members.keys().any(|name| measurement::is_known(name));
+        let has_more = members.keys().any(|name| measurement::is_measurement_name(name));
         let result = names::first(members, &names::RESULTS).filter(|_| !has_more);
         if let (Some(kind), Some(result)) = (kind, result) {
-            return self.add_value(&header, (kind, result), depth == 0);
+            return self.add_value(&header, kind, result, depth == 0);
         }
         let container = names::first(members, &names::VALUES)
             .filter(|values| values.is_object() || values.is_array());
@@ -105,28 +108,30 @@ impl Readings {
             let is_timed = |one: &Map<String, Value>| names::time(one).is_some();
             match value {
                 Value::Array(list) if is_container || list.iter().any(Value::is_object) => {
-                    list.iter().for_each(|one| self.add(one, &header, (Some(name), depth + 1)));
+                    list.iter().for_each(|one| self.add(one, &header, Some(name), depth + 1));
                 }
                 Value::Object(inner) if is_container || is_timed(inner) => {
-                    self.add(value, &header, (Some(name), depth + 1));
+                    self.add(value, &header, Some(name), depth + 1);
                 }
-                // Next to a container, members that are no measurements describe the message.
-                _ if container.is_some() && !measurement::is_known(name) && !value.is_array() => {}
+                // Siblings of a container that are not measurements are message metadata.
+                _ if container.is_some()
+                    && !measurement::is_measurement_name(name)
+                    && !value.is_array() => {}
                 Value::Null
                 | Value::Bool(_)
                 | Value::Number(_)
                 | Value::String(_)
                 | Value::Array(_)
                 | Value::Object(_) => {
-                    self.add_value(&header, (name.clone(), value), std::mem::take(&mut is_first));
+                    self.add_value(&header, name.clone(), value, std::mem::take(&mut is_first));
                 }
             }
         }
     }
 
-    /// Adds a measurement to the latest reading, or starts another one: a name that occurs again is
-    /// another measurement.
-    fn add_value(&mut self, header: &Header, (name, value): (String, &Value), is_first: bool) {
+    /// Adds a measurement to the latest reading, or starts a new reading, for example if the name
+    /// occurs again.
+    fn add_value(&mut self, header: &Header, name: String, value: &Value, is_first: bool) {
         match self.found.last_mut() {
             Some((last, values)) if !is_first && last == header && !values.contains_key(&name) => {
                 if values.len() < MEASUREMENTS_MAX {
@@ -144,8 +149,8 @@ impl Readings {
     }
 }
 
-/// The patient that an object names: by a number, or by an object such as a FHIR Reference. A form
-/// that is not understood is returned as it is, so that it matches no patient.
+/// Returns the patient that an object names, either by a number or by an object such as a FHIR
+/// Reference. An unrecognised format is returned unchanged, so that it matches no patient.
 fn named_patient(members: &Map<String, Value>) -> Option<String> {
     let mut value = names::first(members, &names::PATIENTS)?;
     while let Some(inner) = value.as_object() {
@@ -162,8 +167,8 @@ fn plain_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), |text| text.trim().to_owned())
 }
 
-/// Seconds, milliseconds, microseconds or nanoseconds since 1970, told apart by their size, or a
-/// time with a zone.
+/// Parses a time with a zone, or a Unix timestamp whose unit (seconds, milliseconds, microseconds
+/// or nanoseconds) is inferred from its magnitude.
 fn timestamp(time: &Value) -> Option<Timestamp> {
     let text = plain_text(time);
     if let Ok(at) = DateTime::parse_from_rfc3339(&text) {

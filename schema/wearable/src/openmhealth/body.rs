@@ -1,18 +1,19 @@
-//! Bodies of data points as Observations.
+//! Converts data point bodies to Observations.
 
 use chrono::{DateTime, FixedOffset};
-use schema_drafts::{Reading, coding, text_concept};
+use schema_conversion::{ConversionContext, coding, text_concept};
 use schema_types::Decimal;
 use serde_json::{Value, json};
 
-use super::{Members, SCHEMAS, SchemaId, medication, schema, time, words};
+use super::{Members, SCHEMAS, SchemaId, medication, schema, time, vocabulary};
 use crate::day::Amount;
-use crate::left::Problem;
 use crate::observation::{LOINC, When, quantity, statistic};
+use crate::skipped::Problem;
 use crate::unit::ucum;
 
-/// Members with a place of their own in an Observation, or said in another way.
-const PLACED: [&str; 10] = [
+/// Members that map to dedicated Observation elements or are handled separately, so they do not
+/// become components.
+const HANDLED_MEMBERS: [&str; 10] = [
     "effective_time_frame",
     "descriptive_statistic",
     "descriptive_statistic_denominator",
@@ -25,7 +26,7 @@ const PLACED: [&str; 10] = [
     "description",
 ];
 
-/// A value that may be one of a series.
+/// A value that can be aggregated into a series.
 #[derive(Debug, Clone)]
 pub(super) struct Single {
     pub(super) start: DateTime<FixedOffset>,
@@ -36,7 +37,7 @@ pub(super) struct Single {
     pub(super) amount: Amount,
 }
 
-/// What a body says.
+/// The converted content of a body.
 #[derive(Clone)]
 pub(super) struct Fact {
     pub(super) code: Value,
@@ -44,22 +45,25 @@ pub(super) struct Fact {
     pub(super) when: When,
     /// Value, components, notes.
     pub(super) members: Value,
-    /// Where the value alone is everything.
+    /// The value, if it is the body's only content.
     pub(super) single: Option<Single>,
-    /// Where it is no Observation.
+    /// The resource, if the body does not map to an Observation.
     pub(super) resource: Option<Value>,
 }
 
-/// Reads a body by its schema.
-pub(super) fn fact(
+/// Converts a body according to its schema.
+pub(super) fn convert_body(
     schema: &SchemaId,
     body: &Members,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
 ) -> Result<Fact, Problem> {
-    if schema::is_piece(schema) {
-        return Err(Problem::kind("", "is a piece of a measurement, not one"));
+    if schema::is_fragment_schema(schema) {
+        return Err(Problem::kind(
+            "",
+            "is a fragment of a measurement, not a complete measurement",
+        ));
     }
-    words::check(body)?;
+    vocabulary::check(body)?;
     if let Some(resource) = medication::resource(&schema.name, body, reading)? {
         let (code, when, members) = (Value::Null, When::Unknown, json!({}));
         return Ok(Fact {
@@ -72,14 +76,14 @@ pub(super) fn fact(
         });
     }
     let (when, part) = time::when(body, schema::time_rule(schema), reading)?;
-    let statistic = words::statistic(body)?;
+    let statistic = vocabulary::statistic(body)?;
     let mut fact = match schema.name.as_str() {
         "blood-pressure" => pressure(schema, body)?,
         "blood-glucose" => glucose(schema, body)?,
         "hk-quantity-sample" | "hk-category-sample" => healthkit(body)?,
         _ => match schema::measure(schema) {
-            Some(measure) => one(schema, measure, body)?,
-            None => several(schema, body)?,
+            Some(measure) => single_value_fact(schema, measure, body)?,
+            None => multi_value_fact(schema, body)?,
         },
     };
     if let (Some(single), When::During(start, end)) = (&mut fact.single, &when) {
@@ -87,12 +91,12 @@ pub(super) fn fact(
     }
     let is_plain = fact.components().is_empty() && statistic.is_none() && part.is_none();
     fact.when = when;
-    say_more(&mut fact, body);
+    add_context_members(&mut fact, body);
     if let Some(part) = part {
-        fact.push(json!({ "code": own("part_of_day"), "valueString": part }));
+        fact.push(json!({ "code": member_code("part_of_day"), "valueString": part }));
     }
     if let Some(statistic) = statistic.filter(|statistic| *statistic != "sum") {
-        say_statistic(&mut fact, statistic, body);
+        apply_statistic(&mut fact, statistic, body);
     }
     let is_alone = fact.members.as_object().is_some_and(|members| members.len() == 1);
     fact.single =
@@ -118,8 +122,8 @@ impl Fact {
     }
 }
 
-/// A member that LOINC has no code for.
-fn own(member: &str) -> Value {
+/// Returns a code for a member that has no LOINC code.
+fn member_code(member: &str) -> Value {
     json!({ "coding": [coding(SCHEMAS, member, "")], "text": member.replace('_', " ") })
 }
 
@@ -130,9 +134,13 @@ fn code(schema: &SchemaId, codes: &[(&str, &str)]) -> Value {
     json!({ "coding": codes, "text": words })
 }
 
-/// Value and unit of a member; one of `units`, unless there are none.
-fn measured(body: &Members, name: &str, units: &[&str]) -> Result<(Decimal, String), Problem> {
-    let member = body.get(name).ok_or_else(|| Problem::missing(name, "is not there"))?;
+/// Returns the value and unit of a member. The unit must be one of `units`, unless that is empty.
+fn value_and_unit(
+    body: &Members,
+    name: &str,
+    units: &[&str],
+) -> Result<(Decimal, String), Problem> {
+    let member = body.get(name).ok_or_else(|| Problem::missing(name, "is missing"))?;
     let (value, unit) = match member.as_object() {
         Some(member) => (member.get("value"), member.get("unit").and_then(Value::as_str)),
         None => (Some(member), units.first().copied().filter(|_| units.len() == 1)),
@@ -145,19 +153,23 @@ fn measured(body: &Members, name: &str, units: &[&str]) -> Result<(Decimal, Stri
     let spelling = ucum(unit);
     if units.is_empty() && spelling.starts_with('=') || !units.is_empty() && !units.contains(&unit)
     {
-        return Err(Problem::value(name, "has a unit that the schema does not have"));
+        return Err(Problem::value(name, "has a unit that the schema does not allow"));
     }
     Ok((number, spelling))
 }
 
-fn one(schema: &SchemaId, measure: &schema::Measure, body: &Members) -> Result<Fact, Problem> {
-    let (value, unit) = measured(body, measure.member, measure.units)?;
+fn single_value_fact(
+    schema: &SchemaId,
+    measure: &schema::Measure,
+    body: &Members,
+) -> Result<Fact, Problem> {
+    let (value, unit) = value_and_unit(body, measure.member, measure.units)?;
     let unit = if unit == "{count}" { "{steps}".to_owned() } else { unit };
     let members = json!({ "valueQuantity": quantity(value, &unit) });
     let mut fact = Fact::new(code(schema, measure.codes), measure.category, members);
     let epoch = DateTime::default();
     fact.single = Some(Single { start: epoch, end: epoch, value, unit, amount: measure.amount });
-    rest(&mut fact, body, &[measure.member])?;
+    add_remaining_members(&mut fact, body, &[measure.member])?;
     Ok(fact)
 }
 
@@ -169,17 +181,17 @@ fn pressure(schema: &SchemaId, body: &Members) -> Result<Fact, Problem> {
     let panel = [("85354-9", "Blood pressure panel with all children optional")];
     let mut fact = Fact::new(code(schema, &panel), "vital-signs", json!({}));
     for (name, (loinc, display)) in names {
-        let (value, unit) = measured(body, name, &["mmHg"])?;
+        let (value, unit) = value_and_unit(body, name, &["mmHg"])?;
         let code = json!({ "coding": [coding(LOINC, loinc, display)] });
         fact.push(json!({ "code": code, "valueQuantity": quantity(value, &unit) }));
     }
-    rest(&mut fact, body, &names.map(|(name, _)| name))?;
+    add_remaining_members(&mut fact, body, &names.map(|(name, _)| name))?;
     Ok(fact)
 }
 
-/// Where it was measured is part of the code.
+/// Converts a blood glucose body. The specimen source determines the LOINC code.
 fn glucose(schema: &SchemaId, body: &Members) -> Result<Fact, Problem> {
-    let (value, unit) = measured(body, "blood_glucose", &["mg/dL", "mmol/L"])?;
+    let (value, unit) = value_and_unit(body, "blood_glucose", &["mg/dL", "mmol/L"])?;
     let fluid = body.get("specimen_source").or_else(|| body.get("blood_specimen_type"));
     let fluid = fluid.and_then(Value::as_str).unwrap_or_default();
     let is_molar = unit == "mmol/L";
@@ -211,11 +223,11 @@ fn glucose(schema: &SchemaId, body: &Members) -> Result<Fact, Problem> {
         Some(_) => &["blood_glucose", "specimen_source", "blood_specimen_type"],
         None => &["blood_glucose"],
     };
-    rest(&mut fact, body, said)?;
+    add_remaining_members(&mut fact, body, said)?;
     Ok(fact)
 }
 
-/// Samples as Granola takes them out of Apple Health.
+/// Converts a sample that Granola exported from Apple Health.
 fn healthkit(body: &Members) -> Result<Fact, Problem> {
     let text = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();
     let entries = body.get("metadata").and_then(Value::as_array).into_iter().flatten();
@@ -225,63 +237,64 @@ fn healthkit(body: &Members) -> Result<Fact, Problem> {
     if body.contains_key("category_type") {
         let name = text("category_type");
         if !name.starts_with("HKCategoryTypeIdentifier") {
-            return Err(Problem::value("category_type", "is no category of Apple Health"));
+            return Err(Problem::value("category_type", "is not an Apple Health category"));
         }
         let value = Some(text("category_value")).filter(|value| !value.is_empty());
-        let value = value.ok_or_else(|| Problem::missing("category_value", "is no text"))?;
+        let value = value
+            .ok_or_else(|| Problem::missing("category_value", "must be a non-empty string"))?;
         let members = json!({ "valueCodeableConcept": text_concept(value) });
         return Ok(Fact::new(crate::apple::category_code(name), "activity", members));
     }
     let name = text("quantity_type").strip_prefix("HKQuantityTypeIdentifier");
     let name =
-        name.ok_or_else(|| Problem::missing("quantity_type", "is no type of Apple Health"))?;
+        name.ok_or_else(|| Problem::missing("quantity_type", "is not an Apple Health type"))?;
     if body.contains_key("unit_value") && body.contains_key("count") {
-        return Err(Problem::value("count", "is there beside unit_value"));
+        return Err(Problem::value("count", "cannot be combined with unit_value"));
     }
     let (value, unit) = match body.contains_key("unit_value") {
-        true => measured(body, "unit_value", &[])?,
-        false => measured(body, "count", &["count"])?,
+        true => value_and_unit(body, "unit_value", &[])?,
+        false => value_and_unit(body, "count", &["count"])?,
     };
     let (category, code) = crate::apple::quantity_code(name, &unit);
     Ok(Fact::new(code, category, json!({ "valueQuantity": quantity(value, &unit) })))
 }
 
-/// Schemas with several values, and those that nobody here knows: each member is a component.
-fn several(schema: &SchemaId, body: &Members) -> Result<Fact, Problem> {
+/// Converts a body with several values or an unrecognised schema. Each member becomes a component.
+fn multi_value_fact(schema: &SchemaId, body: &Members) -> Result<Fact, Problem> {
     let (required, units) = schema::required(schema);
     for name in required {
         match units {
             [] if !body.get(*name).is_some_and(Value::is_string) => {
-                return Err(Problem::missing(*name, "is not there"));
+                return Err(Problem::missing(*name, "is missing"));
             }
             [] => {}
-            units => drop(measured(body, name, units)?),
+            units => drop(value_and_unit(body, name, units)?),
         }
     }
     let mut fact = Fact::new(code(schema, &[]), "activity", json!({}));
-    rest(&mut fact, body, &[])?;
+    add_remaining_members(&mut fact, body, &[])?;
     if fact.components().is_empty() {
-        return Err(Problem::missing("", "has nothing that was measured"));
+        return Err(Problem::missing("", "contains no measurement"));
     }
     Ok(fact)
 }
 
-/// The members that are left, as components.
-fn rest(fact: &mut Fact, body: &Members, said: &[&str]) -> Result<(), Problem> {
+/// Adds the remaining members as components.
+fn add_remaining_members(fact: &mut Fact, body: &Members, said: &[&str]) -> Result<(), Problem> {
     for (name, value) in body {
-        if PLACED.contains(&name.as_str()) || said.contains(&name.as_str()) {
+        if HANDLED_MEMBERS.contains(&name.as_str()) || said.contains(&name.as_str()) {
             continue;
         }
-        let mut component = json!({ "code": own(name) });
+        let mut component = json!({ "code": member_code(name) });
         match value {
             Value::Bool(value) => component["valueBoolean"] = json!(value),
             Value::String(value) => component["valueString"] = json!(value),
             Value::Number(_) => {
-                let (value, _) = measured(body, name, &["count"])?;
+                let (value, _) = value_and_unit(body, name, &["count"])?;
                 component["valueQuantity"] = quantity(value, "1");
             }
             Value::Object(members) if members.contains_key("value") => {
-                let (value, unit) = measured(body, name, &[])?;
+                let (value, unit) = value_and_unit(body, name, &[])?;
                 component["valueQuantity"] = quantity(value, &unit);
             }
             Value::Null | Value::Array(_) | Value::Object(_) => {
@@ -293,8 +306,8 @@ fn rest(fact: &mut Fact, body: &Members, said: &[&str]) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Posture, place and notes.
-fn say_more(fact: &mut Fact, body: &Members) {
+/// Adds the posture, body site and notes.
+fn add_context_members(fact: &mut Fact, body: &Members) {
     const POSTURE: &str = "http://hl7.org/fhir/StructureDefinition/observation-bodyPosition";
     let first = |names: [&str; 2]| names.iter().find_map(|name| body.get(*name)?.as_str());
     if let Some(posture) = first(["body_posture", "position_during_measurement"]) {
@@ -309,8 +322,9 @@ fn say_more(fact: &mut Fact, body: &Members) {
     }
 }
 
-/// A mean or a maximum is no value that was measured at a time: it stands under its own code.
-fn say_statistic(fact: &mut Fact, code: &str, body: &Members) {
+/// Moves a statistic such as a mean or maximum into a component with its own code, because it is
+/// not a directly measured value.
+fn apply_statistic(fact: &mut Fact, code: &str, body: &Members) {
     let mut code = statistic(code);
     if let Some(of) = body.get("descriptive_statistic_denominator").and_then(Value::as_str) {
         code["text"] = json!(format!("of each {of}"));

@@ -1,21 +1,21 @@
-//! Prescriptions, dispensed and taken medicines, as their apps report them.
+//! Prescriptions, dispenses and doses taken, as reported by apps.
 
-use schema_drafts::{Reading, coding, json_without_gaps, text_concept};
+use schema_conversion::{ConversionContext, coding, strip_empty_json, text_concept};
 use serde_json::{Value, json};
 
 use super::schema::TimeRule;
 use super::{Members, time};
-use crate::left::Problem;
-use crate::observation::{About, When, instant};
+use crate::observation::{MeasurementContext, When, instant};
+use crate::skipped::Problem;
 
 const RXNORM: &str = "http://www.nlm.nih.gov/research/umls/rxnorm";
 const NDC: &str = "http://hl7.org/fhir/sid/ndc";
 
-/// The resource of a schema about medicines; `None`: it is about something else.
+/// Converts a body with a medication schema to a resource. Returns `None` for other schemas.
 pub(super) fn resource(
     schema: &str,
     body: &Members,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
 ) -> Result<Option<Value>, Problem> {
     let resource = match schema {
         "medication-prescription" => prescription(body)?,
@@ -24,11 +24,11 @@ pub(super) fn resource(
         "reason-single-medication-dose-not-taken" => statement(body, "not-taken", reading)?,
         _ => return Ok(None),
     };
-    Ok(Some(json_without_gaps(resource)))
+    Ok(Some(strip_empty_json(resource)))
 }
 
-/// Says whose it is.
-pub(super) fn refer(resource: &mut Value, about: &About) {
+/// Sets the resource's subject.
+pub(super) fn set_subject(resource: &mut Value, about: &MeasurementContext) {
     resource["subject"] = json!({ "reference": about.subject });
 }
 
@@ -38,7 +38,7 @@ fn text<'a>(members: &'a Value, name: &str) -> &'a str {
 
 fn concept(body: &Members) -> Result<Value, Problem> {
     let medicine = body.get("medication").filter(|medicine| medicine.is_object());
-    let medicine = medicine.ok_or_else(|| Problem::missing("medication", "is not there"))?;
+    let medicine = medicine.ok_or_else(|| Problem::missing("medication", "is missing"))?;
     let names = [text(medicine, "trade_name"), text(medicine, "generic_name")];
     let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or_default();
     let strengths = medicine.get("strength").and_then(Value::as_array).into_iter().flatten();
@@ -55,14 +55,14 @@ fn concept(body: &Members) -> Result<Value, Problem> {
 fn prescription(body: &Members) -> Result<Value, Problem> {
     let medicine = concept(body)?;
     let schedule = body.get("schedule").and_then(Value::as_array).filter(|list| !list.is_empty());
-    let schedule = schedule.ok_or_else(|| Problem::missing("schedule", "is not there"))?;
+    let schedule = schedule.ok_or_else(|| Problem::missing("schedule", "is missing"))?;
     let route = body.get("route").and_then(Value::as_str).map(text_concept);
     let mut dosages = Vec::new();
     for (index, one) in schedule.iter().enumerate() {
         for name in ["dose_duration", "medication_dose"] {
             if one.get(name).is_none() {
                 let place = format!("schedule[{index}].{name}");
-                return Err(Problem::missing(place, "is not there"));
+                return Err(Problem::missing(place, "is missing"));
             }
         }
         dosages.push(dosage(one, index + 1, route.as_ref()));
@@ -79,7 +79,8 @@ fn prescription(body: &Members) -> Result<Value, Problem> {
     }))
 }
 
-/// A step of a schedule. What `Timing` cannot say stays in the words of the prescription.
+/// Converts a step of a schedule to a `Dosage`. Details that `Timing` cannot express remain only in
+/// the prescription's text.
 fn dosage(step: &Value, sequence: usize, route: Option<&Value>) -> Value {
     let dose = step.get("medication_dose").unwrap_or(&Value::Null);
     let range = dose.get("dose_range").map(|range| {
@@ -120,14 +121,14 @@ fn dosage(step: &Value, sequence: usize, route: Option<&Value>) -> Value {
     })
 }
 
-/// A quantity in the words of the schema: tablets and puffs have no code.
+/// Builds a quantity with the schema's unit as text, because tablets and puffs have no code.
 fn amount(value: &Value) -> Value {
     json!({ "value": value.get("value"), "unit": value.get("unit") })
 }
 
-fn dispensing(body: &Members, reading: &Reading<'_>) -> Result<Value, Problem> {
+fn dispensing(body: &Members, reading: &ConversionContext<'_>) -> Result<Value, Problem> {
     let of = body.get("medication_prescription").and_then(Value::as_object);
-    let of = of.ok_or_else(|| Problem::missing("medication_prescription", "is not there"))?;
+    let of = of.ok_or_else(|| Problem::missing("medication_prescription", "is missing"))?;
     let mut medicine = concept(of)?;
     if let Some(code) = body.get("medication_dispensed").and_then(Value::as_str) {
         let ndc = coding(NDC, code, "");
@@ -155,7 +156,11 @@ fn dispensing(body: &Members, reading: &Reading<'_>) -> Result<Value, Problem> {
     }))
 }
 
-fn statement(body: &Members, status: &str, reading: &Reading<'_>) -> Result<Value, Problem> {
+fn statement(
+    body: &Members,
+    status: &str,
+    reading: &ConversionContext<'_>,
+) -> Result<Value, Problem> {
     let rule = TimeRule { is_required: true, ..TimeRule::default() };
     let (when, _) = time::when(body, rule, reading)?;
     let (at, period) = match when {

@@ -1,17 +1,18 @@
-//! What the schemas measure: one member each, with its units and codes. Others are read member by
-//! member.
+//! The catalogue of single-value schemas, each with its member, units and codes. Other schemas are
+//! converted member by member.
 
 use crate::day::Amount;
 
 use super::{Members, SchemaId};
 
-/// What a schema asks of the time.
+/// A schema's requirements for the effective time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct TimeRule {
     pub(super) is_required: bool,
-    /// Whether an instant says nothing.
+    /// Whether an interval is required rather than an instant.
     pub(super) is_interval: bool,
-    /// Whether a part of the day is too little, as IEEE 1752.1 has it.
+    /// Whether an exact time is required, as in IEEE 1752.1. A part of the day is then rejected as
+    /// too imprecise.
     pub(super) is_exact: bool,
 }
 
@@ -21,15 +22,15 @@ pub(super) struct Measure {
     name: &'static str,
     /// The member with the value.
     pub(super) member: &'static str,
-    /// As the schema spells them.
+    /// The allowed units, as the schema spells them.
     pub(super) units: &'static [&'static str],
     pub(super) category: &'static str,
     pub(super) amount: Amount,
-    /// Codes of LOINC with their displays.
+    /// LOINC codes with their display text.
     pub(super) codes: &'static [(&'static str, &'static str)],
-    /// From which version on the time is required; 0: never.
+    /// The first major version in which the time is required. 0 means never.
     timed_from: u32,
-    /// From which version on it is an interval.
+    /// The first major version in which the time must be an interval.
     interval_from: u32,
 }
 
@@ -49,7 +50,8 @@ const SLEEP: &[(&str, &str)] = &[("93832-4", "Sleep duration")];
 type Codes = &'static [(&'static str, &'static str)];
 
 const fn level(
-    (name, member): (&'static str, &'static str),
+    name: &'static str,
+    member: &'static str,
     units: &'static [&'static str],
     category: &'static str,
     codes: Codes,
@@ -60,7 +62,8 @@ const fn level(
 }
 
 const fn sum(
-    (name, member): (&'static str, &'static str),
+    name: &'static str,
+    member: &'static str,
     units: &'static [&'static str],
     codes: Codes,
     from: u32,
@@ -79,58 +82,62 @@ const fn sum(
 
 const MEASURES: [Measure; 24] = [
     level(
-        ("heart-rate", "heart_rate"),
+        "heart-rate",
+        "heart_rate",
         &["beats/min"],
         "vital-signs",
         &[("8867-4", "Heart rate")],
         2,
     ),
     level(
-        ("respiratory-rate", "respiratory_rate"),
+        "respiratory-rate",
+        "respiratory_rate",
         &["breaths/min"],
         "vital-signs",
         &[("9279-1", "Respiratory rate")],
         2,
     ),
-    level(("oxygen-saturation", "oxygen_saturation"), &["%"], "vital-signs", SATURATION, 2),
+    level("oxygen-saturation", "oxygen_saturation", &["%"], "vital-signs", SATURATION, 2),
     level(
-        ("body-temperature", "body_temperature"),
+        "body-temperature",
+        "body_temperature",
         TEMPERATURE,
         "vital-signs",
         &[("8310-5", "Body temperature")],
         3,
     ),
-    level(("body-weight", "body_weight"), MASS, "vital-signs", &[("29463-7", "Body weight")], 2),
-    level(("body-height", "body_height"), LENGTH, "vital-signs", &[("8302-2", "Body height")], 2),
-    level(("body-mass-index", "body_mass_index"), &["kg/m2", "kg/m^2"], "vital-signs", BMI, 2),
+    level("body-weight", "body_weight", MASS, "vital-signs", &[("29463-7", "Body weight")], 2),
+    level("body-height", "body_height", LENGTH, "vital-signs", &[("8302-2", "Body height")], 2),
+    level("body-mass-index", "body_mass_index", &["kg/m2", "kg/m^2"], "vital-signs", BMI, 2),
     level(
-        ("body-fat-percentage", "body_fat_percentage"),
+        "body-fat-percentage",
+        "body_fat_percentage",
         &["%"],
         "exam",
         &[("41982-0", "Percentage of body fat Measured")],
         2,
     ),
-    level(("ambient-temperature", "ambient_temperature"), TEMPERATURE, "social-history", &[], 0),
-    level(("ambient-sound", "ambient_sound"), &["dB"], "social-history", &[], 1),
-    level(("ambient-light", "ambient_light"), &["lx", "lux"], "social-history", &[], 1),
-    level(("pace", "pace"), &["min/mi", "min/km"], "activity", &[], 1),
-    level(("speed", "speed"), &["m/s", "km/h"], "activity", &[], 1),
-    level(("rr-interval", "rr_interval"), &["ms"], "vital-signs", &[], 1),
-    level(("heart-rate-variability", "heart_rate_variability"), &["ms"], "vital-signs", &[], 1),
-    level(("ventilation-cycle-time", "ventilation_cycle_time"), &["sec"], "vital-signs", &[], 1),
-    level(("inspiratory-time", "inspiratory_time"), &["sec"], "vital-signs", &[], 0),
-    level(("expiratory-time", "expiratory_time"), &["sec"], "vital-signs", &[], 0),
-    level(("minute-volume", "minute_volume"), &["mL/min", "L/min"], "vital-signs", &[], 0),
-    level(("breath-carbon-monoxide", "breath_carbon_monoxide"), &["ppm"], "exam", &[], 0),
-    sum(("step-count", "step_count"), &["steps"], STEPS, 2),
-    sum(("calories-burned", "kcal_burned"), &["kcal"], &[("41981-2", "Calories burned")], 2),
-    sum(("minutes-moderate-activity", "minutes_moderate_activity"), &["min"], &[], u32::MAX),
-    sum(("sleep-duration", "sleep_duration"), &["sec", "min", "h"], SLEEP, 2),
+    level("ambient-temperature", "ambient_temperature", TEMPERATURE, "social-history", &[], 0),
+    level("ambient-sound", "ambient_sound", &["dB"], "social-history", &[], 1),
+    level("ambient-light", "ambient_light", &["lx", "lux"], "social-history", &[], 1),
+    level("pace", "pace", &["min/mi", "min/km"], "activity", &[], 1),
+    level("speed", "speed", &["m/s", "km/h"], "activity", &[], 1),
+    level("rr-interval", "rr_interval", &["ms"], "vital-signs", &[], 1),
+    level("heart-rate-variability", "heart_rate_variability", &["ms"], "vital-signs", &[], 1),
+    level("ventilation-cycle-time", "ventilation_cycle_time", &["sec"], "vital-signs", &[], 1),
+    level("inspiratory-time", "inspiratory_time", &["sec"], "vital-signs", &[], 0),
+    level("expiratory-time", "expiratory_time", &["sec"], "vital-signs", &[], 0),
+    level("minute-volume", "minute_volume", &["mL/min", "L/min"], "vital-signs", &[], 0),
+    level("breath-carbon-monoxide", "breath_carbon_monoxide", &["ppm"], "exam", &[], 0),
+    sum("step-count", "step_count", &["steps"], STEPS, 2),
+    sum("calories-burned", "kcal_burned", &["kcal"], &[("41981-2", "Calories burned")], 2),
+    sum("minutes-moderate-activity", "minutes_moderate_activity", &["min"], &[], u32::MAX),
+    sum("sleep-duration", "sleep_duration", &["sec", "min", "h"], SLEEP, 2),
 ];
 
-const TOTAL_SLEEP: Measure = sum(("total-sleep-time", "total_sleep_time"), DURATION, SLEEP, 1);
+const TOTAL_SLEEP: Measure = sum("total-sleep-time", "total_sleep_time", DURATION, SLEEP, 1);
 
-/// Schemas that describe a piece of others, not a measurement.
+/// Schemas that describe a fragment of other schemas rather than a measurement.
 const PIECES: [&str; 9] = [
     "time-frame",
     "time-interval",
@@ -143,7 +150,7 @@ const PIECES: [&str; 9] = [
     "geoposition-unit-value",
 ];
 
-/// Schemas with several values: the members that must be there, with their units.
+/// A schema with several values: its name, its required members and their units.
 type Required = (&'static str, &'static [&'static str], &'static [&'static str]);
 const SEVERAL: [Required; 6] = [
     ("acceleration", &["acceleration_x", "acceleration_y"], &["m/s^2"]),
@@ -158,7 +165,7 @@ const SEVERAL: [Required; 6] = [
     ("sleep-episode", &[], &[]),
 ];
 
-/// From which version on the times are those of IEEE 1752.1.
+/// The first major version of each schema that uses the time format of IEEE 1752.1.
 const EXACT_FROM: [(&str, u32); 8] = [
     ("acceleration", 2),
     ("blood-glucose", 4),
@@ -170,25 +177,26 @@ const EXACT_FROM: [(&str, u32); 8] = [
     ("body-weight", 3),
 ];
 
-/// The schema of one value.
+/// Returns the definition of a single-value schema.
 pub(super) fn measure(schema: &SchemaId) -> Option<&'static Measure> {
     static TOTAL: Measure = TOTAL_SLEEP;
     static ALL: [Measure; 24] = MEASURES;
     ALL.iter().chain([&TOTAL]).find(|measure| measure.name == schema.name)
 }
 
-pub(super) fn is_piece(schema: &SchemaId) -> bool {
+pub(super) fn is_fragment_schema(schema: &SchemaId) -> bool {
     let name = schema.name.as_str();
     PIECES.contains(&name) || name.contains("unit-value")
 }
 
-/// Members that must be there, and the units that they may have; none: any that is known.
+/// Returns the required members and their allowed units. An empty unit list allows any recognised
+/// unit.
 pub(super) fn required(schema: &SchemaId) -> (&'static [&'static str], &'static [&'static str]) {
     let known = SEVERAL.iter().find(|(name, ..)| *name == schema.name);
     known.map_or((&[], &[]), |(_, members, units)| (members, units))
 }
 
-/// What the version of a schema asks of the time.
+/// Returns the time requirements of a schema version.
 pub(super) fn time_rule(schema: &SchemaId) -> TimeRule {
     let major = schema.major();
     let exact = EXACT_FROM.iter().find(|(name, _)| *name == schema.name);
@@ -207,8 +215,8 @@ pub(super) fn time_rule(schema: &SchemaId) -> TimeRule {
     }
 }
 
-/// The schema of a body that came without a header.
-pub(super) fn of_body(body: &Members) -> Option<SchemaId> {
+/// Infers the schema of a body that has no header.
+pub(super) fn infer_schema(body: &Members) -> Option<SchemaId> {
     static ALL: [Measure; 24] = MEASURES;
     let known = ALL.iter().find(|measure| body.contains_key(measure.member));
     let others = [
@@ -230,7 +238,7 @@ pub(super) fn of_body(body: &Members) -> Option<SchemaId> {
     let other = others.iter().find(|(member, _)| body.contains_key(*member));
     let name = known.map(|measure| measure.name).or(other.map(|(_, name)| *name))?;
     let namespace = if name.starts_with("hk-") { "granola" } else { "omh" };
-    // Which version it is cannot be seen; the rules of none are applied.
+    // The version cannot be inferred, so no version-specific rules apply.
     let (namespace, name) = (namespace.to_owned(), name.to_owned());
     Some(SchemaId { namespace, name, version: String::new() })
 }

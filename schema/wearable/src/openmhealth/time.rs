@@ -1,26 +1,26 @@
-//! `effective_time_frame`: when something was measured.
+//! Parses `effective_time_frame`, the time of a measurement.
 
 use chrono::{DateTime, FixedOffset, Months, NaiveDate, NaiveDateTime, TimeDelta};
-use schema_drafts::{Moment, Reading};
+use schema_conversion::{ConversionContext, Moment};
 use schema_types::Decimal;
 use serde_json::Value;
 
 use super::Members;
 use super::schema::TimeRule;
-use crate::left::Problem;
 use crate::observation::When;
+use crate::skipped::Problem;
 
 const FRAME: &str = "effective_time_frame";
 
-/// When the body says that it was; with the part of the day where no hour is known.
+/// Returns the effective time of a body, and the part of the day if there is no exact time.
 pub(super) fn when(
     body: &Members,
     rule: TimeRule,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
 ) -> Result<(When, Option<String>), Problem> {
     let Some(frame) = body.get(FRAME) else {
         return match rule.is_required {
-            true => Err(Problem::missing(FRAME, "when it was measured is not said")),
+            true => Err(Problem::missing(FRAME, "the time of measurement is missing")),
             false => Ok((When::Unknown, None)),
         };
     };
@@ -28,19 +28,19 @@ pub(super) fn when(
     let (at, interval) = (frame.get("date_time"), frame.get("time_interval"));
     match (at, interval) {
         (Some(at), None) if !rule.is_interval => {
-            let at = moment(at, reading).ok_or_else(|| wrong("date_time is no time"))?;
+            let at = moment(at, reading).ok_or_else(|| wrong("date_time is not a valid time"))?;
             Ok((When::During(at, at), None))
         }
-        (Some(_), None) => Err(wrong("an interval is needed, and there is an instant")),
+        (Some(_), None) => Err(wrong("expected an interval, found an instant")),
         (None, Some(interval)) => self::interval(interval, rule, reading),
-        _ => Err(wrong("has neither an instant nor an interval, or both")),
+        _ => Err(wrong("must have exactly one of date_time and time_interval")),
     }
 }
 
 fn interval(
     interval: &Value,
     rule: TimeRule,
-    reading: &Reading<'_>,
+    reading: &ConversionContext<'_>,
 ) -> Result<(When, Option<String>), Problem> {
     let wrong = |reason: &str| Problem::value(format!("{FRAME}.time_interval"), reason);
     if let Some(date) = interval.get("date").and_then(Value::as_str) {
@@ -49,7 +49,7 @@ fn interval(
         let parts = ["morning", "afternoon", "evening", "night"];
         let part = part.filter(|part| parts.contains(part));
         let is_date = NaiveDate::parse_from_str(date, "%Y-%m-%d").is_ok();
-        let part = part.filter(|_| is_date).ok_or_else(|| wrong("has no begin and end"))?;
+        let part = part.filter(|_| is_date).ok_or_else(|| wrong("has no start and end"))?;
         return Ok((When::At(date.to_owned()), Some(part.to_owned())));
     }
     let read = |name| interval.get(name).map(|value| moment(value, reading));
@@ -58,7 +58,7 @@ fn interval(
         (Some(start), Some(end), _) => (start, end),
         (Some(start), None, Some(length)) => (start, start.and_then(|at| after(at, length, false))),
         (None, Some(end), Some(length)) => (end.and_then(|at| after(at, length, true)), end),
-        _ => return Err(wrong("needs two of begin, end and duration")),
+        _ => return Err(wrong("needs two of start, end and duration")),
     };
     let (start, end) = start.zip(end).ok_or_else(|| wrong("has a time that cannot be read"))?;
     if end < start {
@@ -67,8 +67,8 @@ fn interval(
     Ok((When::During(start, end), None))
 }
 
-/// A time; without a zone it is that of the source.
-fn moment(value: &Value, reading: &Reading<'_>) -> Option<DateTime<FixedOffset>> {
+/// Parses a time. A time without an offset is in the source's time zone.
+fn moment(value: &Value, reading: &ConversionContext<'_>) -> Option<DateTime<FixedOffset>> {
     let text = value.as_str()?.trim();
     if let Ok(at) = DateTime::parse_from_rfc3339(text) {
         return Some(at);
@@ -80,7 +80,7 @@ fn moment(value: &Value, reading: &Reading<'_>) -> Option<DateTime<FixedOffset>>
     }
 }
 
-/// The time a duration later, or earlier.
+/// Adds a duration to a time, or subtracts it if `is_earlier` is set.
 fn after(
     at: DateTime<FixedOffset>,
     length: &Value,

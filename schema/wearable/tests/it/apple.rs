@@ -1,4 +1,4 @@
-//! Exports of Apple Health as phones write them: with rules, devices and metadata, and of any size.
+//! Tests with realistic Apple Health exports of any size, including a DTD, devices and metadata.
 
 use std::io::{BufReader, Cursor, Read};
 
@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::*;
 
-/// The rules of an export, with the mistakes that some phones make in them.
+/// An export's DTD, with the errors that some phones write.
 const PROLOG: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <!DOCTYPE HealthData [
 <!-- HealthKit Export Version: 14 -->
@@ -17,7 +17,7 @@ const PROLOG: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 ]>
 "#;
 
-fn record(kind: &str, unit: &str, (start, end): (&str, &str), value: &str) -> String {
+fn record(kind: &str, unit: &str, start: &str, end: &str, value: &str) -> String {
     format!(
         r#" <Record type="HKQuantityTypeIdentifier{kind}" sourceName="Ada&#8217;s Watch"
    sourceVersion="10.3" device="&lt;&lt;HKDevice: 0x1&gt;, name:Apple Watch,
@@ -42,7 +42,7 @@ fn at(time: &str) -> (String, String) {
 
 fn single(kind: &str, unit: &str, time: &str, value: &str) -> String {
     let (start, end) = at(time);
-    record(kind, unit, (&start, &end), value)
+    record(kind, unit, &start, &end, value)
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn steps_of_two_devices_are_not_added() {
             format!("2026-02-03 {hour:02}:00:00 +0100"),
             format!("2026-02-03 {hour:02}:10:00 +0100"),
         );
-        let record = record("StepCount", "count", (&times.0, &times.1), &value.to_string());
+        let record = record("StepCount", "count", &times.0, &times.1, &value.to_string());
         record.replace("Ada&#8217;s Watch", source)
     };
     let content = [
@@ -139,7 +139,7 @@ fn a_night_and_a_workout_are_one_observation_each() {
 }
 
 #[test]
-fn what_stands_before_a_cut_is_read() {
+fn records_before_a_truncation_are_read() {
     let whole = export(&single("BodyMass", "kg", "08:00:00", "70"));
     let cut = whole.replace("</HealthData>", " <Record type=\"HKQuantityTypeIdentifierBody");
     let parts = read(Format::AppleHealth, cut.trim_end().as_bytes(), Some("1")).unwrap();
@@ -151,16 +151,16 @@ fn what_stands_before_a_cut_is_read() {
     }
 }
 
-/// An export of 40 MB whose days are cut nowhere, without holding more than a few of them.
+/// A 40 MB export is split without dividing any day, and with only a few days in memory at a time.
 #[test]
-fn an_export_of_any_size_is_cut_between_days() {
+fn large_export_is_split_between_days() {
     let day = |day: usize| {
         let records = (0..1_000).map(move |value| {
             let time = format!("2026-01-01 {:02}:{:02}:00 +0100", value / 60, value % 60);
             let date =
                 chrono::NaiveDate::from_num_days_from_ce_opt(730_000 + i32::try_from(day).unwrap());
             let time = time.replace("2026-01-01", &date.unwrap().to_string());
-            record("HeartRate", "count/min", (&time, &time), &(60 + value % 7).to_string())
+            record("HeartRate", "count/min", &time, &time, &(60 + value % 7).to_string())
         });
         records.collect::<String>().into_bytes()
     };
@@ -189,7 +189,7 @@ fn an_export_of_any_size_is_cut_between_days() {
 }
 
 #[test]
-fn a_broken_export_ends_with_what_is_wrong() {
+fn malformed_export_ends_with_the_error() {
     let weight = single("BodyMass", "kg", "08:00:00", "70");
     let cut = export(&weight).replace("</HealthData>\n", " <Record type=\"HK");
     let endless =

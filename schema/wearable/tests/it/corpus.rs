@@ -1,14 +1,15 @@
-//! Every file of the public corpus, with what becomes of it.
+//! Tests the outcome of every file in the public corpus.
 
 use serde_json::json;
 
 use super::*;
 
-/// Which data points do not do what their folder says, and why.
+/// Data points whose outcome differs from the one that their folder name implies, with the actual
+/// outcome.
 const OTHERWISE: [(&str, &str); 5] = [
-    // Apple adds types every year: one that is unknown keeps its code.
+    // Apple adds types every year, so an unrecognised type is accepted under its own code.
     ("hk-quantity-sample/1.0/shouldFail/invalid-quantity-type.json", "taken"),
-    // These end years before they begin, which no schema can say.
+    // The time intervals in these files end years before they start, which a schema cannot detect.
     ("body-temperature/4.0/shouldPass/valid-temperature-with-statistic.json", "MED-FILE-005"),
     ("calories-burned/2.0/shouldPass/with-descriptive-statistic.json", "MED-FILE-005"),
     ("sleep-duration/2.0/shouldPass/with-descriptive-statistic.json", "MED-FILE-005"),
@@ -16,7 +17,7 @@ const OTHERWISE: [(&str, &str); 5] = [
 ];
 
 #[test]
-fn data_points_are_read_as_their_schemas_say() {
+fn data_points_are_validated_against_their_schemas() {
     let Some(folder) = corpus() else { return };
     let bytes = unpacked(folder.join("openmhealth-test-data.tar.gz"));
     let mut archive = tar::Archive::new(&bytes[..]);
@@ -31,7 +32,7 @@ fn data_points_are_read_as_their_schemas_say() {
         std::io::Read::read_to_string(&mut entry, &mut body).unwrap();
         let steps: Vec<&str> = path.rsplit('/').collect();
         let [_, folder, version, name, namespace, ..] = steps[..] else { panic!("{path}") };
-        // The files are bodies: what they are stands in their path.
+        // The files contain only bodies; the path identifies the schema.
         let schema = json!({ "namespace": namespace, "name": name, "version": version });
         let header = json!({ "id": "1", "user_id": "u", "schema_id": schema });
         let point = match name {
@@ -44,7 +45,7 @@ fn data_points_are_read_as_their_schemas_say() {
         match (otherwise, folder, code) {
             (Some((_, expected)), _, _) => assert_eq!(code, *expected, "{path}"),
             (None, "shouldPass", "taken") => taken += 1,
-            // A time or a unit alone is no measurement, right or wrong.
+            // A bare time or unit is not a measurement, whether or not it is valid.
             (None, "shouldPass", "MED-FILE-008") => pieces += 1,
             (None, "shouldFail", code) if code != "taken" => refused += 1,
             _ => panic!("{path}: {code}"),
@@ -54,7 +55,7 @@ fn data_points_are_read_as_their_schemas_say() {
 }
 
 #[test]
-fn an_export_of_apple_health_becomes_days() {
+fn apple_health_export_is_aggregated_by_day() {
     let Some(folder) = corpus() else { return };
     let bytes = unpacked(folder.join("apple-health-shaped-export.xml.gz"));
     let nobody = read(Format::AppleHealth, &bytes, None).unwrap_err();
@@ -79,9 +80,9 @@ fn an_export_of_apple_health_becomes_days() {
 }
 
 #[test]
-fn tables_of_fitbit_become_days_of_their_users() {
+fn fitbit_tables_are_aggregated_by_user_and_day() {
     let Some(folder) = corpus() else { return };
-    // Rows, users, what they become, and what is said of them.
+    // Each table with its expected Observation count and skipped items.
     let tables: [(&str, usize, &[&str]); 6] = [
         ("dailyActivity", 1_416, &[]),
         ("hourlyCalories", 352, &[]),
@@ -98,7 +99,7 @@ fn tables_of_fitbit_become_days_of_their_users() {
     }
 }
 
-/// The labels of the corpus, and what is left out of their messages.
+/// Compares the defect labels of the corpus with the outcome of each message.
 #[test]
 fn messages_of_a_gateway_are_read_despite_their_defects() {
     let Some(folder) = corpus() else { return };
@@ -120,9 +121,9 @@ fn messages_of_a_gateway_are_read_despite_their_defects() {
         seen.iter().map(|((label, became), count)| (&**label, &**became, *count)).collect();
     let expected = [
         ("", "read", 3_875),
-        // The same message is read the same; in one file it counts once.
+        // A duplicate parses in the same way, and is stored only once per file.
         ("exact repeat", "read", 43),
-        // Nothing else was in these.
+        // These messages are rejected because the missing field was their only measurement.
         ("field missing", "MED-FILE-006", 9),
         ("field missing", "read", 25),
         ("payload cut", "MED-FILE-003", 21),

@@ -1,13 +1,13 @@
-//! FHIR of devices after the guides for personal and point-of-care devices: each file is sound, and
-//! what was measured reaches the scores by its IEEE 11073 code.
+//! Tests with FHIR resources from the personal health device and point-of-care device guides: each
+//! file is valid, and its measurements are recognised for scoring by their IEEE 11073 codes.
 
 use schema_fhir::{ExtractContext, Resource, extract};
-use schema_r4::xml::from_xml;
+use schema_fhir_r4::xml::from_xml;
 use schema_types::ids::{SourceId, TenantId};
 
 use super::*;
 
-/// What is a value of a measure, by file; there is none in the others.
+/// The expected measure values by file. Other files have none.
 const MEASURED: [(&str, &[&str]); 3] = [
     (
         "compound-numeric-blood-pressure-no-mean.json",
@@ -18,7 +18,7 @@ const MEASURED: [(&str, &[&str]); 3] = [
 ];
 
 #[test]
-fn resources_of_devices_are_sound_and_measured() {
+fn device_resources_are_valid_and_map_to_measures() {
     let Some(folder) = corpus() else { return };
     let context = ExtractContext {
         tenant: TenantId::new("test"),
@@ -40,7 +40,7 @@ fn resources_of_devices_are_sound_and_measured() {
             let errors = issues.iter().filter(|issue| issue.severity == Severity::Error);
             assert_eq!(
                 errors.collect::<Vec<_>>(),
-                Vec::<&schema_r4::validate::Issue>::new(),
+                Vec::<&schema_fhir_r4::validate::Issue>::new(),
                 "{name}"
             );
             let resource = Resource::from_value(resource).unwrap();

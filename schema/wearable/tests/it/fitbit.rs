@@ -1,4 +1,4 @@
-//! Tables as people save them.
+//! Tests with Fitbit tables as spreadsheets save them.
 
 use serde_json::json;
 
@@ -57,7 +57,7 @@ fn a_malformed_row_is_quarantined_and_the_following_rows_are_read_loss_1() {
 }
 
 #[test]
-fn minutes_become_a_day_with_its_curve() {
+fn minute_rows_become_a_daily_series() {
     let mut table = "Id,ActivityMinute,Steps\n".to_owned();
     for minute in 0..1_440 {
         let (hour, minute) = (minute / 60, minute % 60);
@@ -83,7 +83,7 @@ fn minutes_become_a_day_with_its_curve() {
 }
 
 #[test]
-fn what_is_no_table_of_fitbit_is_refused() {
+fn non_fitbit_table_is_rejected() {
     for (text, code) in [
         ("", "MED-FILE-008"),
         ("Id,Name\n1,Ada\n", "MED-FILE-008"),

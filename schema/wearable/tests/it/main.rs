@@ -1,5 +1,5 @@
-//! Formats of wearables against files that people save, and against the public corpus, where
-//! `MEDULLA_CORPUS` names it.
+//! Tests of the wearable formats with realistic files, and with the public corpus if
+//! `MEDULLA_CORPUS` is set.
 
 #![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
 #![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
@@ -15,8 +15,8 @@ mod scores;
 use std::path::PathBuf;
 
 use chrono::NaiveDateTime;
-use schema_drafts::{Draft, Format, Part, Reading, Refusal};
-use schema_r4::validate::{Severity, Validation, validate};
+use schema_conversion::{ConversionContext, Draft, Format, Part, Refusal};
+use schema_fhir_r4::validate::{Severity, Validation, validate};
 use schema_types::time::Timestamp;
 use schema_wearable::{Person, read_of};
 use serde_json::Value;
@@ -37,10 +37,10 @@ fn unpacked(path: PathBuf) -> Vec<u8> {
     bytes
 }
 
-/// Berlin in winter; what is read has to be good FHIR.
+/// Reads a file in the winter time of Berlin and asserts that the result is valid FHIR.
 fn read(format: Format, bytes: &[u8], person: Option<&str>) -> Result<Vec<Part>, Refusal> {
     let east_seconds = |_: NaiveDateTime| 3_600;
-    let reading = Reading {
+    let reading = ConversionContext {
         source: "watch",
         received_at: Timestamp::from_unix_seconds(1_772_445_600),
         east_seconds: &east_seconds,
@@ -64,13 +64,13 @@ fn drafts<'a>(parts: &'a [Part], kind: &str) -> Vec<&'a Value> {
         .collect()
 }
 
-/// The codes and places of what was left out.
+/// Returns the codes and positions of skipped items.
 fn left(parts: &[Part]) -> Vec<String> {
     let left = parts.iter().flat_map(|part| &part.left);
     left.map(|one| format!("{} {}", one.code.as_str(), one.place)).collect()
 }
 
-/// The Observations with a code of LOINC.
+/// Returns the Observations with the given LOINC code.
 fn coded<'a>(parts: &'a [Part], code: &str) -> Vec<&'a Value> {
     let has =
         |one: &&Value| one.pointer("/code/coding/0/code").and_then(Value::as_str) == Some(code);

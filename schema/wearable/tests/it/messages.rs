@@ -1,4 +1,4 @@
-//! Messages of device gateways in other spellings than those of the corpus.
+//! Tests of device gateway messages with member names that the corpus does not cover.
 
 use schema_wearable::messages::{batches, message, messages, record_verbatim};
 use serde_json::json;
@@ -18,7 +18,7 @@ fn measured(payload: &Value) -> Vec<(String, String)> {
 }
 
 #[test]
-fn gateways_name_things_in_their_own_way() {
+fn alternative_member_names_are_recognised() {
     let expected = [("8867-4", "81 /min"), ("59408-5", "97 %")];
     let expected = expected.map(|(code, value)| (code.to_owned(), value.to_owned()));
     for payload in [
@@ -37,7 +37,7 @@ fn gateways_name_things_in_their_own_way() {
 }
 
 #[test]
-fn a_message_says_when_and_from_whom() {
+fn message_time_and_device_are_parsed() {
     let times =
         ["1772445600", "1772445600000", "1772445600000000", "\"2026-03-02T11:00:00+01:00\""];
     for time in times {
@@ -77,7 +77,7 @@ fn id_1_time_and_patient_are_found_in_envelopes_and_under_other_names() {
 }
 
 #[test]
-fn a_pressure_without_its_half_says_so() {
+fn missing_pressure_component_is_marked_absent() {
     let payload = json!({ "v": { "bp_high": 65_535, "bp_low": 70, "pr": null } });
     let message = message(payload.to_string().as_bytes(), Some("m")).unwrap();
     let [pressure] = &message.observations[..] else { panic!("one Observation") };

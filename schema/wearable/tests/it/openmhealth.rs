@@ -1,4 +1,4 @@
-//! Data points in the arrangements in which programs send them.
+//! Tests with the data point layouts that programs send.
 
 use serde_json::json;
 
@@ -24,7 +24,7 @@ fn point(id: &str, user: &str, minute: u32, rate: u32) -> Value {
 }
 
 #[test]
-fn one_a_list_lines_and_a_shimmer_say_the_same() {
+fn single_array_lines_and_shimmer_are_equivalent() {
     let (one, two) = (point("1", "ada", 1, 60), point("2", "ada", 2, 61));
     let texts = [
         json!([one, two]).to_string(),
@@ -44,7 +44,7 @@ fn one_a_list_lines_and_a_shimmer_say_the_same() {
 }
 
 #[test]
-fn many_values_of_a_day_are_a_curve() {
+fn many_values_in_a_day_become_a_series() {
     let points: Vec<Value> =
         (0..50).map(|minute| point(&minute.to_string(), "ada", minute, 60 + minute)).collect();
     let parts = read(Format::OpenMHealth, json!(points).to_string().as_bytes(), None).unwrap();
@@ -56,7 +56,7 @@ fn many_values_of_a_day_are_a_curve() {
 }
 
 #[test]
-fn half_of_it_bad_leaves_the_other_half() {
+fn invalid_points_do_not_affect_valid_ones() {
     let mut wrong = point("2", "ada", 2, 61);
     wrong["body"]["heart_rate"]["unit"] = json!("Hz");
     let nobody = point("3", "", 3, 62);
@@ -78,7 +78,7 @@ fn half_of_it_bad_leaves_the_other_half() {
 }
 
 #[test]
-fn a_body_alone_is_about_who_is_named() {
+fn headerless_body_belongs_to_the_named_patient() {
     let body = br#"{"step_count": 6000}"#;
     let refused = read(Format::OpenMHealth, body, None).unwrap_err();
     assert_eq!(refused.code.as_str(), "MED-FILE-007");
@@ -89,7 +89,7 @@ fn a_body_alone_is_about_who_is_named() {
 }
 
 #[test]
-fn nesting_without_end_is_refused() {
+fn excessive_nesting_is_rejected() {
     let deep = "[".repeat(100_000) + "{\"a\":" + &"[".repeat(100_000);
     let refused = read(Format::OpenMHealth, deep.as_bytes(), Some("1")).unwrap_err();
     assert_eq!(refused.code.as_str(), "MED-FILE-002");

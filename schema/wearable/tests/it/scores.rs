@@ -1,4 +1,4 @@
-//! What patients measure themselves is no value of a measure.
+//! Tests that patient-generated measurements are not used as measure values.
 
 use schema_fhir::{ExtractContext, Resource, extract};
 use schema_types::ids::{SourceId, TenantId};
@@ -7,7 +7,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn a_watch_sets_off_no_alert_of_a_ward() {
+fn watch_measurement_triggers_no_ward_alert() {
     let point = json!({
         "header": {
             "uuid": "1",

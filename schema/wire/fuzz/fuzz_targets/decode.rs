@@ -1,4 +1,5 @@
-//! Any bytes through any decoder of stored forms: no panic, and what decodes has a stable form.
+//! Fuzzes every decoder with arbitrary bytes: none may panic, and anything that decodes must
+//! re-encode to stable bytes.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

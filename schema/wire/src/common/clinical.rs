@@ -1,4 +1,4 @@
-//! Conversions of clinical facts: quantities, observations, locations, movements, resources.
+//! Conversions of clinical data: quantities, observations, locations, ADT events and resources.
 
 use schema_types::clinical::{
     Abnormality, Bound, EncounterClass, Location, Movement, MovementKind, Observation,
@@ -135,30 +135,30 @@ fn read_details(reader: wire::observation::Reader<'_>) -> Result<ResultDetails, 
     })
 }
 
-/// The place of a bound in the list of all.
+/// Returns the index of a bound in `Bound::ALL`.
 pub(crate) fn bound_number(bound: Bound) -> u8 {
-    place_in(Bound::ALL, bound)
+    variant_index(Bound::ALL, bound)
 }
 
 pub(crate) fn read_bound(number: u8) -> Result<Bound, WireError> {
-    at_place(Bound::ALL, number, "bound")
+    variant_at_index(Bound::ALL, number, "bound")
 }
 
-/// The place of an abnormality in the list of all.
+/// Returns the index of an abnormality in `Abnormality::ALL`.
 pub(crate) fn abnormality_number(abnormality: Abnormality) -> u8 {
-    place_in(Abnormality::ALL, abnormality)
+    variant_index(Abnormality::ALL, abnormality)
 }
 
 pub(crate) fn read_abnormality(number: u8) -> Result<Abnormality, WireError> {
-    at_place(Abnormality::ALL, number, "abnormality")
+    variant_at_index(Abnormality::ALL, number, "abnormality")
 }
 
-fn place_in<T: PartialEq>(all: &[T], wanted: T) -> u8 {
+fn variant_index<T: PartialEq>(all: &[T], wanted: T) -> u8 {
     let place = all.iter().position(|one| *one == wanted);
-    place.and_then(|place| u8::try_from(place).ok()).expect("every word is in its list")
+    place.and_then(|place| u8::try_from(place).ok()).expect("every variant is listed in ALL")
 }
 
-fn at_place<T: Copy>(all: &[T], number: u8, what: &'static str) -> Result<T, WireError> {
+fn variant_at_index<T: Copy>(all: &[T], number: u8, what: &'static str) -> Result<T, WireError> {
     let unknown = WireError::Unknown { what, number: u32::from(number) };
     all.get(usize::from(number)).copied().ok_or(unknown)
 }
@@ -275,12 +275,13 @@ pub(crate) fn read_resource_meta(
     })
 }
 
-/// An entry of a map of resources; the key is part of the value.
+/// Writes an entry of a resource map. The key is not written separately, because the value contains
+/// it.
 pub(crate) fn write_resource_entry(
     builder: wire::resource_meta::Builder<'_>,
     (key, meta): (&ResourceKey, &ResourceMeta),
 ) {
-    assert!(*key == meta.key, "a resource is kept under another name");
+    assert!(*key == meta.key, "a resource's map key differs from the key in its metadata");
     write_resource_meta(builder, meta);
 }
 

@@ -1,4 +1,4 @@
-//! Conversions of what happens to a device.
+//! Conversions of device events.
 
 use schema_types::device::{ClockStep, DeviceEvent, SampleSummary};
 use schema_types::ids::EntityId;

@@ -1,4 +1,4 @@
-//! What is still to be done: notices to other entities (transactional outbox) and durable timers.
+//! Pending work: notices to other entities (the transactional outbox) and durable timers.
 
 use schema_types::device::DeviceNotice;
 use schema_types::facility::FacilityNotice;
@@ -12,27 +12,28 @@ use crate::error::WireError;
 use crate::journal_capnp as wire;
 use crate::{device, facility, patient};
 
-/// A notice to an entity of any kind.
+/// A notice, which is a message from one entity to another, for a receiving entity of any kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StoredNotice {
-    /// To a patient.
+    /// A notice to a patient.
     Patient(PatientNotice),
-    /// To a device.
+    /// A notice to a device.
     Device(DeviceNotice),
-    /// To a facility.
+    /// A notice to a facility.
     Facility(FacilityNotice),
 }
 
-/// A notice on its way, stored in the commit of its cause.
+/// An undelivered notice, stored in the same commit as its cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxRecord {
-    /// Who sends.
+    /// The sender.
     pub sender: EntityId,
     /// The receiver.
     pub receiver: EntityId,
-    /// The place in the sender's outbox; with the sender it names the command at the receiver.
+    /// The position in the sender's outbox. Together with the sender, it identifies the command at
+    /// the receiver.
     pub sequence: u64,
-    /// When it was decided.
+    /// When the notice was created.
     pub at: Timestamp,
     /// The notice.
     pub notice: StoredNotice,
@@ -41,7 +42,7 @@ pub struct OutboxRecord {
 /// A durable timer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimerRecord {
-    /// Whose timer.
+    /// The entity that owns the timer.
     pub entity: EntityId,
     /// Its name within the entity.
     pub name: String,
@@ -49,7 +50,7 @@ pub struct TimerRecord {
     pub due: Timestamp,
 }
 
-/// The stored form of a notice on its way.
+/// Encodes an outbox record for storage.
 #[must_use]
 pub fn encode_outbox(record: &OutboxRecord) -> Vec<u8> {
     encode::<wire::outbox_record::Owned>(|mut builder| {
@@ -66,10 +67,10 @@ pub fn encode_outbox(record: &OutboxRecord) -> Vec<u8> {
     })
 }
 
-/// A notice on its way, from its stored form.
+/// Decodes a stored outbox record.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_outbox(bytes: &[u8]) -> Result<OutboxRecord, WireError> {
     use wire::outbox_record::notice::Which;
     decode::<wire::outbox_record::Owned, _>(bytes, |reader| {
@@ -90,7 +91,7 @@ pub fn decode_outbox(bytes: &[u8]) -> Result<OutboxRecord, WireError> {
     })
 }
 
-/// The stored form of a timer.
+/// Encodes a timer for storage.
 #[must_use]
 pub fn encode_timer(record: &TimerRecord) -> Vec<u8> {
     encode::<wire::timer_record::Owned>(|mut builder| {
@@ -100,10 +101,10 @@ pub fn encode_timer(record: &TimerRecord) -> Vec<u8> {
     })
 }
 
-/// A timer from its stored form.
+/// Decodes a stored timer.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_timer(bytes: &[u8]) -> Result<TimerRecord, WireError> {
     decode::<wire::timer_record::Owned, _>(bytes, |reader| {
         Ok(TimerRecord {

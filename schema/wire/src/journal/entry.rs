@@ -1,5 +1,5 @@
-//! Journal records and snapshots: the state of an entity is the fold of the former, and the latter
-//! are a cache (DET-1). Both hold the entity's stored form as bytes, unread.
+//! Journal records and snapshots. An entity's state is derived by applying its journal records;
+//! snapshots are only a cache (DET-1). Both contain the entity's encoded data as opaque bytes.
 
 use std::fmt;
 
@@ -11,30 +11,30 @@ use crate::common::{entity_kind, put_digest, put_text, read_digest, read_entity_
 use crate::error::WireError;
 use crate::journal_capnp as wire;
 
-/// The events of one command with what is known of the command.
+/// The events of one command, with the command's metadata.
 #[derive(Clone, PartialEq, Eq)]
 pub struct JournalRecord {
-    /// The first event's place in the entity's journal, from 1.
+    /// The position of the first event in the entity's journal, starting at 1.
     pub sequence: u64,
     /// When the event was recorded.
     pub recorded_at: Timestamp,
-    /// Where the command came from.
+    /// The source of the command.
     pub source: SourceId,
-    /// The command's name within its source.
+    /// The command's id within its source.
     pub command_id: CommandId,
-    /// Who acted.
+    /// The principal that issued the command.
     pub principal: PrincipalId,
-    /// The archived raw message behind the command.
+    /// The archived raw message that caused the command.
     pub message: Option<MessageDigest>,
-    /// The kind of entity whose event it is.
+    /// The kind of entity to which the events belong.
     pub event_kind: EntityKind,
-    /// The stored forms of the events in order, each after its length (four bytes, big-endian);
-    /// patient data.
+    /// The encoded events in order, each prefixed with its length (four bytes, big-endian).
+    /// Contains patient data.
     pub event: Vec<u8>,
 }
 
 impl fmt::Debug for JournalRecord {
-    /// Shows neither ids nor content (PHI-1).
+    /// Omits ids and content (PHI-1).
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
             .debug_struct("JournalRecord")
@@ -49,20 +49,20 @@ impl fmt::Debug for JournalRecord {
 /// The state of an entity after an event, with its hash.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SnapshotRecord {
-    /// The journal sequence number of the last event folded in; 0 when none.
+    /// The journal sequence number of the last event applied, or 0 if there is none.
     pub sequence: u64,
     /// SHA-256 of `state`.
     pub state_hash: [u8; 32],
-    /// The kind of entity whose state it is.
+    /// The kind of entity to which the state belongs.
     pub kind: EntityKind,
-    /// The stored form of the state; patient data.
+    /// The encoded state. Contains patient data.
     pub state: Vec<u8>,
     /// The next outbox sequence number.
     pub outbox_next: u64,
 }
 
 impl fmt::Debug for SnapshotRecord {
-    /// Shows no content (PHI-1).
+    /// Omits the content (PHI-1).
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
             .debug_struct("SnapshotRecord")
@@ -75,7 +75,7 @@ impl fmt::Debug for SnapshotRecord {
     }
 }
 
-/// The stored form of a journal record.
+/// Encodes a journal record for storage.
 #[must_use]
 pub fn encode_record(record: &JournalRecord) -> Vec<u8> {
     encode_tailed::<wire::journal_record::Owned>(&record.event, |mut builder| {
@@ -91,10 +91,10 @@ pub fn encode_record(record: &JournalRecord) -> Vec<u8> {
     })
 }
 
-/// A journal record from its stored form.
+/// Decodes a stored journal record.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_record(bytes: &[u8]) -> Result<JournalRecord, WireError> {
     decode_tailed::<wire::journal_record::Owned, _>(bytes, |reader, tail| {
         let message = reader.has_message().then(|| read_digest(reader.get_message()));
@@ -111,7 +111,7 @@ pub fn decode_record(bytes: &[u8]) -> Result<JournalRecord, WireError> {
     })
 }
 
-/// The stored form of a snapshot.
+/// Encodes a snapshot for storage.
 #[must_use]
 pub fn encode_snapshot(snapshot: &SnapshotRecord) -> Vec<u8> {
     encode_tailed::<wire::snapshot_record::Owned>(&snapshot.state, |mut builder| {
@@ -122,10 +122,10 @@ pub fn encode_snapshot(snapshot: &SnapshotRecord) -> Vec<u8> {
     })
 }
 
-/// A snapshot from its stored form. Whether the hash is that of the state is not looked at here.
+/// Decodes a stored snapshot without verifying the state hash.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_snapshot(bytes: &[u8]) -> Result<SnapshotRecord, WireError> {
     decode_tailed::<wire::snapshot_record::Owned, _>(bytes, |reader, tail| {
         Ok(SnapshotRecord {

@@ -1,4 +1,5 @@
-//! What could not be taken in, with the reason, for a person to look at and try again.
+//! Quarantine records: rejected messages with the reason, stored so that an operator can review and
+//! retry them.
 
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{MessageDigest, SourceId, TenantId};
@@ -12,28 +13,28 @@ use crate::common::{
 use crate::error::WireError;
 use crate::journal_capnp as wire;
 
-/// Where the bytes of a refused message are.
+/// The location of a rejected message's bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RawMessage {
-    /// Here.
+    /// In the record itself.
     Inline(Phi<Vec<u8>>),
     /// In the archive of raw messages.
     Archived {
         /// The key in the archive.
         digest: MessageDigest,
-        /// How many bytes.
+        /// The length in bytes.
         length_bytes: u64,
     },
 }
 
-/// One refused message.
+/// A quarantined message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuarantineRecord {
-    /// Its name for operators.
+    /// The id by which operators refer to it.
     pub id: String,
     /// When it arrived.
     pub received_at: Timestamp,
-    /// The sending system, as far as it is known.
+    /// The source system, if known.
     pub source: SourceId,
     /// How it arrived: `mllp`, `fhir` or `file`.
     pub channel: String,
@@ -47,17 +48,17 @@ pub struct QuarantineRecord {
     pub raw: RawMessage,
     /// The media type of the bytes.
     pub content_type: String,
-    /// How often it was tried.
+    /// The number of processing attempts.
     pub attempts: u32,
-    /// When it was dealt with; `None` while it waits.
+    /// When it was resolved, or `None` while it is pending.
     pub resolved_at: Option<Timestamp>,
-    /// How it was dealt with; may be empty.
+    /// How it was resolved; may be empty.
     pub resolution: String,
-    /// The organisation that sent it; records from before there were several say none.
+    /// The tenant that sent it. Empty in records written before multi-tenancy was introduced.
     pub tenant: TenantId,
 }
 
-/// The stored form of a refused message.
+/// Encodes a quarantine record for storage.
 #[must_use]
 pub fn encode_quarantine(record: &QuarantineRecord) -> Vec<u8> {
     encode::<wire::quarantine_record::Owned>(|mut builder| {
@@ -85,10 +86,10 @@ pub fn encode_quarantine(record: &QuarantineRecord) -> Vec<u8> {
     })
 }
 
-/// A refused message from its stored form.
+/// Decodes a stored quarantine record.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_quarantine(bytes: &[u8]) -> Result<QuarantineRecord, WireError> {
     decode::<wire::quarantine_record::Owned, _>(bytes, |reader| {
         let resolved = reader.get_resolved_at();

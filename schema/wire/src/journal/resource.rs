@@ -1,4 +1,4 @@
-//! Versions of FHIR resources, kept beside the journal.
+//! Versions of FHIR resources, stored separately from the journal.
 
 use schema_types::clinical::{Observation, ResourceMeta};
 use schema_types::phi::Phi;
@@ -17,20 +17,20 @@ pub enum StoredBody {
     Json(Phi<Vec<u8>>),
     /// An observation that did not arrive as FHIR; rendered when read.
     Observation(Box<Observation>),
-    /// Nothing: this version is a deletion.
+    /// No content, because this version is a deletion.
     Deleted,
 }
 
 /// One version of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredResource {
-    /// Its description.
+    /// The resource's metadata.
     pub meta: ResourceMeta,
     /// Its content.
     pub body: StoredBody,
 }
 
-/// The stored form of a version of a resource.
+/// Encodes a resource version for storage.
 #[must_use]
 pub fn encode_resource(resource: &StoredResource) -> Vec<u8> {
     encode::<wire::stored_resource::Owned>(|mut builder| {
@@ -46,10 +46,10 @@ pub fn encode_resource(resource: &StoredResource) -> Vec<u8> {
     })
 }
 
-/// A version of a resource from its stored form.
+/// Decodes a stored resource version.
 ///
 /// # Errors
-/// [`WireError`] when the bytes do not decode.
+/// Returns [`WireError`] if the bytes cannot be decoded.
 pub fn decode_resource(bytes: &[u8]) -> Result<StoredResource, WireError> {
     use wire::stored_resource::body::Which;
     decode::<wire::stored_resource::Owned, _>(bytes, |reader| {

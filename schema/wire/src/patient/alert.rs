@@ -1,4 +1,4 @@
-//! Conversions of alerts and the conditions they are about.
+//! Conversions of alerts and their conditions.
 
 use schema_types::ids::{AlertId, ObservationId, PrincipalId};
 use schema_types::patient::{Alert, AlertCondition, AlertStatus, Severity};
@@ -70,11 +70,11 @@ pub(super) fn write_alert(mut builder: wire::alert::Builder<'_>, alert: &Alert) 
     if let Some(observation) = &alert.observation {
         builder.set_observation(observation.as_str());
     }
-    write_answers(builder, alert);
+    write_response_history(builder, alert);
 }
 
-/// What has happened to it since it was raised.
-fn write_answers(mut builder: wire::alert::Builder<'_>, alert: &Alert) {
+/// Writes an alert's response and notification history.
+fn write_response_history(mut builder: wire::alert::Builder<'_>, alert: &Alert) {
     let micros = |at: Option<Timestamp>| at.map_or(0, Timestamp::unix_micros);
     builder.set_acknowledged_at_unix_micros(micros(alert.acknowledged_at));
     builder.set_answered_at_unix_micros(micros(alert.answered_at));
@@ -88,8 +88,8 @@ fn write_answers(mut builder: wire::alert::Builder<'_>, alert: &Alert) {
     put_list!(builder.init_calls, &alert.calls, write_call);
 }
 
-/// An instant that may not be known.
-fn known(micros: i64) -> Option<Timestamp> {
+/// Converts an optional timestamp, where 0 means unset.
+fn nonzero_timestamp(micros: i64) -> Option<Timestamp> {
     (micros != 0).then(|| Timestamp::from_unix_micros(micros))
 }
 
@@ -111,8 +111,8 @@ pub(super) fn read_alert(reader: wire::alert::Reader<'_>) -> Result<Alert, WireE
         future_dated: reader.get_is_future_dated(),
         trigger: read_decimal(reader.get_trigger())?,
         observation: observation.transpose()?.map(ObservationId::new),
-        acknowledged_at: known(reader.get_acknowledged_at_unix_micros()),
-        answered_at: known(reader.get_answered_at_unix_micros()),
+        acknowledged_at: nonzero_timestamp(reader.get_acknowledged_at_unix_micros()),
+        answered_at: nonzero_timestamp(reader.get_answered_at_unix_micros()),
         raised_in: match reader.has_raised_in() {
             true => Some(read_location(reader.get_raised_in())?),
             false => None,
@@ -126,12 +126,13 @@ pub(super) fn read_alert(reader: wire::alert::Reader<'_>) -> Result<Alert, WireE
     })
 }
 
-/// An entry of the map of open alerts; the key is part of the value.
+/// Writes an entry of the map of open alerts. The key is not written separately, because the value
+/// contains it.
 pub(super) fn write_alert_entry(
     builder: wire::alert::Builder<'_>,
     (condition, alert): (&AlertCondition, &Alert),
 ) {
-    assert!(*condition == alert.condition, "an alert is kept under another condition");
+    assert!(*condition == alert.condition, "an alert's map key differs from its condition");
     write_alert(builder, alert);
 }
 

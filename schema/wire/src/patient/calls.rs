@@ -1,4 +1,4 @@
-//! Conversions of who was called about an alert, why nobody is, and what else was done with it.
+//! Conversions of alert notifications, muting and other alert actions.
 
 use schema_types::ids::PrincipalId;
 use schema_types::patient::{
@@ -15,11 +15,11 @@ use crate::common::{
 use crate::error::WireError;
 use crate::patient_capnp as wire;
 
-mirrored_enum!(strict call_way, read_call_way, CallWay, words::CallWay, "way of a call",
+mirrored_enum!(strict call_way, read_call_way, CallWay, words::CallWay, "notification channel",
     [Screen, Pager]);
 
 mirrored_enum!(strict call_outcome, read_call_outcome, CallOutcome, words::CallOutcome,
-    "outcome of a call", [Waiting, Delivered, Failed]);
+    "notification outcome", [Waiting, Delivered, Failed]);
 
 pub(super) fn write_mute(mut builder: words::mute::Builder<'_>, mute: &Mute) {
     builder.set_by(mute.by.as_str());
@@ -75,7 +75,9 @@ pub(super) fn read_call(reader: words::call::Reader<'_>) -> Result<Call, WireErr
 
 pub(super) fn write_handled(
     mut builder: wire::alert_handled::Builder<'_>,
-    (condition, by, at): (&AlertCondition, Option<&PrincipalId>, Timestamp),
+    condition: &AlertCondition,
+    by: Option<&PrincipalId>,
+    at: Timestamp,
     how: &AlertHandling,
 ) {
     write_condition(builder.reborrow().init_condition(), condition);
@@ -111,8 +113,8 @@ pub(super) fn read_handled(
 ) -> Result<PatientEvent, WireError> {
     use wire::alert_handled::Which;
     let by = reader.has_by().then(|| read_text(reader.get_by()));
-    let how = match reader.which().map_err(WireError::not_in_schema("handling of an alert"))? {
-        Which::Unset(()) => return Err(WireError::Unset("handling of an alert")),
+    let how = match reader.which().map_err(WireError::not_in_schema("alert action"))? {
+        Which::Unset(()) => return Err(WireError::Unset("alert action")),
         Which::Muted(muted) => {
             let muted = muted?;
             AlertHandling::Muted {

@@ -1,10 +1,11 @@
-//! Conversions of what happens to a patient.
+//! Conversions of patient events.
 
 use schema_types::clinical::{Movement, Observation, Provenance};
 use schema_types::ids::{EncounterId, EntityId, PrincipalId};
 use schema_types::measure::Measure;
+use schema_types::patient::MeasuredValue;
 use schema_types::patient::{
-    AlertCondition, DemographicsPatch, LinkRole, MeasuredValue, PatientEvent, Registration,
+    AlertCondition, DemographicsPatch, LinkRole, PatientEvent, Registration,
 };
 use schema_types::time::Timestamp;
 
@@ -39,7 +40,12 @@ pub(super) fn write_event(builder: wire::patient_event::Builder<'_>, event: &Pat
     use PatientEvent as Event;
     match event {
         Event::DemographicsStated { registration, patch, stated_at } => {
-            write_stated(builder.init_demographics_stated(), *registration, (patch, *stated_at));
+            write_demographics_stated(
+                builder.init_demographics_stated(),
+                *registration,
+                patch,
+                *stated_at,
+            );
         }
         Event::MovementRecorded { encounter, movement } => {
             write_movement_recorded(builder.init_movement_recorded(), encounter, movement);
@@ -76,7 +82,7 @@ pub(super) fn write_event(builder: wire::patient_event::Builder<'_>, event: &Pat
             write_change(builder.init_alert_escalated(), condition, *at);
         }
         Event::AlertHandled { condition, by, at, how } => {
-            write_handled(builder.init_alert_handled(), (condition, by.as_ref(), *at), how);
+            write_handled(builder.init_alert_handled(), condition, by.as_ref(), *at, how);
         }
         Event::AlertResolved { condition, at } => {
             write_change(builder.init_alert_resolved(), condition, *at);
@@ -91,7 +97,7 @@ pub(super) fn write_event(builder: wire::patient_event::Builder<'_>, event: &Pat
             write_device_change(builder.init_device_dissociated(), (device, at));
         }
         Event::LinkAdded { other, role, at, provenance } => {
-            write_link_added(builder.init_link_added(), other, (*role, *at), provenance);
+            write_link_added(builder.init_link_added(), other, *role, *at, provenance);
         }
         Event::LinkRemoved { other, at } => {
             write_record_and_time(builder.init_link_removed(), other, *at);
@@ -111,7 +117,7 @@ pub(super) fn write_event(builder: wire::patient_event::Builder<'_>, event: &Pat
             write_correction_recorded(recorded, correction, identity.as_deref());
         }
         Event::MonitoringStated { resource, plan, at } => {
-            write_plan_stated(builder.init_monitoring_stated(), (resource, plan, *at));
+            write_plan_stated(builder.init_monitoring_stated(), resource, plan, *at);
         }
     }
 }
@@ -119,7 +125,8 @@ pub(super) fn write_event(builder: wire::patient_event::Builder<'_>, event: &Pat
 fn write_link_added(
     mut builder: wire::link_added::Builder<'_>,
     other: &EntityId,
-    (role, at): (LinkRole, Timestamp),
+    role: LinkRole,
+    at: Timestamp,
     provenance: &Provenance,
 ) {
     write_entity(builder.reborrow().init_other(), other);
@@ -128,10 +135,11 @@ fn write_link_added(
     write_provenance(builder.init_provenance(), provenance);
 }
 
-fn write_stated(
+fn write_demographics_stated(
     mut stated: wire::demographics_stated::Builder<'_>,
     known: Registration,
-    (patch, stated_at): (&DemographicsPatch, Timestamp),
+    patch: &DemographicsPatch,
+    stated_at: Timestamp,
 ) {
     stated.set_registration(registration(known));
     write_patch(stated.reborrow().init_patch(), patch);
@@ -184,7 +192,7 @@ fn read_change(
     Ok((read_condition(reader.get_condition())?, at))
 }
 
-/// A device and since when: an event's content, and an entry of the map of devices.
+/// Writes a device and a time, used both as event content and as an entry of the device map.
 pub(super) fn write_device_change(
     mut builder: wire::device_change::Builder<'_>,
     (device, at): (&EntityId, &Timestamp),

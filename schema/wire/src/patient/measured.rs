@@ -5,7 +5,8 @@ use schema_types::clinical::{FactOrigin, ObservationStatus};
 use schema_types::history::{Series, put_in_order};
 use schema_types::ids::{MessagePlace, ObservationId, SourceId};
 use schema_types::measure::Measure;
-use schema_types::patient::{MeasuredValue, RangeStanding, ReferenceStanding, Statement};
+use schema_types::patient::{MeasuredValue, Statement};
+use schema_types::patient::{RangeStanding, ReferenceStanding};
 use schema_types::score::{
     Band, Missing, PARAMETERS, Score, ScoreInput, ScoreModel, ScorePart, ScoreResult,
 };
@@ -19,9 +20,8 @@ use crate::common::{
     mirrored_enum, put_digest, put_list, put_text, read_decimal, read_digest, read_list,
     read_measure, read_str, write_decimal,
 };
-use crate::common_capnp as common;
 use crate::error::WireError;
-use crate::patient_capnp as wire;
+use crate::{common_capnp as common, patient_capnp as wire};
 
 mirrored_enum!(strict score_model, read_score_model, ScoreModel, wire::ScoreModel, "score model",
     [News2, Mews, Qsofa, Sirs, ShockIndex, KdigoAki]);
@@ -42,12 +42,13 @@ pub(super) fn write_measured_value(
     builder.set_is_future_dated(value.future_dated);
     write_statement(builder.reborrow(), value.statement);
     if let Some(usual) = &value.usual {
-        write_usual(builder.reborrow().init_usual(), usual);
+        write_reference_range(builder.reborrow().init_usual(), usual);
     }
     write_origin(builder.init_provenance(), &value.provenance);
 }
 
-/// A final value is written as earlier versions wrote it.
+/// Writes a value's source timestamp and qualifiers. The status of a final value is left unset, as
+/// in earlier releases.
 fn write_statement(mut builder: wire::measured_value::Builder<'_>, statement: Statement) {
     builder.set_stated_at_unix_micros(statement.at.unix_micros());
     builder.set_bound(bound_number(statement.bound));
@@ -70,7 +71,7 @@ fn read_statement(reader: wire::measured_value::Reader<'_>) -> Result<Statement,
     })
 }
 
-fn write_usual(mut builder: wire::usual::Builder<'_>, usual: &ReferenceStanding) {
+fn write_reference_range(mut builder: wire::usual::Builder<'_>, usual: &ReferenceStanding) {
     if let Some(low) = &usual.low {
         write_decimal(builder.reborrow().init_low(), low);
     }
@@ -81,7 +82,7 @@ fn write_usual(mut builder: wire::usual::Builder<'_>, usual: &ReferenceStanding)
     builder.set_standing(place.and_then(|place| u8::try_from(place).ok()).unwrap_or_default());
 }
 
-fn read_usual(
+fn read_reference_range(
     reader: capnp::Result<wire::usual::Reader<'_>>,
 ) -> Result<ReferenceStanding, WireError> {
     let reader = reader?;
@@ -125,7 +126,7 @@ pub(super) fn read_measured_value(
         statement: read_statement(reader)?,
         usual: reader
             .has_usual()
-            .then(|| read_usual(reader.get_usual()))
+            .then(|| read_reference_range(reader.get_usual()))
             .transpose()?
             .map(Box::new),
     })
@@ -223,9 +224,9 @@ pub(super) fn read_score(reader: wire::score::Reader<'_>) -> Result<Score, WireE
     })
 }
 
-/// A total of a result with its scale.
+/// Splits a score total into its mantissa and scale.
 fn total(total: &Decimal) -> (i32, u8) {
-    let mantissa = i32::try_from(total.mantissa()).expect("a total that `is_storable`");
+    let mantissa = i32::try_from(total.mantissa()).expect("the total should satisfy `is_storable`");
     (mantissa, u8::try_from(total.scale()).expect("a scale is at most 28"))
 }
 
@@ -250,7 +251,7 @@ pub(super) fn write_result(mut builder: wire::score_result::Builder<'_>, result:
 }
 
 fn ordinal(ordinal: u16) -> u8 {
-    u8::try_from(ordinal).expect("an enum of few words")
+    u8::try_from(ordinal).expect("the enum has fewer than 256 variants")
 }
 
 pub(super) fn read_result(

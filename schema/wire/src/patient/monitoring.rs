@@ -1,4 +1,4 @@
-//! Conversions of what is expected of a patient at home.
+//! Conversions of remote monitoring plans.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,9 @@ mirrored_enum!(strict limit_sign, read_limit_sign, LimitSign, wire::LimitSign, "
 
 pub(super) fn write_plan_stated(
     mut builder: wire::stated::Builder<'_>,
-    (resource, plan, at): (&ResourceKey, &MonitoringPlan, Timestamp),
+    resource: &ResourceKey,
+    plan: &MonitoringPlan,
+    at: Timestamp,
 ) {
     builder.set_resource_type(resource.resource_type.as_str());
     builder.set_id(resource.id.as_str());
@@ -41,7 +43,7 @@ pub(super) fn read_plan_stated(
     Ok((resource, read_plan(reader.get_plan()?)?, at))
 }
 
-/// An entry of the map of plans.
+/// Writes an entry of the map of plans.
 pub(super) fn write_kept_plan(
     mut builder: wire::kept_plan::Builder<'_>,
     (resource, kept): (&ResourceKey, &KeptPlan),

@@ -1,8 +1,9 @@
-//! Conversions of what other entities tell a patient.
+//! Conversions of notices to a patient.
 
 use schema_types::ids::EncounterId;
 use schema_types::measure::Measure;
-use schema_types::patient::{MeasuredValue, PatientNotice};
+use schema_types::patient::MeasuredValue;
+use schema_types::patient::PatientNotice;
 use schema_types::time::Timestamp;
 
 use super::event::{read_record_and_time, write_movement_recorded, write_record_and_time};

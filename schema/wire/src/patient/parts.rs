@@ -1,4 +1,5 @@
-//! Conversions of what a retired record contributes beside its values: stays, devices and plans.
+//! Conversions of the data that a retired (merged) record contributes to the surviving record in
+//! addition to its values: encounters, devices and plans.
 
 use std::collections::BTreeMap;
 
@@ -14,17 +15,17 @@ use crate::common::{put_list, read_entity, read_list, read_map, read_text, write
 use crate::error::WireError;
 use crate::patient_capnp as wire;
 
-/// What a record contributes. Devices and plans only when they changed.
+/// The contribution of a retired record. Devices and plans are present only if they changed.
 pub(super) struct Parts {
-    /// Whose it is.
+    /// The retired record.
     pub(super) from: EntityId,
     pub(super) stays: Vec<(EncounterId, Vec<Movement>)>,
     pub(super) devices: Option<BTreeMap<EntityId, Timestamp>>,
     pub(super) plans: Option<BTreeMap<ResourceKey, KeptPlan>>,
 }
 
-/// An entry of a map or list of stays.
-pub(super) fn write_joined_stay(
+/// Writes an entry of a map or list of encounters.
+pub(super) fn write_merged_encounter(
     mut builder: wire::joined_stay::Builder<'_>,
     (id, movements): (&EncounterId, &Vec<Movement>),
 ) {
@@ -32,7 +33,7 @@ pub(super) fn write_joined_stay(
     put_list!(builder.init_movements, movements, write_movement);
 }
 
-pub(super) fn read_joined_stay(
+pub(super) fn read_merged_encounter(
     reader: wire::joined_stay::Reader<'_>,
 ) -> Result<(EncounterId, Vec<Movement>), WireError> {
     let id = EncounterId::new(read_text(reader.get_id())?);
@@ -48,7 +49,7 @@ pub(super) fn write_parts(
 ) {
     write_entity(builder.reborrow().init_from(), from);
     let stays: Vec<_> = stays.iter().map(|(id, movements)| (id, movements)).collect();
-    put_list!(builder.init_stays, stays, write_joined_stay);
+    put_list!(builder.init_stays, stays, write_merged_encounter);
     builder.set_has_devices(devices.is_some());
     if let Some(devices) = devices {
         put_list!(builder.init_devices, devices, write_device_change);
@@ -61,13 +62,15 @@ pub(super) fn write_parts(
 
 pub(super) fn read_parts(reader: wire::parts::Reader<'_>) -> Result<Parts, WireError> {
     let devices = match reader.get_has_devices() {
-        true => Some(read_map(reader.get_devices(), read_device_change, "joined device")?),
+        true => {
+            Some(read_map(reader.get_devices(), read_device_change, "device of a merged record")?)
+        }
         false => None,
     };
     let plans = match reader.get_has_plans() {
-        true => Some(read_map(reader.get_plans(), read_kept_plan, "joined plan")?),
+        true => Some(read_map(reader.get_plans(), read_kept_plan, "plan of a merged record")?),
         false => None,
     };
     let from = read_entity(reader.get_from())?;
-    Ok(Parts { from, stays: read_list(reader.get_stays(), read_joined_stay)?, devices, plans })
+    Ok(Parts { from, stays: read_list(reader.get_stays(), read_merged_encounter)?, devices, plans })
 }

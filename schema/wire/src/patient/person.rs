@@ -1,4 +1,4 @@
-//! Conversions of what is known and what is said about a person.
+//! Conversions of demographics and demographic updates.
 
 use schema_types::patient::{
     AdministrativeSex, Demographics, DemographicsPatch, FieldUpdate, Identifier, IdentityDetails,
@@ -37,7 +37,8 @@ fn read_sex(
     })
 }
 
-/// The value is set even when it is empty: an element of a list must take space.
+/// Writes an identifier. The value is set even if it is empty, because a list element must occupy
+/// space.
 fn write_identifier(mut builder: wire::identifier::Builder<'_>, identifier: &Identifier) {
     builder.set_value(identifier.value.expose().as_str());
     put_text!(builder.set_system, identifier.system.as_str());
@@ -89,7 +90,8 @@ fn write_details(mut builder: wire::identity_details::Builder<'_>, details: &Ide
     builder.set_is_identified(details.is_unidentified == Some(false));
 }
 
-/// The family name is set even when it is empty: an element of a list must take space.
+/// Writes a former name or alias. The family name is set even if it is empty, because a list
+/// element must occupy space.
 fn write_other_name(mut builder: wire::person_name::Builder<'_>, name: &Phi<PersonName>) {
     if name.expose().family.is_empty() {
         builder.set_family("");
@@ -109,7 +111,7 @@ fn read_details(reader: wire::identity_details::Reader<'_>) -> Result<IdentityDe
     })
 }
 
-/// Writes an update unless it says nothing: null stands for `Keep`.
+/// Writes a field update unless it is `Keep`, which a null field represents.
 macro_rules! put_update {
     ($builder:ident.$init:ident.$set:ident, $update:expr, |$value:ident| $wire_value:expr) => {
         match $update {
@@ -205,7 +207,7 @@ pub(super) fn read_patch(
     })
 }
 
-/// Begins a stated field unless it was never stated: null stands for that.
+/// Writes a timestamped field unless it was never set, which a null field represents.
 macro_rules! put_stated {
     ($builder:ident.$init:ident, $stated:expr, |$target:ident, $value:ident| $set:expr) => {
         if $stated != Stated::default() {
@@ -285,7 +287,7 @@ fn read_stated_time(reader: wire::stated_time::Reader<'_>) -> Result<Stated<Time
     Ok(Stated { value, stated_at })
 }
 
-/// Reads a stated field; null stands for one that was never stated.
+/// Reads a timestamped field. A null field means that it was never set.
 macro_rules! stated {
     ($reader:ident, $has:ident, $get:ident, $read:ident) => {
         if $reader.$has() { $read($reader.$get()?)? } else { Stated::default() }

@@ -1,4 +1,4 @@
-//! Conversions of what resources say about who may see the record.
+//! Conversions of access marks: security labels and consent.
 
 use schema_types::clinical::ResourceKey;
 use schema_types::privacy::{AccessMarks, ConsentDecision, Provision};
@@ -13,7 +13,8 @@ use crate::privacy_capnp as wire;
 mirrored_enum!(strict stance, read_stance, ConsentDecision, wire::Stance, "stance",
     [Unstated, Deny, Permit]);
 
-/// A resource and its marks: an event's content, and an entry of the map of marks.
+/// Writes a resource key and its access marks, used both as event content and as an entry of the
+/// map of marks.
 pub(super) fn write_marks(
     mut builder: wire::marks::Builder<'_>,
     (key, marks): (&ResourceKey, &AccessMarks),

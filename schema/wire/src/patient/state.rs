@@ -18,7 +18,7 @@ use super::measured::{
     read_measure_values, read_result, read_score, write_measure_values, write_result,
 };
 use super::monitoring::{read_kept_plan, write_kept_plan};
-use super::parts::{read_joined_stay, write_joined_stay};
+use super::parts::{read_merged_encounter, write_merged_encounter};
 use super::person::{read_demographics, read_registration, registration, write_demographics};
 use super::privacy::{read_marks, write_marks};
 use crate::common::clinical::{
@@ -35,7 +35,8 @@ use crate::patient_capnp as wire;
 mirrored_enum!(strict encounter_status, read_encounter_status, EncounterStatus,
     wire::EncounterStatus, "encounter status", [Planned, Open, Discharged, Cancelled]);
 
-/// Words that the state of most patients does not exceed before it is canonical.
+/// Estimates the size of a state in words before canonicalisation. Most states fit within the
+/// estimate.
 pub(super) fn draft_words(state: &PatientState) -> u32 {
     const BASE_WORDS: usize = 256;
     const PART_WORDS: usize = 48;
@@ -85,7 +86,7 @@ pub(super) fn read_state(
     let links = read_map(reader.get_links(), read_link, "link")?;
     let mut results = read_list(reader.get_results(), read_result)?;
     for score in read_list(reader.get_obsolete5(), read_score)? {
-        results.push(score.result(is_from_the_future(&score, &measures, &links)));
+        results.push(score.result(has_future_dated_input(&score, &measures, &links)));
     }
     let scores: Scores = results.iter().copied().collect();
     if scores.len() != results.len() {
@@ -128,14 +129,15 @@ fn write_trend(mut builder: wire::patient_state::Builder<'_>, trend: &Trend) {
 fn read_trend(reader: wire::patient_state::Reader<'_>) -> Result<Trend, WireError> {
     let hours = reader.get_news2_hours()?;
     if usize::try_from(hours.len()).map_or(true, |length| length > TREND_HOURS) {
-        return Err(WireError::Unknown { what: "hour of a trend", number: hours.len() });
+        return Err(WireError::Unknown { what: "trend length", number: hours.len() });
     }
     let kept: Vec<u16> = hours.iter().collect();
     Ok(Trend::from_parts(reader.get_newest_hour(), &kept))
 }
 
-/// What earlier versions did not store: a score is one of the future when an input is.
-fn is_from_the_future(
+/// Derives the future-dated flag, which earlier releases did not store: a score is future-dated if
+/// any of its inputs is.
+fn has_future_dated_input(
     score: &Score,
     measures: &Measures,
     links: &BTreeMap<EntityId, Link>,
@@ -153,7 +155,7 @@ fn is_from_the_future(
     })
 }
 
-#[expect(clippy::borrowed_box, reason = "that is what the map gives")]
+#[expect(clippy::borrowed_box, reason = "the map's iterator yields this type")]
 fn write_encounter(
     mut builder: wire::encounter::Builder<'_>,
     (id, encounter): (&EncounterId, &Box<Encounter>),
@@ -194,7 +196,7 @@ fn write_link(mut builder: wire::link::Builder<'_>, (other, link): (&EntityId, &
     builder.set_since_unix_micros(link.since.unix_micros());
     write_provenance(builder.reborrow().init_provenance(), &link.provenance);
     put_list!(builder.init_contributions, &link.contributions, write_measure_values);
-    put_list!(builder.init_stays, &link.stays, write_joined_stay);
+    put_list!(builder.init_stays, &link.stays, write_merged_encounter);
     put_list!(builder.init_devices, &link.devices, write_device_change);
     put_list!(builder.init_plans, &link.plans, write_kept_plan);
 }
@@ -206,9 +208,9 @@ fn read_link(reader: wire::link::Reader<'_>) -> Result<(EntityId, Link), WireErr
         since: Timestamp::from_unix_micros(reader.get_since_unix_micros()),
         provenance: read_provenance(reader.get_provenance())?,
         contributions,
-        stays: read_map(reader.get_stays(), read_joined_stay, "joined stay")?,
-        devices: read_map(reader.get_devices(), read_device_change, "joined device")?,
-        plans: read_map(reader.get_plans(), read_kept_plan, "joined plan")?,
+        stays: read_map(reader.get_stays(), read_merged_encounter, "encounter of a merged record")?,
+        devices: read_map(reader.get_devices(), read_device_change, "device of a merged record")?,
+        plans: read_map(reader.get_plans(), read_kept_plan, "plan of a merged record")?,
     };
     Ok((read_entity(reader.get_other())?, link))
 }

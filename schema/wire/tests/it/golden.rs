@@ -1,6 +1,6 @@
-//! Golden bytes: what was published decodes to the same value for ever, and its newest version
-//! comes back as the same bytes. Files are only added: set `MEDULLA_UPDATE_GOLDEN` to write those
-//! that are missing, and a next version where the stored form is another than published.
+//! Golden file tests: published bytes must always decode to the same value, and the latest version
+//! must re-encode to the same bytes. Files are only ever added. Set `MEDULLA_UPDATE_GOLDEN` to
+//! write missing files, and a new version wherever the encoding differs from the published one.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +12,8 @@ use schema_types::score::PARAMETERS;
 
 use crate::samples;
 
-/// The words that stored records name by number or by text, one a line: kind, number, name.
+/// The registry of values that stored records refer to by number or by text, one per line: kind,
+/// number, name.
 const WORDS: &str = "words.tsv";
 
 fn folder() -> PathBuf {
@@ -57,7 +58,7 @@ fn published_bytes_decode_to_the_same_values() {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Another value, or other bytes of the same value, must be noticed.
+/// A different value, or a different encoding of the same value, must be detected.
 #[test]
 fn a_changed_golden_file_is_caught() {
     for sample in samples::all() {
@@ -68,7 +69,7 @@ fn a_changed_golden_file_is_caught() {
     }
 }
 
-/// Words that `schema-types` owns and that stored records refer to.
+/// Returns the registry entries for the `schema-types` values that stored records refer to.
 fn words() -> Vec<String> {
     let measures = Measure::ALL.iter().map(|measure| {
         let number = measure.number();
@@ -83,7 +84,7 @@ fn words() -> Vec<String> {
 }
 
 #[test]
-fn published_words_keep_their_numbers() {
+fn published_registry_entries_keep_their_numbers() {
     let path = folder().join(WORDS);
     let mut published = fs::read_to_string(&path).unwrap_or_default();
     let words = words();

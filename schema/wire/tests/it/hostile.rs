@@ -1,5 +1,5 @@
-//! Bytes that nobody here wrote: cut, changed, random, too large, from a newer version. Decoders
-//! answer with an error or a value, never with a panic (LIM-1).
+//! Tests with untrusted input: truncated, mutated, random, oversized or from a newer release.
+//! Decoders must return an error or a value and never panic (LIM-1).
 
 use capnp::message::{ReaderOptions, ReaderSegments};
 use capnp::serialize_packed;
@@ -9,7 +9,7 @@ use schema_wire::{WireError, device, fuzz_entry, journal, patient};
 
 use crate::samples;
 
-/// The words of a stored form, unpacked.
+/// Unpacks an encoded record into words.
 fn words(stored: &[u8]) -> Vec<u64> {
     let (mut packed, _) = samples::message_and_tail(stored);
     let message = serialize_packed::read_message(&mut packed, ReaderOptions::new()).unwrap();
@@ -18,7 +18,7 @@ fn words(stored: &[u8]) -> Vec<u64> {
     segment.chunks_exact(8).map(|word| u64::from_le_bytes(word.try_into().unwrap())).collect()
 }
 
-/// A stored form of the words, in which nothing is compressed.
+/// Encodes words in the packed format without compressing anything.
 fn stored(words: &[u64]) -> Vec<u8> {
     let table = u64::try_from(words.len()).unwrap() << 32;
     let mut bytes = vec![1];
@@ -30,7 +30,7 @@ fn stored(words: &[u64]) -> Vec<u8> {
     bytes
 }
 
-/// A stored form of other words in place of those of `original`, behind which the same bytes stand.
+/// Replaces the words of `original`, keeping its tail.
 fn stored_as(original: &[u8], words: &[u64]) -> Vec<u8> {
     let (_, tail) = samples::message_and_tail(original);
     match original[0] {
@@ -44,13 +44,13 @@ fn struct_pointer(offset: u64, data_words: u64, pointers: u64) -> u64 {
     (offset << 2) | (data_words << 32) | (pointers << 48)
 }
 
-/// A pointer to a list of structs that take no space, and the tag that counts them.
+/// Returns a pointer to a list of zero-sized structs, and the tag with their count.
 fn list_of_nothing(count: u64) -> [u64; 2] {
     [1 | (7 << 32), count << 2]
 }
 
 #[test]
-fn the_helpers_rebuild_stored_forms() {
+fn helpers_rebuild_encoded_records() {
     for sample in samples::all() {
         let rebuilt = stored_as(&sample.encoded, &words(&sample.encoded));
         let reason = sample.judge(&rebuilt).unwrap_err();
@@ -59,7 +59,7 @@ fn the_helpers_rebuild_stored_forms() {
 }
 
 #[test]
-fn cut_records_are_refused() {
+fn truncated_records_are_rejected() {
     for sample in samples::all() {
         for length in 0..sample.encoded.len() {
             let reason = sample.judge(&sample.encoded[..length]).unwrap_err();
@@ -86,7 +86,7 @@ fn changed_bytes_never_panic() {
     }
 }
 
-/// The structure itself is attacked, not only its packed form.
+/// Mutates the unpacked structure, not only its packed bytes.
 #[test]
 fn changed_words_never_panic() {
     for sample in samples::all() {
@@ -112,14 +112,14 @@ fn every_decoder_has_a_sample() {
     }
 }
 
-/// A few bytes that stand for much: neither memory nor time may follow.
+/// Small inputs that claim a huge size must not consume memory or time in proportion to it.
 #[test]
-fn bombs_are_refused_lim_1() {
+fn decompression_bombs_are_rejected_lim_1() {
     // The segment table announces 2^30 words.
     assert!(device::decode_state(&[1, 0x10, 0, 0, 0, 0x40]).is_err());
     let zeros = [&[1, 0b1111_0000, 0, 0, 0, 0x10][..], &[0, 255].repeat(65_536)].concat();
     assert!(device::decode_state(&zeros).is_err());
-    // Gaps that take no space: a few are allowed, many are not.
+    // Zero-sized gap entries: a moderate number is allowed, a huge number is not.
     for (count, is_allowed) in [(60_000, true), (1 << 20, false), ((1 << 29) - 1, false)] {
         let [list, tag] = list_of_nothing(count);
         let message = stored(&[struct_pointer(0, 0, 3), 0, 0, list, tag]);
@@ -134,7 +134,7 @@ fn envelopes_are_checked() {
     assert!(matches!(patient::decode_event(&[]), Err(WireError::Empty)));
     let other = [&[2], &timer.encoded[1..]].concat();
     assert!(matches!(journal::decode_timer(&other), Err(WireError::Format(2))));
-    // A segment table of two segments: one word and none.
+    // A segment table with two segments, of one word and zero words.
     let two = [1, 0xff, 1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     assert!(matches!(
         journal::decode_timer(&two),
@@ -143,20 +143,20 @@ fn envelopes_are_checked() {
 }
 
 #[test]
-fn what_a_newer_version_wrote_is_named() {
+fn unknown_values_from_a_newer_release_are_reported() {
     let tag_only = |number| stored(&[struct_pointer(0, 1, 0), number]);
     let unknown = patient::decode_event(&tag_only(999)).unwrap_err();
     assert_eq!(unknown.to_string(), "patient event 999 is not known");
     let unset = patient::decode_event(&tag_only(0)).unwrap_err();
     assert_eq!(unset.to_string(), "patient event is not set");
-    // A field that is not known here, after the interval: skipped.
+    // An unknown field after the interval is skipped.
     let longer = [struct_pointer(0, 1, 1), 7, struct_pointer(0, 2, 0), 60_000_000, 5];
     let event = device::decode_event(&stored(&longer)).unwrap();
     assert_eq!(event, DeviceEvent::IntervalSet { interval_micros: 60_000_000 });
 }
 
 #[test]
-fn keys_that_are_not_in_stored_form_are_refused() {
+fn non_normalised_keys_are_rejected() {
     let timer = samples::all().into_iter().find(|sample| sample.name == "timer-record").unwrap();
     let changed: Vec<u64> = words(&timer.encoded)
         .into_iter()
@@ -166,7 +166,7 @@ fn keys_that_are_not_in_stored_form_are_refused() {
     assert!(matches!(refused, WireError::EntityKey), "{refused}");
 }
 
-/// An error names the place, never the stored text (PHI-1).
+/// An error names the field but never includes stored text (PHI-1).
 #[test]
 fn errors_do_not_show_content_phi_1() {
     let mut refused = 0;
@@ -188,7 +188,7 @@ fn errors_do_not_show_content_phi_1() {
     assert!(refused > 1000, "{refused}");
 }
 
-/// The fuzz target for a moment, on stable Rust.
+/// Runs the fuzz target briefly on stable Rust.
 #[test]
 fn fuzz_smoke() {
     let decoders = u8::try_from(fuzz_entry(&[])).unwrap();

@@ -1,4 +1,4 @@
-//! Integration tests of the stored forms.
+//! Integration tests of the storage encoding.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail like tests")]
 
 mod golden;

@@ -1,5 +1,5 @@
-//! What is written is read again, exactly; equal values have equal bytes, in canonical form
-//! (DET-1).
+//! Round-trip tests: decoding restores the exact value, and equal values have equal, canonical
+//! bytes (DET-1).
 
 use std::fmt::Debug;
 
@@ -32,7 +32,7 @@ fn check<T: Debug + PartialEq + Clone>(
         prop_assert_eq!(&encode(&value.clone()), &bytes, "not deterministic");
         let decoded = decode(&bytes).map_err(|error| TestCaseError::fail(error.to_string()))?;
         prop_assert_eq!(&decoded, &value);
-        // Decimals are equal whatever their scale; bytes are not.
+        // Decimal equality ignores the scale, so compare the bytes too.
         prop_assert_eq!(&encode(&decoded), &bytes, "precision was lost");
         prop_assert!(is_canonical(&bytes));
         Ok(())

@@ -1,5 +1,5 @@
-//! One representative value per record and per arm of every union, with its name. The values are
-//! made up; golden bytes exist for each and a value never changes once its bytes are published.
+//! A named, representative value for each record type and each union variant. The values are
+//! fictitious. Each has a golden file and must never change once that file is published.
 
 mod calls;
 pub(crate) mod clinical;
@@ -19,13 +19,13 @@ use schema_wire::{WireError, audit, device, facility, journal as stored, patient
 
 type OfBytes<T> = Box<dyn Fn(&[u8]) -> T>;
 
-/// A named value with its stored form and a way to judge stored bytes.
+/// A named value with its encoding and functions that check stored bytes against it.
 pub(crate) struct Sample {
-    /// The name of the golden file, without version and ending.
+    /// The name of the golden file, without version and extension.
     pub(crate) name: String,
-    /// The stored form that this code gives.
+    /// The encoding that the current code produces.
     pub(crate) encoded: Vec<u8>,
-    /// Which decoder of the fuzz entry reads it.
+    /// The index of its decoder in the fuzz entry point.
     pub(crate) decoder: u8,
     judge: OfBytes<Result<(), String>>,
     decode: OfBytes<Result<(), String>>,
@@ -33,23 +33,23 @@ pub(crate) struct Sample {
 }
 
 impl Sample {
-    /// Whether `bytes` decode to exactly this value and come back as the same bytes.
+    /// Checks that `bytes` decode to exactly this value and re-encode to the same bytes.
     pub(crate) fn judge(&self, bytes: &[u8]) -> Result<(), String> {
         (self.judge)(bytes).map_err(|reason| format!("{}: {reason}", self.name))
     }
 
-    /// Whether `bytes`, which an earlier version wrote, decode to exactly this value.
+    /// Checks that `bytes`, written by an earlier release, decode to exactly this value.
     pub(crate) fn decode(&self, bytes: &[u8]) -> Result<(), String> {
         (self.decode)(bytes).map_err(|reason| format!("{}: {reason}", self.name))
     }
 
-    /// The error with which the decoder refuses `bytes`, if it does.
+    /// Returns the decoder's error for `bytes`, if there is one.
     pub(crate) fn refuse(&self, bytes: &[u8]) -> Option<WireError> {
         (self.refuse)(bytes)
     }
 }
 
-/// The functions of one record.
+/// The encoder and decoder of one record type.
 #[derive(Clone, Copy)]
 struct Codec<T> {
     decoder: u8,
@@ -96,8 +96,8 @@ macro_rules! codec {
     };
 }
 
-/// Every sample.
-/// The packed message of a stored form, and the bytes behind it: form 2 says how many.
+/// Splits an encoded record into its packed message and its tail. Only format 2 has a tail, whose
+/// length is in the header.
 pub(crate) fn message_and_tail(stored: &[u8]) -> (&[u8], &[u8]) {
     match stored[0] {
         1 => (&stored[1..], &[]),

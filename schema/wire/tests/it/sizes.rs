@@ -2,7 +2,7 @@
 
 use crate::samples;
 
-/// Name and most bytes.
+/// Sample names and their maximum sizes in bytes.
 const BUDGETS: &[(&str, usize)] = &[("patient-event-observation-recorded", 250)];
 
 #[test]

@@ -1,5 +1,5 @@
-//! Generated values of every record. A value is read off a tape of bytes, which proptest makes and
-//! shrinks; where the tape ends, everything is as small as it can be.
+//! Generators for every record type. A value is built from a tape of bytes that proptest generates
+//! and shrinks. Once the tape is exhausted, every remaining part gets its minimal value.
 
 mod clinical;
 mod device_facility;
@@ -19,12 +19,12 @@ use schema_types::time::Timestamp;
 
 const TAPE_BYTES_MAX: usize = 3000;
 
-/// Where values come from.
+/// The byte source from which values are built.
 pub(crate) struct Tape {
     bytes: std::vec::IntoIter<u8>,
 }
 
-/// A strategy for what `read` reads off a tape.
+/// Returns a strategy for the values that `read` builds from a tape.
 pub(crate) fn from_tape<T: std::fmt::Debug>(read: fn(&mut Tape) -> T) -> impl Strategy<Value = T> {
     proptest::collection::vec(any::<u8>(), 0..TAPE_BYTES_MAX)
         .prop_map(move |bytes| read(&mut Tape { bytes: bytes.into_iter() }))

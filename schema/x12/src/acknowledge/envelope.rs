@@ -1,10 +1,10 @@
-//! Whether headers, trailers and counts of an envelope agree.
+//! Checks that the headers, trailers and counts of an envelope are consistent.
 
-use super::{Judged, Verdict};
+use super::{ValidatedSet, Verdict};
 use crate::dictionary::segments_of;
 use crate::envelope::{Group, Interchange, Set};
 
-/// Codes of a TA1 (TA105) for an interchange, the gravest first.
+/// Returns the TA1 note codes (TA105) for an interchange, the most severe first.
 pub(super) fn interchange(interchange: &Interchange<'_>) -> Vec<&'static str> {
     let Interchange { isa, iea, groups, .. } = interchange;
     let mut found = Vec::new();
@@ -26,7 +26,7 @@ pub(super) fn interchange(interchange: &Interchange<'_>) -> Vec<&'static str> {
         (!matches!(isa.at(15), "P" | "T" | "I"), "020"),
         (!is_date(isa.at(9)), "014"),
         (isa.at(12).len() != 5, "017"),
-        // Codes are parted by another character than the header names.
+        // The component separator in use differs from the one that the header declares.
         (isa.at(16).chars().next().is_some_and(|mark| mark != isa.marks.component), "027"),
     ] {
         if is_wrong {
@@ -36,12 +36,12 @@ pub(super) fn interchange(interchange: &Interchange<'_>) -> Vec<&'static str> {
     found
 }
 
-/// `YYMMDD`.
+/// Returns whether text is a `YYMMDD` date.
 fn is_date(text: &str) -> bool {
     text.len() == 6 && chrono::NaiveDate::parse_from_str(&format!("20{text}"), "%Y%m%d").is_ok()
 }
 
-/// Codes of a transaction as a whole (IK502, AK502).
+/// Returns the transaction-level error codes (IK502, AK502).
 pub(super) fn set(set: &Set<'_>) -> Vec<&'static str> {
     let mut found = Vec::new();
     if segments_of(set.kind()).is_none() {
@@ -65,16 +65,16 @@ pub(super) fn set(set: &Set<'_>) -> Vec<&'static str> {
     found
 }
 
-/// What is said of a group (AK9).
-pub(super) struct Said {
+/// The acknowledgement status of a group (AK9).
+pub(super) struct GroupStatus {
     pub(super) verdict: Verdict,
-    /// How many transactions its trailer counts.
+    /// The transaction count in the group's trailer.
     pub(super) included: usize,
     pub(super) accepted: usize,
     pub(super) codes: Vec<&'static str>,
 }
 
-pub(super) fn group(group: &Group<'_>, sets: &[Judged<'_>]) -> Said {
+pub(super) fn group(group: &Group<'_>, sets: &[ValidatedSet<'_>]) -> GroupStatus {
     let mut codes = Vec::new();
     let mut included = sets.len();
     match (group.gs, group.ge) {
@@ -90,13 +90,13 @@ pub(super) fn group(group: &Group<'_>, sets: &[Judged<'_>]) -> Said {
         }
     }
     let accepted = sets.iter().filter(|one| one.verdict != Verdict::Rejected).count();
-    let verdict = joined(sets.iter().map(|one| one.verdict));
+    let verdict = combine_verdicts(sets.iter().map(|one| one.verdict));
     let verdict = if codes.is_empty() { verdict } else { verdict.max(Verdict::AcceptedWithErrors) };
-    Said { verdict, included, accepted, codes }
+    GroupStatus { verdict, included, accepted, codes }
 }
 
-/// What is said of several together.
-pub(super) fn joined(verdicts: impl Iterator<Item = Verdict>) -> Verdict {
+/// Combines several verdicts into one.
+pub(super) fn combine_verdicts(verdicts: impl Iterator<Item = Verdict>) -> Verdict {
     let verdicts: Vec<Verdict> = verdicts.collect();
     let worst = verdicts.iter().max().copied().unwrap_or(Verdict::Accepted);
     let is_any_taken = verdicts.iter().any(|one| *one != Verdict::Rejected);

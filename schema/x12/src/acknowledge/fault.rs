@@ -1,28 +1,28 @@
-//! What is wrong with segments and elements, as a 999 or 997 names it.
+//! Segment and element errors, as reported in a 999 or 997.
 
-use schema_drafts::{LeftOut, Part};
+use schema_conversion::{Part, SkippedItem};
 use schema_types::error_code::ErrorCode;
 
 use crate::envelope::Set;
 use crate::limits::FAULTS_MAX;
 
-/// Something wrong with a segment (IK3, AK3).
+/// A segment error (IK3, AK3).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Fault {
     pub(super) segment: String,
     pub(super) number: usize,
-    /// `1` unknown, `3` missing, `6` not in this transaction, `8` wrong elements, `I6` something
-    /// that the guide asks for is missing.
+    /// The error code: `1` unrecognised, `3` missing, `6` not defined in this transaction, `8` has
+    /// element errors, `I6` data that the implementation guide requires is missing.
     pub(super) code: &'static str,
     pub(super) elements: Vec<ElementFault>,
 }
 
-/// Something wrong with an element (IK4, AK4).
+/// An element error (IK4, AK4).
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct ElementFault {
     pub(super) position: usize,
-    /// `1` missing, `3` too many, `4` too short, `5` too long, `6` wrong characters, `7` no such
-    /// code, `8` no date, `9` no time.
+    /// The error code: `1` missing, `3` too many, `4` too short, `5` too long, `6` invalid
+    /// characters, `7` invalid code, `8` invalid date, `9` invalid time.
     pub(super) code: &'static str,
     /// The value, which may be patient data.
     pub(super) value: String,
@@ -35,8 +35,8 @@ impl std::fmt::Debug for ElementFault {
     }
 }
 
-/// Names what was left out and breaks no rule of the syntax.
-pub(super) fn add_left_out(faults: &mut Vec<Fault>, parts: &[Part], set: &Set<'_>) {
+/// Adds errors for the segments that were skipped although they break no syntax rule.
+pub(super) fn add_skipped_segments(faults: &mut Vec<Fault>, parts: &[Part], set: &Set<'_>) {
     for left in parts.iter().flat_map(|part| &part.left) {
         let Some((segment, number)) = segment_of(left, set) else { continue };
         let is_named = faults.iter().any(|fault| fault.number == number);
@@ -49,8 +49,8 @@ pub(super) fn add_left_out(faults: &mut Vec<Fault>, parts: &[Part], set: &Set<'_
     faults.sort_by_key(|fault| fault.number);
 }
 
-/// Name and number in a place such as `ST[1].CLM[25]`.
-fn segment_of(left: &LeftOut, set: &Set<'_>) -> Option<(String, usize)> {
+/// Parses the segment name and number from a path such as `ST[1].CLM[25]`.
+fn segment_of(left: &SkippedItem, set: &Set<'_>) -> Option<(String, usize)> {
     let rest = left.place.strip_prefix(&format!("ST[{}].", set.index))?;
     let (name, number) = rest.strip_suffix(']')?.split_once('[')?;
     Some((name.to_owned(), number.parse().ok()?))

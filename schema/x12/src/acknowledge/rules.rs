@@ -1,4 +1,4 @@
-//! Rules of the syntax: which segments and elements must be there, and how they look.
+//! X12 syntax rules: required segments and elements, and element formats.
 
 use chrono::NaiveDate;
 
@@ -9,14 +9,14 @@ use crate::envelope::Set;
 use crate::limits::FAULTS_MAX;
 use crate::segment::Segment;
 
-/// A loop that must have a segment.
+/// A segment that a loop requires.
 struct Required {
     transaction: &'static str,
-    /// The segment that begins the loop, with an element and its code by which it is known.
+    /// The segment that starts the loop, with the element position and code that identify it.
     begins: (&'static str, usize, &'static str),
-    /// `NAME` or `NAME*CODE`; `|` parts alternatives.
+    /// The required segment, as `NAME` or `NAME*CODE`. `|` separates alternatives.
     wanted: &'static str,
-    /// Segments that can stand before it in the loop.
+    /// The segments that may precede it in the loop.
     before: &'static str,
 }
 
@@ -54,7 +54,7 @@ const REQUIRED: [Required; 20] = [
     required("277", ("HL", 3, "20"), "NM1", ""),
 ];
 
-/// Codes that an element may have.
+/// The allowed codes by segment and element position.
 const CODES: [(&str, usize, &[&str]); 9] = [
     ("NM1", 2, &["1", "2", "3", "4", "5", "6", "7", "8"]),
     ("HL", 4, &["0", "1"]),
@@ -74,10 +74,11 @@ const CODES: [(&str, usize, &[&str]); 9] = [
     ("EB", 11, &["Y", "N", "U"]),
 ];
 
-/// Segments whose value is a date in the format that the element before it names.
+/// Segments with a date format qualifier, and its position. The next element is a date in that
+/// format.
 const DATED: [(&str, usize); 4] = [("DTP", 2), ("DMG", 1), ("PAT", 5), ("INS", 11)];
 
-/// What is wrong with the segments of a transaction.
+/// Returns the segment errors of a transaction.
 pub(super) fn faults(set: &Set<'_>) -> Vec<Fault> {
     let Some(names) = segments_of(set.kind()) else { return Vec::new() };
     let names: Vec<&str> = names.collect();
@@ -90,7 +91,7 @@ pub(super) fn faults(set: &Set<'_>) -> Vec<Fault> {
         let wrong = match () {
             () if elements(name).is_none() => Some(("1", vec![])),
             () if !names.contains(&name) => Some(("6", vec![])),
-            () => Some(("8", wrong_elements(set, segment))).filter(|(_, wrong)| !wrong.is_empty()),
+            () => Some(("8", element_faults(set, segment))).filter(|(_, wrong)| !wrong.is_empty()),
         };
         if let Some((code, elements)) = wrong {
             let (segment, number) = (short_name(name), segment.number);
@@ -101,15 +102,15 @@ pub(super) fn faults(set: &Set<'_>) -> Vec<Fault> {
     found
 }
 
-/// The name of a segment has two or three characters in an answer.
+/// Fits a segment name to the two or three characters that an acknowledgement allows.
 fn short_name(name: &str) -> String {
     let plain: String = name.chars().filter(char::is_ascii_alphanumeric).take(3).collect();
     format!("{plain:X<2}")
 }
 
-/// Segments that a loop must have and has not.
+/// Returns errors for the required segments that are missing from their loops.
 fn missing(set: &Set<'_>) -> Vec<Fault> {
-    // Diagnoses are asked for since 5010, and not of dentists.
+    // Diagnoses are required from version 5010, except in dental claims.
     let needs_diagnosis = ["X222", "X223"].iter().any(|guide| set.guide().contains(guide));
     let rules: Vec<&Required> = REQUIRED
         .iter()
@@ -134,7 +135,8 @@ fn missing(set: &Set<'_>) -> Vec<Fault> {
             }
             let is_before =
                 |one: &&Segment<'_>| rule.before.split(' ').any(|name| name == one.name());
-            // What ends a loop has no place of its own in it: it is missed at its end.
+            // A missing `LX` has no fixed position in the loop, so it is reported at the loop's
+            // end.
             let before = match rule.wanted {
                 "LX" => own.len(),
                 _ => own.iter().take_while(is_before).count(),
@@ -151,7 +153,7 @@ fn missing(set: &Set<'_>) -> Vec<Fault> {
     found
 }
 
-/// Whether a segment ends the loop that another began.
+/// Returns whether `next` ends the loop that the segment `begin` started.
 fn ends(begin: &str, next: &Segment<'_>) -> bool {
     let ends: &[&str] = match begin {
         "HL" => &["HL", "CLM"],
@@ -169,7 +171,7 @@ fn has(segments: &[Segment<'_>], wanted: &str) -> bool {
     segments.iter().any(|one| one.name() == name && (code.is_empty() || one.at(1) == code))
 }
 
-fn wrong_elements(set: &Set<'_>, segment: &Segment<'_>) -> Vec<ElementFault> {
+fn element_faults(set: &Set<'_>, segment: &Segment<'_>) -> Vec<ElementFault> {
     let known = elements(segment.name()).unwrap_or_default();
     let length = segment.length();
     let mut found = Vec::new();
@@ -178,7 +180,7 @@ fn wrong_elements(set: &Set<'_>, segment: &Segment<'_>) -> Vec<ElementFault> {
         let value = segment.raw(position).unwrap_or_default();
         let is_qualifier = position == 1 && !value.is_empty();
         let is_known = !is_qualifier || has_qualifier(set.kind(), segment.name(), value.trim());
-        let code = wrong(segment, position, element);
+        let code = element_error_code(segment, position, element);
         if let Some(code) = code.or_else(|| (!is_known).then_some("7")) {
             found.push(ElementFault { position, code, value: value.to_owned() });
         }
@@ -191,19 +193,23 @@ fn wrong_elements(set: &Set<'_>, segment: &Segment<'_>) -> Vec<ElementFault> {
     found
 }
 
-/// The code of what is wrong with an element.
-fn wrong(segment: &Segment<'_>, position: usize, element: &Element) -> Option<&'static str> {
+/// Returns the error code for an element, if it is invalid.
+fn element_error_code(
+    segment: &Segment<'_>,
+    position: usize,
+    element: &Element,
+) -> Option<&'static str> {
     let (raw, value) = (segment.raw(position).unwrap_or_default(), segment.at(position));
     if value.is_empty() {
         return element.is_required.then_some("1");
     }
     let is_sign = |letter: &char| matches!(letter, '-' | '.' | '+');
-    // A repetition is as long as one element may be.
+    // The length limit applies to each repetition separately.
     let longest = segment.repeats(position).map(|one| one.chars().count()).max();
     let length = match element.kind {
         Kind::Composite => return None,
         Kind::Number => value.chars().filter(|letter| !is_sign(letter)).count(),
-        // Blanks at the end of a text count for nothing; a code has none.
+        // Trailing spaces are ignored in text, but count towards the length of a code.
         Kind::Code if segment.repeats(position).count() > 1 => longest.unwrap_or_default(),
         Kind::Code => raw.chars().count(),
         Kind::Text | Kind::Date | Kind::Time => value.chars().count(),
@@ -232,7 +238,7 @@ fn wrong(segment: &Segment<'_>, position: usize, element: &Element) -> Option<&'
     }
 }
 
-/// Whether a value has the form that a date format qualifier names.
+/// Returns whether a value matches the format that a date format qualifier specifies.
 fn fits_format(format: &str, value: &str) -> bool {
     match format {
         "D8" => value.len() == 8 && is_date(value),
@@ -256,7 +262,7 @@ fn is_date(text: &str) -> bool {
     long.len() == 8 && NaiveDate::parse_from_str(&long, "%Y%m%d").is_ok()
 }
 
-/// `HHMM`, with seconds and their fractions.
+/// Returns whether text is `HHMM`, optionally followed by seconds and fractions of a second.
 fn is_time(text: &str) -> bool {
     let pair = |from: usize| text.get(from..from + 2).and_then(|pair| pair.parse::<u8>().ok());
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());

@@ -1,19 +1,19 @@
-//! Answers as text. They have the usual marks, whatever the sender's are.
+//! Serialises acknowledgements. They use the conventional delimiters, regardless of the sender's.
 
 use super::fault::{ElementFault, Fault};
-use super::{Judged, Stamp, Verdict};
+use super::{Stamp, ValidatedSet, Verdict};
 use crate::dictionary;
 use crate::envelope::{Group, Interchange, Set};
 use crate::segment::Segment;
 
-/// Marks that a repeated value must not have.
-const MARKS: [char; 4] = ['*', ':', '~', '^'];
-/// Codes of a transaction or group that an answer has room for.
+/// The delimiters, which must be removed from any quoted value.
+const OUTPUT_DELIMITERS: [char; 4] = ['*', ':', '~', '^'];
+/// The maximum number of error codes that an acknowledgement can list for a transaction or group.
 const CODES_MAX: usize = 5;
-/// The longest copy of a wrong value.
+/// The maximum length of the copy of an invalid value.
 const VALUE_MAX: usize = 99;
 
-/// Segments in order, while they are written.
+/// The text of the segments written so far, and their count.
 #[derive(Default)]
 struct Text {
     text: String,
@@ -21,7 +21,7 @@ struct Text {
 }
 
 impl Text {
-    /// Writes a segment; empty elements at its end are left out.
+    /// Writes a segment, omitting trailing empty elements.
     fn add(&mut self, elements: &[&str]) {
         let length =
             elements.iter().rposition(|element| !element.is_empty()).map_or(0, |at| at + 1);
@@ -31,11 +31,11 @@ impl Text {
     }
 }
 
-/// An interchange with a TA1, where there is a code for it, and an answer for each group.
+/// Writes an interchange with a TA1, if `ta1` has a code, and an acknowledgement for each group.
 pub(super) fn interchange(
     interchange: &Interchange<'_>,
     ta1: Option<&str>,
-    groups: &[(&Group<'_>, Vec<Judged<'_>>)],
+    groups: &[(&Group<'_>, Vec<ValidatedSet<'_>>)],
     stamp: Stamp,
 ) -> String {
     let isa = interchange.isa;
@@ -44,7 +44,7 @@ pub(super) fn interchange(
     let (day, time) = (stamp.at.format("%y%m%d").to_string(), stamp.at.format("%H%M").to_string());
     let blank = " ".repeat(10);
     let (to, from) = (format!("{:<15.15}", isa.at(6)), format!("{:<15.15}", isa.at(8)));
-    let is_old = !groups.is_empty() && groups.iter().all(|(group, _)| is_old(group));
+    let is_old = !groups.is_empty() && groups.iter().all(|(group, _)| is_before_5010(group));
     let version = match isa.at(12) {
         _ if is_old => "00401",
         version if version.len() == 5 => version,
@@ -74,34 +74,36 @@ pub(super) fn interchange(
     if let Some(code) = ta1 {
         let verdict = match code {
             "000" => "A",
-            // What is missing may have been lost: it has to come again.
+            // The trailer is missing, so data may have been lost and the interchange must be
+            // resent.
             "023" => "R",
             _ => "E",
         };
         text.add(&["TA1", isa.at(13), isa.at(9), isa.at(10), verdict, code]);
     }
     for (at, (group, sets)) in groups.iter().enumerate() {
-        answer_group(&mut text, (group, sets), stamp, at + 1);
+        write_group_ack(&mut text, group, sets, stamp, at + 1);
     }
     text.add(&["IEA", &groups.len().to_string(), &control]);
     text.text
 }
 
-/// Whether a group is older than 5010, which brought the 999.
-fn is_old(group: &Group<'_>) -> bool {
+/// Returns whether a group's version is older than 5010, which introduced the 999.
+fn is_before_5010(group: &Group<'_>) -> bool {
     group.gs.is_some_and(|gs| !gs.at(8).is_empty() && gs.at(8) < "005010")
 }
 
-/// One GS with one answer.
-fn answer_group(
+/// Writes a functional group (GS) containing one acknowledgement.
+fn write_group_ack(
     text: &mut Text,
-    (group, sets): (&Group<'_>, &[Judged<'_>]),
+    group: &Group<'_>,
+    sets: &[ValidatedSet<'_>],
     stamp: Stamp,
     index: usize,
 ) {
     let at = |position| group.gs.map_or("", |gs: &Segment<'_>| gs.at(position));
     let guide = if at(8).is_empty() { "005010" } else { at(8) };
-    let is_old = is_old(group);
+    let is_old = is_before_5010(group);
     let (kind, version) = if is_old { ("997", "004010") } else { ("999", "005010X231A1") };
     let (day, time) = (stamp.at.format("%Y%m%d").to_string(), stamp.at.format("%H%M").to_string());
     let control = usize::try_from(stamp.control).unwrap_or_default();
@@ -114,7 +116,7 @@ fn answer_group(
     let answered = if at(6).is_empty() { "0" } else { at(6) };
     text.add(&["AK1", functional, answered, if is_old { "" } else { guide }]);
     for judged in sets {
-        answer_set(text, judged, is_old);
+        write_set_ack(text, judged, is_old);
     }
     let said = super::envelope::group(group, sets);
     let mut ak9 = vec!["AK9".to_owned(), code(said.verdict).to_owned()];
@@ -126,20 +128,21 @@ fn answer_group(
     text.add(&["GE", "1", &number]);
 }
 
-fn answer_set(text: &mut Text, judged: &Judged<'_>, is_old: bool) {
-    let Judged { set, verdict, codes, faults } = judged;
+fn write_set_ack(text: &mut Text, judged: &ValidatedSet<'_>, is_old: bool) {
+    let ValidatedSet { set, verdict, codes, faults } = judged;
     let control = set.segments.first().map_or("", |st| st.at(2));
     text.add(&["AK2", set.kind(), control, if is_old { "" } else { set.guide() }]);
     let names = if is_old { ["AK3", "AK4", "AK5"] } else { ["IK3", "IK4", "IK5"] };
     for fault in faults {
-        // A 997 knows no rules of guides.
+        // A 997 has no codes for implementation guide rules, so `I6` is reported as a missing
+        // segment (`3`).
         let code = if is_old && fault.code == "I6" { "3" } else { fault.code };
         text.add(&[names[0], &fault.segment, &fault.number.to_string(), "", code]);
         if !is_old {
             context(text, set, fault);
         }
         for element in &fault.elements {
-            answer_element(text, names[1], fault, element);
+            write_element_fault(text, names[1], fault, element);
         }
     }
     let mut last = vec![names[2], code(*verdict)];
@@ -147,27 +150,33 @@ fn answer_set(text: &mut Text, judged: &Judged<'_>, is_old: bool) {
     text.add(&last);
 }
 
-/// The number of the claim in which a fault is, so that its sender finds it.
+/// Writes a CTX segment with the number of the claim that contains the error, so that the sender
+/// can locate it.
 fn context(text: &mut Text, set: &Set<'_>, fault: &Fault) {
     if set.kind() != "837" {
         return;
     }
-    // A missing segment is looked for before its place.
+    // For a missing segment, search backwards from just before its expected position.
     let last = fault.number.saturating_sub(usize::from(fault.code == "3")).max(1);
     let before = set.segments.iter().take(last);
     let claim = before.rev().take_while(|segment| segment.name() != "HL");
     let Some(claim) = claim.into_iter().find(|segment| segment.name() == "CLM") else { return };
-    let number: String = claim.at(1).chars().filter(|letter| !MARKS.contains(letter)).collect();
+    let number: String =
+        claim.at(1).chars().filter(|letter| !OUTPUT_DELIMITERS.contains(letter)).collect();
     if !number.is_empty() {
         text.add(&["CTX", &format!("CLM01:{number}")]);
     }
 }
 
-fn answer_element(text: &mut Text, name: &str, fault: &Fault, element: &ElementFault) {
+fn write_element_fault(text: &mut Text, name: &str, fault: &Fault, element: &ElementFault) {
     let ElementFault { position, code, value } = element;
     let number = dictionary::number(&fault.segment, *position);
-    let copy: String =
-        value.trim().chars().filter(|letter| !MARKS.contains(letter)).take(VALUE_MAX).collect();
+    let copy: String = value
+        .trim()
+        .chars()
+        .filter(|letter| !OUTPUT_DELIMITERS.contains(letter))
+        .take(VALUE_MAX)
+        .collect();
     text.add(&[name, &position.to_string(), number, code, &copy]);
 }
 
@@ -180,8 +189,8 @@ fn code(verdict: Verdict) -> &'static str {
     }
 }
 
-/// What a group without GS would be called.
-fn functional_code(sets: &[Judged<'_>]) -> &'static str {
+/// Infers the functional identifier code of a group that has no GS.
+fn functional_code(sets: &[ValidatedSet<'_>]) -> &'static str {
     match sets.first().map_or("", |one| one.set.kind()) {
         "270" => "HS",
         "271" => "HB",

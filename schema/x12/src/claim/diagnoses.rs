@@ -1,6 +1,6 @@
-//! HI segments: diagnoses and the procedures of a stay.
+//! HI segments: the diagnoses and procedures of an encounter.
 
-use schema_drafts::{coding, concept};
+use schema_conversion::{coding, concept};
 use serde_json::{Value, json};
 
 use crate::codes;
@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::segment::Segment;
 use crate::systems;
 
-/// Diagnoses and procedures, each with its sequence.
+/// Returns the diagnoses and procedures, each with its sequence number.
 pub(crate) fn diagnoses(
     context: &Context<'_>,
     segments: &[Segment<'_>],
@@ -49,7 +49,7 @@ pub(crate) fn diagnoses(
     (diagnoses, procedures)
 }
 
-/// Every composite of every HI.
+/// Iterates over the composite elements of all HI segments.
 pub(super) fn composites<'a>(
     segments: &'a [Segment<'a>],
 ) -> impl Iterator<Item = (&'a Segment<'a>, usize)> {

@@ -1,17 +1,17 @@
-//! What a claim tells beside diagnoses and lines: admission, discharge, onset, accident, notes.
+//! The supporting information of a claim: admission, discharge, onset, accident and notes.
 
-use schema_drafts::{concept, text_concept};
+use schema_conversion::{concept, text_concept};
 use serde_json::{Value, json};
 
 use super::Parts;
 use super::diagnoses::composites;
 use crate::codes::quantity;
 use crate::context::{Context, Span};
-use crate::find::{named, reference};
+use crate::find::{find_by_name, reference};
 use crate::segment::Segment;
 use crate::systems;
 
-/// Dates of a claim that have no element of their own: qualifier, category and words.
+/// Claim dates that have no dedicated FHIR element: qualifier, category and display text.
 const DATES: [(&str, &str, &str); 14] = [
     ("431", "onset", "Onset of the illness"),
     ("438", "onset", "Onset of similar symptoms"),
@@ -29,13 +29,13 @@ const DATES: [(&str, &str, &str); 14] = [
     ("090", "info", "Report of the care began"),
 ];
 
-/// `supportingInfo`, each with its sequence.
+/// Builds the `supportingInfo` entries, each with its sequence number.
 pub(super) fn information(parts: &Parts<'_>, kind: &str) -> Vec<Value> {
     let mut found = Vec::new();
     if kind == "institutional" {
         bill(parts, &mut found);
     } else if let frequency @ ("6" | "7" | "8") = parts.clm.part(5, 3) {
-        found.push(said("Claim frequency", json!(frequency)));
+        found.push(text_information("Claim frequency", json!(frequency)));
     }
     let record = reference(parts.head, "EA");
     if !record.is_empty() {
@@ -43,7 +43,7 @@ pub(super) fn information(parts: &Parts<'_>, kind: &str) -> Vec<Value> {
         found.push(json!({ "category": category, "valueString": record }));
     }
     for (qualifier, category, words) in DATES {
-        if let Some(span) = parts.context.dated(parts.head, &[qualifier]) {
+        if let Some(span) = parts.context.span_by_qualifier(parts.head, &[qualifier]) {
             let category = concept(systems::INFORMATION, category, "");
             let mut one = json!({ "category": category, "code": text_concept(words) });
             span.put("timing", &mut one);
@@ -53,9 +53,9 @@ pub(super) fn information(parts: &Parts<'_>, kind: &str) -> Vec<Value> {
     found.extend(occurrences(parts.context, parts.head));
     for segment in parts.head {
         match segment.name() {
-            "NTE" => found.push(said("Note", json!(segment.at(2)))),
+            "NTE" => found.push(text_information("Note", json!(segment.at(2)))),
             "CR1" => found.extend(transport(segment)),
-            "K3" => found.push(said("Note", json!(segment.at(1)))),
+            "K3" => found.push(text_information("Note", json!(segment.at(1)))),
             "PWK" => {
                 let category = concept(systems::INFORMATION, "attachment", "Attachment");
                 let code =
@@ -72,7 +72,7 @@ pub(super) fn information(parts: &Parts<'_>, kind: &str) -> Vec<Value> {
     found
 }
 
-/// What only hospitals tell: type of bill, admission and discharge.
+/// Adds the information specific to institutional claims: type of bill, admission and discharge.
 fn bill(parts: &Parts<'_>, found: &mut Vec<Value>) {
     let context = parts.context;
     let coded = |category: &str, system: &str, code: &str| {
@@ -81,8 +81,8 @@ fn bill(parts: &Parts<'_>, found: &mut Vec<Value>) {
     };
     let type_of_bill = format!("{}{}", parts.clm.part(5, 1), parts.clm.part(5, 3));
     found.push(coded("typeofbill", systems::TYPE_OF_BILL, &type_of_bill));
-    let admitted = context.dated(parts.head, &["435"]);
-    let discharged = context.dated(parts.head, &["096"]);
+    let admitted = context.span_by_qualifier(parts.head, &["435"]);
+    let discharged = context.span_by_qualifier(parts.head, &["096"]);
     if let Some(admitted) = admitted {
         let category = concept(systems::CARIN_INFORMATION, "admissionperiod", "");
         let start = admitted.start.to_fhir();
@@ -90,7 +90,7 @@ fn bill(parts: &Parts<'_>, found: &mut Vec<Value>) {
         let period = json!({ "start": start, "end": end });
         found.push(json!({ "category": category, "timingPeriod": period }));
     }
-    let Some(cl1) = named(parts.head, "CL1") else { return };
+    let Some(cl1) = find_by_name(parts.head, "CL1") else { return };
     for (category, system, code) in [
         ("admtype", systems::ADMISSION_TYPE, cl1.at(1)),
         ("pointoforigin", systems::POINT_OF_ORIGIN, cl1.at(2)),
@@ -102,7 +102,7 @@ fn bill(parts: &Parts<'_>, found: &mut Vec<Value>) {
     }
 }
 
-/// How somebody was driven: weight, reason and distance.
+/// Returns ambulance transport information: patient weight, reason and distance.
 fn transport(cr1: &Segment<'_>) -> Vec<Value> {
     let told = |category: &str, name: &str, value: Value| {
         let category = concept(systems::CARIN_INFORMATION, category, "");
@@ -119,7 +119,8 @@ fn transport(cr1: &Segment<'_>) -> Vec<Value> {
     found.into_iter().flatten().collect()
 }
 
-/// Codes of the hospital's bill: occurrences, values, conditions, and the group of the diagnosis.
+/// Returns the institutional billing codes: occurrences, values, conditions and the
+/// diagnosis-related group (DRG).
 fn occurrences(context: &Context<'_>, segments: &[Segment<'_>]) -> Vec<Value> {
     let mut found = Vec::new();
     for (segment, position) in composites(segments) {
@@ -139,7 +140,7 @@ fn occurrences(context: &Context<'_>, segments: &[Segment<'_>]) -> Vec<Value> {
             "TC" => "Treatment",
             _ => continue,
         };
-        let mut one = said(&format!("{words} {code}"), Value::Null);
+        let mut one = text_information(&format!("{words} {code}"), Value::Null);
         if let Some(span) = context.span_of(part(3), part(4)) {
             span.put("timing", &mut one);
         }
@@ -151,15 +152,15 @@ fn occurrences(context: &Context<'_>, segments: &[Segment<'_>]) -> Vec<Value> {
     found
 }
 
-fn said(words: &str, value: Value) -> Value {
+fn text_information(words: &str, value: Value) -> Value {
     let category = concept(systems::INFORMATION, "info", "Information");
     json!({ "category": category, "code": text_concept(words), "valueString": value })
 }
 
-/// When and how an accident happened, from CLM11 and its date.
+/// Returns the date and kind of an accident, from CLM11 and the accident date.
 pub(super) fn accident(parts: &Parts<'_>) -> Value {
     let causes: Vec<&str> = parts.clm.parts(11).take(3).collect();
-    let Some(Span { start, .. }) = parts.context.dated(parts.head, &["439"]) else {
+    let Some(Span { start, .. }) = parts.context.span_by_qualifier(parts.head, &["439"]) else {
         return Value::Null;
     };
     let kind = match () {

@@ -1,18 +1,18 @@
-//! Lines of a claim: SV1 of doctors, SV2 of hospitals, SV3 of dentists.
+//! Service lines of a claim: SV1 (professional), SV2 (institutional) and SV3 (dental).
 
-use schema_drafts::{LeftOut, concept};
+use schema_conversion::{SkippedItem, concept};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
 use super::{Parts, Team};
 use crate::codes::{modifiers, no_product, product, quantity};
 use crate::context::{Context, amount};
-use crate::find::named;
+use crate::find::find_by_name;
+use crate::part_builder::PartBuilder;
 use crate::segment::Segment;
-use crate::shelf::Shelf;
 use crate::systems;
 
-/// Where the elements of a service segment stand.
+/// The elements of a service segment, independent of the segment type.
 pub(crate) struct Line<'a> {
     pub(crate) segment: &'a Segment<'a>,
     pub(crate) revenue: &'a str,
@@ -22,14 +22,14 @@ pub(crate) struct Line<'a> {
     pub(crate) count: &'a str,
     pub(crate) unit: &'a str,
     pub(crate) place: &'a str,
-    /// The position of the pointers to diagnoses.
+    /// The position of the diagnosis pointers.
     pub(crate) pointers: usize,
 }
 
-/// The service of a line; `None`: it has none.
+/// Returns the service segment of a line, or `None` if it has none.
 pub(crate) fn service<'a>(segments: &'a [Segment<'a>]) -> Option<Line<'a>> {
     const NOWHERE: usize = usize::MAX;
-    if let Some(segment) = named(segments, "SV1") {
+    if let Some(segment) = find_by_name(segments, "SV1") {
         return Some(Line {
             segment,
             revenue: "",
@@ -41,7 +41,7 @@ pub(crate) fn service<'a>(segments: &'a [Segment<'a>]) -> Option<Line<'a>> {
             pointers: 7,
         });
     }
-    if let Some(segment) = named(segments, "SV2") {
+    if let Some(segment) = find_by_name(segments, "SV2") {
         return Some(Line {
             segment,
             revenue: segment.at(1),
@@ -53,7 +53,7 @@ pub(crate) fn service<'a>(segments: &'a [Segment<'a>]) -> Option<Line<'a>> {
             pointers: NOWHERE,
         });
     }
-    let segment = named(segments, "SV3")?;
+    let segment = find_by_name(segments, "SV3")?;
     Some(Line {
         segment,
         revenue: "",
@@ -67,7 +67,7 @@ pub(crate) fn service<'a>(segments: &'a [Segment<'a>]) -> Option<Line<'a>> {
 }
 
 impl Line<'_> {
-    /// What every item has, of a claim or of a question for permission.
+    /// Builds the item fields shared by claims and prior authorisation requests.
     pub(crate) fn item(&self, context: &Context<'_>, segments: &[Segment<'_>]) -> Value {
         let product = product(self.segment, self.product);
         let revenue = revenue(self.revenue);
@@ -78,14 +78,15 @@ impl Line<'_> {
             "quantity": quantity(self.count, self.unit),
             "net": context.money_of(self.charge),
         });
-        if let Some(span) = context.dated(segments, &["472"]) {
+        if let Some(span) = context.span_by_qualifier(segments, &["472"]) {
             span.put("serviced", &mut item);
         }
         item
     }
 }
 
-/// A revenue code as an element; hospitals write `450` for `0450`.
+/// Converts a revenue code to a concept, padding it to four digits: hospitals write `450` for
+/// `0450`.
 pub(crate) fn revenue(code: &str) -> Value {
     let code = code.split('.').next().unwrap_or_default();
     if code.is_empty() {
@@ -98,26 +99,27 @@ pub(crate) fn revenue(code: &str) -> Value {
 /// The items of a claim.
 pub(super) fn items(
     parts: &Parts<'_>,
-    shelf: &mut Shelf,
+    shelf: &mut PartBuilder,
     team: &mut Team,
-) -> Result<Vec<Value>, LeftOut> {
+) -> Result<Vec<Value>, SkippedItem> {
     let context = parts.context;
     let mut items = Vec::with_capacity(parts.lines.len());
     for segments in &parts.lines {
         let Some(line) = service(segments) else {
-            let place = context.set.place(segments.first().unwrap_or(parts.clm));
+            let place = context.set.segment_path(segments.first().unwrap_or(parts.clm));
             let reason = "the line names no service (SV1, SV2 or SV3)";
-            return Err(LeftOut::new(ErrorCode::FileMissing, place, reason));
+            return Err(SkippedItem::new(ErrorCode::FileMissing, place, reason));
         };
         if amount(line.charge).is_none() {
-            let place = context.set.place(line.segment);
-            let reason = "the amount of the line is no number";
-            return Err(LeftOut::new(ErrorCode::FileValue, place, reason));
+            let place = context.set.segment_path(line.segment);
+            let reason = "the amount of the line is not a number";
+            return Err(SkippedItem::new(ErrorCode::FileValue, place, reason));
         }
         let mut item = line.item(context, segments);
         item["sequence"] = json!(items.len() + 1);
         let place = if line.place.is_empty() { parts.clm.part(5, 1) } else { line.place };
-        // Hospitals write the kind of bill there.
+        // Set the place of service only for lines without a revenue code. In institutional claims,
+        // CLM05 contains the type of bill instead.
         if !place.is_empty() && line.revenue.is_empty() {
             item["locationCodeableConcept"] = concept(systems::PLACE_OF_SERVICE, place, "");
         }
@@ -133,7 +135,7 @@ pub(super) fn items(
     Ok(items)
 }
 
-/// The drugs of a line, by their national code.
+/// Returns the drugs of a line, by National Drug Code (NDC).
 fn drugs(segments: &[Segment<'_>]) -> Value {
     let mut found = Vec::new();
     for (at, segment) in segments.iter().enumerate() {
@@ -150,9 +152,9 @@ fn drugs(segments: &[Segment<'_>]) -> Value {
     json!(found)
 }
 
-/// Tooth, surfaces or area of a dentist's line.
+/// Sets the tooth, surfaces or oral cavity area of a dental line.
 fn tooth(segments: &[Segment<'_>], service: &Segment<'_>, item: &mut Value) {
-    if let Some(tooth) = named(segments, "TOO") {
+    if let Some(tooth) = find_by_name(segments, "TOO") {
         item["bodySite"] = concept(systems::TOOTH, tooth.at(2), "");
         let surfaces = tooth.parts(3).filter(|code| !code.is_empty());
         let surfaces = surfaces.map(|code| concept(systems::TOOTH_SURFACE, code, ""));

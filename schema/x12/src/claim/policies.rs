@@ -1,17 +1,18 @@
-//! The insurers of a claim: the one that it goes to, and others with what they paid already.
+//! The payers of a claim: the destination payer, and other payers with the amounts that they have
+//! already paid.
 
-use schema_drafts::{DraftName, concept};
+use schema_conversion::{DraftName, concept};
 use serde_json::{Value, json};
 
 use super::{Parts, claim_name, claim_reference, claim_type};
 use crate::context::{Context, amount};
 use crate::coverage::{Policy, filing_kind};
-use crate::find::{find, named, reference};
+use crate::find::{find, find_by_name, reference};
 use crate::insured::{Insured, policy_of};
 use crate::money::adjustments;
+use crate::part_builder::{PartBuilder, referenced_draft_name};
 use crate::party::party;
 use crate::segment::Segment;
-use crate::shelf::{Shelf, drafted};
 use crate::systems;
 
 /// `insurance` and `insurer` of a claim.
@@ -22,18 +23,18 @@ pub(super) struct Policies {
 
 pub(super) fn policies(
     parts: &Parts<'_>,
-    shelf: &mut Shelf,
+    shelf: &mut PartBuilder,
     insured: &Insured<'_>,
     patient: &Value,
 ) -> Policies {
     let context = parts.context;
-    let sbr = named(parts.subscriber, "SBR");
+    let sbr = find_by_name(parts.subscriber, "SBR");
     let own = own_relation(parts, sbr);
     let insurer = payer(context, shelf, parts.subscriber);
     let policy = Policy {
         holder: party(parts.subscriber, &["IL"]),
         relationship: &own,
-        ..told(sbr, patient, *insured, insurer.clone())
+        ..policy_from_sbr(sbr, patient, *insured, insurer.clone())
     };
     let coverage = policy.put(shelf, context);
     let mut insurance = vec![json!({
@@ -58,22 +59,22 @@ pub(super) fn policies(
         let policy = Policy {
             holder,
             relationship: relation,
-            ..told(sbr, patient, insured, insurer.clone())
+            ..policy_from_sbr(sbr, patient, insured, insurer.clone())
         };
         let coverage = policy.put(shelf, context);
         insurance.push(json!({
             "sequence": insurance.len() + 1,
             "focal": false,
             "coverage": coverage,
-            "claimResponse": prior_answer(parts, shelf, segments, (patient, insurer)),
+            "claimResponse": prior_claim_response(parts, shelf, segments, patient, insurer),
         }));
     }
     Policies { insurance, insurer }
 }
 
-/// How the patient is related to who holds the policy: PAT01 says it for dependents.
+/// Returns the patient's relationship to the policyholder. For dependents it is in PAT01.
 fn own_relation(parts: &Parts<'_>, sbr: Option<&Segment<'_>>) -> String {
-    let pat = parts.patient.and_then(|segments| named(segments, "PAT"));
+    let pat = parts.patient.and_then(|segments| find_by_name(segments, "PAT"));
     match (parts.patient, pat) {
         (Some(_), Some(pat)) => pat.at(1).to_owned(),
         (Some(_), None) => String::new(),
@@ -81,8 +82,8 @@ fn own_relation(parts: &Parts<'_>, sbr: Option<&Segment<'_>>) -> String {
     }
 }
 
-/// A policy as its SBR tells of it.
-fn told<'a>(
+/// Builds a policy from its SBR segment.
+fn policy_from_sbr<'a>(
     sbr: Option<&'a Segment<'a>>,
     patient: &'a Value,
     insured: Insured<'a>,
@@ -99,18 +100,21 @@ fn told<'a>(
     }
 }
 
-/// The insurer of a loop. A policy must have one, so where none is named the reference says so.
-fn payer(context: &Context<'_>, shelf: &mut Shelf, segments: &[Segment<'_>]) -> Value {
+/// Returns a reference to the payer of a loop. A policy requires one, so a placeholder is used if
+/// none is named.
+fn payer(context: &Context<'_>, shelf: &mut PartBuilder, segments: &[Segment<'_>]) -> Value {
     let payer = party(segments, &["PR"]).map(|party| shelf.organization(context, party));
     payer.filter(|payer| !payer.is_null()).unwrap_or_else(|| json!({ "display": "not named" }))
 }
 
-/// What another insurer has decided about the claim; null when it has not.
-fn prior_answer(
+/// Adds another payer's adjudication of the claim and returns a reference to it, or null if there
+/// is none.
+fn prior_claim_response(
     parts: &Parts<'_>,
-    shelf: &mut Shelf,
+    shelf: &mut PartBuilder,
     segments: &[Segment<'_>],
-    (patient, insurer): (&Value, Value),
+    patient: &Value,
+    insurer: Value,
 ) -> Value {
     let context = parts.context;
     let number = parts.clm.at(1);
@@ -121,16 +125,16 @@ fn prior_answer(
     };
     let kind = claim_type(context.set.guide(), &parts.lines);
     let name = claim_name(&[party(parts.billing, &["85"])], number);
-    let payer = drafted(&insurer);
+    let payer = referenced_draft_name(&insurer);
     let answer = DraftName::Sender(format!("prior|{payer}|{number}"));
     let lines = parts.lines.iter().copied().flatten();
-    let day = context.dated(segments, &["573"]).or_else(|| {
+    let day = context.span_by_qualifier(segments, &["573"]).or_else(|| {
         let dated = lines.clone().find(|segment| segment.is("DTP", "573"));
         dated.and_then(|segment| context.span(segment))
     });
     let extent = concept(systems::PAYMENT_EXTENT, "complete", "Complete");
     let benefit = concept(systems::ADJUDICATION, "benefit", "Benefit Amount");
-    let place = segments.first().map_or_else(String::new, |one| context.set.place(one));
+    let place = segments.first().map_or_else(String::new, |one| context.set.segment_path(one));
     let resource = json!({
         "resourceType": "ClaimResponse",
         "status": "active",

@@ -1,25 +1,25 @@
-//! Who took part in the care: attending, rendering, referring and other providers.
+//! The care team: attending, rendering, referring and other providers.
 
-use schema_drafts::concept;
+use schema_conversion::concept;
 use serde_json::{Value, json};
 
 use crate::context::Context;
+use crate::part_builder::PartBuilder;
 use crate::party::parties;
 use crate::segment::Segment;
-use crate::shelf::Shelf;
 use crate::systems;
 
-/// The care team of a claim; a line names members by their sequence.
+/// The care team of a claim. Service lines refer to its members by sequence number.
 #[derive(Default)]
 pub(crate) struct Team {
     pub(crate) members: Vec<Value>,
 }
 
 impl Team {
-    /// Adds the providers whom segments name, and tells their sequences.
+    /// Adds the providers named in the segments and returns their sequence numbers.
     pub(crate) fn add_all(
         &mut self,
-        shelf: &mut Shelf,
+        shelf: &mut PartBuilder,
         context: &Context<'_>,
         segments: &[Segment<'_>],
     ) -> Vec<usize> {

@@ -1,20 +1,21 @@
-//! EB loops: what a policy pays, and AAA: why a question is refused.
+//! EB loops, which describe a policy's benefits, and AAA segments, which give the reasons for
+//! rejecting an inquiry.
 
 use rust_decimal::Decimal;
-use schema_drafts::{coding, concept, text_concept};
+use schema_conversion::{coding, concept, text_concept};
 use serde_json::{Value, json};
 
-use super::words::{rejection, service};
+use super::descriptions::{rejection, service};
 use crate::codes::{modifiers, product};
 use crate::context::{Context, amount};
-use crate::find::{loops, named};
+use crate::find::{find_by_name, split_loops};
+use crate::part_builder::PartBuilder;
 use crate::party::parties;
 use crate::segment::Segment;
-use crate::shelf::Shelf;
 use crate::systems;
 
-/// What an answer tells of a policy.
-pub(super) struct Told<'a> {
+/// The benefit information in a response.
+pub(super) struct BenefitSummary<'a> {
     pub(super) items: Vec<Value>,
     pub(super) in_force: Option<bool>,
     pub(super) plan: &'a str,
@@ -22,14 +23,15 @@ pub(super) struct Told<'a> {
 
 pub(super) fn benefits<'a>(
     context: &Context<'_>,
-    shelf: &mut Shelf,
+    shelf: &mut PartBuilder,
     segments: &'a [Segment<'a>],
-) -> Told<'a> {
-    let (_, found) = loops(segments, |segment| segment.name() == "EB");
-    let mut told = Told { items: Vec::new(), in_force: None, plan: "" };
+) -> BenefitSummary<'a> {
+    let (_, found) = split_loops(segments, |segment| segment.name() == "EB");
+    let mut told = BenefitSummary { items: Vec::new(), in_force: None, plan: "" };
     for own in found {
         let Some(eb) = own.first() else { continue };
-        // Whether a policy is in force is said of the plan as a whole, or of a service of it.
+        // The active or inactive status can be given for the entire plan or for one of its
+        // services.
         match eb.at(1) {
             "1" | "2" | "3" | "4" | "5" => told.in_force = Some(true),
             "6" | "7" | "8" => told.in_force = told.in_force.or(Some(false)),
@@ -40,7 +42,7 @@ pub(super) fn benefits<'a>(
         }
         let item = item(context, shelf, own, eb);
         let kinds: Vec<&str> = eb.repeats(3).collect();
-        // An item has either a kind of service or a procedure.
+        // An item has either a service type or a procedure.
         if !item["productOrService"].is_null() || kinds.is_empty() {
             let mut one = item;
             if one["productOrService"].is_null() {
@@ -58,7 +60,12 @@ pub(super) fn benefits<'a>(
     told
 }
 
-fn item(context: &Context<'_>, shelf: &mut Shelf, own: &[Segment<'_>], eb: &Segment<'_>) -> Value {
+fn item(
+    context: &Context<'_>,
+    shelf: &mut PartBuilder,
+    own: &[Segment<'_>],
+    eb: &Segment<'_>,
+) -> Value {
     let provider = parties(own).find(|party| party.is_person());
     let provider = provider.map(|party| shelf.provider(context, party));
     let network = match eb.at(12) {
@@ -94,7 +101,7 @@ fn item(context: &Context<'_>, shelf: &mut Shelf, own: &[Segment<'_>], eb: &Segm
     })
 }
 
-/// An amount, share or count of a benefit.
+/// Converts a benefit's amount, percentage or count.
 fn benefit(context: &Context<'_>, eb: &Segment<'_>) -> Value {
     let (code, words) = match eb.at(1) {
         "A" => ("copay-percent", "Co-insurance"),
@@ -117,7 +124,7 @@ fn benefit(context: &Context<'_>, eb: &Segment<'_>) -> Value {
     }
     let mut benefit = json!({ "type": { "coding": codings } });
     if let Some(money) = amount(eb.at(7)) {
-        // What remains of a maximum is no maximum.
+        // A remaining amount is not a limit, so it is stored as text.
         if eb.at(6) == "29" {
             benefit["allowedString"] = json!(format!("{money} remaining"));
         } else {
@@ -132,7 +139,7 @@ fn benefit(context: &Context<'_>, eb: &Segment<'_>) -> Value {
     benefit
 }
 
-/// For how long an amount holds.
+/// Converts the time period to which an amount applies.
 fn term(code: &str) -> Value {
     let words = match code {
         "" => return Value::Null,
@@ -152,12 +159,12 @@ fn term(code: &str) -> Value {
     text_concept(words)
 }
 
-/// The relation of a dependent, from INS02.
+/// Returns a dependent's relationship to the subscriber, from INS02.
 pub(super) fn relation<'a>(segments: &'a [Segment<'a>]) -> &'a str {
-    named(segments, "INS").map_or("", |ins| ins.at(2))
+    find_by_name(segments, "INS").map_or("", |ins| ins.at(2))
 }
 
-/// Why a question is refused.
+/// Returns the reasons for rejecting an inquiry.
 pub(crate) fn errors(segments: &[Segment<'_>]) -> Vec<Value> {
     let refused = segments.iter().filter(|segment| segment.name() == "AAA");
     let found = refused.map(|segment| {

@@ -1,20 +1,20 @@
-//! The payment as a whole: what belongs to which claim, and what to none.
+//! The overall payment, broken down into claim payments and provider-level adjustments.
 
 use rust_decimal::Decimal;
-use schema_drafts::{Part, coding, concept};
+use schema_conversion::{Part, coding, concept};
 use serde_json::{Value, json};
 
 use super::Remittance;
 use crate::claim::{claim_name, claim_number, claim_reference};
 use crate::context::amount;
 use crate::envelope::Unit;
+use crate::part_builder::{PartBuilder, refer};
 use crate::payment::Details;
-use crate::reasons;
 use crate::segment::Segment;
-use crate::shelf::{Shelf, refer};
-use crate::systems;
+use crate::{reasons, systems};
 
-/// The part of the payment. Its bytes have the numbers and amounts of the claims, but no person.
+/// Builds the part for the overall payment. Its bytes contain claim numbers and amounts, but no
+/// patient data.
 pub(super) fn part(remittance: &Remittance<'_>) -> Part {
     let Remittance { context, payment, groups, adjustments } = remittance;
     let claims = groups.iter().flat_map(|(_, claims)| claims);
@@ -24,23 +24,23 @@ pub(super) fn part(remittance: &Remittance<'_>) -> Part {
     let unit = Unit { set: context.set, above, own: adjustments };
     let mut details = Details::default();
     for clp in claims {
-        // Claims that cannot be read are left out with their own parts.
+        // An unreadable claim is ignored here, because its own `Part` reports it as skipped.
         if let Some(paid) = amount(clp.at(4)) {
             details.add(claim_detail(remittance, clp, paid), paid);
         }
     }
     for (segment, position) in provider_adjustments(adjustments) {
         if let Some(sum) = amount(segment.at(position + 1)) {
-            // In a PLB, a positive amount is taken from the payment.
-            details.add(adjustment_detail(remittance, (segment, position), -sum), -sum);
+            // In a PLB, a positive amount is deducted from the payment.
+            details.add(adjustment_detail(remittance, segment, position, -sum), -sum);
         }
     }
-    let mut shelf = Shelf::default();
+    let mut shelf = PartBuilder::default();
     if let Err(left) = payment.put(&mut shelf, details) {
         shelf.left.push(left);
     }
     let place = payment.head.first().or(context.set.segments.first());
-    let place = place.map_or_else(String::new, |segment| context.set.place(segment));
+    let place = place.map_or_else(String::new, |segment| context.set.segment_path(segment));
     Part { place, ..shelf.into_part(context, &unit) }
 }
 
@@ -59,7 +59,7 @@ fn claim_detail(remittance: &Remittance<'_>, clp: &Segment<'_>, paid: Decimal) -
     })
 }
 
-/// Every pair of reason and amount in PLB segments.
+/// Returns the position of each reason and amount pair in the PLB segments.
 fn provider_adjustments<'a>(
     segments: &'a [Segment<'a>],
 ) -> impl Iterator<Item = (&'a Segment<'a>, usize)> {
@@ -69,7 +69,8 @@ fn provider_adjustments<'a>(
 
 fn adjustment_detail(
     remittance: &Remittance<'_>,
-    (segment, position): (&Segment<'_>, usize),
+    segment: &Segment<'_>,
+    position: usize,
     sum: Decimal,
 ) -> Value {
     let (reason, number) = (segment.part(position, 1), segment.part(position, 2));

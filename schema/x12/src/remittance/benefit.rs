@@ -1,7 +1,7 @@
-//! One CLP loop: what an insurer decided about a claim, as an `ExplanationOfBenefit`.
+//! Converts one CLP loop, the payer's adjudication of a claim, to an `ExplanationOfBenefit`.
 
 use rust_decimal::Decimal;
-use schema_drafts::{LeftOut, concept};
+use schema_conversion::{SkippedItem, concept};
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
@@ -11,49 +11,50 @@ use crate::codes::{modifiers, no_product, product, quantity};
 use crate::context::{Context, Span, amount};
 use crate::coverage::named_policy;
 use crate::envelope::Unit;
-use crate::find::{find, loops, named, reference};
-use crate::insured::{Insured, paid_for};
-use crate::money::{Sum, adjusted, adjustments, remark, sum};
+use crate::find::{find, find_by_name, reference, split_loops};
+use crate::insured::{Insured, put_payment_patient};
+use crate::money::{Sum, adjustments, parse_adjustments, remark, sum};
+use crate::part_builder::PartBuilder;
 use crate::party::Party;
-use crate::reasons;
 use crate::segment::Segment;
-use crate::shelf::Shelf;
-use crate::systems;
+use crate::{reasons, systems};
 
-/// A decision while it is read.
+/// A claim adjudication being converted.
 struct Decision<'a> {
     remittance: &'a Remittance<'a>,
     clp: &'a Segment<'a>,
-    /// The claim before its lines.
+    /// The claim-level segments before the service lines.
     head: &'a [Segment<'a>],
     lines: Vec<&'a [Segment<'a>]>,
     billed: Decimal,
     paid: Decimal,
 }
 
-/// Adds the decision and all that it refers to.
+/// Adds the `ExplanationOfBenefit` and every resource that it references.
 pub(super) fn put(
     remittance: &Remittance<'_>,
     unit: &Unit<'_>,
-    shelf: &mut Shelf,
-) -> Result<(), LeftOut> {
+    shelf: &mut PartBuilder,
+) -> Result<(), SkippedItem> {
     let context = remittance.context;
     let Some(clp) = unit.own.first() else { return Ok(()) };
-    let (head, lines) = loops(unit.own, |segment| segment.name() == "SVC");
+    let (head, lines) = split_loops(unit.own, |segment| segment.name() == "SVC");
     let amount_at = |position: usize, what: &str| {
-        let reason = format!("the {what} amount (CLP0{position}) is no number");
-        amount(clp.at(position)).ok_or_else(|| unit.left(ErrorCode::FileValue, &reason))
+        let reason = format!("the {what} amount (CLP0{position}) is not a number");
+        amount(clp.at(position)).ok_or_else(|| unit.skip_report(ErrorCode::FileValue, &reason))
     };
     if clp.at(1).is_empty() {
-        return Err(unit.left(ErrorCode::FileMissing, "the payment names no claim (CLP01)"));
+        return Err(
+            unit.skip_report(ErrorCode::FileMissing, "the payment has no claim number (CLP01)")
+        );
     }
     let (billed, paid) = (amount_at(3, "billed")?, amount_at(4, "paid")?);
     let decision = Decision { remittance, clp, head, lines, billed, paid };
     let Some((patient, policy)) = decision.patient(shelf) else {
-        return Err(unit.left(ErrorCode::FilePerson, "no patient is named (NM1*QC)"));
+        return Err(unit.skip_report(ErrorCode::FilePerson, "the patient name (NM1*QC) is missing"));
     };
     let resource = decision.resource(shelf, &patient, &policy)?;
-    shelf.put(remittance.benefit_name(clp), &context.set.place(clp), resource);
+    shelf.put(remittance.benefit_name(clp), &context.set.segment_path(clp), resource);
     Ok(())
 }
 
@@ -62,8 +63,9 @@ impl<'a> Decision<'a> {
         self.remittance.context
     }
 
-    /// The patient and the number of the policy. Who has no number is known by the claim.
-    fn patient(&self, shelf: &mut Shelf) -> Option<(Value, String)> {
+    /// Adds the patient and returns its reference and the policy number. A patient without a number
+    /// is identified by the claim.
+    fn patient(&self, shelf: &mut PartBuilder) -> Option<(Value, String)> {
         let named = |role: &str| {
             let segment = find(self.head, "NM1", role)?;
             Some(Party { segment, details: &[] })
@@ -81,12 +83,20 @@ impl<'a> Decision<'a> {
             holder,
             is_subscriber: holder.is_none_or(is_same),
         };
-        Some((paid_for(shelf, self.context(), (insured, self.clp.at(1)))?, policy.to_owned()))
+        Some((
+            put_payment_patient(shelf, self.context(), insured, self.clp.at(1))?,
+            policy.to_owned(),
+        ))
     }
 
-    fn resource(&self, shelf: &mut Shelf, patient: &Value, policy: &str) -> Result<Value, LeftOut> {
+    fn resource(
+        &self,
+        shelf: &mut PartBuilder,
+        patient: &Value,
+        policy: &str,
+    ) -> Result<Value, SkippedItem> {
         let (context, clp, remittance) = (self.context(), self.clp, self.remittance);
-        let organization = |shelf: &mut Shelf, party: Option<Party<'_>>| {
+        let organization = |shelf: &mut PartBuilder, party: Option<Party<'_>>| {
             let found = party.map(|party| shelf.organization(context, party));
             found.filter(|one| !one.is_null()).unwrap_or_else(|| json!({ "display": "not named" }))
         };
@@ -129,7 +139,8 @@ impl<'a> Decision<'a> {
         }))
     }
 
-    /// Hospitals' claims have revenue codes or a diagnosis group.
+    /// Returns the claim type. Institutional claims have revenue codes or a diagnosis-related group
+    /// (DRG).
     fn kind(&self) -> &'static str {
         let has = |name: &str| self.head.iter().any(|segment| segment.name() == name);
         let services = || self.lines.iter().filter_map(|line| line.first());
@@ -145,13 +156,19 @@ impl<'a> Decision<'a> {
 
     fn span(&self) -> Option<Span> {
         let context = self.context();
-        let start = context.dated(self.head, &["232", "472"]);
+        let start = context.span_by_qualifier(self.head, &["232", "472"]);
         let start = start.or_else(|| {
-            let days = self.lines.iter().filter_map(|line| context.dated(line, &["150", "472"]));
+            let days = self
+                .lines
+                .iter()
+                .filter_map(|line| context.span_by_qualifier(line, &["150", "472"]));
             days.min_by_key(|span| span.start.to_fhir_date())
         })?;
-        let end = context.dated(self.head, &["233"]).or_else(|| {
-            let days = self.lines.iter().filter_map(|line| context.dated(line, &["151", "472"]));
+        let end = context.span_by_qualifier(self.head, &["233"]).or_else(|| {
+            let days = self
+                .lines
+                .iter()
+                .filter_map(|line| context.span_by_qualifier(line, &["151", "472"]));
             days.max_by_key(|span| span.last())
         });
         let end = end.map(|end| end.end.unwrap_or(end.start));
@@ -163,7 +180,7 @@ impl<'a> Decision<'a> {
         let (context, remittance) = (self.context(), self.remittance);
         let number = remittance.payment.number();
         let identifier =
-            (!number.is_empty()).then(|| schema_drafts::identifier(systems::PAYMENT, number));
+            (!number.is_empty()).then(|| schema_conversion::identifier(systems::PAYMENT, number));
         json!({
             "type": concept(systems::PAYMENT_EXTENT, "complete", "Complete"),
             "date": remittance.payment.day(),
@@ -172,17 +189,17 @@ impl<'a> Decision<'a> {
         })
     }
 
-    /// What the insurer leaves to the patient.
-    fn of_patient(&self) -> Decimal {
+    /// Returns the amount that the patient owes.
+    fn patient_liability(&self) -> Decimal {
         let all = self.head.iter().chain(self.lines.iter().copied().flatten());
-        let borne = all.flat_map(adjusted).filter(|one| one.group == "PR");
+        let borne = all.flat_map(parse_adjustments).filter(|one| one.group == "PR");
         let borne: Decimal = borne.map(|one| one.amount).sum();
         amount(self.clp.at(5)).unwrap_or(borne)
     }
 
     fn totals(&self) -> Vec<Value> {
         let context = self.context();
-        let of_patient = self.of_patient();
+        let of_patient = self.patient_liability();
         let allowed = find(self.head, "AMT", "AU").and_then(|segment| amount(segment.at(2)));
         let allowed = allowed.unwrap_or(self.paid + of_patient);
         vec![
@@ -193,18 +210,22 @@ impl<'a> Decision<'a> {
         ]
     }
 
-    fn items(&self, notes: &mut Vec<Value>) -> Result<Vec<Value>, LeftOut> {
+    fn items(&self, notes: &mut Vec<Value>) -> Result<Vec<Value>, SkippedItem> {
         let context = self.context();
         let mut items = Vec::with_capacity(self.lines.len());
         for line in &self.lines {
             let Some(svc) = line.first() else { continue };
-            let (Some(billed), Some(paid)) = (amount(svc.at(2)), paid(svc)) else {
-                let reason = "an amount of the line is no number";
-                return Err(LeftOut::new(ErrorCode::FileValue, context.set.place(svc), reason));
+            let (Some(billed), Some(paid)) = (amount(svc.at(2)), line_paid_amount(svc)) else {
+                let reason = "an amount in the service line is not a number";
+                return Err(SkippedItem::new(
+                    ErrorCode::FileValue,
+                    context.set.segment_path(svc),
+                    reason,
+                ));
             };
             let borne: Decimal = line
                 .iter()
-                .flat_map(adjusted)
+                .flat_map(parse_adjustments)
                 .filter(|one| one.group == "PR")
                 .map(|one| one.amount)
                 .sum();
@@ -243,17 +264,17 @@ impl<'a> Decision<'a> {
         Ok(items)
     }
 
-    /// The remark codes of MIA and MOA.
+    /// Returns the remark codes of the MIA and MOA segments.
     fn remarks(&self) -> Vec<&'a str> {
-        let mia = named(self.head, "MIA").map(|segment| (segment, vec![5, 20, 21, 22, 23]));
-        let moa = named(self.head, "MOA").map(|segment| (segment, vec![3, 4, 5, 6, 7]));
+        let mia = find_by_name(self.head, "MIA").map(|segment| (segment, vec![5, 20, 21, 22, 23]));
+        let moa = find_by_name(self.head, "MOA").map(|segment| (segment, vec![3, 4, 5, 6, 7]));
         let codes = [mia, moa].into_iter().flatten().flat_map(|(segment, positions)| {
             positions.into_iter().map(move |position| segment.at(position))
         });
         codes.filter(|code| !code.is_empty()).collect()
     }
 
-    /// Adjustments and remarks to the claim as a whole.
+    /// Returns the claim-level adjustments and remarks.
     fn adjudication(&self) -> Vec<Value> {
         let context = self.context();
         let mut found: Vec<Value> =
@@ -262,14 +283,14 @@ impl<'a> Decision<'a> {
         found
     }
 
-    /// Remarks in words, and whether the amounts add up.
+    /// Returns the process notes: the remark texts, and a note if the amounts do not add up.
     fn notes(&self) -> Vec<Value> {
         let mut notes = Vec::new();
         for code in self.remarks() {
             add_note(&mut notes, code);
         }
         let all = self.head.iter().chain(self.lines.iter().copied().flatten());
-        let adjusted: Decimal = all.flat_map(adjusted).map(|one| one.amount).sum();
+        let adjusted: Decimal = all.flat_map(parse_adjustments).map(|one| one.amount).sum();
         let gap = self.billed - adjusted - self.paid;
         if !gap.is_zero() {
             let text = format!("The insurer's amounts do not add up: {gap} is not explained");
@@ -285,7 +306,7 @@ impl<'a> Decision<'a> {
             let code = concept(systems::DRG, self.clp.at(11), "");
             found.push(json!({ "category": category, "code": code }));
         }
-        if let Some(span) = self.context().dated(self.head, &["050"]) {
+        if let Some(span) = self.context().span_by_qualifier(self.head, &["050"]) {
             let category = concept(systems::CARIN_INFORMATION, "clmrecvddate", "");
             found.push(json!({ "category": category, "timingDate": span.start.to_fhir_date() }));
         }
@@ -301,19 +322,19 @@ impl<'a> Decision<'a> {
     }
 }
 
-/// What was paid for a line; nothing written is nothing paid.
-fn paid(svc: &Segment<'_>) -> Option<Decimal> {
+/// Returns the amount paid for a service line. An empty element means zero.
+fn line_paid_amount(svc: &Segment<'_>) -> Option<Decimal> {
     if svc.at(3).is_empty() { Some(Decimal::ZERO) } else { amount(svc.at(3)) }
 }
 
 fn line_span(context: &Context<'_>, line: &[Segment<'_>]) -> Option<Span> {
-    let start = context.dated(line, &["150", "472"])?;
-    let end = context.dated(line, &["151"]).map(|end| end.start).or(start.end);
+    let start = context.span_by_qualifier(line, &["150", "472"])?;
+    let end = context.span_by_qualifier(line, &["151"]).map(|end| end.start).or(start.end);
     let end = end.filter(|end| end.to_fhir_date() >= start.start.to_fhir_date());
     Some(Span { start: start.start, end })
 }
 
-/// Adds a remark once, and tells its number.
+/// Adds a remark to the notes unless it is already present, and returns its note number.
 fn add_note(notes: &mut Vec<Value>, code: &str) -> usize {
     let words = reasons::remark(code);
     let text = if words.contains(code) { words } else { format!("{code}: {words}") };

@@ -1,14 +1,14 @@
-//! Which payment answers which claim.
+//! Matches payments and responses to claims.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use super::{list, text};
-use crate::identity::overlap;
 use crate::systems;
+use crate::unpaid::overlap;
 
-/// Claims by id and by number.
+/// Claims indexed by id and by claim number.
 pub(super) struct Claims<'a> {
     claims: Vec<&'a Value>,
     by_id: BTreeMap<&'a str, usize>,
@@ -29,14 +29,15 @@ impl<'a> Claims<'a> {
         self.claims.iter().copied()
     }
 
-    /// The claim that a payment or response is about.
-    pub(super) fn answered_by(&self, answer: &Value) -> Option<usize> {
+    /// Returns the index of the claim that a payment or response refers to.
+    pub(super) fn claim_for_response(&self, answer: &Value) -> Option<usize> {
         let target = answer.get("claim").or_else(|| answer.get("request"))?;
         let linked = id_in(text(target, "/reference")).and_then(|id| self.by_id.get(id)).copied();
         if linked.is_some_and(|at| overlap(answer, self.claims[at]) != Some(false)) {
             return linked;
         }
-        // A response that arrived before its claim may refer to another one with the same number.
+        // A response received before its claim may reference a different claim with the same
+        // number.
         let said = text(target, "/identifier/value");
         let said = if said.is_empty() { number(answer) } else { said };
         let Some(same) = self.by_number.get(said).filter(|_| !said.is_empty()) else {
@@ -45,7 +46,8 @@ impl<'a> Claims<'a> {
         if let [only] = same.as_slice() {
             return linked.or(Some(*only));
         }
-        // Several providers may use the same number, and one provider for several visits.
+        // Several providers may use the same number, and one provider may reuse it for several
+        // visits.
         let fits = |at: &usize| {
             let claim = self.claims[*at];
             let mut parties = ["/patient/reference", "/provider/reference"].into_iter();
@@ -59,9 +61,9 @@ impl<'a> Claims<'a> {
         fitting.next().filter(|_| fitting.next().is_none()).or(linked)
     }
 
-    /// Claims that were followed by a claim for the same services to the next payer, which reports
-    /// the payment of the first one. The amount is open only once.
-    fn forwarded(&self) -> impl Iterator<Item = usize> {
+    /// Returns the claims that were followed by a claim to the next payer for the same services.
+    /// The later claim reports the first payer's payment, so the amount must be counted only once.
+    fn forwarded_claims(&self) -> impl Iterator<Item = usize> {
         let prior_payments = |at: usize| {
             let policies = list(self.claims[at], "insurance").iter();
             policies.filter(|policy| policy.get("claimResponse").is_some()).count()
@@ -80,8 +82,9 @@ impl<'a> Claims<'a> {
         })
     }
 
-    /// Claims in whose place others came: these name the number that the insurer gave them.
-    pub(super) fn replaced(
+    /// Returns the claims that were superseded. A replacement cites the payer's claim number of the
+    /// claim that it replaces.
+    pub(super) fn superseded_claims(
         &self,
         benefits: &BTreeMap<usize, Vec<&'a Value>>,
         responses: &BTreeMap<usize, Vec<&'a Value>>,
@@ -94,7 +97,7 @@ impl<'a> Claims<'a> {
                 }
             }
         }
-        let mut found: BTreeSet<usize> = self.forwarded().collect();
+        let mut found: BTreeSet<usize> = self.forwarded_claims().collect();
         for (at, claim) in self.claims.iter().enumerate() {
             for related in list(claim, "related") {
                 let prior = related.pointer("/relationship/coding/0/code");
@@ -107,13 +110,13 @@ impl<'a> Claims<'a> {
     }
 }
 
-/// The id in `Claim/<id>`, whatever stands around it.
+/// Extracts the id from a reference that contains `Claim/<id>`.
 fn id_in(reference: &str) -> Option<&str> {
     let (_, rest) = reference.rsplit_once("Claim/").or_else(|| reference.split_once("Claim/"))?;
     rest.split('/').next()
 }
 
-/// The number that the provider gave a claim.
+/// Returns the provider-assigned claim number.
 pub(super) fn number(resource: &Value) -> &str {
     let own = list(resource, "identifier").iter().find(|one| one["system"] == systems::CLAIM);
     own.map_or("", |one| text(one, "/value"))

@@ -1,6 +1,6 @@
-//! The answers that a receiver owes, against the rules of TA1, 997 and 999.
+//! Tests generated acknowledgements against the rules for TA1, 997 and 999.
 
-use schema_x12::{Answer, Verdict};
+use schema_x12::{Verdict, X12Acknowledgement};
 
 use crate::{file, reading};
 
@@ -17,11 +17,11 @@ const CLAIM: &str = "BHT*0019*00*1*20261201*1100*CH
     SV1*HC:99213*100.00*UN*1***1
     DTP*472*D8*20261115";
 
-fn answers(text: &str) -> Vec<Answer> {
+fn answers(text: &str) -> Vec<X12Acknowledgement> {
     schema_x12::acknowledge(text.as_bytes(), &reading(), 5).unwrap()
 }
 
-/// The segments of an answer from AK1 to AK9, and a TA1.
+/// Returns the verdict and the acknowledgement's segments from AK1 to AK9, plus any TA1.
 fn said(text: &str) -> (Verdict, Vec<String>) {
     let answer = answers(text).remove(0);
     let lines = answer.text.expose().lines().map(|line| line.trim_end_matches('~').to_owned());
@@ -31,7 +31,7 @@ fn said(text: &str) -> (Verdict, Vec<String>) {
 }
 
 #[test]
-fn a_sound_file_is_accepted() {
+fn valid_file_is_accepted() {
     let text = file("HC", "005010X222A1", CLAIM);
     let answer = answers(&text).remove(0);
     assert_eq!((answer.interchange.as_str(), answer.verdict), ("000000042", Verdict::Accepted));
@@ -52,13 +52,13 @@ IEA*1*000000005~
 }
 
 #[test]
-fn an_interchange_is_answered_when_its_sender_asks() {
+fn ta1_is_sent_when_requested() {
     let text = file("HC", "005010X222A1", CLAIM).replace("000000042*0*T", "000000042*1*T");
     assert_eq!(said(&text).1[0], "TA1*000000042*261201*1200*A*000");
 }
 
 #[test]
-fn envelopes_that_disagree_have_their_codes() {
+fn envelope_mismatches_are_reported_with_their_codes() {
     let plain = file("HC", "005010X222A1", CLAIM);
     let cases = [
         ("SE*14*0001", "SE*15*0001", Verdict::Rejected, "IK5*R*4"),
@@ -84,7 +84,7 @@ fn envelopes_that_disagree_have_their_codes() {
 }
 
 #[test]
-fn wrong_segments_and_elements_have_their_codes() {
+fn invalid_segments_and_elements_are_reported_with_their_codes() {
     let cases: [(&str, &str, &[&str]); 12] = [
         ("HI*ABK:I10", "REF*EA*7", &["IK3*HI*11**3", "CTX*CLM01:C1", "IK5*E*5"]),
         ("HI*ABK:I10", "HI*ABK:I10~XYZ*1", &["IK3*XYZ*11**1", "CTX*CLM01:C1", "IK5*R*4*5"]),
@@ -104,7 +104,7 @@ fn wrong_segments_and_elements_have_their_codes() {
             &["IK3*SV1*12**8", "CTX*CLM01:C1", "IK4*4*380*6*one", "IK5*E*5"],
         ),
         ("SBR*P*18*******CI", "DMG*D8*19700102*F", &["IK3*SBR*6**3", "IK5*E*5"]),
-        // Nothing of the transaction could be taken.
+        // No part of the transaction could be accepted.
         (
             "CLM*C1*100.00",
             "CLM*C1*much",
@@ -139,7 +139,7 @@ fn one_of_two_transactions_is_accepted() {
 }
 
 #[test]
-fn older_versions_get_the_older_answer() {
+fn version_4010_is_acknowledged_with_997() {
     let text = file("HC", "004010X098A1", CLAIM).replace("UN*1*", "UN*one*");
     let answer = answers(&text).remove(0).text.expose().clone();
     for expected in [
@@ -158,14 +158,14 @@ fn older_versions_get_the_older_answer() {
 }
 
 #[test]
-fn answers_are_not_answered_and_refusals_are_seen() {
+fn acks_are_not_acknowledged_and_rejections_are_reported() {
     let answer = file("FA", "005010X231A1", "AK1*HC*7\nAK2*837*0001\nIK5*A\nAK9*A*1*1*1")
         .replace("ST*FA", "ST*999");
     assert!(answers(&answer).is_empty());
     assert!(schema_x12::read(answer.as_bytes(), &reading()).unwrap().is_empty());
     let refused = answer.replace("IK5*A", "IK5*R*5").replace("AK9*A*1*1*1", "AK9*R*1*1*0");
     let parts = schema_x12::read(refused.as_bytes(), &reading()).unwrap();
-    let expected = "the receiver refused transaction 0001 (837) of ours, codes 5";
+    let expected = "the receiver rejected transaction 0001 (837) that we sent, codes 5";
     assert_eq!((parts.len(), parts[0].left[0].reason.as_str()), (1, expected));
 }
 

@@ -1,10 +1,10 @@
-//! The public corpus, where `MEDULLA_CORPUS` names it: what each file amounts to, and what is
-//! answered.
+//! Checks the conversion result and acknowledgement of each file in the public corpus at
+//! `MEDULLA_CORPUS`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use schema_drafts::Part;
+use schema_conversion::Part;
 use serde_json::Value;
 
 use crate::{errors, reading};
@@ -18,7 +18,7 @@ pub(crate) fn corpus() -> Option<PathBuf> {
     found
 }
 
-/// Every file with its name below the corpus.
+/// Returns every corpus file with its relative path.
 pub(crate) fn files() -> Vec<(String, Vec<u8>)> {
     let Some(corpus) = corpus() else { return Vec::new() };
     let (mut folders, mut found) = (vec![corpus.clone()], Vec::new());
@@ -36,7 +36,7 @@ pub(crate) fn files() -> Vec<(String, Vec<u8>)> {
     found
 }
 
-/// A part in a few words: its main resource with its amounts.
+/// Summarises a part as its main resource and amounts.
 fn summary(part: &Part) -> String {
     if let Some(left) = part.left.first() {
         return format!("left out {} at {}", left.code, left.place);
@@ -68,7 +68,7 @@ fn summary(part: &Part) -> String {
 }
 
 #[test]
-fn every_file_amounts_to_what_is_expected() {
+fn every_file_converts_to_the_expected_summary() {
     let mut found = String::new();
     for (name, bytes) in files() {
         let parts = schema_x12::read(&bytes, &reading()).unwrap();
@@ -92,7 +92,7 @@ fn every_file_amounts_to_what_is_expected() {
 }
 
 #[test]
-fn a_part_is_read_again_from_its_own_bytes() {
+fn part_can_be_reparsed_from_its_own_bytes() {
     for (name, bytes) in files() {
         for part in schema_x12::read(&bytes, &reading()).unwrap() {
             let again = schema_x12::read(part.bytes.expose(), &reading()).unwrap();
@@ -102,14 +102,15 @@ fn a_part_is_read_again_from_its_own_bytes() {
             let again: Vec<Vec<Value>> = again.iter().map(plain).collect();
             assert!(again.contains(&plain(&part)), "{name} {}", part.place);
             let others = again.len() - 1;
-            // With one claim's payment comes the payment as a whole, as far as it is known.
+            // A single claim payment also yields the overall payment, with the details that are
+            // available.
             assert!(others == 0 || (others == 1 && name.contains("835")), "{name}");
         }
     }
 }
 
 #[test]
-fn an_answer_is_the_one_that_its_receiver_wrote() {
+fn acknowledgement_matches_the_one_in_the_corpus() {
     let read = |wanted: &str| files().into_iter().find(|(name, _)| name == wanted);
     let Some((_, sent)) = read("pyx12/834_ls_le_ls.txt") else { return };
     let (_, expected) = read("pyx12/834_ls_le_ls_5010.999.txt").unwrap();

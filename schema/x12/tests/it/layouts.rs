@@ -1,6 +1,6 @@
-//! The same file as people and systems save it.
+//! Tests that a file parses identically in the layouts that editors and other systems produce.
 
-use schema_drafts::Part;
+use schema_conversion::Part;
 
 use crate::{file, reading};
 
@@ -75,7 +75,7 @@ fn every_layout_reads_the_same() {
 }
 
 #[test]
-fn several_interchanges_of_other_marks_stand_in_one_file() {
+fn one_file_can_mix_interchanges_with_different_delimiters() {
     let second = claim().replace('*', "|").replace("C1|", "C2|").replace('~', "'");
     let parts = crate::read(&(claim() + &second));
     let places: Vec<&str> = parts.iter().map(|part| part.place.as_str()).collect();
@@ -83,7 +83,7 @@ fn several_interchanges_of_other_marks_stand_in_one_file() {
 }
 
 #[test]
-fn trailers_that_count_wrongly_or_are_missing_do_no_harm() {
+fn missing_or_miscounted_trailers_are_tolerated() {
     let plain = claim();
     let expected = drafts(&crate::read(&plain));
     let without = |name: &str| -> String {

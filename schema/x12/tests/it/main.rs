@@ -1,4 +1,4 @@
-//! Tests of the whole crate, on files of the corpus and on invented ones.
+//! Integration tests that use corpus files and synthetic files.
 
 #![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
 #![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
@@ -11,25 +11,25 @@ mod remittance;
 mod robust;
 mod unpaid;
 
-use schema_drafts::{Part, Reading};
-use schema_r4::fhirpath::KnownCodes;
-use schema_r4::terminology::Standard;
-use schema_r4::validate::{Severity, Validation, validate};
+use schema_conversion::{ConversionContext, Part};
+use schema_fhir_r4::fhirpath::KnownCodes;
+use schema_fhir_r4::terminology::Standard;
+use schema_fhir_r4::validate::{Severity, Validation, validate};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 
 /// Christmas Eve 2026, noon UTC.
 const NOW: i64 = 1_798_113_600;
 
-fn reading() -> Reading<'static> {
-    Reading {
+fn reading() -> ConversionContext<'static> {
+    ConversionContext {
         source: "clearing-house",
         received_at: Timestamp::from_unix_seconds(NOW),
         east_seconds: &|_| -18_000,
     }
 }
 
-/// The errors that the standard finds in the resources of a part.
+/// Returns the FHIR validation errors in the resources of a part.
 fn errors(part: &Part) -> Vec<String> {
     let codes = KnownCodes(&Standard);
     let options = Validation { codes: Some(&codes), ..Validation::default() };
@@ -44,13 +44,13 @@ fn errors(part: &Part) -> Vec<String> {
     found
 }
 
-/// Links between drafts become references when they are stored.
+/// Replaces links between drafts with references, as happens when they are stored.
 fn as_stored(resource: &Value) -> Value {
     match resource {
         Value::Object(members) => members
             .iter()
             .map(|(name, value)| {
-                let linked = value.as_str().and_then(schema_drafts::linked);
+                let linked = value.as_str().and_then(schema_conversion::parse_draft_link);
                 let value = match linked {
                     Some((kind, _)) if name == "reference" => Value::from(format!("{kind}/1")),
                     _ => as_stored(value),
@@ -63,7 +63,7 @@ fn as_stored(resource: &Value) -> Value {
     }
 }
 
-/// An interchange with one transaction and right counts.
+/// Builds an interchange with one transaction and correct trailer counts.
 fn file(group: &str, guide: &str, body: &str) -> String {
     let version = if guide < "005010" { "00401" } else { "00501" };
     let repetition = if guide < "005010" { "U" } else { "^" };
@@ -102,7 +102,7 @@ impl Lines for str {
     }
 }
 
-/// Reads a file, and checks every resource against the standard.
+/// Reads a file and validates every resulting FHIR resource.
 fn read(text: &str) -> Vec<Part> {
     let parts = schema_x12::read(text.as_bytes(), &reading()).unwrap();
     for part in &parts {
@@ -111,13 +111,13 @@ fn read(text: &str) -> Vec<Part> {
     parts
 }
 
-/// The first resource of a type.
+/// Returns the first resource of a type.
 fn resource(part: &Part, kind: &str) -> Value {
     let draft = part.drafts.iter().find(|draft| draft.resource_type() == kind);
     draft.map_or(json!(null), |draft| draft.resource.expose().clone())
 }
 
-/// What stands at some places, as text.
+/// Returns the values at the given JSON pointers, as text.
 fn at(resource: &Value, pointers: &[&str]) -> Vec<String> {
     let text = |pointer: &&str| match resource.pointer(pointer) {
         Some(Value::String(text)) => text.clone(),

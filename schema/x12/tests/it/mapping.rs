@@ -1,4 +1,4 @@
-//! What transactions amount to, for those that the corpus lacks.
+//! Tests the conversion of transactions that the corpus does not cover.
 
 use serde_json::json;
 
@@ -15,7 +15,7 @@ const BILLING: &str = "BHT*0019*00*1*20261201*1100*CH
     NM1*PR*2*PAYER*****PI*P1";
 
 #[test]
-fn a_dentists_line_has_tooth_and_surfaces() {
+fn dental_line_has_tooth_and_surfaces() {
     let body = format!(
         "{BILLING}
         CLM*D1*150.00***11:B:1*Y*A*Y*Y
@@ -36,7 +36,7 @@ fn a_dentists_line_has_tooth_and_surfaces() {
 }
 
 #[test]
-fn a_hospitals_claim_tells_of_the_stay() {
+fn institutional_claim_has_admission_details() {
     let body = format!(
         "{BILLING}
         CLM*H1*5000.00***11:A:1**A*Y*Y
@@ -110,7 +110,7 @@ fn a_hospitals_claim_tells_of_the_stay() {
 }
 
 #[test]
-fn a_replacement_names_what_it_replaces_and_a_void_cancels() {
+fn replacement_references_the_original_and_void_cancels() {
     for (frequency, status) in [("7", "active"), ("8", "cancelled")] {
         let body = format!(
             "{BILLING}
@@ -125,14 +125,15 @@ fn a_replacement_names_what_it_replaces_and_a_void_cancels() {
         let places =
             ["/status", "/related/0/relationship/coding/0/code", "/related/0/reference/value"];
         assert_eq!(at(&claim, &places), [status, "prior", "PAYER77"]);
-        // It takes the place of the claim that it has the number of.
+        // The replacement has the same `DraftName` as the original claim, so it overwrites the
+        // original.
         let name = &parts[0].drafts.last().unwrap().name;
         assert_eq!(name.as_text(), "w:http://hl7.org/fhir/sid/us-npi|1234567893|C1");
     }
 }
 
 #[test]
-fn a_dependent_is_not_taken_for_the_subscriber() {
+fn dependent_is_not_matched_to_the_subscriber() {
     let body = "BHT*0019*00*1*20261201*1100*CH
         HL*1**20*1
         NM1*85*2*CLINIC*****XX*1234567893
@@ -152,7 +153,8 @@ fn a_dependent_is_not_taken_for_the_subscriber() {
     let known: Vec<String> =
         at(&patient, &["/identifier/0/value", "/identifier/1/value", "/birthDate"]);
     assert_eq!(known, ["A1/DOE/JOHN/dependent", "", "2010-01-02"]);
-    // Whose name cannot be the subscriber's is known by it alone, as payments name them.
+    // A dependent whose name differs from the subscriber's also gets the identifier that payments
+    // use.
     let other = read(&file("HC", "005010X222A1", &body.replace("QC*1*DOE*JOHN", "QC*1*DOE*TED")));
     let known =
         at(&resource(&other[0], "Patient"), &["/identifier/0/value", "/identifier/1/value"]);
@@ -163,7 +165,7 @@ fn a_dependent_is_not_taken_for_the_subscriber() {
 }
 
 #[test]
-fn a_clearing_house_says_what_became_of_each_claim() {
+fn clearing_house_status_is_converted_per_claim() {
     let body = "BHT*0085*08*1*20261202*0810*TH
         HL*1**20*1
         NM1*PR*2*PAYER*****PI*P1
@@ -194,7 +196,7 @@ fn a_clearing_house_says_what_became_of_each_claim() {
 }
 
 #[test]
-fn care_is_asked_for_and_granted_beforehand() {
+fn prior_authorisation_request_and_response_are_linked() {
     let head = |purpose: &str| {
         format!(
             "BHT*0007*{purpose}*Q1*20261201*1100
@@ -234,7 +236,7 @@ fn care_is_asked_for_and_granted_beforehand() {
     let places = ["/outcome", "/preAuthRef", "/disposition"];
     assert_eq!(at(&response, &places), ["complete", "AUTH9", "Granted"]);
     let asked = &parts[0].drafts.last().unwrap().name;
-    assert_eq!(response["request"]["reference"], schema_drafts::link("Claim", asked));
+    assert_eq!(response["request"]["reference"], schema_conversion::link("Claim", asked));
 }
 
 #[test]
@@ -267,7 +269,7 @@ fn premiums_are_paid_for_each_member() {
 }
 
 #[test]
-fn an_insurance_that_ends_later_is_still_in_force() {
+fn coverage_with_a_future_end_date_stays_active() {
     let member = |end: &str| {
         let body = format!(
             "BGN*00*1*20261201*1100****2

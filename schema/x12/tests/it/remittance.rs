@@ -1,4 +1,4 @@
-//! Payments: exact amounts, reversals, and how they meet their claims.
+//! Tests of remittances: exact amounts, reversals and matching to claims.
 
 use crate::{at, file, read, resource};
 
@@ -11,7 +11,7 @@ const HEAD: &str =
     LX*1";
 
 #[test]
-fn a_payment_is_a_ledger_of_decisions() {
+fn each_adjudication_in_a_payment_is_converted() {
     let body = format!(
         "{HEAD}
         CLP*C1*22*-100.00*-70.00**12*PAYER77
@@ -45,7 +45,7 @@ fn a_payment_is_a_ledger_of_decisions() {
     ];
     let expected = ["100.00", "70.00", "60.00", "10.00", "Co-insurance", "45", "N14", "2026-11-15"];
     assert_eq!(at(&again, &places), expected);
-    // The second decision says that 150.00 were paid for what its lines explain as 60.00.
+    // The second adjudication reports 150.00 paid, but its lines account for only 60.00.
     let notes = again["processNote"].to_string();
     assert!(notes.contains("do not add up: -90.00"), "{notes}");
     let whole = resource(&parts[2], "PaymentReconciliation");
@@ -55,7 +55,7 @@ fn a_payment_is_a_ledger_of_decisions() {
 }
 
 #[test]
-fn claim_and_payment_meet_whoever_comes_first() {
+fn claim_and_payment_are_linked_in_either_order() {
     let claim = file(
         "HC",
         "005010X222A1",
@@ -80,15 +80,15 @@ fn claim_and_payment_meet_whoever_comes_first() {
     let (claim, payment) = (read(&claim), read(&payment));
     let name = &claim[0].drafts.last().unwrap().name;
     let benefit = resource(&payment[0], "ExplanationOfBenefit");
-    assert_eq!(benefit["claim"]["reference"], schema_drafts::link("Claim", name));
-    // The payment knows the patient by one of the identifiers that the claim gives.
+    assert_eq!(benefit["claim"]["reference"], schema_conversion::link("Claim", name));
+    // The payment identifies the patient by one of the identifiers from the claim.
     let known = resource(&payment[0], "Patient")["identifier"][0].clone();
     let patient = resource(&claim[0], "Patient");
     assert!(patient["identifier"].as_array().unwrap().contains(&known));
 }
 
 #[test]
-fn without_a_member_number_claim_and_name_tell_the_patient() {
+fn patient_without_member_number_is_identified_by_claim_and_name() {
     let body = format!("{HEAD}\nCLP*C1*1*100.00*80.00**12*X1\nCAS*CO*45*20.00\nNM1*QC*1*DOE*ANNA");
     let parts = read(&file("HP", "005010X221A1", &body));
     let patient = resource(&parts[0], "Patient");
@@ -96,7 +96,7 @@ fn without_a_member_number_claim_and_name_tell_the_patient() {
 }
 
 #[test]
-fn a_payment_that_is_out_of_balance_says_so() {
+fn unbalanced_payment_is_flagged() {
     let body = format!(
         "{HEAD}\nCLP*C1*1*100.00*70.00**12*X1\nCAS*CO*45*30.00\nNM1*QC*1*DOE*ANNA****MI*A1"
     );

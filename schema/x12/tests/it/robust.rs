@@ -1,11 +1,11 @@
-//! Files that are broken, cut or large.
+//! Tests with malformed, truncated and large files.
 
 use schema_types::error_code::ErrorCode;
 
 use crate::corpus::files;
 use crate::{file, read, reading, resource};
 
-/// Claims of one subscriber, with what is put into the amount of each.
+/// Builds a file with one claim per amount, all for the same subscriber.
 fn claims(amounts: &[&str]) -> String {
     let mut body = "BHT*0019*00*1*20261201*1100*CH
         HL*1**20*1
@@ -26,14 +26,14 @@ fn claims(amounts: &[&str]) -> String {
 }
 
 #[test]
-fn a_broken_claim_is_left_out_and_the_others_count() {
+fn malformed_claim_is_skipped_and_the_rest_are_read() {
     let parts = read(&claims(&["10.00", "ten", "30.00"]));
     let kept: Vec<bool> = parts.iter().map(|part| !part.drafts.is_empty()).collect();
     assert_eq!(kept, [true, false, true]);
     let left = &parts[1].left[0];
     assert_eq!((left.code, left.place.as_str()), (ErrorCode::FileValue, "ST[1].CLM[12]"));
     assert!(!left.reason.contains("ten"));
-    // It can be mended and read again from its own bytes.
+    // The skipped claim can be corrected and reparsed from its own bytes.
     let own = String::from_utf8(parts[1].bytes.expose().clone()).unwrap();
     let mended = read(&own.replace("ten", "20.00"));
     assert_eq!(resource(&mended[0], "Claim")["total"]["value"].to_string(), "20.00");
@@ -49,7 +49,7 @@ fn a_claim_with_too_many_lines_is_skipped_lim_1() {
 }
 
 #[test]
-fn what_a_cut_file_ends_with_is_left_out() {
+fn last_claim_of_a_truncated_file_is_skipped() {
     let whole = claims(&["10.00", "20.00", "30.00"]);
     let cut = whole.find("SV1*HC:99213*30").unwrap() + 12;
     let parts = read(&whole[..cut]);
@@ -59,7 +59,7 @@ fn what_a_cut_file_ends_with_is_left_out() {
 }
 
 #[test]
-fn other_transactions_and_none_at_all_are_named() {
+fn unsupported_and_missing_transactions_are_reported() {
     let parts =
         schema_x12::read(file("PO", "005010", "BEG*00*SA*1").as_bytes(), &reading()).unwrap();
     assert_eq!(parts[0].left[0].code, ErrorCode::FileKind);
@@ -71,14 +71,14 @@ fn other_transactions_and_none_at_all_are_named() {
 }
 
 #[test]
-fn who_is_not_named_is_left_out() {
+fn claim_without_a_named_patient_is_skipped() {
     let text = claims(&["10.00"]).replace("NM1*IL*1*DOE*ANNA****MI*A1", "NM1*IL*1");
     let parts = schema_x12::read(text.as_bytes(), &reading()).unwrap();
     assert_eq!(parts[0].left[0].code, ErrorCode::FilePerson);
 }
 
 #[test]
-fn ten_thousand_members_each_keep_only_their_own() {
+fn each_of_ten_thousand_members_retains_only_its_own_segments() {
     let mut body = "BGN*00*1*20261201*1100****4
         N1*P5*EMPLOYER*FI*123456780
         N1*IN*HEALTH PLAN*FI*987654320"
@@ -96,7 +96,7 @@ fn ten_thousand_members_each_keep_only_their_own() {
     assert!(last.contains("REF*0F*M9999~") && !last.contains("M9998"));
 }
 
-/// Numbers that look random and are the same in each run.
+/// A deterministic pseudo-random number generator.
 struct Numbers(u64);
 
 impl Numbers {
@@ -108,7 +108,7 @@ impl Numbers {
 }
 
 #[test]
-fn fuzz_smoke_no_damage_makes_a_reader_panic() {
+fn fuzz_smoke_corrupt_input_never_panics() {
     let mut numbers = Numbers(7);
     let mut sources: Vec<Vec<u8>> = files().into_iter().map(|(_, bytes)| bytes).collect();
     sources.push(claims(&["10.00", "20.00"]).into_bytes());

@@ -1,6 +1,6 @@
-//! What is unpaid, since when and why.
+//! Tests of unpaid amounts, with their dates and reasons.
 
-use schema_x12::{Unpaid, Why, unpaid};
+use schema_x12::{Unpaid, UnpaidReason, unpaid};
 use serde_json::{Value, json};
 
 use crate::{file, read};
@@ -11,18 +11,19 @@ const PAYMENT: &str = "BPR*I*0*C*NON************20261201
     N1*PE*CLINIC*XX*1234567893
     LX*1";
 
-/// Resources as a store would have them: every draft under an id, and references to these.
+/// Returns the resources as they would be stored, with ids assigned and links resolved to
+/// references.
 fn stored(texts: &[String]) -> Vec<Value> {
     let parts: Vec<_> = texts.iter().flat_map(|text| read(text)).collect();
     let drafts: Vec<_> = parts.iter().flat_map(|part| &part.drafts).collect();
-    let id = |kind: &str, name: &schema_drafts::DraftName| {
+    let id = |kind: &str, name: &schema_conversion::DraftName| {
         let same = drafts.iter().position(|one| one.resource_type() == kind && one.name == *name);
         same.map(|at| format!("{kind}/{at}"))
     };
     let refer = |resource: &Value| {
         let mut text = resource.to_string();
         for draft in &drafts {
-            let link = schema_drafts::link(draft.resource_type(), &draft.name);
+            let link = schema_conversion::link(draft.resource_type(), &draft.name);
             let reference = id(draft.resource_type(), &draft.name).unwrap();
             text = text.replace(&format!("\"{link}\""), &format!("\"{reference}\""));
         }
@@ -59,7 +60,7 @@ fn payment(claims: &str) -> String {
     file("HP", "005010X221A1", &format!("{PAYMENT}\n{claims}"))
 }
 
-fn told(found: &[Unpaid]) -> Vec<(String, Why, String, String, String)> {
+fn told(found: &[Unpaid]) -> Vec<(String, UnpaidReason, String, String, String)> {
     let told = |one: &Unpaid| {
         let reasons = one.reasons.join("; ");
         (one.number.clone(), one.why, one.since.clone(), one.amount.clone(), reasons)
@@ -69,16 +70,16 @@ fn told(found: &[Unpaid]) -> Vec<(String, Why, String, String, String)> {
 
 fn row(
     number: &str,
-    why: Why,
+    why: UnpaidReason,
     since: &str,
     amount: &str,
     reasons: &str,
-) -> (String, Why, String, String, String) {
+) -> (String, UnpaidReason, String, String, String) {
     (number.into(), why, since.into(), amount.into(), reasons.into())
 }
 
 #[test]
-fn each_claim_tells_what_is_open_and_why() {
+fn each_claim_reports_its_outstanding_amount_and_reason() {
     let person = "NM1*QC*1*DOE*ANNA****MI*A1";
     let files = [
         claim("NONE", "10.00", ""),
@@ -99,12 +100,18 @@ fn each_claim_tells_what_is_open_and_why() {
     ];
     let day = "2026-12-01";
     let expected = [
-        row("NONE", Why::NeverAnswered, "2026-11-01", "10.00", ""),
-        row("DENIED", Why::Denied, day, "30.00", "The claim came too late"),
-        row("PARTLY", Why::PartlyPaid, day, "10.00", "Included in the payment for another service"),
-        row("PARTLY", Why::PatientOwes, day, "5.00", "Co-payment"),
-        row("PATIENT", Why::PatientOwes, day, "50.00", "Deductible"),
-        row("BACK", Why::Denied, day, "60.00", "The insurer took its payment back"),
+        row("NONE", UnpaidReason::NeverAnswered, "2026-11-01", "10.00", ""),
+        row("DENIED", UnpaidReason::Denied, day, "30.00", "The claim came too late"),
+        row(
+            "PARTLY",
+            UnpaidReason::PartlyPaid,
+            day,
+            "10.00",
+            "Included in the payment for another service",
+        ),
+        row("PARTLY", UnpaidReason::PatientOwes, day, "5.00", "Co-payment"),
+        row("PATIENT", UnpaidReason::PatientOwes, day, "50.00", "Deductible"),
+        row("BACK", UnpaidReason::Denied, day, "60.00", "The payer reversed its payment"),
     ];
     let mut found = told(&unpaid(&stored(&files)));
     found.sort_by_key(|one| expected.iter().position(|row| row.0 == one.0));
@@ -112,7 +119,7 @@ fn each_claim_tells_what_is_open_and_why() {
 }
 
 #[test]
-fn what_an_insurer_says_before_it_pays_counts() {
+fn status_responses_apply_until_payment() {
     let status = |number: &str, stc: &str| {
         let body = format!(
             "BHT*0010*08*1*20261110*0810*DG
@@ -138,15 +145,19 @@ fn what_an_insurer_says_before_it_pays_counts() {
         status("B", "A7:562*20261109**10.00"),
         status("C", "F2:88*20261109**10.00*0"),
     ];
-    let mut found: Vec<(String, Why)> =
+    let mut found: Vec<(String, UnpaidReason)> =
         unpaid(&stored(&files)).into_iter().map(|one| (one.number, one.why)).collect();
     found.sort();
-    let expected = [("A", Why::InProcess), ("B", Why::Returned), ("C", Why::Denied)];
+    let expected = [
+        ("A", UnpaidReason::InProcess),
+        ("B", UnpaidReason::Returned),
+        ("C", UnpaidReason::Denied),
+    ];
     assert_eq!(found, expected.map(|(number, why)| (number.to_owned(), why)));
 }
 
 #[test]
-fn a_claim_that_was_replaced_is_not_open() {
+fn replaced_claim_is_not_outstanding() {
     let person = "NM1*QC*1*DOE*ANNA****MI*A1";
     let files = [
         claim("OLD", "30.00", ""),
@@ -158,7 +169,7 @@ fn a_claim_that_was_replaced_is_not_open() {
 }
 
 #[test]
-fn the_second_insurers_word_tells_what_is_left() {
+fn secondary_payer_determines_the_remaining_amount() {
     let person = "NM1*QC*1*DOE*ANNA****MI*A1";
     let second = payment(&format!(
         "CLP*C1*2*100.00*15.00*5.00*12*Y1\nCAS*OA*23*80.00\nCAS*PR*3*5.00\n{person}"
@@ -168,17 +179,17 @@ fn the_second_insurers_word_tells_what_is_left() {
         "CLP*C1*1*100.00*60.00*20.00*12*X1\nCAS*CO*45*20.00\nCAS*PR*2*20.00\n{person}"
     ));
     let found = unpaid(&stored(&[claim("C1", "100.00", ""), first, second]));
-    let expected = [row("C1", Why::PatientOwes, "2026-12-15", "5.00", "Co-payment")];
+    let expected = [row("C1", UnpaidReason::PatientOwes, "2026-12-15", "5.00", "Co-payment")];
     assert_eq!(told(&found), expected);
 }
 
 #[test]
-fn what_an_earlier_insurer_paid_is_no_answer_of_the_next() {
+fn prior_payer_payment_is_not_a_response_from_the_next_payer() {
     let second = claim("C1", "100.00", "").replace("SBR*P*18", "SBR*S*18").replace(
         "LX*1~",
         "SBR*P*18*******CI~\nAMT*D*60.00~\nOI***Y***Y~\nNM1*IL*1*DOE*ANNA****MI*B1~\n\
          NM1*PR*2*FIRST*****PI*P0~\nLX*1~",
     );
     let found = unpaid(&stored(&[second]));
-    assert_eq!(told(&found), [row("C1", Why::NeverAnswered, "2026-11-01", "40.00", "")]);
+    assert_eq!(told(&found), [row("C1", UnpaidReason::NeverAnswered, "2026-11-01", "40.00", "")]);
 }

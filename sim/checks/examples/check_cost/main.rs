@@ -1,9 +1,12 @@
-//! Measures what the checkers cost on a right run: 20 patients and 300 operations.
-//! `cargo run --release -p sim-checks --example check_cost`
+//! Benchmarks the checkers on a valid run of 20 patients and 300 operations. Run with `cargo run
+//! --release -p sim-checks --example check_cost`.
 
-#![expect(clippy::unwrap_used, reason = "a made run is right or the figure is worth nothing")]
-#![expect(clippy::print_stdout, reason = "the figures are the result")]
-#![expect(dead_code, reason = "the made run is shared with the unit tests")]
+#![expect(
+    clippy::unwrap_used,
+    reason = "the benchmark is meaningless if the synthetic run is invalid"
+)]
+#![expect(clippy::print_stdout, reason = "the benchmark prints its results")]
+#![expect(dead_code, reason = "the synthetic run is shared with the unit tests")]
 
 #[path = "../../src"]
 mod shared {

@@ -1,21 +1,22 @@
-//! Whether a patient is a child, by a calendar that is not the product's.
+//! Determines whether a patient is a child, using a calendar implementation independent of the
+//! product's.
 
 use chrono::{DateTime, Datelike, Utc};
 use schema_types::time::Timestamp;
 
-/// From this age on the charts for adults hold (Royal College of Physicians, NEWS2, 2017).
+/// The age from which the adult charts apply (Royal College of Physicians, NEWS2, 2017).
 const ADULT_YEARS: i32 = 16;
 
-/// A date of birth as it was stated: the earliest day that it can mean.
+/// A date of birth. A partial date is interpreted as the earliest day that it can denote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Born {
+pub struct OracleBirthDate {
     year: i32,
     month: u32,
     day: u32,
 }
 
-impl Born {
-    /// `YYYY`, `YYYY-MM` or `YYYY-MM-DD`.
+impl OracleBirthDate {
+    /// Parses `YYYY`, `YYYY-MM` or `YYYY-MM-DD`.
     #[must_use]
     pub fn parse(stated: &str) -> Option<Self> {
         let mut parts = stated.split('-');
@@ -25,7 +26,7 @@ impl Born {
         Some(Self { year, month, day })
     }
 
-    /// Whether the person is too young for the charts at an instant.
+    /// Returns whether the person is too young for the adult charts at the given time.
     #[must_use]
     pub fn is_child_at(self, at: Timestamp) -> bool {
         let Some(today) = DateTime::<Utc>::from_timestamp_micros(at.unix_micros()) else {
@@ -41,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_child_grows_up_on_its_sixteenth_birthday() {
+    fn adult_charts_apply_from_the_sixteenth_birthday() {
         // 2026-02-02 02:40 UTC.
         let at = Timestamp::from_unix_seconds(1_770_000_000);
         let cases = [
@@ -54,8 +55,8 @@ mod tests {
             ("2011", true),
         ];
         for (born, expected) in cases {
-            assert_eq!(Born::parse(born).unwrap().is_child_at(at), expected, "{born}");
+            assert_eq!(OracleBirthDate::parse(born).unwrap().is_child_at(at), expected, "{born}");
         }
-        assert_eq!(Born::parse("long ago"), None);
+        assert_eq!(OracleBirthDate::parse("long ago"), None);
     }
 }

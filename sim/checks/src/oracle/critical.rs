@@ -1,12 +1,12 @@
-//! Values beyond which somebody must be told at once, as the project's table states
-//! them, written down once more. Sources: Kost, JAMA 1990;263:704-707, moved outward to the numbers
-//! that laboratories publish today; AABB 2023 for haemoglobin; the limits of emergency teams for
-//! vital signs. All bounds are strict.
+//! Critical value thresholds, which require immediate notification. This is an independent copy of
+//! the project's table. Sources: Kost, JAMA 1990;263:704-707, widened to the values that
+//! laboratories publish today; AABB 2023 for haemoglobin; emergency team criteria for vital signs.
+//! All bounds are strict.
 
 use schema_types::Decimal;
 use schema_types::measure::Measure;
 
-/// A measure, below and above how many tenths of its unit it is critical.
+/// A measure with its lower and upper critical thresholds, in tenths of its unit.
 type CriticalLimits = (Measure, Option<i64>, Option<i64>);
 
 const LIMITS: &[CriticalLimits] = &[
@@ -32,14 +32,15 @@ const LIMITS: &[CriticalLimits] = &[
     (Measure::ArterialOxygen, Some(430), None),
 ];
 
-/// What is normal in a small child at rates and pressures at which an adult needs help.
-const OF_ADULTS: [Measure; 3] =
+/// Measures whose thresholds apply only to adults, because values critical for an adult can be
+/// normal in a small child.
+const ADULT_ONLY_MEASURES: [Measure; 3] =
     [Measure::RespiratoryRate, Measure::HeartRate, Measure::SystolicPressure];
 
-/// Whether a value is critical by itself.
+/// Returns whether a single value is critical.
 #[must_use]
 pub fn is_critical(measure: Measure, value: Decimal, is_child: bool) -> bool {
-    let holds = !(is_child && OF_ADULTS.contains(&measure));
+    let holds = !(is_child && ADULT_ONLY_MEASURES.contains(&measure));
     LIMITS.iter().filter(|(limited, ..)| holds && *limited == measure).any(|(_, below, above)| {
         below.is_some_and(|tenths| value < Decimal::new(tenths, 1))
             || above.is_some_and(|tenths| value > Decimal::new(tenths, 1))

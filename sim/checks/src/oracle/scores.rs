@@ -1,35 +1,38 @@
-//! NEWS2, MEWS, qSOFA, SIRS, shock index and KDIGO by points, written from the
-//! published charts and not from the tables of the product. Whole numbers only: a value is rounded
-//! half away from zero to the precision of the chart before it is looked up.
+//! Reference implementations of NEWS2, MEWS, qSOFA, SIRS, shock index and KDIGO, written from the
+//! published charts and not from the product's tables. Lookups use integers: each value is first
+//! rounded half away from zero to the precision of the chart.
 //!
-//! Sources: Royal College of Physicians, NEWS2, 2017, chart 1; Subbe, QJM 2001;94:521 (MEWS, with
-//! the undefined pulse of 40 taken for slow); Singer, JAMA 2016;315:801 (qSOFA);
-//! Bone, Chest 1992;101:1644 (SIRS); shock index: Rady, Ann Emerg Med 1994;24:685; KDIGO, Kidney
-//! Int Suppl 2012;2:1, table 2.
+//! Sources: Royal College of Physicians, NEWS2, 2017, chart 1; Subbe, QJM 2001;94:521 (MEWS,
+//! treating the undefined pulse of 40 as slow); Singer, JAMA 2016;315:801 (qSOFA); Bone, Chest
+//! 1992;101:1644 (SIRS); shock index: Rady, Ann Emerg Med 1994;24:685; KDIGO, Kidney Int Suppl
+//! 2012;2:1, table 2.
 
+pub(crate) mod kdigo_stage;
+
+use kdigo_stage::kdigo;
 use schema_types::Decimal;
 use schema_types::measure::Measure;
 use schema_types::score::{Band, ScoreModel};
-use schema_types::time::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, Timestamp};
+use schema_types::time::Timestamp;
 
 use super::values::PatientValues;
 
-/// What a model says.
+/// The expected result of a scoring model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ExpectedScore {
-    /// The time of the newest value that the model reads.
+    /// The time of the latest value that the model reads.
     pub as_of: Timestamp,
-    /// The least that the score can be, given what is missing.
+    /// The lowest possible score, given the missing inputs.
     pub minimum: Decimal,
-    /// The most.
+    /// The highest possible score.
     pub maximum: Decimal,
-    /// The band of the least.
+    /// The band of the lowest possible score.
     pub band: Band,
-    /// Whether nothing is missing.
+    /// Whether all inputs are present.
     pub complete: bool,
 }
 
-/// The models that are known here.
+/// The models that this module implements.
 pub const MODELS: [ScoreModel; 6] = [
     ScoreModel::News2,
     ScoreModel::Mews,
@@ -74,14 +77,16 @@ const SIRS_READS: &[Measure] = &[
 const SHOCK_INDEX_READS: &[Measure] = &[Measure::HeartRate, Measure::SystolicPressure];
 const KDIGO_READS: &[Measure] = &[Measure::Creatinine, Measure::UrineOutput, Measure::BodyWeight];
 
-/// Whether these are the values of which a model's results were made. Only one reads more than the
-/// newest ones, and a record that is full forgets some of these while it takes others.
+/// Returns whether `values` contains all inputs from which the model's results were computed. Only
+/// KDIGO reads more than the latest values, and a full record evicts older values as new ones
+/// arrive.
 #[must_use]
-pub fn is_known(model: ScoreModel, values: &PatientValues) -> bool {
-    model != ScoreModel::KdigoAki || !values.had_more()
+pub fn has_all_inputs(model: ScoreModel, values: &PatientValues) -> bool {
+    model != ScoreModel::KdigoAki || !values.exceeded_history_limit()
 }
 
-/// The result of a model for the newest values; `None` when it has none, or is not modelled here.
+/// Returns a model's result for the latest values, or `None` if it has no result or is not
+/// implemented here.
 #[must_use]
 pub fn expected(model: ScoreModel, values: &PatientValues) -> Option<ExpectedScore> {
     let reads = match model {
@@ -97,7 +102,7 @@ pub fn expected(model: ScoreModel, values: &PatientValues) -> Option<ExpectedSco
     expected_at(model, values, as_of)
 }
 
-/// What a model says at an instant.
+/// Returns a model's result at the given time.
 #[must_use]
 pub fn expected_at(
     model: ScoreModel,
@@ -118,10 +123,10 @@ pub fn expected_at(
     }
 }
 
-/// The points that a part may have: the same twice when its value is known.
+/// The minimum and maximum points of a score component. They are equal if its value is known.
 type Points = (i64, i64);
 
-struct ValuesAt<'a> {
+pub(crate) struct ValuesAt<'a> {
     values: &'a PatientValues,
     as_of: Timestamp,
 }
@@ -131,12 +136,12 @@ impl ValuesAt<'_> {
         self.values.fresh(measure, self.as_of)
     }
 
-    /// In whole units.
+    /// Returns the value rounded to whole units.
     fn whole(&self, measure: Measure) -> Option<i64> {
         self.exact(measure).map(|value| rounded(value, 0))
     }
 
-    /// In tenths of the unit.
+    /// Returns the value in tenths of its unit.
     fn tenths(&self, measure: Measure) -> Option<i64> {
         self.exact(measure).map(|value| rounded(value, 1))
     }
@@ -158,7 +163,7 @@ impl ValuesAt<'_> {
         }
     }
 
-    /// Yes-or-no parts of which two make an alarm.
+    /// Sums yes-or-no criteria. Two or more met criteria give the high band.
     fn sum(&self, reads: &[Measure], parts: &[Option<bool>]) -> Option<ExpectedScore> {
         if !self.has_any(reads) {
             return None;
@@ -173,13 +178,13 @@ impl ValuesAt<'_> {
     }
 }
 
-fn rounded(value: Decimal, decimals: u32) -> i64 {
+pub(crate) fn rounded(value: Decimal, decimals: u32) -> i64 {
     let scaled = value * Decimal::from(10_i64.pow(decimals));
     let half = if scaled.is_sign_negative() { Decimal::new(-5, 1) } else { Decimal::new(5, 1) };
     i64::try_from((scaled + half).trunc()).unwrap_or(i64::MAX)
 }
 
-fn known(points: Option<i64>, most: i64) -> Points {
+pub(crate) fn points_range(points: Option<i64>, most: i64) -> Points {
     points.map_or((0, most), |points| (points, points))
 }
 
@@ -269,13 +274,16 @@ fn news2(at: &ValuesAt<'_>) -> Option<ExpectedScore> {
     }
     let oxygen = oxygen(at);
     let parts = [
-        known(at.whole(Measure::RespiratoryRate).map(respiration_points), 3),
+        points_range(at.whole(Measure::RespiratoryRate).map(respiration_points), 3),
         saturation(at, oxygen),
-        known(oxygen.map(|on_oxygen| if on_oxygen { 2 } else { 0 }), 2),
-        known(at.whole(Measure::SystolicPressure).map(systolic_points), 3),
-        known(at.whole(Measure::HeartRate).map(pulse_points), 3),
-        known(at.whole(Measure::Consciousness).map(|level| if level == 0 { 0 } else { 3 }), 3),
-        known(at.tenths(Measure::BodyTemperature).map(temperature_points), 3),
+        points_range(oxygen.map(|on_oxygen| if on_oxygen { 2 } else { 0 }), 2),
+        points_range(at.whole(Measure::SystolicPressure).map(systolic_points), 3),
+        points_range(at.whole(Measure::HeartRate).map(pulse_points), 3),
+        points_range(
+            at.whole(Measure::Consciousness).map(|level| if level == 0 { 0 } else { 3 }),
+            3,
+        ),
+        points_range(at.tenths(Measure::BodyTemperature).map(temperature_points), 3),
     ];
     let least: i64 = parts.iter().map(|(least, _)| least).sum();
     let band = if least >= 7 {
@@ -296,13 +304,14 @@ fn mews(at: &ValuesAt<'_>) -> Option<ExpectedScore> {
     if !at.has_any(MEWS_READS) {
         return None;
     }
-    // The points of a value: those of the first bound that it does not surpass, or the last ones.
+    // A value gets the points of the first bound that it does not exceed, or `beyond` if it exceeds
+    // all of them.
     let points = |value: Option<i64>, bounds: &[(i64, i64)], beyond: i64, most: i64| {
         let of = |value: i64| {
             let within = bounds.iter().find(|(bound, _)| value <= *bound);
             within.map_or(beyond, |(_, points)| *points)
         };
-        known(value.map(of), most)
+        points_range(value.map(of), most)
     };
     let breath = at.whole(Measure::RespiratoryRate);
     let pressure = at.whole(Measure::SystolicPressure);
@@ -313,7 +322,7 @@ fn mews(at: &ValuesAt<'_>) -> Option<ExpectedScore> {
         points(breath, &[(8, 2), (14, 0), (20, 1), (29, 2)], 3, 3),
         points(pressure, &[(70, 3), (80, 2), (100, 1), (199, 0)], 2, 3),
         points(pulse, &[(40, 2), (50, 1), (100, 0), (110, 1), (129, 2)], 3, 3),
-        // Alert, confused or woken by a voice, by pain, by nothing.
+        // Levels: alert; confused or responds to voice; responds to pain; unresponsive.
         points(level, &[(0, 0), (2, 1), (3, 2)], 3, 3),
         points(warmth, &[(349, 2), (384, 0)], 2, 2),
     ];
@@ -325,8 +334,8 @@ fn mews(at: &ValuesAt<'_>) -> Option<ExpectedScore> {
     Some(at.total(&parts, band))
 }
 
-/// Whether oxygen is given: flow or inspired fraction, whichever was observed later; of one
-/// instant, either.
+/// Returns whether the patient is on supplemental oxygen, from the flow or the inspired fraction,
+/// whichever was observed later. If both have the same time, either is sufficient.
 fn oxygen(at: &ValuesAt<'_>) -> Option<bool> {
     let observed_at = |measure| {
         let (at, value) = at.values.newest(measure, at.as_of)?;
@@ -348,7 +357,7 @@ fn oxygen(at: &ValuesAt<'_>) -> Option<bool> {
 fn saturation(at: &ValuesAt<'_>, oxygen: Option<bool>) -> Points {
     let percent = at.whole(Measure::OxygenSaturation);
     if at.whole(Measure::OxygenScale) != Some(2) {
-        return known(percent.map(saturation_points_scale_1), 3);
+        return points_range(percent.map(saturation_points_scale_1), 3);
     }
     let Some(percent) = percent else { return (0, 3) };
     let (air, given) =
@@ -360,7 +369,7 @@ fn saturation(at: &ValuesAt<'_>, oxygen: Option<bool>) -> Points {
     }
 }
 
-/// Met when any known criterion is met; unknown when none is known.
+/// Returns whether any known criterion is met, or `None` if all are unknown.
 fn any(criteria: &[Option<bool>]) -> Option<bool> {
     criteria.iter().flatten().copied().reduce(|one, other| one || other)
 }
@@ -419,75 +428,6 @@ fn shock_index(at: &ValuesAt<'_>) -> Option<ExpectedScore> {
         maximum: hundredths(fastest, weakest),
         band,
         complete: has_rate && has_pressure,
-    })
-}
-
-/// The worse of what creatinine and urine say; one that says nothing may be any stage.
-fn kdigo(at: &ValuesAt<'_>) -> Option<ExpectedScore> {
-    if !at.has_any(&[Measure::Creatinine, Measure::UrineOutput]) {
-        return None;
-    }
-    let parts = [creatinine_stage(at), urine_stage(at)].map(|stage| known(stage, 3));
-    let worse = parts.into_iter().reduce(|one, other| (one.0.max(other.0), one.1.max(other.1)))?;
-    let band = [Band::Normal, Band::Medium, Band::High, Band::High];
-    let band = usize::try_from(worse.0).ok().and_then(|stage| band.get(stage).copied())?;
-    let complete = parts.iter().all(|(least, most)| least == most);
-    Some(ExpectedScore { complete, ..at.total(&[worse], band) })
-}
-
-fn creatinine_stage(at: &ValuesAt<'_>) -> Option<i64> {
-    let newest = at.exact(Measure::Creatinine)?;
-    let (newest_at, _) = at.values.newest(Measure::Creatinine, at.as_of)?;
-    let lowest = |days: i64| {
-        let from = newest_at.plus_micros(-days * MICROS_PER_DAY);
-        at.values.between(Measure::Creatinine, from, newest_at).map(|(_, value)| value).min()
-    };
-    // In thousandths, so that no half is lost.
-    let (newest, baseline) = (rounded(newest, 3), rounded(lowest(7)?, 3));
-    let rise = lowest(2).map_or(0, |recent| newest - rounded(recent, 3));
-    let has_risen = rise >= 300 || 2 * newest >= 3 * baseline;
-    Some(if newest >= 3 * baseline || (has_risen && newest >= 4_000) {
-        3
-    } else if newest >= 2 * baseline {
-        2
-    } else {
-        i64::from(has_risen)
-    })
-}
-
-/// Minutes without a volume that end a row of hourly ones.
-const URINE_PAUSE_MINUTES: i64 = 75;
-
-/// Less than half a millilitre for each kilogram and hour for 6 hours, for 12, or less than 0.3 for
-/// 24 or nothing at all for 12. Each volume is that of the hour before it.
-fn urine_stage(at: &ValuesAt<'_>) -> Option<i64> {
-    at.exact(Measure::UrineOutput)?;
-    let (newest_at, _) = at.values.newest(Measure::UrineOutput, at.as_of)?;
-    let volumes = |hours: i64| {
-        let begin = newest_at.plus_micros(-hours * MICROS_PER_HOUR);
-        let (from, before) = (begin.plus_micros(1), newest_at.plus_micros(1));
-        let volumes: Vec<_> = at.values.between(Measure::UrineOutput, from, before).collect();
-        let times = volumes.iter().map(|(at, _)| *at);
-        let pauses = [begin].into_iter().chain(times.clone()).zip(times);
-        let mut pauses = pauses.map(|(from, to)| to.micros_since(from));
-        let is_whole = pauses.all(|micros| micros <= URINE_PAUSE_MINUTES * MICROS_PER_MINUTE);
-        is_whole.then(|| volumes.into_iter().map(|(_, volume)| volume).collect::<Vec<_>>())
-    };
-    let (six, twelve, day) = (volumes(6)?, volumes(12), volumes(24));
-    if twelve.as_ref().is_some_and(|volumes| volumes.iter().all(Decimal::is_zero)) {
-        return Some(3);
-    }
-    let weight = at.exact(Measure::BodyWeight)?;
-    let is_below = |volumes: &[Decimal], tenths: i64| {
-        let hours = Decimal::from(volumes.len());
-        volumes.iter().sum::<Decimal>() * Decimal::TEN < Decimal::from(tenths) * weight * hours
-    };
-    Some(if day.is_some_and(|volumes| is_below(&volumes, 3)) {
-        3
-    } else if twelve.is_some_and(|volumes| is_below(&volumes, 5)) {
-        2
-    } else {
-        i64::from(is_below(&six, 5))
     })
 }
 

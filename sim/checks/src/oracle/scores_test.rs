@@ -1,4 +1,4 @@
-//! The vectors of the publications, and what becomes of missing, old and corrected values.
+//! Test vectors from the publications, and the handling of missing, expired and corrected values.
 
 use schema_types::clinical::{Code, Observation, ObservationStatus, ObservationValue, Provenance};
 use schema_types::ids::ObservationId;
@@ -33,7 +33,7 @@ fn recorded(id: &str, measure: Measure, value: &str, seconds: i64) -> PatientEve
     }
 }
 
-/// `text` is pairs such as `rr 16, o2sat 97`.
+/// Builds values from pairs such as `rr 16, o2sat 97`.
 fn values(text: &str) -> PatientValues {
     let mut values = PatientValues::default();
     for (number, pair) in text.split(',').map(str::trim).filter(|pair| !pair.is_empty()).enumerate()
@@ -54,7 +54,7 @@ fn values(text: &str) -> PatientValues {
             "bands" => Measure::Bands,
             other => panic!("no measure {other}"),
         };
-        values.take(&recorded(&format!("o{number}"), measure, value, 1_000));
+        values.apply_event(&recorded(&format!("o{number}"), measure, value, 1_000));
     }
     values
 }
@@ -66,7 +66,7 @@ fn total(model: ScoreModel, text: &str) -> (i64, bool) {
 
 const NORMAL: &str = "rr 16, sat 97, flow 0, sbp 120, hr 70, acvpu 0, temp 37.0";
 
-/// The vectors of the reference: one parameter off a normal patient.
+/// Reference vectors, each changing one parameter of a normal patient.
 #[test]
 fn news2_edges() {
     let cases: [(&str, &[(&str, i64)]); 6] = [
@@ -160,14 +160,14 @@ fn news2_scale_2_and_composites() {
 }
 
 #[test]
-fn bands_and_what_is_missing() {
+fn bands_and_missing_inputs() {
     let red = expected(ScoreModel::News2, &values("rr 25")).unwrap();
     assert_eq!((red.band, red.complete), (Band::LowMedium, false));
     assert_eq!((red.minimum, red.maximum), (Decimal::from(3), Decimal::from(20)));
     assert_eq!(expected(ScoreModel::News2, &values("scale 2")), None);
     assert_eq!(expected(ScoreModel::Qsofa, &values("temp 40")), None);
     let mut stale = values("rr 25");
-    stale.take(&recorded("late", Measure::HeartRate, "70", 1_001 + 12 * 3_600));
+    stale.apply_event(&recorded("late", Measure::HeartRate, "70", 1_001 + 12 * 3_600));
     let stale = expected(ScoreModel::News2, &stale).unwrap();
     assert_eq!((stale.minimum, stale.complete), (Decimal::ZERO, false));
 }
@@ -196,29 +196,29 @@ fn qsofa_sirs_and_shock_index_edges() {
 }
 
 #[test]
-fn corrections_and_withdrawals_count() {
+fn corrections_and_withdrawals_are_applied() {
     let mut values = values("rr 25");
-    values.take(&recorded("o0", Measure::RespiratoryRate, "16", 1_000));
+    values.apply_event(&recorded("o0", Measure::RespiratoryRate, "16", 1_000));
     assert_eq!(expected(ScoreModel::News2, &values).unwrap().minimum, Decimal::ZERO);
     let mut gone = recorded("o0", Measure::RespiratoryRate, "16", 1_000);
     if let PatientEvent::ObservationRecorded { observation, .. } = &mut gone {
         observation.status = ObservationStatus::Withdrawn;
     }
-    values.take(&gone);
+    values.apply_event(&gone);
     assert_eq!(expected(ScoreModel::News2, &values), None);
 }
 
-/// Hourly volumes of somebody who weighs 80 kg: the stage, and whether urine was judged.
+/// Returns the minimum and maximum KDIGO stage for hourly urine volumes and a body weight.
 fn urine(volumes: &[i64], weight: &str) -> (i64, i64) {
     let mut values = PatientValues::default();
     let hours = i64::try_from(volumes.len()).unwrap();
     for (hour, volume) in (1..).zip(volumes) {
         let id = format!("u{hour}");
         let volume = volume.to_string();
-        values.take(&recorded(&id, Measure::UrineOutput, &volume, hour * 3_600));
+        values.apply_event(&recorded(&id, Measure::UrineOutput, &volume, hour * 3_600));
     }
     if !weight.is_empty() {
-        values.take(&recorded("w", Measure::BodyWeight, weight, hours * 3_600));
+        values.apply_event(&recorded("w", Measure::BodyWeight, weight, hours * 3_600));
     }
     let found = expected(ScoreModel::KdigoAki, &values).unwrap();
     let whole = |value: Decimal| i64::try_from(value).unwrap();
@@ -226,8 +226,8 @@ fn urine(volumes: &[i64], weight: &str) -> (i64, i64) {
 }
 
 #[test]
-fn urine_makes_stages_by_hours_and_weight() {
-    // Of creatinine nothing is known, so that all could be worse.
+fn urine_stage_depends_on_duration_and_weight() {
+    // Creatinine is unknown, so the maximum stage is always 3.
     let cases = [
         (5, 0, 0),
         (6, 40, 0),

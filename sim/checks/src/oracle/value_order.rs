@@ -1,5 +1,5 @@
-//! The order of a record's values: by when they were true, then by when they were stated, then by
-//! arrival. Clients know the first only, and not by the clock that counts.
+//! The order of a record's values: by effective time, then source timestamp, then arrival. Clients
+//! know only the effective time by their own clock, so the order is derived from the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,27 +11,27 @@ use schema_types::time::Timestamp;
 
 use crate::durable::Durable;
 
-/// What is known of a value's place.
+/// The timestamps that determine a value's position.
 #[derive(Debug, Clone, Copy)]
 struct ValueTimes {
     measure: Measure,
     at: Timestamp,
     stated_at: Timestamp,
     came_at: Timestamp,
-    /// How many microseconds its sender's clock was ahead at least.
+    /// A lower bound on how far the sender's clock was ahead, in microseconds.
     ahead_micros: i64,
 }
 
-/// The places of the values of one patient.
+/// The positions of one patient's values.
 #[derive(Debug, Default)]
 pub struct ValueOrder<'a> {
-    /// When each was true by the record, and its place among all, as an instant.
+    /// Each value's recorded effective time, and its rank among all values encoded as a timestamp.
     places: BTreeMap<&'a ObservationId, (Timestamp, Timestamp)>,
     doubtful: BTreeSet<Measure>,
 }
 
 impl<'a> ValueOrder<'a> {
-    /// By the journal of a patient.
+    /// Builds the order from a patient's journal.
     #[must_use]
     pub fn of(durable: &'a Durable, patient: &EntityId) -> Self {
         let rows = durable.journals.get(patient).into_iter().flatten();
@@ -61,7 +61,8 @@ impl<'a> ValueOrder<'a> {
             let earlier = ordered[..index].iter().rev();
             let mut near = earlier
                 .take_while(|(_, other)| value.at.micros_since(other.at) <= value.ahead_micros);
-            // Which of them is newer depends on what came first.
+            // Which of these values is later depends on the arrival order, so the measure's order
+            // is marked as ambiguous.
             if value.ahead_micros > 0 && near.any(|(_, other)| other.measure == value.measure) {
                 doubtful.insert(value.measure);
             }
@@ -72,23 +73,23 @@ impl<'a> ValueOrder<'a> {
         Self { places: places.collect(), doubtful }
     }
 
-    /// The place of a value that a client reported.
+    /// Returns the position of a value that a client reported.
     #[must_use]
-    pub fn of_reported(&self, id: &ObservationId, at: Timestamp) -> Timestamp {
+    pub fn reported_position(&self, id: &ObservationId, at: Timestamp) -> Timestamp {
         self.places.get(id).map_or(at, |(_, place)| *place)
     }
 
-    /// The place of a value that a client was shown: none when another time was shown than
-    /// recorded.
+    /// Returns the position of a value returned to a client, or `at` unchanged if that differs from
+    /// the recorded time.
     #[must_use]
-    pub fn of_shown(&self, id: &ObservationId, at: Timestamp) -> Timestamp {
+    pub fn returned_position(&self, id: &ObservationId, at: Timestamp) -> Timestamp {
         let known = self.places.get(id).filter(|(recorded, _)| *recorded == at);
         known.map_or(at, |(_, place)| *place)
     }
 
-    /// Whether clocks that were ahead leave the order of a measure's values open.
+    /// Returns whether clock skew makes the order of a measure's values ambiguous.
     #[must_use]
-    pub fn is_doubtful(&self, measure: Measure) -> bool {
+    pub fn is_order_ambiguous(&self, measure: Measure) -> bool {
         self.doubtful.contains(&measure)
     }
 }

@@ -1,4 +1,4 @@
-//! The values of one patient as its journal tells them, without the bounds of a live record.
+//! One patient's values as replayed from the journal, without the limits of a live record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,92 +10,100 @@ use schema_types::measure::Measure;
 use schema_types::patient::{FieldUpdate, PatientEvent};
 use schema_types::time::Timestamp;
 
-use super::age::Born;
+use super::age::OracleBirthDate;
 
-/// When a value was true, when its sender stated it, when it came, and what it is called: of two at
-/// one instant the one that was stated later is newer.
+/// A value's effective time, source timestamp, arrival time and id. Of two values with the same
+/// effective time, the one with the later source timestamp is newer.
 type ValuePosition = (Timestamp, Timestamp, Timestamp, ObservationId);
 
-/// A value, and how many microseconds its sender's clock was ahead at least.
+/// A value, with a lower bound on how far its sender's clock was ahead, in microseconds.
 type HeldValue = (Decimal, i64);
 
-/// Values by measure and place.
+/// Values by measure and position.
 #[derive(Debug, Clone, Default)]
 pub struct PatientValues {
     by_measure: BTreeMap<Measure, BTreeMap<ValuePosition, HeldValue>>,
     place: BTreeMap<ObservationId, (Measure, ValuePosition)>,
-    born: Option<Born>,
+    born: Option<OracleBirthDate>,
     beyond: Option<&'static str>,
     had_more: bool,
     had_clock_ahead: bool,
 }
 
 impl PatientValues {
-    /// Takes an event into account.
-    pub fn take(&mut self, event: &PatientEvent) {
+    /// Applies an event.
+    pub fn apply_event(&mut self, event: &PatientEvent) {
         if matches!(event, PatientEvent::LinkAdded { .. } | PatientEvent::LinkRemoved { .. }) {
-            self.beyond = Some("was joined with another record");
+            self.beyond = Some("was merged with another record");
         }
-        self.take_own(event);
+        self.apply_own_event(event);
     }
 
-    /// The same without regard to other records.
-    pub fn take_own(&mut self, event: &PatientEvent) {
+    /// Applies an event, ignoring links to other records.
+    pub fn apply_own_event(&mut self, event: &PatientEvent) {
         if let PatientEvent::ObservationRecorded {
             observation, recorded_at, future_dated, ..
         } = event
         {
-            self.take_observation(observation, *recorded_at, *future_dated);
+            self.apply_observation(observation, *recorded_at, *future_dated);
         } else if let PatientEvent::DemographicsStated { patch, .. } = event
             && let FieldUpdate::Set(born) = &patch.birth_date
         {
-            self.take_birth(Born::parse(born.expose()));
+            self.apply_birth_date(OracleBirthDate::parse(born.expose()));
         }
     }
 
-    fn take_birth(&mut self, born: Option<Born>) {
+    fn apply_birth_date(&mut self, born: Option<OracleBirthDate>) {
         if born != self.born && self.may_have_been_child(born) {
-            self.beyond = Some("is of another age than was thought when there were values");
+            self.beyond = Some("had a birth date change after values were recorded");
         }
         self.born = born;
     }
 
-    /// Whether one of two dates of birth makes a child of somebody who has values.
-    fn may_have_been_child(&self, born: Option<Born>) -> bool {
+    /// Returns whether either the old or the new birth date makes the patient a child at the time
+    /// of the oldest value.
+    fn may_have_been_child(&self, born: Option<OracleBirthDate>) -> bool {
         let oldest = self.place.values().map(|(_, (at, ..))| *at).min();
-        let is_child = |born: Option<Born>, at| born.is_some_and(|born| born.is_child_at(at));
+        let is_child =
+            |born: Option<OracleBirthDate>, at| born.is_some_and(|born| born.is_child_at(at));
         oldest.is_some_and(|oldest| is_child(born, oldest) || is_child(self.born, oldest))
     }
 
-    /// Whether the patient is known to be too young for the charts at an instant.
+    /// Returns whether the patient is known to be too young for the adult charts at the given time.
     #[must_use]
     pub fn is_child(&self, at: Timestamp) -> bool {
         self.born.is_some_and(|born| born.is_child_at(at))
     }
 
-    fn take_observation(
+    fn apply_observation(
         &mut self,
         observation: &Observation,
         came_at: Timestamp,
         future_dated: bool,
     ) {
         if future_dated {
-            self.beyond = Some("holds values that are dated in the future");
+            self.beyond = Some("has values that are dated in the future");
         }
-        self.forget(&observation.id);
+        self.remove_observation(&observation.id);
         let is_withdrawn = observation.status == ObservationStatus::Withdrawn;
         if let Some((measure, value)) = observation.measured.filter(|_| !is_withdrawn) {
             let stated_at = observation.details.stated_at;
             let ahead_micros = stated_at.micros_since(came_at).max(0);
             let stated_at = stated_at.min(came_at);
             let place = (observation.effective_at, stated_at, came_at, observation.id.clone());
-            self.go_before(measure, (&place, ahead_micros));
+            self.reorder_skewed_values(measure, &place, ahead_micros);
             self.put(measure, (value, ahead_micros), place);
         }
     }
 
-    /// What a clock that is ahead calls newer is not, if it came before this by less than that.
-    fn go_before(&mut self, measure: Measure, (place, ahead_micros): (&ValuePosition, i64)) {
+    /// Re-dates stored values to just before the new value at `place`, if they arrived earlier and
+    /// appear newer by no more than their sender's clock skew.
+    fn reorder_skewed_values(
+        &mut self,
+        measure: Measure,
+        place: &ValuePosition,
+        ahead_micros: i64,
+    ) {
         let (at, _, came_at, _) = place;
         let values = self.by_measure.entry(measure).or_default();
         let is_doubtful = |(held, (_, uncertain_micros)): &(&ValuePosition, &HeldValue)| {
@@ -116,7 +124,7 @@ impl PatientValues {
         }
     }
 
-    fn forget(&mut self, id: &ObservationId) {
+    fn remove_observation(&mut self, id: &ObservationId) {
         if let Some((measure, place)) = self.place.remove(id)
             && let Some(values) = self.by_measure.get_mut(&measure)
         {
@@ -129,7 +137,8 @@ impl PatientValues {
         self.place.insert(place.3.clone(), (measure, place.clone()));
         let values = self.by_measure.entry(measure).or_default();
         values.insert(place, value);
-        // A patient holds so many for so long; scores of earlier instants are made of what is held.
+        // A patient record retains a limited number of values for a limited time. Scores for
+        // earlier times use only the retained values.
         let newest = values.last_key_value().map_or(at, |((newest, ..), _)| *newest);
         let held_since = newest.plus_micros(-HISTORY_MICROS_MAX);
         while let Some(((oldest, ..), _)) = values.first_key_value()
@@ -141,34 +150,35 @@ impl PatientValues {
         }
     }
 
-    /// Forgets observations by their names.
-    pub fn leave_out(&mut self, names: &BTreeSet<&str>) {
+    /// Removes observations by id.
+    pub fn remove_observations(&mut self, names: &BTreeSet<&str>) {
         let gone = self.place.keys().filter(|id| names.contains(id.as_str()));
         for id in gone.cloned().collect::<Vec<_>>() {
-            self.forget(&id);
+            self.remove_observation(&id);
         }
     }
 
-    /// Why nothing can be said of this patient by what is known here.
+    /// Returns the reason why this oracle cannot check the patient, if any.
     #[must_use]
-    pub const fn beyond(&self) -> Option<&'static str> {
+    pub const fn unsupported_reason(&self) -> Option<&'static str> {
         self.beyond
     }
 
-    /// Whether there were more values of a measure than one record holds: several hold more.
+    /// Returns whether a measure had more values than one record retains. Several merged records
+    /// can retain more.
     #[must_use]
-    pub const fn had_more(&self) -> bool {
+    pub const fn exceeded_history_limit(&self) -> bool {
         self.had_more
     }
 
-    /// Whether the order of values was settled by what came first, which each record judges for
-    /// itself.
+    /// Returns whether clock skew caused values to be ordered by arrival, which each record
+    /// determines independently.
     #[must_use]
     pub const fn had_clock_ahead(&self) -> bool {
         self.had_clock_ahead
     }
 
-    /// The newest value of a measure at an instant, with its time.
+    /// Returns the latest value of a measure as of the given time, with its effective time.
     #[must_use]
     pub fn newest(&self, measure: Measure, as_of: Timestamp) -> Option<(Timestamp, Decimal)> {
         let values = self.by_measure.get(&measure)?;
@@ -177,7 +187,7 @@ impl PatientValues {
         Some((*at, *value))
     }
 
-    /// The plausible values of a measure in `from..before`, with their times.
+    /// Returns the plausible values of a measure in `from..before`, with their times.
     pub fn between(
         &self,
         measure: Measure,
@@ -190,7 +200,8 @@ impl PatientValues {
         timed.filter(move |(_, value)| measure.is_plausible(*value))
     }
 
-    /// The newest value of a measure at an instant if it may still be used.
+    /// Returns the latest value of a measure as of the given time, if it is plausible and has not
+    /// expired.
     #[must_use]
     pub fn fresh(&self, measure: Measure, as_of: Timestamp) -> Option<Decimal> {
         let (at, value) = self.newest(measure, as_of)?;

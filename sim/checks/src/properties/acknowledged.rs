@@ -1,23 +1,24 @@
-//! No acknowledged write is lost (ACK-1): after every node lost power, the store that was recovered
-//! from the disks alone holds the whole effect of every command that a client was told is done.
+//! No acknowledged write is lost (ACK-1). After every node loses power, the store recovered from
+//! disk alone contains the full effect of every acknowledged command.
 
 use schema_types::clinical::Movement;
 use schema_types::ids::{EncounterId, EntityId};
 use schema_types::patient::PatientEvent;
 
-use crate::durable::{Durable, JournalRow};
+use crate::durable::Durable;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 use crate::history::{
     Certainty, CommandAttempts, CommandKey, OperationKind, ReportedValue, commands, label,
 };
+use crate::stored_rows::JournalRow;
 
 /// The property's name.
 pub const NAME: &str = "acknowledged-writes-last";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "ACK-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -35,7 +36,8 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// Results that were told of several entities at once are with all of them or with none.
+/// Checks that results sent to several entities in one group are stored for all of them or for
+/// none.
 fn check_group(
     judge: &mut PropertyFindings,
     durable: &Durable,
@@ -58,7 +60,7 @@ fn check_command(
 ) {
     let at = command.acknowledged_at();
     let row = durable.rows_of(key).next();
-    if row.is_none() && !is_marked(durable, key) {
+    if row.is_none() && !has_idempotency_record(durable, key) {
         judge.violate(INVARIANT, at, format!("{} is lost", label(key)));
         return;
     }
@@ -82,8 +84,12 @@ fn check_command(
     }
 }
 
-/// A command that found nothing to do leaves only its mark, or that of its message.
-fn is_marked(durable: &Durable, CommandKey { command_id, source, entity }: CommandKey<'_>) -> bool {
+/// Returns whether an idempotency record exists for the command or its message. A command that
+/// changed nothing leaves no other trace.
+fn has_idempotency_record(
+    durable: &Durable,
+    CommandKey { command_id, source, entity }: CommandKey<'_>,
+) -> bool {
     let mark = (entity.clone(), source.clone(), command_id.clone());
     let message = (entity.tenant().clone(), source.clone(), command_id.as_str().to_owned());
     durable.done.contains_key(&mark) || durable.messages.contains(&message)
@@ -105,7 +111,8 @@ fn missing_values(row: Option<&JournalRow>, observed: &[ReportedValue]) -> usize
     observed.iter().filter(|one| !is_kept(one)).count()
 }
 
-/// A movement that was known already is in the row of the command that told it first.
+/// Searches the entire journal, because a duplicate ADT event is stored only in the row of the
+/// first command that reported it.
 fn has_movement(
     durable: &Durable,
     entity: &EntityId,
@@ -127,12 +134,12 @@ fn has_movement(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
     fn a_lost_row_is_found_ack_1() {
-        let mut run = right_run();
-        silent(check(&run));
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         let rows = run.durable.journals.values_mut().next().unwrap();
         let lost = rows.pop().unwrap();
         run.durable
@@ -143,14 +150,14 @@ mod tests {
 
     #[test]
     fn a_row_without_its_value_is_found() {
-        let mut run = right_run();
-        crate::testing::spoil_values(&mut run, |value| *value += schema_types::Decimal::ONE);
+        let mut run = valid_run();
+        crate::testing::corrupt_values(&mut run, |value| *value += schema_types::Decimal::ONE);
         expect_violation(&check(&run), INVARIANT, "statements of");
     }
 
     #[test]
     fn another_version_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         for row in run.durable.journals.values_mut().flatten() {
             row.first_sequence += 1;
         }
@@ -158,15 +165,15 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_told() {
-        let mut run = right_run();
+    fn corrupt_rows_are_reported() {
+        let mut run = valid_run();
         run.durable.damage.push("j row: cut".to_owned());
         expect_violation(&check(&run), INVARIANT, "cannot be read");
     }
 
     #[test]
     fn a_group_that_took_effect_in_part_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let (entity, _, command_id) = crate::testing::some_change(&run);
         let other = run.durable.journals.keys().find(|other| **other != entity).unwrap().clone();
         let told = run.history.iter_mut().filter(|one| one.command_id == command_id);

@@ -1,6 +1,6 @@
-//! Nothing is acknowledged before it is durable, with its audit record (ACK-1, AUD-1): the commit
-//! that wrote the record of an operation was reported durable before the client had its answer.
-//! White-box: a power cut need not happen for this to be seen.
+//! Nothing is acknowledged before it and its audit record are durable (ACK-1, AUD-1). The commit
+//! that wrote an operation's audit record must be reported durable before the client receives the
+//! response. This white-box check needs no power failure to detect a violation.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use crate::history::{CommandKey, Micros, key_of, label};
 
 /// The property's name.
 pub const NAME: &str = "durable-before-acknowledged";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "ACK-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -36,7 +36,8 @@ pub fn check(evidence: &Evidence) -> Findings {
         let at = durable_at.get(&keys::audit_leaf(shard.0, index)).copied();
         let key = key_of(record);
         let known = earliest.entry(key).or_insert(at);
-        // A record whose commit was not recorded may be the earliest.
+        // A record whose commit was not recorded may be the earliest, so the earliest time becomes
+        // unknown (`None`).
         *known = known.zip(at).map(|(one, other)| one.min(other));
     }
     for operation in &evidence.history {
@@ -46,8 +47,7 @@ pub fn check(evidence: &Evidence) -> Findings {
             && *durable_at > done_at
         {
             let late = *durable_at - done_at;
-            let detail =
-                format!("{} was answered before it was durable, {late} us later", label(key));
+            let detail = format!("{} was answered before it was durable, by {late} us", label(key));
             judge.violate(INVARIANT, done_at, detail);
         }
     }
@@ -68,12 +68,12 @@ fn first_durable(evidence: &Evidence) -> BTreeMap<&Bytes, Micros> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
-    fn an_answer_ahead_of_its_commit_is_found_ack_1() {
-        let mut run = right_run();
-        silent(check(&run));
+    fn response_before_its_commit_is_found_ack_1() {
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         let last = run.history.iter_mut().rfind(|one| one.done_at().is_some()).unwrap();
         last.completed_at = Some(last.invoked_at);
         expect_violation(&check(&run), INVARIANT, "before it was durable");

@@ -1,6 +1,7 @@
-//! Alerts go by their rules (PAT-2), told once more from the journal: they are as severe as the
-//! newest result, end after calm results in a row and of now, and nobody's answer escalates them.
-//! Who answered a lesser alert has not answered the one that it became.
+//! Alerts follow their rules (PAT-2), checked by an independent replay of the journal. An alert is
+//! as severe as the latest result, resolves after consecutive current results in the normal range,
+//! and escalates if unacknowledged. Acknowledging an alert does not cover a later increase in its
+//! severity.
 
 use std::collections::BTreeMap;
 
@@ -15,55 +16,55 @@ use schema_types::patient::{
 use schema_types::score::{Band, ScoreModel};
 use schema_types::time::{MICROS_PER_MINUTE, Timestamp};
 
-use crate::durable::JournalRow;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 use crate::oracle::scores::{MODELS, expected};
 use crate::oracle::values::PatientValues;
 use crate::properties::scores::has_values;
+use crate::stored_rows::JournalRow;
 
 /// The property's name.
 pub const NAME: &str = "alerts-by-the-rules";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "PAT-2";
 
-/// How often nobody's answer is told of.
+/// The number of times that an unacknowledged alert is escalated.
 const ESCALATIONS: u32 = 3;
-/// By how much an escalation may be late: a node may have to come back first.
+/// The allowed delay of an escalation, since a node may have to recover first.
 const LATE_MICROS_MAX: i64 = MICROS_PER_MINUTE;
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
     for (patient, rows) in evidence.durable.patients() {
         let mut watch = RuleReplay::default();
-        rows.iter().for_each(|row| watch.take(&mut judge, patient, row));
-        if let Some(reason) = watch.values.beyond() {
-            judge.skip(format!("what alerts are about: a patient {reason}"));
+        rows.iter().for_each(|row| watch.apply_row(&mut judge, patient, row));
+        if let Some(reason) = watch.values.unsupported_reason() {
+            judge.skip(format!("alert conditions were not checked: a patient {reason}"));
         }
         if watch.state.merged_into.is_none() {
-            watch.end(&mut judge, patient, evidence.ended_wall);
+            watch.check_overdue_escalations(&mut judge, patient, evidence.ended_wall);
             watch.count_timers(&mut judge, patient, evidence);
         }
     }
     judge.done()
 }
 
-/// An open alert, by the events alone.
+/// An open alert, reconstructed from the events alone.
 struct OpenAlert {
     severity: Severity,
     is_answered: bool,
     calm_in_a_row: u32,
     escalations: u32,
-    /// Since when the alert waits for an acknowledgement.
+    /// The time since which the alert has awaited acknowledgement.
     waits_since: Timestamp,
-    /// Until when notifications are muted.
+    /// The time until which notifications are muted.
     muted_until: Option<Timestamp>,
 }
 
 impl OpenAlert {
-    fn take(&mut self, how: &AlertHandling, at: Timestamp) {
+    fn apply_handling(&mut self, how: &AlertHandling, at: Timestamp) {
         match how {
             AlertHandling::Muted { until, .. } => self.muted_until = Some(*until),
             AlertHandling::Unmuted => {
@@ -80,12 +81,12 @@ impl OpenAlert {
         }
     }
 
-    /// Whether it has a timer.
-    const fn waits(&self) -> bool {
+    /// Returns whether the alert must have a timer.
+    const fn needs_timer(&self) -> bool {
         self.muted_until.is_some() || (!self.is_answered && self.escalations < ESCALATIONS)
     }
 
-    /// The deadline of its notification.
+    /// Returns the deadline for the next notification.
     fn due(&self) -> Timestamp {
         let minutes = match self.severity {
             Severity::Critical => 5,
@@ -105,19 +106,19 @@ struct RuleReplay {
 }
 
 impl RuleReplay {
-    fn take(&mut self, judge: &mut PropertyFindings, patient: &EntityId, row: &JournalRow) {
+    fn apply_row(&mut self, judge: &mut PropertyFindings, patient: &EntityId, row: &JournalRow) {
         for event in row.patient_events() {
-            self.values.take(event);
+            self.values.apply_event(event);
             Patient::evolve(&mut self.state, event);
         }
         let mut wrong: Vec<(AlertCondition, &str)> = Vec::new();
         for event in row.patient_events() {
-            if let Some(found) = self.take_event(event, row) {
+            if let Some(found) = self.apply_event(event, row) {
                 wrong.push(found);
             }
         }
-        if has_values(row) && self.values.beyond().is_none() {
-            wrong.extend(self.too_mild());
+        if has_values(row) && self.values.unsupported_reason().is_none() {
+            wrong.extend(self.understated_alerts());
         }
         let answered = |condition: &AlertCondition| {
             let alert = self.state.alerts.get(condition);
@@ -125,20 +126,23 @@ impl RuleReplay {
         };
         let unseen =
             self.open.iter().filter(|(condition, open)| !open.is_answered && answered(condition));
-        wrong.extend(unseen.map(|(condition, _)| (condition.clone(), "counts as answered")));
+        wrong.extend(
+            unseen.map(|(condition, _)| (condition.clone(), "is wrongly marked as acknowledged")),
+        );
         for (condition, what) in wrong {
             let at = row.last_sequence();
             judge.violate(INVARIANT, None, format!("{patient:?} at {at}: {condition:?} {what}"));
         }
     }
 
-    fn take_event(
+    fn apply_event(
         &mut self,
         event: &PatientEvent,
         row: &JournalRow,
     ) -> Option<(AlertCondition, &'static str)> {
         if let PatientEvent::LinkRemoved { .. } = event {
-            // A record that comes back into use waits from then on, whenever that was asked for.
+            // When an unmerge makes a record active again, the acknowledgement timeout of its
+            // alerts restarts at that time, regardless of when the unmerge was requested.
             let since = row.recorded_at;
             self.open.values_mut().for_each(|open| open.waits_since = open.waits_since.max(since));
         } else if let PatientEvent::AlertRaised { alert } = event {
@@ -162,28 +166,31 @@ impl RuleReplay {
             (open.severity, open.calm_in_a_row, open.waits_since) = (*severity, 0, *at);
         } else if let PatientEvent::AlertCalmed { condition, .. } = event {
             self.open.get_mut(condition)?.calm_in_a_row += 1;
-            if self.values.beyond().is_none() && !self.is_of_now(condition, row) {
-                return Some((condition.clone(), "is calmed by a result of the past"));
+            if self.values.unsupported_reason().is_none() && !self.has_latest_result(condition, row)
+            {
+                return Some((condition.clone(), "was cleared by an outdated result"));
             }
         } else if let PatientEvent::AlertAcknowledged { condition, .. } = event {
             let open = self.open.get_mut(condition)?;
             (open.is_answered, open.muted_until) = (true, None);
         } else if let PatientEvent::AlertHandled { condition, at, how, .. } = event {
-            self.open.get_mut(condition)?.take(how, *at);
+            self.open.get_mut(condition)?.apply_handling(how, *at);
         } else if let PatientEvent::AlertEscalated { condition, at } = event {
             let open = self.open.get_mut(condition)?;
             (open.escalations, open.waits_since) = (open.escalations + 1, *at);
         } else if let PatientEvent::AlertResolved { condition, .. } = event {
             let open = self.open.remove(condition)?;
-            if is_calmed(row, condition) && open.calm_in_a_row < calm_needed(condition) {
-                return Some((condition.clone(), "ended before it was calm"));
+            if is_resolved_by_result(row, condition)
+                && open.calm_in_a_row < normal_results_needed(condition)
+            {
+                return Some((condition.clone(), "was resolved before enough normal results"));
             }
         }
         None
     }
 
-    /// Whether the row has a result of the condition that is as new as any.
-    fn is_of_now(&self, condition: &AlertCondition, row: &JournalRow) -> bool {
+    /// Returns whether the row contains the latest result for the condition.
+    fn has_latest_result(&self, condition: &AlertCondition, row: &JournalRow) -> bool {
         let events = row.patient_events().iter();
         match condition {
             AlertCondition::CriticalValue(measure) => {
@@ -213,8 +220,8 @@ impl RuleReplay {
         }
     }
 
-    /// Alerts that are less severe than the newest result of their model.
-    fn too_mild(&self) -> Vec<(AlertCondition, &'static str)> {
+    /// Returns the alerts that are less severe than the latest result of their model.
+    fn understated_alerts(&self) -> Vec<(AlertCondition, &'static str)> {
         let mild = MODELS.into_iter().filter(|model| {
             let open = self.open.get(&AlertCondition::Score(*model));
             let newest = expected(*model, &self.values);
@@ -224,9 +231,9 @@ impl RuleReplay {
         mild.map(|model| (AlertCondition::Score(model), "is milder than its result")).collect()
     }
 
-    /// Whoever waits for an answer has a timer, however far off it is.
+    /// Checks that every waiting alert has a timer, however distant its deadline.
     fn count_timers(&self, judge: &mut PropertyFindings, patient: &EntityId, evidence: &Evidence) {
-        let waiting = self.open.values().filter(|open| open.waits()).count();
+        let waiting = self.open.values().filter(|open| open.needs_timer()).count();
         let is_own = |timer: &&TimerKey| timer.entity.hash == patient.hash();
         let timers = evidence.durable.timers.iter().filter(is_own).count();
         if timers < waiting {
@@ -236,10 +243,15 @@ impl RuleReplay {
         }
     }
 
-    /// At the end: who should have been told again, was.
-    fn end(&self, judge: &mut PropertyFindings, patient: &EntityId, ended: Timestamp) {
+    /// Checks at the end of the run that no escalation is overdue.
+    fn check_overdue_escalations(
+        &self,
+        judge: &mut PropertyFindings,
+        patient: &EntityId,
+        ended: Timestamp,
+    ) {
         for (condition, open) in &self.open {
-            if open.waits() && open.due() < ended {
+            if open.needs_timer() && open.due() < ended {
                 let count = open.escalations;
                 let detail =
                     format!("{patient:?}: {condition:?} is unanswered, escalated {count} times");
@@ -249,15 +261,16 @@ impl RuleReplay {
     }
 }
 
-/// Whether a result of this row ended the alert, and not a person.
-fn is_calmed(row: &JournalRow, condition: &AlertCondition) -> bool {
+/// Returns whether the alert was resolved by a result in this row rather than by a user.
+fn is_resolved_by_result(row: &JournalRow, condition: &AlertCondition) -> bool {
     row.patient_events().iter().any(
         |event| matches!(event, PatientEvent::AlertCalmed { condition: of, .. } if of == condition),
     )
 }
 
-/// One good laboratory value is the end of it, vital signs and scores must stay good.
-const fn calm_needed(condition: &AlertCondition) -> u32 {
+/// Returns the number of consecutive normal results that resolve an alert: one for laboratory
+/// values, two for vital signs and scores.
+const fn normal_results_needed(condition: &AlertCondition) -> u32 {
     match condition {
         AlertCondition::Score(_) => 2,
         AlertCondition::CriticalValue(
@@ -275,7 +288,8 @@ const fn calm_needed(condition: &AlertCondition) -> u32 {
     }
 }
 
-/// The clinical response of each publication: at once, or soon.
+/// Returns the alert severity for a band, following each publication's clinical response: immediate
+/// or urgent.
 const fn severity(model: ScoreModel, band: Band) -> Option<Severity> {
     match (model, band) {
         (_, Band::Normal | Band::Low) => None,
@@ -290,13 +304,13 @@ const fn severity(model: ScoreModel, band: Band) -> Option<Severity> {
 mod tests {
     use super::*;
     use crate::testing::{
-        expect_violation, patient_events_mut, patient_rows_mut, right_run, silent,
+        assert_no_violations, expect_violation, patient_events_mut, patient_rows_mut, valid_run,
     };
 
     #[test]
     fn an_alert_that_is_milder_than_its_result_is_found() {
-        let mut run = right_run();
-        silent(check(&run));
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         for event in patient_events_mut(&mut run) {
             if let PatientEvent::AlertRaised { alert } = event {
                 alert.severity = Severity::Warning;
@@ -306,8 +320,8 @@ mod tests {
     }
 
     #[test]
-    fn an_early_end_is_found() {
-        let mut run = right_run();
+    fn premature_resolution_is_found() {
+        let mut run = valid_run();
         for row in patient_rows_mut(&mut run) {
             let raised = row.iter().find_map(|event| {
                 let PatientEvent::AlertRaised { alert } = event else { return None };
@@ -318,19 +332,19 @@ mod tests {
                 row.push(PatientEvent::AlertResolved { condition, at });
             }
         }
-        expect_violation(&check(&run), INVARIANT, "ended before it was calm");
+        expect_violation(&check(&run), INVARIANT, "before enough normal results");
     }
 
     #[test]
-    fn an_alert_that_nobody_answers_must_be_escalated() {
-        let mut run = right_run();
+    fn unacknowledged_alert_must_be_escalated() {
+        let mut run = valid_run();
         run.ended_wall = run.ended_wall.plus_micros(20 * MICROS_PER_MINUTE);
         expect_violation(&check(&run), INVARIANT, "is unanswered, escalated 0 times");
     }
 
     #[test]
     fn an_alert_without_a_timer_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         run.durable.timers.clear();
         expect_violation(&check(&run), INVARIANT, "there are 0 timers");
     }

@@ -1,6 +1,7 @@
-//! Somebody is told (LIVE-1): every acknowledged result that is critical, by a table and scores of
-//! one's own, has an alert in the journal, and its page arrived within the bound after the
-//! acknowledgement or healing. At most one alert of a condition is open at a time.
+//! Critical results are alerted (LIVE-1). Every acknowledged result that is critical according to
+//! the oracle's own table and scores has an alert in the journal. The on-call clinician is paged
+//! within the time bound, measured from the acknowledgement or from healing, whichever is later. At
+//! most one alert per condition is open at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,6 @@ use schema_types::patient::{AlertCondition, PatientEvent};
 use schema_types::score::{Band, ScoreModel};
 use schema_types::time::{MICROS_PER_DAY, Timestamp};
 
-use crate::durable::JournalRow;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 use crate::history::{CommandKey, Micros, OperationKind, commands};
@@ -18,31 +18,32 @@ use crate::oracle::critical::is_critical;
 use crate::oracle::scores::{ExpectedScore, MODELS, expected};
 use crate::oracle::values::PatientValues;
 use crate::properties::scores::has_values;
+use crate::stored_rows::JournalRow;
 
 /// The property's name.
 pub const NAME: &str = "critical-is-alerted";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "LIVE-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
     let mut raised: Vec<(&EntityId, &AlertId, Micros)> = Vec::new();
-    let told_at = told_at(evidence);
+    let told_at = acknowledgement_times(evidence);
     for (patient, rows) in evidence.durable.patients() {
         let before = raised.len();
         let mut watch = AlertReplay::default();
         for row in rows {
-            watch.take(&mut judge, patient, row);
+            watch.apply_row(&mut judge, patient, row);
             let (command_id, source) = (&row.command_id, &row.source);
             let key = CommandKey { command_id, source, entity: patient };
             if let Some(at) = told_at.get(&key) {
                 raised.extend(raised_by(row).map(|alert| (patient, alert, *at)));
             }
         }
-        if let Some(reason) = watch.values.beyond() {
-            // What a record was alerted of that is part of another one now is that one's affair.
+        if let Some(reason) = watch.values.unsupported_reason() {
+            // The alerts of a merged record are the responsibility of the surviving record.
             raised.truncate(before);
             judge.skip(format!("a patient {reason}"));
         }
@@ -51,8 +52,8 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// When a client was told that its results are taken.
-fn told_at(evidence: &Evidence) -> BTreeMap<CommandKey<'_>, Micros> {
+/// Returns the acknowledgement time of each command that reported results.
+fn acknowledgement_times(evidence: &Evidence) -> BTreeMap<CommandKey<'_>, Micros> {
     let commands = commands(&evidence.history).into_iter();
     let observed =
         commands.filter(|(_, one)| matches!(one.kind(), Some(OperationKind::Observe(_))));
@@ -66,22 +67,22 @@ fn raised_by(row: &JournalRow) -> impl Iterator<Item = &AlertId> {
     })
 }
 
-/// The alerts of one patient as the journal goes on.
+/// The alert state of one patient during journal replay.
 #[derive(Default)]
 struct AlertReplay {
     values: PatientValues,
     open: BTreeSet<AlertCondition>,
-    /// What the models said after the last row.
+    /// The models' results after the previous row.
     scores: [Option<ExpectedScore>; MODELS.len()],
 }
 
 impl AlertReplay {
-    fn take(&mut self, judge: &mut PropertyFindings, patient: &EntityId, row: &JournalRow) {
+    fn apply_row(&mut self, judge: &mut PropertyFindings, patient: &EntityId, row: &JournalRow) {
         let mut touched: BTreeSet<AlertCondition> = BTreeSet::new();
         let mut critical: BTreeSet<AlertCondition> = BTreeSet::new();
-        row.patient_events().iter().for_each(|event| self.values.take(event));
+        row.patient_events().iter().for_each(|event| self.values.apply_event(event));
         for event in row.patient_events() {
-            self.take_alert(judge, patient, event, &mut touched);
+            self.apply_alert_event(judge, patient, event, &mut touched);
             if let PatientEvent::ObservationRecorded { observation, .. } = event
                 && let Some((measure, value)) = observation.measured
                 && is_critical(measure, value, self.values.is_child(observation.effective_at))
@@ -94,31 +95,32 @@ impl AlertReplay {
             let now = MODELS.map(|model| expected(model, &self.values));
             let before = std::mem::replace(&mut self.scores, now);
             for ((model, now), before) in MODELS.into_iter().zip(now).zip(before) {
-                let needs = now.is_some_and(|now| needs_somebody(model, now.band));
+                let needs = now.is_some_and(|now| needs_clinical_response(model, now.band));
                 if needs && now != before {
                     critical.insert(AlertCondition::Score(model));
                 }
             }
         }
-        if self.values.beyond().is_some() {
+        if self.values.unsupported_reason().is_some() {
             return;
         }
         for condition in critical.difference(&touched) {
             if !self.open.contains(condition) {
                 let at = row.last_sequence();
-                let detail = format!("{patient:?} at {at}: nobody is told of {condition:?}");
+                let detail = format!("{patient:?} at {at}: no alert for {condition:?}");
                 judge.violate(INVARIANT, None, detail);
             }
         }
     }
 
-    /// What is a day older than the newest value of its measure pages nobody.
+    /// Returns whether a value is at most a day older than the latest value of its measure. Older
+    /// values raise no alert.
     fn is_timely(&self, measure: Measure, at: Timestamp) -> bool {
         let newest = self.values.newest(measure, Timestamp::MAX);
         newest.is_some_and(|(newest, _)| newest.micros_since(at) <= MICROS_PER_DAY)
     }
 
-    fn take_alert(
+    fn apply_alert_event(
         &mut self,
         judge: &mut PropertyFindings,
         patient: &EntityId,
@@ -141,9 +143,9 @@ impl AlertReplay {
     }
 }
 
-/// The clinical response of each publication: NEWS2 from a red score on, the others from the point
-/// at which they are positive.
-const fn needs_somebody(model: ScoreModel, band: Band) -> bool {
+/// Returns whether a band requires a clinical response according to its publication: NEWS2 from a
+/// red score upwards, and the other models from their positive threshold.
+const fn needs_clinical_response(model: ScoreModel, band: Band) -> bool {
     match model {
         ScoreModel::News2 => matches!(band, Band::LowMedium | Band::Medium | Band::High),
         ScoreModel::ShockIndex | ScoreModel::KdigoAki => matches!(band, Band::Medium | Band::High),
@@ -152,7 +154,7 @@ const fn needs_somebody(model: ScoreModel, band: Band) -> bool {
     }
 }
 
-/// Every alert that an acknowledged command raised was received in time.
+/// Checks that every alert raised by an acknowledged command was received in time.
 fn check_pages(
     judge: &mut PropertyFindings,
     evidence: &Evidence,
@@ -160,7 +162,7 @@ fn check_pages(
 ) {
     let Some(pages) = &evidence.pages else {
         if !raised.is_empty() {
-            judge.skip("nobody listened for pages");
+            judge.skip("no client was subscribed to pages");
         }
         return;
     };
@@ -170,7 +172,7 @@ fn check_pages(
         *known = page.at.min(*known);
     }
     let mut waits: Vec<Micros> = Vec::with_capacity(raised.len());
-    let resolved = resolved(evidence);
+    let resolved = resolved_alerts(evidence);
     let mut resolved_unheard = 0;
     for (patient, alert, told_at) in raised {
         let owed_from = (*told_at).max(evidence.healed_at);
@@ -182,7 +184,7 @@ fn check_pages(
                 let detail = format!("{patient:?}: page {alert} came {late} us late");
                 judge.violate(INVARIANT, *at, detail);
             }
-            // It was over before anybody on duty had a line to hear of it.
+            // The alert was resolved before any on-call client was connected to receive it.
             None if resolved.contains(&(*patient, *alert)) => resolved_unheard += 1,
             None if due <= evidence.ended_at => {
                 judge.violate(INVARIANT, due, format!("{patient:?}: no page for {alert}"));
@@ -191,11 +193,12 @@ fn check_pages(
         }
     }
     judge.figure("resolved before a page", resolved_unheard);
-    tell_spread(judge, waits);
+    record_latency_figures(judge, waits);
 }
 
-/// Alerts that were open and are not any more: whoever comes on duty then is not told of them.
-fn resolved(evidence: &Evidence) -> BTreeSet<(&EntityId, &AlertId)> {
+/// Returns the alerts that have been resolved. A client that connects afterwards is not notified of
+/// them.
+fn resolved_alerts(evidence: &Evidence) -> BTreeSet<(&EntityId, &AlertId)> {
     let mut resolved = BTreeSet::new();
     for (patient, rows) in &evidence.durable.journals {
         let mut open: BTreeMap<&AlertCondition, &AlertId> = BTreeMap::new();
@@ -212,8 +215,8 @@ fn resolved(evidence: &Evidence) -> BTreeSet<(&EntityId, &AlertId)> {
     resolved
 }
 
-/// From the acknowledgement to the page.
-fn tell_spread(judge: &mut PropertyFindings, mut waits: Vec<Micros>) {
+/// Records the percentiles of the latency from acknowledgement to page.
+fn record_latency_figures(judge: &mut PropertyFindings, mut waits: Vec<Micros>) {
     waits.sort_unstable();
     let at =
         |percent: usize| waits.get((waits.len() * percent / 100).min(waits.len() - 1)).copied();
@@ -231,24 +234,24 @@ fn tell_spread(judge: &mut PropertyFindings, mut waits: Vec<Micros>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, patient_rows_mut, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, patient_rows_mut, valid_run};
 
     #[test]
-    fn a_critical_value_that_nobody_is_told_of_is_found_live_1() {
-        let mut run = right_run();
+    fn critical_value_without_an_alert_is_found_live_1() {
+        let mut run = valid_run();
         let findings = check(&run);
         assert!(findings.figures.iter().any(|figure| figure.name == "pages" && figure.value > 0));
-        silent(findings);
+        assert_no_violations(findings);
         for row in patient_rows_mut(&mut run) {
             row.retain(|event| !matches!(event, PatientEvent::AlertRaised { .. }));
         }
-        expect_violation(&check(&run), INVARIANT, "nobody is told of CriticalValue(HeartRate)");
-        expect_violation(&check(&run), INVARIANT, "nobody is told of Score(News2)");
+        expect_violation(&check(&run), INVARIANT, "no alert for CriticalValue(HeartRate)");
+        expect_violation(&check(&run), INVARIANT, "no alert for Score(News2)");
     }
 
     #[test]
     fn a_second_open_alert_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         for row in patient_rows_mut(&mut run) {
             let raised =
                 row.iter().filter(|event| matches!(event, PatientEvent::AlertRaised { .. }));
@@ -260,12 +263,12 @@ mod tests {
 
     #[test]
     fn pages_that_are_late_or_missing_are_found() {
-        let mut late = right_run();
+        let mut late = valid_run();
         let bound = late.bounds.alert_micros;
         let pages = late.pages.as_mut().unwrap();
         pages.iter_mut().for_each(|page| page.at += 1 + bound);
         expect_violation(&check(&late), INVARIANT, "us late");
-        let mut missing = right_run();
+        let mut missing = valid_run();
         missing.pages = Some(Vec::new());
         expect_violation(&check(&missing), INVARIANT, "no page for");
         missing.ended_at = 0;

@@ -1,6 +1,6 @@
-//! Journal and audit rows are written once and stay (DET-1, AUD-2), white-box: no commit writes
-//! one again or takes one away, and each that was ever written is there at the end. Only the
-//! journal of an erased record goes, with its key (KEY-1).
+//! Journal and audit rows are append-only (DET-1, AUD-2). This white-box check verifies that no
+//! commit overwrites or removes such a row, and that every row ever written exists at the end. The
+//! only exception is the journal of an erased record, which is removed with its key (KEY-1).
 
 use std::collections::BTreeSet;
 
@@ -14,14 +14,15 @@ use crate::findings::{Findings, PropertyFindings};
 
 /// The property's name.
 pub const NAME: &str = "append-only";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "AUD-2";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
-    // Of a commit nobody may have heard that it erased a record; its audit record says so.
+    // The commit that erased a record may not have been recorded, so use the audit records to find
+    // erasures.
     let erased: BTreeSet<u64> = (evidence.durable.records())
         .filter(|(_, _, record)| record.operation == ERASE && record.outcome == AuditOutcome::Done)
         .map(|(_, _, record)| record.entity.hash())
@@ -33,27 +34,31 @@ pub fn check(evidence: &Evidence) -> Findings {
     let mut written: BTreeSet<&Bytes> = BTreeSet::new();
     for entry in &evidence.commits {
         for key in &entry.written.removed {
-            judge.violate(invariant(key), entry.durable_at, format!("{} is removed", place(key)));
+            judge.violate(
+                invariant(key),
+                entry.durable_at,
+                format!("{} is removed", describe_row(key)),
+            );
         }
         for erased in &entry.written.erased {
             written.retain(|key| !(&erased.begin..&erased.end).contains(key));
         }
         for key in &entry.written.appended {
             if !written.insert(key) && !is_of_erased(key) {
-                let detail = format!("{} is written twice", place(key));
+                let detail = format!("{} is written twice", describe_row(key));
                 judge.violate(invariant(key), entry.durable_at, detail);
             }
         }
     }
-    let kept = kept(evidence);
+    let kept = stored_keys(evidence);
     for key in written.iter().filter(|key| !kept.contains(**key) && !is_of_erased(key)) {
-        let detail = format!("{} was durable and is gone", place(key));
+        let detail = format!("{} was durable and is gone", describe_row(key));
         judge.violate(invariant(key), None, detail);
     }
     judge.done()
 }
 
-fn kept(evidence: &Evidence) -> BTreeSet<Bytes> {
+fn stored_keys(evidence: &Evidence) -> BTreeSet<Bytes> {
     let journal = evidence.durable.journals.iter().flat_map(|(entity, rows)| {
         rows.iter().map(|row| keys::journal(crate::durable::entity_ref(entity), row.first_sequence))
     });
@@ -67,8 +72,8 @@ fn invariant(key: &[u8]) -> &'static str {
     if keys::open(Family::Journal, key).is_ok() { "DET-1" } else { INVARIANT }
 }
 
-/// A row in words, without patient data.
-fn place(key: &[u8]) -> String {
+/// Describes a row, without patient data.
+fn describe_row(key: &[u8]) -> String {
     if let Ok((shard, index)) = keys::parse_audit(Family::AuditLeaf, key) {
         return format!("audit row {index} of shard {shard}");
     }
@@ -81,12 +86,12 @@ fn place(key: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
     fn rows_written_again_removed_or_lost_are_found_aud_2() {
-        let run = right_run();
-        silent(check(&run));
+        let run = valid_run();
+        assert_no_violations(check(&run));
         let busy = run.commits.iter().position(|one| !one.written.shards.is_empty()).unwrap();
         let mut again = run.clone();
         again.commits.push(run.commits[busy].clone());

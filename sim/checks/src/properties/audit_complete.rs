@@ -1,6 +1,7 @@
-//! Every access has its audit record and every record its access (AUD-1): history and audit logs
-//! are joined by entity, source and command id, both ways, refusals and reads too. An operation
-//! that met no fault has exactly one record; one that did may have been asked again on its way.
+//! Every access has an audit record, and every audit record corresponds to an access (AUD-1). The
+//! history and the audit logs are joined in both directions by entity, source and command id,
+//! including rejections and reads. An operation unaffected by faults has exactly one record; an
+//! affected operation may have been retried internally.
 
 use std::collections::BTreeMap;
 
@@ -16,24 +17,25 @@ use crate::history::{
 
 /// The property's name.
 pub const NAME: &str = "audit-complete";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "AUD-1";
 
-/// Records of one command at one entity.
+/// The audit record counts of one command at one entity.
 #[derive(Debug, Default)]
 struct AuditCounts {
     done: usize,
     repeated: usize,
     refused: usize,
-    /// Refused because another change came first: whoever asked may have tried again by himself.
+    /// Rejections caused by a version conflict, which the caller may have retried automatically.
     overtaken: usize,
-    /// What they say, to be told with a violation.
+    /// Descriptions of the records, for inclusion in a violation.
     said: Vec<String>,
 }
 
 impl AuditCounts {
-    /// One of two did it; that the other one refused before is no answer.
-    fn or(&mut self, other: Option<Self>) {
+    /// Adds the counts of a second entity that may have executed the command. If either succeeded,
+    /// an earlier rejection by the other is ignored.
+    fn combine_with(&mut self, other: Option<Self>) {
         let Self { done, repeated, refused, overtaken, said } = other.unwrap_or_default();
         self.overtaken += overtaken;
         self.said.extend(said);
@@ -48,19 +50,19 @@ impl AuditCounts {
     }
 }
 
-/// A gateway that waits so long for a patient may ask again by itself.
-const ASKED_AGAIN_MICROS: u64 = 1_000_000;
+/// The time after which a gateway waiting for a patient entity may retry automatically.
+const RETRY_AFTER_MICROS: u64 = 1_000_000;
 
-/// Follows the name of a message in the commands that store its remaining resources.
+/// The suffix added to a message id in the commands that store the message's remaining resources.
 const CONTINUATION: &str = "+resources-";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
     let mut recorded: BTreeMap<CommandKey<'_>, AuditCounts> = BTreeMap::new();
     for (_, _, record) in evidence.durable.records() {
-        if is_apart(evidence, record) {
+        if is_internal_record(evidence, record) {
             continue;
         }
         count(recorded.entry(key_of(record)).or_default(), record);
@@ -75,9 +77,9 @@ pub fn check(evidence: &Evidence) -> Findings {
             if !seen.contains(&key) {
                 let mut found = recorded.remove(&key).unwrap_or_default();
                 if let OperationKind::Part { other } = &command.attempts[0].kind {
-                    found.or(recorded.remove(&CommandKey { entity: other, ..key }));
+                    found.combine_with(recorded.remove(&CommandKey { entity: other, ..key }));
                 }
-                judge_command(&mut judge, evidence, (key, command), &found);
+                check_command_records(&mut judge, evidence, key, command, &found);
                 seen.push(key);
             }
         }
@@ -90,20 +92,22 @@ pub fn check(evidence: &Evidence) -> Findings {
         known.contains_key(*key) || is_directory(key.entity) || known.keys().any(is_of_message)
     };
     for key in recorded.keys().filter(|key| !is_asked(key)) {
-        let detail = format!("{} has a record and was never asked", label(*key));
+        let detail = format!("{} has a record but was never requested", label(*key));
         judge.violate(INVARIANT, None, detail);
     }
     judge.done()
 }
 
-/// Whether it holds doctors, places and organisations: what a message names is put there under the
-/// source of the message, and nobody asks for each.
+/// Returns whether the entity is a directory of practitioners, locations and organisations. Entries
+/// named in a message are stored there under the message's source, without a separate client
+/// request.
 fn is_directory(entity: &EntityId) -> bool {
     entity.kind() == EntityKind::Facility && entity.key().starts_with("directory.")
 }
 
-/// Whether the product asks itself under this source, or the harness does.
-fn is_apart(evidence: &Evidence, record: &AuditDraft) -> bool {
+/// Returns whether the record comes from the product itself or from the harness rather than from a
+/// client.
+fn is_internal_record(evidence: &Evidence, record: &AuditDraft) -> bool {
     let AuditDraft { source, principal, .. } = record;
     let text = source.as_str();
     let is_named = |begin: &String| principal.as_str().starts_with(begin.as_str());
@@ -117,7 +121,7 @@ fn is_apart(evidence: &Evidence, record: &AuditDraft) -> bool {
 fn count(recorded: &mut AuditCounts, record: &AuditDraft) {
     let AuditDraft { operation, outcome, sequence, at, .. } = record;
     let at_ms = at.unix_micros() / 1_000;
-    recorded.said.push(format!("{operation} {outcome:?} at {at_ms} behind {sequence}"));
+    recorded.said.push(format!("{operation} {outcome:?} at {at_ms} after sequence {sequence}"));
     match record.outcome {
         AuditOutcome::Done => recorded.done += 1,
         AuditOutcome::Repeated => recorded.repeated += 1,
@@ -126,10 +130,11 @@ fn count(recorded: &mut AuditCounts, record: &AuditDraft) {
     }
 }
 
-fn judge_command(
+fn check_command_records(
     judge: &mut PropertyFindings,
     evidence: &Evidence,
-    (key, command): (CommandKey<'_>, &CommandAttempts<'_>),
+    key: CommandKey<'_>,
+    command: &CommandAttempts<'_>,
     found: &AuditCounts,
 ) {
     let attempts = &command.attempts;
@@ -149,12 +154,13 @@ fn judge_command(
         let detail = format!("{} was refused {judged} times, has {records} records", label(key));
         judge.violate(INVARIANT, at, detail);
     }
-    let possible = attempts.len() - refused_unjudged(command);
+    let possible = attempts.len() - count_early_rejections(command);
     let is_undisturbed = attempts.iter().all(|attempt| {
         let (from, until) = (attempt.invoked_at, attempt.completed_at.unwrap_or(evidence.ended_at));
-        until - from < ASKED_AGAIN_MICROS && evidence.is_undisturbed(from, until)
+        until - from < RETRY_AFTER_MICROS && evidence.is_undisturbed(from, until)
     });
-    // A change has a name, and may be sent again on the way. A question has none: it is asked once.
+    // A write has a command id and may be retried internally. A read has none and is sent only
+    // once.
     let is_asked_once = !command.is_change();
     if found.all() > possible && (is_undisturbed || possible == 0 || is_asked_once) {
         let (name, records) = (label(key), found.all());
@@ -164,8 +170,8 @@ fn judge_command(
     }
 }
 
-/// Attempts that were turned away before anybody looked at them.
-fn refused_unjudged(command: &CommandAttempts<'_>) -> usize {
+/// Counts the attempts that were rejected before the entity evaluated them.
+fn count_early_rejections(command: &CommandAttempts<'_>) -> usize {
     let turned_away =
         |outcome: &Outcome| matches!(outcome, Outcome::Refused { is_judged: false, .. });
     command.attempts.iter().filter(|attempt| turned_away(&attempt.outcome)).count()
@@ -177,7 +183,7 @@ mod tests {
     use schema_types::ids::SourceId;
 
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     fn drop_record(run: &mut Evidence, which: impl Fn(&AuditDraft) -> bool) {
         for log in run.durable.audit.values_mut() {
@@ -191,34 +197,34 @@ mod tests {
 
     #[test]
     fn a_missing_record_is_found_aud_1() {
-        silent(check(&right_run()));
-        let mut run = right_run();
+        assert_no_violations(check(&valid_run()));
+        let mut run = valid_run();
         drop_record(&mut run, |record| record.operation == "show");
         expect_violation(&check(&run), INVARIANT, "was answered 1 times, has 0 records");
-        let mut run = right_run();
+        let mut run = valid_run();
         drop_record(&mut run, |record| matches!(record.outcome, AuditOutcome::Rejected(_)));
         expect_violation(&check(&run), INVARIANT, "was refused 1 times, has 0 records");
     }
 
     #[test]
     fn a_second_record_is_found_unless_a_fault_may_explain_it() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let log = run.durable.audit.values_mut().find(|log| !log.records.is_empty()).unwrap();
         let place = log.records.iter().position(|(_, one)| one.source.as_str() == "ward").unwrap();
         log.records.push(log.records[place].clone());
         expect_violation(&check(&run), INVARIANT, "was tried 1 times, has 2 records");
         run.faults.push(crate::testing::fault(0, None));
-        silent(check(&run));
+        assert_no_violations(check(&run));
     }
 
     #[test]
-    fn a_record_of_nothing_is_found() {
-        let mut run = right_run();
+    fn record_without_an_operation_is_found() {
+        let mut run = valid_run();
         let log = run.durable.audit.values_mut().find(|log| !log.records.is_empty()).unwrap();
         log.records[0].1.source = SourceId::new("stranger");
         log.records[0].1.command_id = CommandId::new("1");
         let findings = check(&run);
-        expect_violation(&findings, INVARIANT, "was never asked");
+        expect_violation(&findings, INVARIANT, "was never requested");
         run.audit.sources_apart.insert(SourceId::new("stranger"));
         assert!(check(&run).violations.len() < findings.violations.len());
     }

@@ -1,10 +1,10 @@
-//! The audit logs prove themselves (AUD-2): no index is missing, every row hashes to its leaf and
-//! continues the chain, every signed head and every anchor from outside is the root of a prefix.
+//! The audit logs verify (AUD-2). No index is missing, every row hashes to its leaf and continues
+//! the chain, and every signed head and external anchor is the root of a prefix of the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors_audit::{HeadSet, Report, VerifyRules, verify_log};
-use actors_audit_verifier::{Remembered, Verifier};
+use actors_audit_verifier::{SavedHeads, Verifier};
 use actors_store::keys::{self, Family};
 use schema_types::ids::ShardId;
 
@@ -14,10 +14,10 @@ use crate::findings::{Findings, PropertyFindings};
 
 /// The property's name.
 pub const NAME: &str = "audit-log-proves";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "AUD-2";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -32,17 +32,18 @@ pub fn check(evidence: &Evidence) -> Findings {
     for shard in shards {
         let log = evidence.durable.audit.get(&shard).unwrap_or(&empty);
         match report(evidence, shard, log) {
-            Ok(report) => tell(&mut judge, &report),
+            Ok(report) => record_violations(&mut judge, &report),
             Err(reason) => judge.violate(INVARIANT, None, reason),
         }
     }
     check_anchors(&mut judge, evidence);
-    check_kept_heads(&mut judge, evidence);
-    ask_another(&mut judge, evidence);
+    check_retained_heads(&mut judge, evidence);
+    run_independent_verifier(&mut judge, evidence);
     judge.done()
 }
 
-/// What is old enough is below an anchor, or a log could be cut unseen.
+/// Checks that sufficiently old records are covered by an anchor. Otherwise a log could be
+/// truncated undetected.
 fn check_anchors(judge: &mut PropertyFindings, evidence: &Evidence) {
     let Some(until) = evidence.audit.anchored_until else { return };
     for (shard, log) in &evidence.durable.audit {
@@ -58,8 +59,9 @@ fn check_anchors(judge: &mut PropertyFindings, evidence: &Evidence) {
     }
 }
 
-/// Somebody who kept a head of long ago finds one near it in the store.
-fn check_kept_heads(judge: &mut PropertyFindings, evidence: &Evidence) {
+/// Checks that heads are retained at the configured interval, so that a client with an old head
+/// finds a nearby one in the store.
+fn check_retained_heads(judge: &mut PropertyFindings, evidence: &Evidence) {
     let Some(interval) = evidence.audit.head_interval.filter(|_| evidence.commits_complete) else {
         return;
     };
@@ -74,7 +76,8 @@ fn check_kept_heads(judge: &mut PropertyFindings, evidence: &Evidence) {
         }
         for (shard, (first, size)) in grown {
             let before = sizes.insert(shard, size).unwrap_or(0);
-            // What was committed while its node died has no entry.
+            // Skip a gap in the indices. A commit made while its node crashed has no entry in the
+            // commit log.
             if first != before {
                 continue;
             }
@@ -88,9 +91,9 @@ fn check_kept_heads(judge: &mut PropertyFindings, evidence: &Evidence) {
     }
 }
 
-/// The verifier that shares no code with the node must come to the same.
-fn ask_another(judge: &mut PropertyFindings, evidence: &Evidence) {
-    let verifier = Verifier::new(&evidence.audit.public_keys, Remembered::new());
+/// Checks the logs with the independent verifier, which shares no code with the node.
+fn run_independent_verifier(judge: &mut PropertyFindings, evidence: &Evidence) {
+    let verifier = Verifier::new(&evidence.audit.public_keys, SavedHeads::new());
     let mut verifier = match verifier {
         Ok(verifier) => verifier,
         Err(reason) => return judge.violate(INVARIANT, None, reason),
@@ -102,7 +105,8 @@ fn ask_another(judge: &mut PropertyFindings, evidence: &Evidence) {
     for verdict in verifier.finish() {
         let Some(finding) = verdict.finding else { continue };
         let (shard, first, what) = (verdict.shard, finding.first, finding.what);
-        let detail = format!("shard {shard}, record {first}: another verifier says: {what}");
+        let detail =
+            format!("shard {shard}, record {first}: the independent verifier reports: {what}");
         judge.violate(INVARIANT, None, detail);
     }
 }
@@ -114,7 +118,8 @@ fn report(evidence: &Evidence, shard: ShardId, log: &AuditLog) -> Result<Report,
         heads.add_stored(*size, head);
     }
     let anchors = evidence.audit.anchors.iter().filter(|anchor| anchor.head.shard == shard);
-    // Signatures are expensive, and where anchors lie nobody can forge one: the largest is enough.
+    // Signature checks are expensive, and anchors cannot be forged where they are stored, so only
+    // the signature of the anchor with the largest tree size is verified.
     let largest = anchors.clone().max_by_key(|anchor| anchor.head.size);
     if largest.is_some_and(|anchor| !keys.iter().any(|key| anchor.verify(key).is_ok())) {
         return Err(format!("the last anchor of shard {} is not signed by a known key", shard.0));
@@ -129,7 +134,7 @@ fn report(evidence: &Evidence, shard: ShardId, log: &AuditLog) -> Result<Report,
     Ok(verify_log(heads, VerifyRules::default(), readable, rows))
 }
 
-fn tell(judge: &mut PropertyFindings, report: &Report) {
+fn record_violations(judge: &mut PropertyFindings, report: &Report) {
     let shard = report.shard.0;
     for finding in &report.findings {
         let (kind, index, what) = (finding.kind, finding.index, &finding.detail);
@@ -145,7 +150,7 @@ mod tests {
     use schema_types::time::Timestamp;
 
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     fn longest(run: &mut Evidence) -> &mut AuditLog {
         run.durable.audit.values_mut().max_by_key(|log| log.rows.len()).unwrap()
@@ -153,11 +158,11 @@ mod tests {
 
     #[test]
     fn tampering_is_found_aud_2() {
-        silent(check(&right_run()));
-        let mut run = right_run();
+        assert_no_violations(check(&valid_run()));
+        let mut run = valid_run();
         longest(&mut run).rows.remove(1);
         expect_violation(&check(&run), INVARIANT, "Missing at 1");
-        let mut run = right_run();
+        let mut run = valid_run();
         let rows = &mut longest(&mut run).rows;
         let (first, second) = (rows[0].1.clone(), rows[1].1.clone());
         (rows[0].1, rows[1].1) = (second, first);
@@ -165,8 +170,8 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_was_cut_is_found_by_its_anchor() {
-        let mut run = right_run();
+    fn truncated_log_is_found_by_its_anchor() {
+        let mut run = valid_run();
         assert!(!run.audit.anchors.is_empty());
         let log = longest(&mut run);
         log.rows.clear();
@@ -175,17 +180,17 @@ mod tests {
     }
 
     #[test]
-    fn a_head_that_was_to_stay_and_is_gone_is_found() {
-        let mut run = right_run();
+    fn missing_retained_head_is_found() {
+        let mut run = valid_run();
         run.audit.head_interval = Some(1);
         expect_violation(&check(&run), INVARIANT, "the head at 1 is gone");
         run.audit.head_interval = Some(u64::MAX);
-        silent(check(&run));
+        assert_no_violations(check(&run));
     }
 
     #[test]
-    fn an_anchor_of_a_stranger_is_found() {
-        let mut run = right_run();
+    fn anchor_with_an_unknown_signer_is_found() {
+        let mut run = valid_run();
         for anchor in &mut run.audit.anchors {
             anchor.signature[0] ^= 1;
         }
@@ -193,20 +198,20 @@ mod tests {
     }
 
     #[test]
-    fn without_a_key_it_is_said() {
-        let mut run = right_run();
+    fn missing_public_key_is_reported_as_unchecked() {
+        let mut run = valid_run();
         run.audit.public_keys.clear();
         let findings = check(&run);
         assert_eq!((findings.violations.len(), findings.unchecked.len()), (0, 1));
     }
 
     #[test]
-    fn records_that_nobody_anchored_for_long_are_found() {
-        let mut run = right_run();
+    fn long_unanchored_records_are_found() {
+        let mut run = valid_run();
         run.audit.anchored_until = Some(run.ended_wall);
         run.audit.anchors.clear();
         expect_violation(&check(&run), INVARIANT, "have had no anchor for long");
         run.audit.anchored_until = Some(Timestamp::MIN);
-        silent(check(&run));
+        assert_no_violations(check(&run));
     }
 }

@@ -1,5 +1,5 @@
-//! Everything is bounded (LIM-1): no queue, cache or store of a node passes its named limit, what
-//! was taken is given back, and no command is tried without end.
+//! All resources are bounded (LIM-1). No queue, cache or store of a node exceeds its named limit,
+//! acquired capacity is released, and no command is retried indefinitely.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ use crate::history::{commands, label};
 
 /// The property's name.
 pub const NAME: &str = "bounded";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "LIM-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -44,10 +44,10 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// Samples that a quiet moment is surely among.
+/// Minimum number of samples after healing. This many are certain to include an idle moment.
 const SAMPLES_MIN: usize = 10;
 
-/// The lowest value of whatever empties, by node.
+/// Returns, per node, the lowest value after healing of each gauge that should return to zero.
 fn least_after_healing(evidence: &Evidence) -> BTreeMap<(NodeId, &'static str), u64> {
     let mut seen: BTreeMap<_, Vec<u64>> = BTreeMap::new();
     for sample in evidence.samples.iter().filter(|sample| sample.at >= evidence.healed_at) {
@@ -64,19 +64,19 @@ fn least_after_healing(evidence: &Evidence) -> BTreeMap<(NodeId, &'static str), 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
-    fn what_passes_its_limit_is_found_lim_1() {
-        let mut run = right_run();
-        silent(check(&run));
+    fn exceeded_limit_is_found_lim_1() {
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         run.bounds.attempts_max = 0;
         expect_violation(&check(&run), INVARIANT, "was tried");
-        let mut run = right_run();
+        let mut run = valid_run();
         let gauge = &mut run.samples[0].nodes[0].gauges[0];
         gauge.value = gauge.limit + 1;
         expect_violation(&check(&run), INVARIANT, "is allowed");
-        let mut run = right_run();
+        let mut run = valid_run();
         let nodes = run.samples.iter_mut().flat_map(|sample| &mut sample.nodes);
         nodes.flat_map(|node| &mut node.gauges).for_each(|gauge| gauge.value = 1);
         expect_violation(&check(&run), INVARIANT, "never fell below 1");

@@ -1,5 +1,5 @@
-//! The census is right (ONCE-1, ACK-1): who is in which ward, by the movements that were accepted,
-//! in whatever order they came, is what facilities answer and what their journals hold.
+//! The census is correct (ONCE-1, ACK-1). Ward occupancy derived from the accepted ADT events,
+//! regardless of arrival order, matches both the facilities' responses and their journals.
 
 use std::collections::BTreeMap;
 
@@ -8,35 +8,36 @@ use schema_types::facility::FacilityEvent;
 use schema_types::ids::{EncounterId, EntityId, EntityKind};
 use schema_types::patient::PatientEvent;
 
-use crate::durable::{Durable, Events, JournalRow};
+use crate::durable::Durable;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 use crate::history::{Certainty, OperationKind, commands};
-use crate::oracle::stays::occupied;
+use crate::oracle::encounters::occupied_location;
+use crate::stored_rows::{Events, JournalRow};
 
 /// The property's name.
 pub const NAME: &str = "census-right";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "ONCE-1";
 
-type StayKey<'a> = (&'a EntityId, &'a EncounterId);
-type MovementsByStay<'a> = BTreeMap<StayKey<'a>, Vec<Movement>>;
+type EncounterKey<'a> = (&'a EntityId, &'a EncounterId);
+type MovementsByEncounter<'a> = BTreeMap<EncounterKey<'a>, Vec<Movement>>;
 type WardCensus = BTreeMap<String, u32>;
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
-    let accepted = accepted(evidence);
+    let accepted = accepted_movements(evidence);
     let stored = facilities(&evidence.durable);
-    // Of others the history does not tell who came and went.
+    // Check only the facilities whose ADT events appear in the history.
     let is_told = |facility: &EntityId| {
         let places = accepted.values().flatten().flat_map(|movement| &movement.location);
         places.into_iter().any(|place| is_at(facility, place))
     };
     for (facility, stays) in stored.iter().filter(|(facility, _)| is_told(facility)) {
         let (right, found) = (wards(facility, &accepted), wards(facility, stays));
-        compare(&mut judge, facility, "holds", (&right, &found));
+        compare(&mut judge, facility, "holds", &right, &found);
     }
     for seen in &evidence.census {
         let moved = evidence.history.iter().filter(|operation| {
@@ -44,20 +45,21 @@ pub fn check(evidence: &Evidence) -> Findings {
                 && operation.completed_at.is_none_or(|at| at >= seen.asked_at)
         });
         if moved.count() > 0 {
-            judge.skip("a census was asked for while patients were moved");
+            judge.skip("a census was requested while ADT events were in progress");
             continue;
         }
         let right = wards(&seen.facility, &accepted);
         let mut found = seen.occupied.clone();
         found.retain(|_, beds| *beds > 0);
-        compare(&mut judge, &seen.facility, "answers", (&right, &found));
+        compare(&mut judge, &seen.facility, "answers", &right, &found);
     }
     judge.done()
 }
 
-/// Movements of commands that took effect: acknowledged, or unknown and in the patient's journal.
-fn accepted(evidence: &Evidence) -> MovementsByStay<'_> {
-    let mut stays = MovementsByStay::new();
+/// Returns the ADT events of commands that took effect: those that were acknowledged, and those
+/// with an unknown outcome that are in the patient's journal.
+fn accepted_movements(evidence: &Evidence) -> MovementsByEncounter<'_> {
+    let mut stays = MovementsByEncounter::new();
     for (key, command) in commands(&evidence.history) {
         let Some(OperationKind::Move { encounter, movement }) = command.kind() else { continue };
         let took_effect = match command.certainty() {
@@ -73,8 +75,8 @@ fn accepted(evidence: &Evidence) -> MovementsByStay<'_> {
     stays
 }
 
-/// A movement with the times that only the record knows: when it came, and when it was at the
-/// latest that was told by a clock that is ahead.
+/// Completes an ADT event with data that only the patient record has: the event's arrival order,
+/// and its event time, which is capped if the sender's clock was ahead.
 fn as_recorded<'a>(told: &Movement, rows: impl Iterator<Item = &'a JournalRow>) -> Movement {
     let mut movement = told.clone();
     for event in rows.flat_map(JournalRow::patient_events) {
@@ -86,9 +88,9 @@ fn as_recorded<'a>(told: &Movement, rows: impl Iterator<Item = &'a JournalRow>) 
     movement
 }
 
-/// The stays that each facility was told of, the newest word for each.
-fn facilities(durable: &Durable) -> BTreeMap<&EntityId, MovementsByStay<'_>> {
-    let mut facilities: BTreeMap<&EntityId, MovementsByStay<'_>> = BTreeMap::new();
+/// Returns the latest state of each encounter reported to each facility.
+fn facilities(durable: &Durable) -> BTreeMap<&EntityId, MovementsByEncounter<'_>> {
+    let mut facilities: BTreeMap<&EntityId, MovementsByEncounter<'_>> = BTreeMap::new();
     for (facility, rows) in &durable.journals {
         for row in rows {
             let Events::Facility(events) = &row.events else { continue };
@@ -104,11 +106,11 @@ fn facilities(durable: &Durable) -> BTreeMap<&EntityId, MovementsByStay<'_>> {
     facilities
 }
 
-fn wards(facility: &EntityId, stays: &MovementsByStay<'_>) -> WardCensus {
+fn wards(facility: &EntityId, stays: &MovementsByEncounter<'_>) -> WardCensus {
     let mut wards = WardCensus::new();
     for movements in stays.values() {
         let movements: Vec<&Movement> = movements.iter().collect();
-        if let Some(place) = occupied(&movements).filter(|place| is_at(facility, place)) {
+        if let Some(place) = occupied_location(&movements).filter(|place| is_at(facility, place)) {
             *wards.entry(place.ward).or_default() += 1;
         }
     }
@@ -124,7 +126,8 @@ fn compare(
     judge: &mut PropertyFindings,
     facility: &EntityId,
     verb: &str,
-    (right, found): (&WardCensus, &WardCensus),
+    right: &WardCensus,
+    found: &WardCensus,
 ) {
     let names = right.keys().chain(found.keys().filter(|ward| !right.contains_key(*ward)));
     for ward in names {
@@ -140,20 +143,20 @@ fn compare(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
-    fn a_wrong_answer_is_found_once_1() {
-        let mut run = right_run();
+    fn wrong_census_response_is_found_once_1() {
+        let mut run = valid_run();
         assert!(!run.census.is_empty());
-        silent(check(&run));
+        assert_no_violations(check(&run));
         *run.census[0].occupied.values_mut().next().unwrap() += 1;
         expect_violation(&check(&run), INVARIANT, "answers");
     }
 
     #[test]
-    fn a_stay_that_a_facility_was_not_told_of_is_found() {
-        let mut run = right_run();
+    fn encounter_missing_from_a_facility_is_found() {
+        let mut run = valid_run();
         for rows in run.durable.journals.values_mut() {
             if matches!(rows[0].events, Events::Facility(_)) {
                 rows.pop();
@@ -163,8 +166,8 @@ mod tests {
     }
 
     #[test]
-    fn a_question_among_moves_is_not_judged() {
-        let mut run = right_run();
+    fn census_query_during_adt_events_is_not_checked() {
+        let mut run = valid_run();
         run.census[0].asked_at = 0;
         run.census[0].occupied.clear();
         assert_eq!(check(&run).unchecked.len(), 1);

@@ -1,26 +1,25 @@
-//! Commands that one source sent to one entity in an order take effect in that order (ORD-1). Only
-//! commands of which the history names the order, that were sent once and were done, are compared:
-//! a command that is sent again takes its place again. Entities send each other numbered messages,
-//! which always keep their order.
+//! Commands from one source to one entity take effect in the order sent (ORD-1). Only commands that
+//! have an order in the history, were sent once and succeeded are compared, because a retry takes a
+//! new position. Messages between entities are numbered and must always stay in order.
 
 use std::collections::BTreeMap;
 
 use schema_types::ids::{EntityId, SourceId};
 
-use crate::durable::JournalRow;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 use crate::history::{commands, label};
+use crate::stored_rows::JournalRow;
 
 /// The property's name.
 pub const NAME: &str = "order-of-a-source";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "ORD-1";
 
-/// How the sources of messages between entities begin.
+/// The source prefix of messages between entities.
 const OUTBOX: &str = "outbox:";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -55,7 +54,7 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// Messages of one sender, by their numbers.
+/// Checks that the messages from each sender are in numerical order.
 fn check_messages(judge: &mut PropertyFindings, entity: &EntityId, rows: &[JournalRow]) {
     let mut newest: BTreeMap<&SourceId, u64> = BTreeMap::new();
     for row in rows.iter().filter(|row| row.source.as_str().starts_with(OUTBOX)) {
@@ -63,7 +62,7 @@ fn check_messages(judge: &mut PropertyFindings, entity: &EntityId, rows: &[Journ
         let before = newest.entry(&row.source).or_insert(number);
         if number < *before {
             let (source, at) = (&row.source, row.first_sequence);
-            let detail = format!("{entity:?} at {at}: {source}/{number} came behind {before}");
+            let detail = format!("{entity:?} at {at}: {source}/{number} arrived after {before}");
             judge.violate(INVARIANT, None, detail);
         }
         *before = number.max(*before);
@@ -73,13 +72,13 @@ fn check_messages(judge: &mut PropertyFindings, entity: &EntityId, rows: &[Journ
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
-    fn commands_that_overtake_are_found_ord_1() {
-        let mut run = right_run();
+    fn reordered_commands_are_found_ord_1() {
+        let mut run = valid_run();
         assert!(run.history.iter().filter(|one| one.order.is_some()).count() > 1);
-        silent(check(&run));
+        assert_no_violations(check(&run));
         for one in &mut run.history {
             one.order = one.order.map(|order| u64::MAX - order);
         }
@@ -87,8 +86,8 @@ mod tests {
     }
 
     #[test]
-    fn messages_between_entities_that_overtake_are_found_ord_1() {
-        let mut run = right_run();
+    fn reordered_messages_between_entities_are_found_ord_1() {
+        let mut run = valid_run();
         let is_message = |row: &&mut JournalRow| row.source.as_str().starts_with(OUTBOX);
         let received = run.durable.journals.values_mut().filter_map(|rows| {
             let mut messages: Vec<_> = rows.iter_mut().filter(is_message).collect();
@@ -98,6 +97,6 @@ mod tests {
         });
         let [first, second, ..] = &mut received.into_iter().next().unwrap()[..] else { panic!() };
         std::mem::swap(&mut first.command_id, &mut second.command_id);
-        expect_violation(&check(&run), INVARIANT, "came behind");
+        expect_violation(&check(&run), INVARIANT, "arrived after");
     }
 }

@@ -1,6 +1,6 @@
-//! One owner at a time, white-box (OWN-1): in the store's order of commits the epochs of a shard
-//! never decrease, an epoch has one owner, and nobody commits under a shard whose newest claim is
-//! not its own, even if what it writes happens to be right.
+//! Each shard has one owner at a time (OWN-1). This white-box check verifies that, in commit order,
+//! a shard's epoch never decreases, each epoch has one owner, and no node commits under a shard
+//! unless it holds the latest claim, even if the data written is correct.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ use crate::findings::{Findings, PropertyFindings};
 
 /// The property's name.
 pub const NAME: &str = "fencing";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "OWN-1";
 
-/// One run of a node.
+/// One incarnation of a node.
 type NodeRun = (NodeId, u64);
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -30,7 +30,7 @@ pub fn check(evidence: &Evidence) -> Findings {
     let mut fence = ShardClaims::default();
     for entry in &evidence.commits {
         for (shard, epoch, owner) in &entry.written.claims {
-            fence.claim(&mut judge, entry, (*shard, *epoch), owner);
+            fence.claim(&mut judge, entry, *shard, *epoch, owner);
         }
         for shard in &entry.written.shards {
             fence.write(&mut judge, entry, *shard);
@@ -42,7 +42,7 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// The newest claim of each shard, and what each run of a node claimed last.
+/// The latest claim of each shard, and the last epoch that each node incarnation claimed.
 #[derive(Default)]
 struct ShardClaims<'a> {
     newest: BTreeMap<ShardId, (Epoch, &'a str, NodeRun)>,
@@ -54,7 +54,8 @@ impl<'a> ShardClaims<'a> {
         &mut self,
         judge: &mut PropertyFindings,
         entry: &CommitEntry,
-        (shard, epoch): (ShardId, Epoch),
+        shard: ShardId,
+        epoch: Epoch,
         owner: &'a str,
     ) {
         let at = entry.durable_at;
@@ -69,7 +70,8 @@ impl<'a> ShardClaims<'a> {
                 && !owner.is_empty()
                 && *run != (entry.node, entry.incarnation)
             {
-                // A shard that is part of another has nobody's name, however often that is said.
+                // An empty owner is exempt from this check. It marks a shard that was merged into
+                // another, and may be written repeatedly.
                 let detail = format!("shard {}: two runs of {} have {epoch}", shard.0, entry.node);
                 judge.violate(INVARIANT, at, detail);
             }
@@ -106,7 +108,7 @@ impl<'a> ShardClaims<'a> {
 mod tests {
     use super::*;
     use crate::commits::CommitWrites;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     fn entry(node: u64, stamp: u8, written: CommitWrites) -> CommitEntry {
         let mut order = [0; 10];
@@ -136,9 +138,9 @@ mod tests {
     }
 
     #[test]
-    fn owners_in_turn_are_right_own_1() {
-        silent(check(&right_run()));
-        silent(checked(vec![
+    fn successive_owners_pass_own_1() {
+        assert_no_violations(check(&valid_run()));
+        assert_no_violations(checked(vec![
             (1, claim(1, 1)),
             (1, write()),
             (2, claim(2, 2)),
@@ -180,7 +182,7 @@ mod tests {
 
     #[test]
     fn an_owner_row_that_was_lost_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         run.durable.owners.values_mut().for_each(|(epoch, _)| epoch.0 -= 1);
         expect_violation(&check(&run), INVARIANT, "the owner row has");
     }

@@ -1,5 +1,5 @@
-//! State is the fold of the journal (DET-1): journals have no gap, and folding one from scratch
-//! gives the state that its snapshot holds and that reads showed.
+//! An entity's state is the fold of its journal (DET-1). Journals have no gaps, and replaying one
+//! from the start yields the state in its snapshot and the states that reads returned.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +12,21 @@ use schema_types::facility::FacilityEvent;
 use schema_types::ids::{EntityId, EntityKind, MessageDigest};
 use schema_types::patient::{PatientEvent, PatientState};
 
-use crate::durable::{Events, JournalRow, StoredSnapshot};
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 use crate::history::OperationKind;
 use crate::lookup::Lookup;
+use crate::stored_rows::{Events, JournalRow, StoredSnapshot};
 
 /// The property's name.
 pub const NAME: &str = "state-is-the-fold";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "DET-1";
 
-/// What states must hash to, by sequence.
+/// The expected state hashes, by sequence number.
 type ExpectedHashes = BTreeMap<u64, Vec<[u8; 32]>>;
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -84,11 +84,11 @@ fn check_entity(
     }
 }
 
-/// An entity whose events can be told from those of others.
+/// An entity type whose events can be extracted from `Events`.
 trait JournaledEntity: Entity {
     fn events(events: &Events) -> Option<&[Self::Event]>;
 
-    /// Whether it has to be listed with those whose alerts are open.
+    /// Returns whether the entity must be in the open-alerts index.
     fn has_open_alerts(_state: &Self::State) -> bool {
         false
     }
@@ -132,7 +132,7 @@ fn fold<E: JournaledEntity>(
     (mut wanted, lookup): (ExpectedHashes, Option<&Lookup>),
 ) {
     let mut state = E::State::default();
-    compare::<E>(judge, entity, (0, &state), &mut wanted);
+    compare::<E>(judge, entity, 0, &state, &mut wanted);
     for row in rows {
         let Some(events) = E::events(&row.events) else {
             let detail = format!("{entity:?}: its journal holds events of another kind");
@@ -142,7 +142,7 @@ fn fold<E: JournaledEntity>(
         for event in events {
             E::evolve(&mut state, event);
         }
-        compare::<E>(judge, entity, (row.last_sequence(), &state), &mut wanted);
+        compare::<E>(judge, entity, row.last_sequence(), &state, &mut wanted);
     }
     for sequence in wanted.keys() {
         let detail =
@@ -150,15 +150,16 @@ fn fold<E: JournaledEntity>(
         judge.violate(INVARIANT, None, detail);
     }
     if let Some(lookup) = lookup {
-        check_lists::<E>(judge, entity, (&state, lookup));
+        check_lists::<E>(judge, entity, &state, lookup);
     }
 }
 
-/// Queries and lists show an entity as its state is.
+/// Checks that the live query row and the indexes match the entity's state.
 fn check_lists<E: JournaledEntity>(
     judge: &mut PropertyFindings,
     entity: &EntityId,
-    (state, lookup): (&E::State, &Lookup),
+    state: &E::State,
+    lookup: &Lookup,
 ) {
     if E::live_row(entity, state).as_deref() != lookup.live.get(entity).map(|row| &row[..]) {
         let detail = format!("{entity:?}: queries do not see its state");
@@ -173,7 +174,8 @@ fn check_lists<E: JournaledEntity>(
 fn compare<E: Entity>(
     judge: &mut PropertyFindings,
     entity: &EntityId,
-    (sequence, state): (u64, &E::State),
+    sequence: u64,
+    state: &E::State,
     wanted: &mut ExpectedHashes,
 ) {
     let Some(hashes) = wanted.remove(&sequence) else { return };
@@ -187,21 +189,21 @@ fn compare<E: Entity>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent, spoil_values};
+    use crate::testing::{assert_no_violations, corrupt_values, expect_violation, valid_run};
 
     #[test]
-    fn another_state_is_found_det_1() {
-        let mut run = right_run();
+    fn diverging_state_is_found_det_1() {
+        let mut run = valid_run();
         assert!(!run.durable.snapshots.is_empty());
-        silent(check(&run));
-        spoil_values(&mut run, |value| *value += schema_types::Decimal::ONE);
+        assert_no_violations(check(&run));
+        corrupt_values(&mut run, |value| *value += schema_types::Decimal::ONE);
         expect_violation(&check(&run), INVARIANT, "the fold is not the state");
     }
 
     #[test]
-    fn a_list_that_is_wrong_about_somebody_is_found() {
+    fn incorrect_index_entry_is_found() {
         let spoiled = |spoil: fn(&mut Lookup)| {
-            let mut run = right_run();
+            let mut run = valid_run();
             spoil(run.durable.lookup.as_mut().unwrap());
             check(&run)
         };
@@ -213,15 +215,15 @@ mod tests {
 
     #[test]
     fn a_gap_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let rows = run.durable.journals.values_mut().find(|rows| rows.len() > 2).unwrap();
         rows.remove(1);
         expect_violation(&check(&run), INVARIANT, "is due");
     }
 
     #[test]
-    fn a_snapshot_of_what_is_not_in_the_journal_is_found() {
-        let mut run = right_run();
+    fn snapshot_that_does_not_match_the_journal_is_found() {
+        let mut run = valid_run();
         let snapshot = run.durable.snapshots.values_mut().next().unwrap();
         snapshot.sequence += 1_000;
         snapshot.found_hash = [0; 32];

@@ -1,5 +1,5 @@
-//! Service comes back (LIVE-1): once healed, as many commands are done in a given time as before
-//! the first fault, nearly. What stays slow after its cause is gone is a metastable failure
+//! Goodput recovers (LIVE-1). After healing, commands complete at nearly the same rate as before
+//! the first fault. A system that stays slow after the cause is removed has a metastable failure
 //! (Bronson, HotOS 2021).
 
 use crate::evidence::Evidence;
@@ -9,10 +9,10 @@ use crate::limits::GOODPUT_OPERATIONS_MIN;
 
 /// The property's name.
 pub const NAME: &str = "goodput-returns";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "LIVE-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -24,13 +24,13 @@ pub fn check(evidence: &Evidence) -> Findings {
         return judge.done();
     };
     let served_from = evidence.healed_at.saturating_add(evidence.bounds.service_micros);
-    // Clients stop at some time; from then on nothing is to be done.
+    // Measure only up to the last request, since clients eventually stop sending.
     let last = evidence.history.iter().map(|one| one.invoked_at).max().unwrap_or(0);
     let before = TimeWindow { from: first, to: first_fault };
     let after = TimeWindow { from: served_from, to: last };
     let (count_before, count_after) = (before.count(&done), after.count(&done));
     if count_before < GOODPUT_OPERATIONS_MIN || after.length() < before.length() / 4 {
-        judge.skip("too little was done before the faults or asked for after them");
+        judge.skip("too few operations before or after the faults");
         return judge.done();
     }
     let percent = 100 * rate(count_after, after) / rate(count_before, before).max(1);
@@ -57,7 +57,7 @@ impl TimeWindow {
     }
 }
 
-/// Commands in a thousand seconds.
+/// Returns the number of commands per thousand seconds.
 fn rate(count: usize, window: TimeWindow) -> u64 {
     let count = u64::try_from(count).unwrap_or(u64::MAX);
     count.saturating_mul(1_000_000_000) / window.length().max(1)
@@ -66,11 +66,12 @@ fn rate(count: usize, window: TimeWindow) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, fault, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, fault, valid_run};
 
-    /// One command each `step` microseconds before and after the faults.
+    /// Builds a run with one command every `before_step` microseconds before the faults and every
+    /// `after_step` after them.
     fn run(before_step: usize, after_step: usize) -> Evidence {
-        let template = right_run().history.into_iter().find(|one| one.done_at().is_some()).unwrap();
+        let template = valid_run().history.into_iter().find(|one| one.done_at().is_some()).unwrap();
         let mut run = Evidence { healed_at: 200_000, ..Evidence::default() };
         run.bounds.service_micros = 10_000;
         run.faults = vec![fault(100_000, Some(200_000))];
@@ -87,7 +88,7 @@ mod tests {
     fn service_that_stays_slow_is_found_live_1() {
         let findings = check(&run(1_000, 1_000));
         assert_eq!(findings.figures.len(), 1);
-        silent(findings);
+        assert_no_violations(findings);
         expect_violation(&check(&run(1_000, 2_000)), INVARIANT, "goodput is");
         assert_eq!(check(&run(50_000, 50_000)).unchecked.len(), 1);
     }

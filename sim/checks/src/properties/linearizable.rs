@@ -1,13 +1,14 @@
-//! Every patient behaves like one record that takes one command at a time (OWN-1, ACK-1): the
-//! search of Wing and Gong (JPDC 1993) with Lowe's memo, patient by patient, as linearizability is
-//! local (Herlihy and Wing 1990). The model is a version and the newest value of each measure.
+//! Each patient's history is linearizable (OWN-1, ACK-1). Uses the search of Wing and Gong
+//! (JPDC 1993) with Lowe's memoisation. Each patient is checked separately, because linearizability
+//! is a local property (Herlihy and Wing 1990). The model consists of a version and the latest
+//! value of each measure.
 
 mod record;
 mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use record::{Newest, RecordCall, RecordModel, Reported, TimedValue};
+use record::{LatestRanks, RecordCall, RecordModel, ReportedValues, TimedValue};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind, ObservationId};
 use schema_types::measure::Measure;
@@ -24,10 +25,10 @@ use crate::oracle::value_order::ValueOrder;
 
 /// The property's name.
 pub const NAME: &str = "linearizable";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "OWN-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -40,9 +41,9 @@ pub fn check(evidence: &Evidence) -> Findings {
     }
     for (patient, commands) in patients {
         let places = ValueOrder::of(&evidence.durable, patient);
-        let mut modelled = measures(&commands);
-        modelled.retain(|measure| !places.is_doubtful(*measure));
-        let reported = Reported::of(observed(&commands, &places));
+        let mut modelled = modelled_measures(&commands);
+        modelled.retain(|measure| !places.is_order_ambiguous(*measure));
+        let reported = ReportedValues::of(reported_values(&commands, &places));
         let known = RecordKnowledge { modelled: &modelled, reported: &reported, places: &places };
         let calls: Vec<Timed<RecordCall>> =
             commands.iter().flat_map(|command| calls_of(command, known)).collect();
@@ -65,9 +66,9 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// Measures of which every value that was read came from a client of the history. Devices and
-/// merged records write others, at times that nobody saw.
-fn measures(commands: &[&CommandAttempts<'_>]) -> BTreeSet<Measure> {
+/// Returns the measures for which every value read was reported by a client in the history. Devices
+/// and merged records write other values, at times that the history does not record.
+fn modelled_measures(commands: &[&CommandAttempts<'_>]) -> BTreeSet<Measure> {
     let mut reported: BTreeSet<(Measure, &ObservationId)> = BTreeSet::new();
     for command in commands {
         if let Some(OperationKind::Observe(observed)) = command.kind() {
@@ -86,8 +87,8 @@ fn measures(commands: &[&CommandAttempts<'_>]) -> BTreeSet<Measure> {
     modelled
 }
 
-/// Every value that clients reported.
-fn observed<'a>(
+/// Returns every value that clients reported.
+fn reported_values<'a>(
     commands: &[&CommandAttempts<'a>],
     places: &ValueOrder<'_>,
 ) -> impl Iterator<Item = (Measure, TimedValue<'a>)> {
@@ -102,19 +103,19 @@ fn reported_value<'a>(
     one: &'a ReportedValue,
     places: &ValueOrder<'_>,
 ) -> (Measure, TimedValue<'a>) {
-    let place = places.of_reported(&one.observation, one.effective_at);
+    let place = places.reported_position(&one.observation, one.effective_at);
     (one.measure, (place, &one.observation))
 }
 
-/// The measures that are modelled, what was reported of them, and in which order the record has it.
+/// The modelled measures, their reported values, and the order of those values in the record.
 #[derive(Clone, Copy)]
 struct RecordKnowledge<'a> {
     modelled: &'a BTreeSet<Measure>,
-    reported: &'a Reported<'a>,
+    reported: &'a ReportedValues<'a>,
     places: &'a ValueOrder<'a>,
 }
 
-/// What a command was to the record: a change once, a read at each attempt.
+/// Converts a command to model calls: one call for a write, and one per attempt for a read.
 fn calls_of(command: &CommandAttempts<'_>, known: RecordKnowledge<'_>) -> Vec<Timed<RecordCall>> {
     let RecordKnowledge { modelled, reported, places } = known;
     if !command.is_change() {
@@ -145,20 +146,21 @@ fn calls_of(command: &CommandAttempts<'_>, known: RecordKnowledge<'_>) -> Vec<Ti
     vec![timed(asked, command.invoked_at(), command.acknowledged_at())]
 }
 
-/// What a read showed; that there is no such patient shows a patient without a value.
+/// Converts the outcome of a read to a model call. An unknown patient counts as a patient with no
+/// values.
 fn read_of(outcome: &Outcome, known: RecordKnowledge<'_>) -> Option<RecordCall> {
     let RecordKnowledge { modelled, reported, places } = known;
     match outcome {
         Outcome::Done(reply) => {
             let newest = reply.seen.as_ref().map(|seen| {
                 let seen = seen.newest.iter().filter(|(measure, _)| modelled.contains(measure));
-                let place = |at: &Timestamp, id| places.of_shown(id, *at);
+                let place = |at: &Timestamp, id| places.returned_position(id, *at);
                 reported.newest(seen.map(|(measure, (at, id))| (*measure, (place(at, id), id))))
             });
             Some(RecordCall::Read { version: reply.version, newest })
         }
         Outcome::Refused { code: ErrorCode::PatientUnknown, is_judged: true } => {
-            Some(RecordCall::Read { version: None, newest: Some(Newest::default()) })
+            Some(RecordCall::Read { version: None, newest: Some(LatestRanks::default()) })
         }
         Outcome::Refused { .. } | Outcome::Unknown => None,
     }
@@ -175,12 +177,12 @@ const fn timed(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
     fn a_stale_read_is_found() {
-        let mut run = right_run();
-        silent(check(&run));
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         let read = run.history.iter_mut().rfind(|one| {
             one.reply().is_some_and(|reply| {
                 reply.seen.as_ref().is_some_and(|seen| !seen.newest.is_empty())
@@ -193,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_patient_who_is_suddenly_unknown_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let read = run.history.iter_mut().rfind(|one| {
             one.reply().is_some_and(|reply| {
                 reply.seen.as_ref().is_some_and(|seen| !seen.newest.is_empty())
@@ -206,7 +208,7 @@ mod tests {
 
     #[test]
     fn a_version_that_goes_back_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let read = run.history.iter_mut().rfind(|one| !one.is_change()).unwrap();
         let Outcome::Done(reply) = &mut read.outcome else { panic!("a read was done") };
         reply.version = Some(0);
@@ -215,7 +217,7 @@ mod tests {
 
     #[test]
     fn too_many_commands_are_reported() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let template = run.history[0].clone();
         for number in 0..=LINEARIZABLE_COMMANDS_MAX {
             let mut one = template.clone();
@@ -228,8 +230,8 @@ mod tests {
     }
 
     #[test]
-    fn a_foreign_value_takes_its_measure_out() {
-        let mut run = right_run();
+    fn value_from_another_source_excludes_its_measure() {
+        let mut run = valid_run();
         let mut changed = 0;
         for one in &mut run.history {
             if let Outcome::Done(reply) = &mut one.outcome
@@ -241,6 +243,6 @@ mod tests {
             }
         }
         assert!(changed > 0);
-        silent(check(&run));
+        assert_no_violations(check(&run));
     }
 }

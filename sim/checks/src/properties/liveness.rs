@@ -1,6 +1,6 @@
-//! Once faults heal, work goes on (LIVE-1): commands are done again within their time, nobody waits
-//! for ever, outboxes run empty, due timers fire and no shard stays in hand-off. With a minority
-//! that stays broken for ever too: only the nodes that count are asked.
+//! Work resumes after faults heal (LIVE-1): commands complete within their bound, no client waits
+//! indefinitely, outboxes drain, due timers fire and no shard remains in hand-off. This also
+//! applies when a minority of nodes has failed permanently; only the surviving nodes are checked.
 
 use std::collections::BTreeSet;
 
@@ -14,21 +14,23 @@ use crate::history::{Operation, Outcome};
 
 /// The property's name.
 pub const NAME: &str = "liveness";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "LIVE-1";
 
-/// How long a member of a group waits for whoever put the group together, microseconds.
+/// The time for which a member of an atomic group waits for the group's coordinator, in
+/// microseconds.
 const GROUP_HELD_MICROS: u64 = 10_000_000;
 
-/// The number of a message is that of the journal row of its cause, and so many bits for its place.
+/// The number of low bits of an outbox message number that hold the message's index within its
+/// journal row. The remaining bits are the sequence number of that row.
 const MESSAGES_BITS: u32 = 10;
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
     let served_from = evidence.healed_at.saturating_add(evidence.bounds.service_micros);
-    let held = held(evidence);
+    let held = possibly_locked_entities(evidence);
     for operation in &evidence.history {
         let is_held = held.contains(&operation.entity) || !operation.others.is_empty();
         let held_until = evidence.healed_at.saturating_add(GROUP_HELD_MICROS);
@@ -40,15 +42,16 @@ pub fn check(evidence: &Evidence) -> Findings {
     if evidence.ended_at >= drained_from {
         check_drained(&mut judge, evidence);
     } else if waits {
-        judge.skip("the run ended before outboxes and timers had their time");
+        judge.skip("the run ended before outboxes and timers were due to drain");
     }
     judge.done()
 }
 
-/// Members of groups from before all healed whose end nobody heard of: whoever died in the middle
-/// of one may have left them held for a while. A later group that needs one of them holds its other
-/// members meanwhile, and whoever else asks any of them waits too.
-fn held(evidence: &Evidence) -> BTreeSet<&EntityId> {
+/// Returns the entities that may still be locked by an atomic group that started before healing and
+/// has an unknown outcome, since a coordinator that crashed can leave its members locked for a
+/// while. A later group that needs a locked entity locks its other members while it waits, which
+/// delays their callers too.
+fn possibly_locked_entities(evidence: &Evidence) -> BTreeSet<&EntityId> {
     let groups = evidence.history.iter().filter(|one| !one.others.is_empty());
     let mut groups: Vec<&Operation> = groups.collect();
     groups.sort_by_key(|one| one.invoked_at);
@@ -86,14 +89,16 @@ fn check_operation(
                 Outcome::Refused { code, is_judged: false } => code.as_str(),
                 Outcome::Unknown => "an unknown outcome",
             };
-            let detail = format!("{} got {refusal} though all was well", operation.label());
+            let detail =
+                format!("{} got {refusal} although no fault was active", operation.label());
             judge.violate(INVARIANT, at, detail);
         }
         Some(_) | None => {}
     }
 }
 
-/// Whether a message was written so shortly before the end that it may still be on its way.
+/// Returns whether a message was written so close to the end of the run that it may still be in
+/// flight.
 fn is_new(evidence: &Evidence, sender: &EntityId, message: u64) -> bool {
     let cause = keys::journal(entity_ref(sender), message >> MESSAGES_BITS);
     let new_from = evidence.ended_at.saturating_sub(evidence.bounds.command_micros);
@@ -121,14 +126,16 @@ fn check_drained(judge: &mut PropertyFindings, evidence: &Evidence) {
     };
     let left = evidence.durable.timers.iter().filter(|timer| is_gone(timer.shard)).count();
     if left > 0 {
-        let detail = format!("{left} timers stayed with shards that are no more");
+        let detail = format!("{left} timers remain in removed shards");
         judge.violate(INVARIANT, evidence.ended_at, detail);
     }
     let mut set = BTreeSet::new();
     for timer in &evidence.durable.timers {
         if !set.insert((&timer.entity, &timer.name)) {
             let hash = timer.entity.hash;
-            let detail = format!("{hash:016x} has more than one timer of a name: one was moved");
+            let detail = format!(
+                "{hash:016x} has more than one timer with the same name after rescheduling"
+            );
             judge.violate(INVARIANT, evidence.ended_at, detail);
         }
     }
@@ -147,7 +154,7 @@ mod tests {
     use schema_types::error_code::ErrorCode;
 
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     fn late(run: &mut Evidence) -> &mut Operation {
         let from = run.healed_at + run.bounds.service_micros;
@@ -155,25 +162,25 @@ mod tests {
     }
 
     #[test]
-    fn clients_that_wait_or_are_turned_away_are_found_live_1() {
-        silent(check(&right_run()));
-        let mut run = right_run();
+    fn stalled_or_rejected_clients_are_found_live_1() {
+        assert_no_violations(check(&valid_run()));
+        let mut run = valid_run();
         late(&mut run).completed_at = None;
         expect_violation(&check(&run), INVARIANT, "was never answered");
-        let mut run = right_run();
+        let mut run = valid_run();
         late(&mut run).completed_at = Some(u64::MAX);
         expect_violation(&check(&run), INVARIANT, "took");
-        let mut run = right_run();
+        let mut run = valid_run();
         late(&mut run).outcome = Outcome::Refused { code: ErrorCode::Overloaded, is_judged: false };
         expect_violation(&check(&run), INVARIANT, "got MED-NODE-001");
-        let mut run = right_run();
+        let mut run = valid_run();
         late(&mut run).outcome = Outcome::Unknown;
         expect_violation(&check(&run), INVARIANT, "got an unknown outcome");
     }
 
     #[test]
-    fn what_stays_behind_is_found() {
-        let mut run = right_run();
+    fn undrained_work_is_found() {
+        let mut run = valid_run();
         let entity = run.durable.journals.keys().next().unwrap().clone();
         run.durable.outbox.push((entity.clone(), 7 << MESSAGES_BITS));
         expect_violation(&check(&run), INVARIANT, "was not delivered");
@@ -181,23 +188,23 @@ mod tests {
         cause.durable_at = run.ended_at;
         cause.written.appended = vec![keys::journal(entity_ref(&entity), 7)];
         run.commits.push(cause);
-        silent(check(&run));
-        let mut run = right_run();
+        assert_no_violations(check(&run));
+        let mut run = valid_run();
         let entity = EntityOwned { hash: 1, tenant: "t".into(), kind: 1, key: "k".into() };
         let due_unix_micros = run.ended_wall.unix_micros();
         run.durable.timers = vec![TimerKey { shard: 1, due_unix_micros, entity, name: "a".into() }];
-        silent(check(&run));
+        assert_no_violations(check(&run));
         run.durable.timers[0].due_unix_micros = 0;
         expect_violation(&check(&run), INVARIANT, "did not fire");
-        let mut run = right_run();
+        let mut run = valid_run();
         let places = run.samples.iter_mut().flat_map(|sample| &mut sample.nodes);
         places.flat_map(|node| node.view.values_mut()).for_each(|place| place.is_open = false);
         expect_violation(&check(&run), INVARIANT, "in hand-off");
     }
 
     #[test]
-    fn a_timer_that_was_moved_and_stayed_is_found() {
-        let mut run = right_run();
+    fn timer_left_behind_by_rescheduling_is_found() {
+        let mut run = valid_run();
         let mut moved = run.durable.timers[0].clone();
         moved.due_unix_micros += 1;
         run.durable.timers.push(moved);
@@ -205,10 +212,10 @@ mod tests {
     }
 
     #[test]
-    fn timers_of_shards_that_are_no_more_are_found() {
-        let mut run = right_run();
+    fn timers_of_removed_shards_are_found() {
+        let mut run = valid_run();
         let shard = run.durable.timers[0].shard;
         run.durable.owners.get_mut(&ShardId(shard)).unwrap().1.clear();
-        expect_violation(&check(&run), INVARIANT, "stayed with shards that are no more");
+        expect_violation(&check(&run), INVARIANT, "remain in removed shards");
     }
 }

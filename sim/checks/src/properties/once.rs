@@ -1,5 +1,6 @@
-//! Every command has at most one effect (ONCE-1): one row in the journal of its entity, one audit
-//! record that it was done; none when it was refused; and every retry is answered alike.
+//! Every command takes effect at most once (ONCE-1), with one row in its entity's journal and one
+//! audit record of success. A rejected command has no effect, and every retry receives the same
+//! response.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,24 +16,24 @@ use crate::history::{
 
 /// The property's name.
 pub const NAME: &str = "exactly-once";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "ONCE-1";
 
-/// What is wrong with the number of effects of one command.
+/// The ways in which a command's number of effects can be wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EffectFault {
-    /// It was acknowledged and has none.
+    /// The command was acknowledged but has no effect.
     Lost,
-    /// It has more than one.
+    /// The command has more than one effect.
     Repeated,
-    /// It was refused and has one.
+    /// The command was rejected but has an effect.
     Unwanted,
 }
 
-/// Judges how many effects a command has, given what its client knows (ACK-1, ONCE-1). Shared with
-/// whoever counts effects by other means than the journal.
+/// Checks a command's number of effects against the outcome that its client observed (ACK-1,
+/// ONCE-1). Also used by callers that count effects without the journal.
 #[must_use]
-pub const fn judge_count(certainty: Certainty, effects: u64) -> Option<EffectFault> {
+pub const fn check_effect_count(certainty: Certainty, effects: u64) -> Option<EffectFault> {
     match (certainty, effects) {
         (Certainty::Acknowledged, 0) => Some(EffectFault::Lost),
         (Certainty::Refused, 1) => Some(EffectFault::Unwanted),
@@ -45,7 +46,7 @@ pub const fn judge_count(certainty: Certainty, effects: u64) -> Option<EffectFau
     }
 }
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -60,7 +61,7 @@ pub fn check(evidence: &Evidence) -> Findings {
             let rows = evidence.durable.rows_of(key).count();
             let records = done.get(&key).copied().unwrap_or(0);
             let effects = u64::try_from(rows).unwrap_or(u64::MAX).max(records);
-            match judge_count(command.certainty(), effects) {
+            match check_effect_count(command.certainty(), effects) {
                 Some(EffectFault::Repeated) => {
                     let detail = format!("{} took effect {effects} times", label(key));
                     judge.violate(INVARIANT, command.invoked_at(), detail);
@@ -69,22 +70,26 @@ pub fn check(evidence: &Evidence) -> Findings {
                     let detail = format!("{} was refused and took effect", label(key));
                     judge.violate(INVARIANT, command.invoked_at(), detail);
                 }
-                // What is lost is another property's finding.
+                // Lost commands are reported by another property.
                 Some(EffectFault::Lost) | None => {}
             }
-            check_answers(&mut judge, key, &command.attempts);
+            check_retry_responses(&mut judge, key, &command.attempts);
         }
     }
     check_internal(&mut judge, evidence, &done);
     judge.done()
 }
 
-fn check_answers(judge: &mut PropertyFindings, key: CommandKey<'_>, attempts: &[&Operation]) {
+fn check_retry_responses(
+    judge: &mut PropertyFindings,
+    key: CommandKey<'_>,
+    attempts: &[&Operation],
+) {
     let says_reused = |attempt: &&&Operation| {
         let code = ErrorCode::CommandIdReused;
         matches!(&attempt.outcome, Outcome::Refused { code: said, .. } if *said == code)
     };
-    if attempts.iter().any(|attempt| says_reused(&attempt)) && says_the_same(attempts) {
+    if attempts.iter().any(|attempt| says_reused(&attempt)) && has_identical_attempts(attempts) {
         let detail = format!("a retry of {} counts as another command", label(key));
         judge.violate(INVARIANT, attempts.first().and_then(|one| one.completed_at), detail);
     }
@@ -94,18 +99,19 @@ fn check_answers(judge: &mut PropertyFindings, key: CommandKey<'_>, attempts: &[
         let detail = format!("retries of {} were answered differently", label(key));
         judge.violate(INVARIANT, attempts.first().and_then(|one| one.completed_at), detail);
     }
-    // Of two at once neither may know of the other.
+    // Two concurrent attempts may both be reported as first executions, so only attempts sent after
+    // one had completed count as violations.
     let is_anew = |one: &&&Operation| one.reply().is_some_and(|reply| !reply.is_repeated);
     let first_end = attempts.iter().filter(is_anew).filter_map(|one| one.completed_at).min();
     let later = attempts.iter().filter(is_anew).filter(|one| Some(one.invoked_at) > first_end);
     if first_end.is_some() && later.count() > 0 {
-        let detail = format!("{} was done anew after it was done", label(key));
+        let detail = format!("{} was executed again after it had completed", label(key));
         judge.violate(INVARIANT, attempts.first().and_then(|one| one.completed_at), detail);
     }
 }
 
-/// Whether all attempts are known to ask for the same.
-fn says_the_same(attempts: &[&Operation]) -> bool {
+/// Returns whether all attempts are known to have identical content.
+fn has_identical_attempts(attempts: &[&Operation]) -> bool {
     let is_told = |kind: &OperationKind| {
         matches!(kind, OperationKind::Observe(_) | OperationKind::Move { .. })
     };
@@ -114,12 +120,14 @@ fn says_the_same(attempts: &[&Operation]) -> bool {
     })
 }
 
-/// Whether the product gives itself commands under this name: messages and timers.
+/// Returns whether the source is one that the product uses for its own commands: outbox messages
+/// and timers.
 fn is_internal(source: &SourceId) -> bool {
     source.as_str() == "timer" || source.as_str().starts_with("outbox:")
 }
 
-/// Commands of the product itself have no history, but rows and records.
+/// Checks the product's own commands, which have journal rows and audit records but no history
+/// entries.
 fn check_internal(
     judge: &mut PropertyFindings,
     evidence: &Evidence,
@@ -147,10 +155,10 @@ mod tests {
 
     use super::*;
     use crate::history::ClientReply;
-    use crate::testing::{expect_violation, right_run, silent, some_change};
+    use crate::testing::{assert_no_violations, expect_violation, some_change, valid_run};
 
     #[test]
-    fn counts_are_judged() {
+    fn effect_counts_are_checked() {
         use Certainty::{Acknowledged, Refused, Unknown};
         let cases = [
             (Acknowledged, 0, Some(EffectFault::Lost)),
@@ -163,14 +171,14 @@ mod tests {
             (Refused, 1, Some(EffectFault::Unwanted)),
         ];
         for (certainty, effects, expected) in cases {
-            assert_eq!(judge_count(certainty, effects), expected, "{certainty:?} {effects}");
+            assert_eq!(check_effect_count(certainty, effects), expected, "{certainty:?} {effects}");
         }
     }
 
     #[test]
     fn a_second_row_is_found_once_1() {
-        let mut run = right_run();
-        silent(check(&run));
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         let key = some_change(&run);
         let rows = run.durable.journals.get_mut(&key.0).unwrap();
         let again = rows.iter().find(|row| row.command_id == key.2).unwrap().clone();
@@ -180,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_refused_command_with_an_effect_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let key = some_change(&run);
         for one in run.history.iter_mut().filter(|one| one.command_id == key.2) {
             one.outcome = Outcome::Refused { code: ErrorCode::Overloaded, is_judged: false };
@@ -189,12 +197,12 @@ mod tests {
         for one in run.history.iter_mut().filter(|one| one.command_id == key.2) {
             one.outcome = Outcome::Unknown;
         }
-        silent(check(&run));
+        assert_no_violations(check(&run));
     }
 
     #[test]
-    fn different_answers_are_found() {
-        let mut run = right_run();
+    fn differing_retry_responses_are_found() {
+        let mut run = valid_run();
         let key = some_change(&run);
         let first = run.history.iter_mut().find(|one| one.command_id == key.2).unwrap();
         let reply = |text: &[u8]| ClientReply {
@@ -206,7 +214,7 @@ mod tests {
         let mut second = first.clone();
         second.outcome = Outcome::Done(reply(b"one"));
         run.history.push(second.clone());
-        silent(check(&run));
+        assert_no_violations(check(&run));
         second.outcome = Outcome::Done(reply(b"other"));
         run.history.push(second);
         expect_violation(&check(&run), INVARIANT, "answered differently");
@@ -214,7 +222,7 @@ mod tests {
 
     #[test]
     fn a_notice_that_is_delivered_twice_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let rows = run.durable.journals.values_mut();
         let mut rows = rows.filter(|rows| rows[0].source.as_str().starts_with("outbox:"));
         let rows = rows.next().unwrap();
@@ -224,7 +232,7 @@ mod tests {
 
     #[test]
     fn a_retry_that_counts_as_another_command_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let key = some_change(&run);
         let mut again = run.history.iter().find(|one| one.command_id == key.2).unwrap().clone();
         again.outcome = Outcome::Refused { code: ErrorCode::CommandIdReused, is_judged: true };
@@ -234,7 +242,7 @@ mod tests {
 
     #[test]
     fn a_message_that_was_done_twice_is_found_by_its_records() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let logs = run.durable.audit.values_mut();
         let mut found = logs.filter_map(|log| {
             let records = &mut log.records;

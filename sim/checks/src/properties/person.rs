@@ -1,20 +1,21 @@
-//! What a record says of the person is what was said last, not what arrived last (PAT-6).
+//! A record's demographics come from the update with the latest source timestamp, not the one that
+//! arrived last (PAT-6).
 
 use actors_core::Entity;
 use actors_patient::Patient;
 use schema_types::patient::{FieldUpdate, PatientEvent, PatientState};
 use schema_types::time::Timestamp;
 
-use crate::durable::JournalRow;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
+use crate::stored_rows::JournalRow;
 
 /// The property's name.
 pub const NAME: &str = "last-word-on-the-person";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "PAT-6";
 
-/// Checks it, by the telephone number.
+/// Checks the property, using the telephone number.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -23,15 +24,16 @@ pub fn check(evidence: &Evidence) -> Findings {
         let events = rows.iter().flat_map(JournalRow::patient_events);
         events.for_each(|event| Patient::evolve(&mut state, event));
         let shown = state.demographics.phone.value.as_ref().map(|phone| phone.expose());
-        if last_word(rows).is_some_and(|said| said != shown) {
-            judge.violate(INVARIANT, None, format!("{patient:?} shows an earlier word"));
+        if latest_phone(rows).is_some_and(|said| said != shown) {
+            judge.violate(INVARIANT, None, format!("{patient:?} has an outdated telephone number"));
         }
     }
     judge.done()
 }
 
-/// What was said last, which may be that there is none; nothing when nobody said anything.
-fn last_word(rows: &[JournalRow]) -> Option<Option<&String>> {
+/// Returns the telephone number from the latest update: `Some(None)` if it was cleared, or `None`
+/// if no update specified it.
+fn latest_phone(rows: &[JournalRow]) -> Option<Option<&String>> {
     let mut last: Option<(Timestamp, Option<&String>)> = None;
     for event in rows.iter().flat_map(JournalRow::patient_events) {
         let PatientEvent::DemographicsStated { patch, stated_at, .. } = event else { continue };
@@ -50,11 +52,11 @@ mod tests {
     use schema_types::phi::Phi;
 
     use super::*;
-    use crate::testing::{patient_events_mut, right_run, silent};
+    use crate::testing::{assert_no_violations, patient_events_mut, valid_run};
 
     #[test]
-    fn the_last_word_counts_whenever_it_came() {
-        let mut run = right_run();
+    fn latest_update_wins_regardless_of_arrival_order() {
+        let mut run = valid_run();
         let mut stated = 0;
         for event in patient_events_mut(&mut run) {
             if let PatientEvent::DemographicsStated { patch, stated_at, .. } = event {
@@ -64,10 +66,10 @@ mod tests {
             }
         }
         assert!(stated > 0);
-        silent(check(&run));
-        // The first one in the journals was said last.
+        assert_no_violations(check(&run));
+        // The first update in the journals has the latest source timestamp.
         let words: Vec<_> =
-            run.durable.patients().filter_map(|(_, rows)| last_word(rows).flatten()).collect();
+            run.durable.patients().filter_map(|(_, rows)| latest_phone(rows).flatten()).collect();
         assert!(words.iter().any(|word| *word == "1"), "{words:?}");
     }
 }

@@ -1,8 +1,8 @@
-//! Patient data stay where they belong (PHI-1): strings that are patient data and occur nowhere
-//! else are in no trace, no log, no error text and no metric. Letters are compared without case.
+//! Patient data does not leak (PHI-1). Canary strings that occur only in patient data must not
+//! appear in any trace, log, error message or metric. The comparison is case-insensitive.
 //!
-//! One pass over each text for all canaries: four bytes are looked up in a small table of those
-//! with which a canary begins, and only then compared.
+//! Each text is scanned once for all canaries. Every four-byte window is looked up in a small table
+//! of canary prefixes, and a full comparison follows only on a hit.
 
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
@@ -10,10 +10,10 @@ use crate::limits::CANARY_BYTES_MIN;
 
 /// The property's name.
 pub const NAME: &str = "no-patient-data";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "PHI-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -30,7 +30,7 @@ pub fn check(evidence: &Evidence) -> Findings {
     }
     let net = CanarySearch::of(&canaries);
     for collected in &evidence.texts {
-        for (number, place) in net.catch(collected.text.as_bytes()) {
+        for (number, place) in net.find_canaries(collected.text.as_bytes()) {
             let origin = &collected.origin;
             let detail = format!("canary {number} is in {origin} at byte {place}");
             judge.violate(INVARIANT, None, detail);
@@ -39,17 +39,17 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-const BEGIN_BYTES: usize = 4;
+const PREFIX_BYTES: usize = 4;
 const SLOTS: usize = 1 << 12;
 
 struct CanarySearch<'a> {
     canaries: &'a [(usize, &'a [u8])],
-    /// Whether a canary begins so, by a hash of its first bytes.
+    /// Whether any canary has a given prefix, indexed by the prefix hash.
     begins: Vec<bool>,
 }
 
-/// A hash of the first bytes, letters without case.
-fn slot(begin: [u8; BEGIN_BYTES]) -> usize {
+/// Returns the case-insensitive hash of a prefix.
+fn slot(begin: [u8; PREFIX_BYTES]) -> usize {
     let word = u32::from_le_bytes(begin) | 0x2020_2020;
     let mixed = word.wrapping_mul(0x9E37_79B1) >> 20;
     usize::try_from(mixed).unwrap_or(0) % SLOTS
@@ -59,21 +59,21 @@ impl<'a> CanarySearch<'a> {
     fn of(canaries: &'a [(usize, &'a [u8])]) -> Self {
         let mut begins = vec![false; SLOTS];
         for (_, canary) in canaries {
-            if let Some(begin) = canary.first_chunk::<BEGIN_BYTES>() {
+            if let Some(begin) = canary.first_chunk::<PREFIX_BYTES>() {
                 begins[slot(*begin)] = true;
             }
         }
         Self { canaries, begins }
     }
 
-    /// Which canaries are in a text, and where.
-    fn catch(&self, text: &[u8]) -> Vec<(usize, usize)> {
+    /// Returns the number and byte offset of each canary found in a text.
+    fn find_canaries(&self, text: &[u8]) -> Vec<(usize, usize)> {
         let mut caught = Vec::new();
         if self.canaries.is_empty() {
             return caught;
         }
-        for (place, window) in text.windows(BEGIN_BYTES).enumerate() {
-            let Some(begin) = window.first_chunk::<BEGIN_BYTES>() else { continue };
+        for (place, window) in text.windows(PREFIX_BYTES).enumerate() {
+            let Some(begin) = window.first_chunk::<PREFIX_BYTES>() else { continue };
             if self.begins[slot(*begin)] {
                 self.compare(&text[place..], place, &mut caught);
             }
@@ -98,13 +98,13 @@ mod tests {
 
     use super::*;
     use crate::evidence::CollectedText;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
-    fn canaries_are_found_and_not_repeated_phi_1() {
-        let mut run = right_run();
+    fn canaries_are_found_but_not_printed_phi_1() {
+        let mut run = valid_run();
         assert!(!run.canaries.is_empty() && !run.texts.is_empty());
-        silent(check(&run));
+        assert_no_violations(check(&run));
         let secret = run.canaries[0].expose().to_uppercase();
         let text = format!("patient {secret} was admitted");
         run.texts.push(CollectedText { origin: "log of n1".to_owned(), text });
@@ -121,12 +121,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn finds_what_a_plain_search_finds(
+        fn search_agrees_with_a_naive_search(
             text in "[abAB]{0,60}", canaries in proptest::collection::vec("[ab]{6,8}", 1..4)
         ) {
             let numbered: Vec<(usize, &[u8])> =
                 canaries.iter().map(|canary| canary.as_bytes()).enumerate().collect();
-            let caught = CanarySearch::of(&numbered).catch(text.as_bytes());
+            let caught = CanarySearch::of(&numbered).find_canaries(text.as_bytes());
             let lower = text.to_lowercase();
             for (number, canary) in canaries.iter().enumerate() {
                 let is_caught = caught.iter().any(|(which, _)| *which == number);

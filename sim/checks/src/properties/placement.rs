@@ -1,6 +1,6 @@
-//! Placement converges and then rests (LIVE-1, OWN-1): from a bound after healing on, every shard
-//! has one owner that has it open, all views agree with it, no node has many more shards than
-//! another, and for a while nothing moves.
+//! Shard placement converges and then stays stable (LIVE-1, OWN-1). Within a bound after healing,
+//! every shard is open on exactly one owner, all views agree, shards are evenly spread across
+//! nodes, and no shard moves for a set period.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +12,13 @@ use crate::findings::{Findings, PropertyFindings};
 
 /// The property's name.
 pub const NAME: &str = "placement-converges";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "LIVE-1";
 
-/// Within so many samples a move is over.
+/// The number of samples within which a move completes.
 const MOVE_SAMPLES: usize = 2;
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -38,16 +38,20 @@ pub fn check(evidence: &Evidence) -> Findings {
         last = Some(sample);
     }
     if moved.len() > evidence.bounds.moves_max {
-        judge.violate(INVARIANT, until, format!("{} shards moved at rest", moved.len()));
+        judge.violate(
+            INVARIANT,
+            until,
+            format!("{} shards moved during the stable period", moved.len()),
+        );
     }
     let reaches_end = last.is_some_and(|sample| sample.at >= until);
     if !evidence.samples.is_empty() && !reaches_end {
-        judge.skip("the run ended before the time of rest was over");
+        judge.skip("the run ended before the end of the stable period");
     }
     judge.done()
 }
 
-/// Whether a move that may be is under way in a sample.
+/// Returns whether a permitted move is in progress in a sample.
 fn is_moving(evidence: &Evidence, settled: &[&ClusterSample], place: usize) -> bool {
     let before = place.saturating_sub(MOVE_SAMPLES);
     let after = (place + MOVE_SAMPLES).min(settled.len() - 1);
@@ -55,8 +59,8 @@ fn is_moving(evidence: &Evidence, settled: &[&ClusterSample], place: usize) -> b
     (1..=evidence.bounds.moves_max).contains(&moved)
 }
 
-/// The nodes that must agree.
-fn counted<'a>(
+/// Returns the nodes that must agree.
+fn surviving_nodes<'a>(
     evidence: &'a Evidence,
     sample: &'a ClusterSample,
 ) -> impl Iterator<Item = &'a NodeSample> {
@@ -65,23 +69,23 @@ fn counted<'a>(
 
 fn check_sample(judge: &mut PropertyFindings, evidence: &Evidence, sample: &ClusterSample) {
     let at = sample.at;
-    let seen = counted(evidence, sample).count();
+    let seen = surviving_nodes(evidence, sample).count();
     if seen < evidence.counting.len() {
         let missing = evidence.counting.len() - seen;
         judge.violate(INVARIANT, at, format!("{missing} nodes did not come back"));
     }
-    let Some(first) = counted(evidence, sample).next() else { return };
-    for node in counted(evidence, sample) {
+    let Some(first) = surviving_nodes(evidence, sample).next() else { return };
+    for node in surviving_nodes(evidence, sample) {
         if node.view != first.view {
             let detail = format!("{} and {} see different placements", first.node, node.node);
             judge.violate(INVARIANT, at, detail);
         }
     }
     for (shard, place) in &first.view {
-        check_shard(judge, sample, (*shard, place));
+        check_shard(judge, sample, *shard, place);
     }
     let held: BTreeMap<NodeId, usize> =
-        counted(evidence, sample).map(|node| (node.node, node.owned.len())).collect();
+        surviving_nodes(evidence, sample).map(|node| (node.node, node.owned.len())).collect();
     let most = held.values().max().copied().unwrap_or(0);
     let least = held.values().min().copied().unwrap_or(0);
     if most - least > evidence.bounds.spread_max {
@@ -96,14 +100,15 @@ fn check_sample(judge: &mut PropertyFindings, evidence: &Evidence, sample: &Clus
 fn check_shard(
     judge: &mut PropertyFindings,
     sample: &ClusterSample,
-    (shard, place): (ShardId, &ShardView),
+    shard: ShardId,
+    place: &ShardView,
 ) {
     let number = shard.0;
     if !place.is_open || place.owner.is_none() {
         judge.violate(INVARIANT, sample.at, format!("shard {number} is not open"));
         return;
     }
-    // Whoever believes to own it counts, also a node that is to stay broken.
+    // Count every node that believes it owns the shard, including permanently failed nodes.
     let owners = sample.nodes.iter().filter(|node| node.owned.contains_key(&shard));
     let owners: Vec<NodeId> = owners.map(|node| node.node).collect();
     if owners.len() != 1 {
@@ -118,14 +123,14 @@ fn check_shard(
     }
 }
 
-/// The shards that a node has in an epoch in which it did not have them before.
+/// Returns the shards that a node owns in a new epoch compared with the earlier sample.
 fn moves<'a>(
     evidence: &'a Evidence,
     before: &'a ClusterSample,
     after: &'a ClusterSample,
 ) -> impl Iterator<Item = (ShardId, Epoch)> + 'a {
-    counted(evidence, after).flat_map(move |node| {
-        let earlier = counted(evidence, before).find(|one| one.node == node.node);
+    surviving_nodes(evidence, after).flat_map(move |node| {
+        let earlier = surviving_nodes(evidence, before).find(|one| one.node == node.node);
         let owned = node.owned.iter().map(|(shard, epoch)| (*shard, *epoch));
         owned.filter(move |(shard, epoch)| {
             earlier.is_some_and(|earlier| earlier.owned.get(shard) != Some(epoch))
@@ -136,12 +141,12 @@ fn moves<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     type Spoil = fn(&mut ClusterSample);
 
     fn spoiled(spoil: impl Fn(&mut ClusterSample)) -> Findings {
-        let mut run = right_run();
+        let mut run = valid_run();
         let settled = run.samples.iter_mut().find(|sample| sample.at > 40_000_000);
         spoil(settled.unwrap());
         check(&run)
@@ -149,7 +154,7 @@ mod tests {
 
     #[test]
     fn a_cluster_that_does_not_converge_is_found_live_1() {
-        silent(spoiled(|_| {}));
+        assert_no_violations(spoiled(|_| {}));
         let cases: [(&str, &str, Spoil); 6] = [
             ("did not come back", INVARIANT, |sample| {
                 sample.nodes.pop();
@@ -179,10 +184,10 @@ mod tests {
         }
     }
 
-    /// A shard goes from one node to another, and in the middle nobody has it.
+    /// A shard moves between nodes and briefly has no owner.
     #[test]
-    fn a_move_that_may_be_is_no_fault_while_it_lasts() {
-        let mut run = right_run();
+    fn permitted_move_in_progress_is_not_a_violation() {
+        let mut run = valid_run();
         let from = run.samples.iter().position(|sample| sample.at > 40_000_000).unwrap();
         let (shard, epoch) = run.samples[from].nodes[0].owned.pop_first().unwrap();
         for sample in &mut run.samples[from + 1..] {
@@ -195,11 +200,11 @@ mod tests {
         }
         assert!(!check(&run).violations.is_empty(), "nothing was to move");
         (run.bounds.moves_max, run.bounds.spread_max) = (1, 2);
-        silent(check(&run));
+        assert_no_violations(check(&run));
     }
 
     #[test]
-    fn a_cluster_that_does_not_rest_is_found() {
+    fn unstable_placement_is_found() {
         let findings = spoiled(|sample| {
             sample.nodes[0].owned.values_mut().for_each(|epoch| *epoch = Epoch(epoch.0 + 1));
         });
@@ -207,8 +212,8 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_ends_too_soon_says_so() {
-        let mut run = right_run();
+    fn run_that_ends_too_soon_is_reported_as_unchecked() {
+        let mut run = valid_run();
         run.samples.truncate(1);
         assert_eq!(check(&run).unchecked.len(), 1);
     }

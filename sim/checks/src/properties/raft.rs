@@ -1,7 +1,8 @@
-//! Consensus is safe (OWN-1), white-box from samples (Ongaro 2014, figure 3.2): one vote a term,
-//! equal states at equal indexes, nothing applied that is not committed; commits never go back in
-//! one run of a node, and terms never do, over restarts too. openraft tells leaders by term and id,
-//! and lets a greater id take a term over: within one, leaders follow each other in that order.
+//! Raft safety (OWN-1), checked white-box from samples (Ongaro 2014, figure 3.2): one vote per
+//! term, equal states at equal indexes, and no uncommitted entry applied. The commit index never
+//! decreases within a node incarnation, and the term never decreases, even across restarts.
+//! openraft identifies a leader by term and node id and lets a greater id take over a term, so
+//! within a term the leaders must have ascending ids.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,29 +14,29 @@ use crate::history::Micros;
 
 /// The property's name.
 pub const NAME: &str = "raft-safety";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "OWN-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
     let mut seen = RaftHistory::default();
     let mut last_at = 0;
     for sample in &evidence.samples {
-        seen.forget_wiped(evidence, (last_at, sample.at));
-        seen.take(&mut judge, sample);
+        seen.forget_wiped(evidence, last_at, sample.at);
+        seen.check_sample(&mut judge, sample);
         last_at = sample.at;
     }
     judge.done()
 }
 
-/// A node when it was last looked at.
+/// A node's state in its most recent sample.
 struct LastSample {
     incarnation: u64,
     raft: RaftSample,
-    /// Whether its term was the same one look earlier. A new one is seen before it is on the disk,
-    /// and nobody is told of it until then.
+    /// Whether the term was the same in the previous sample. A new term can be sampled before it is
+    /// on disk, and is not sent to other nodes until then.
     is_kept: bool,
 }
 
@@ -45,13 +46,14 @@ struct RaftHistory {
     votes: BTreeMap<(NodeId, u64), NodeId>,
     applied: BTreeMap<u64, [u8; 32]>,
     last: BTreeMap<NodeId, LastSample>,
-    /// The most that voted at any time.
+    /// The largest number of voters seen so far.
     voters: usize,
 }
 
 impl RaftHistory {
-    /// A node that lost its disk starts over; its votes are lost, as a replaced node's are.
-    fn forget_wiped(&mut self, evidence: &Evidence, (from, to): (Micros, Micros)) {
+    /// Resets the history of nodes that lost their disk. Their votes are lost, like those of a
+    /// replaced node.
+    fn forget_wiped(&mut self, evidence: &Evidence, from: Micros, to: Micros) {
         for fault in evidence.faults.iter().filter(|fault| fault.wipes_disk) {
             if (from..=to).contains(&fault.from) {
                 self.last.retain(|node, _| !fault.concerns(*node));
@@ -60,12 +62,12 @@ impl RaftHistory {
         }
     }
 
-    fn take(&mut self, judge: &mut PropertyFindings, sample: &ClusterSample) {
+    fn check_sample(&mut self, judge: &mut PropertyFindings, sample: &ClusterSample) {
         for node in &sample.nodes {
             let Some(raft) = &node.raft else { continue };
             self.check_term(judge, sample.at, node.node, raft);
             self.check_applied(judge, sample.at, node.node, raft);
-            self.check_order(judge, sample.at, (node, raft));
+            self.check_order(judge, sample.at, node, raft);
             self.check_voters(judge, sample.at, raft);
             let is_kept = self.last.get(&node.node).is_some_and(|last| {
                 (last.incarnation, last.raft.term) == (node.incarnation, raft.term)
@@ -100,7 +102,8 @@ impl RaftHistory {
         }
     }
 
-    /// Who is down for a while keeps his vote: without it one more loss would end the cluster.
+    /// Checks that a temporarily unavailable node remains a voter. Otherwise one more failure would
+    /// stop the cluster.
     fn check_voters(&mut self, judge: &mut PropertyFindings, at: Micros, raft: &RaftSample) {
         if !raft.is_leader || raft.voters == 0 {
             return;
@@ -135,7 +138,8 @@ impl RaftHistory {
         &self,
         judge: &mut PropertyFindings,
         at: Micros,
-        (sample, raft): (&NodeSample, &RaftSample),
+        sample: &NodeSample,
+        raft: &RaftSample,
     ) {
         let node = sample.node;
         let Some(LastSample { incarnation, raft: before, is_kept }) = self.last.get(&node) else {
@@ -158,7 +162,7 @@ impl RaftHistory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, fault, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, fault, valid_run};
 
     fn raft(run: &mut Evidence, sample: usize, node: usize) -> &mut RaftSample {
         run.samples[sample].nodes[node].raft.as_mut().unwrap()
@@ -167,14 +171,14 @@ mod tests {
     type Spoil = fn(&mut Evidence);
 
     fn spoiled(spoil: impl Fn(&mut Evidence)) -> Findings {
-        let mut run = right_run();
+        let mut run = valid_run();
         spoil(&mut run);
         check(&run)
     }
 
     #[test]
-    fn what_raft_forbids_is_found_own_1() {
-        silent(spoiled(|_| {}));
+    fn raft_safety_violations_are_found_own_1() {
+        assert_no_violations(spoiled(|_| {}));
         let cases: [(&str, &str, Spoil); 6] = [
             ("leads term", INVARIANT, |run| {
                 raft(run, 0, 0).is_leader = false;
@@ -196,11 +200,11 @@ mod tests {
 
     #[test]
     fn a_greater_id_may_take_a_term_over() {
-        silent(spoiled(|run| raft(run, 1, 1).is_leader = true));
+        assert_no_violations(spoiled(|run| raft(run, 1, 1).is_leader = true));
     }
 
     #[test]
-    fn a_restart_may_lose_what_was_committed_but_no_term() {
+    fn restart_may_lose_the_commit_index_but_not_the_term() {
         let restart = |run: &mut Evidence| {
             for sample in &mut run.samples[2..] {
                 sample.nodes[1].incarnation += 1;
@@ -208,20 +212,20 @@ mod tests {
             let raft = raft(run, 2, 1);
             (raft.committed_index, raft.applied_index, raft.applied_digest) = (0, 0, None);
         };
-        silent(spoiled(restart));
+        assert_no_violations(spoiled(restart));
         let wiped = |run: &mut Evidence| {
             restart(run);
             raft(run, 2, 1).term = 0;
             raft(run, 2, 1).voted_for = None;
         };
         expect_violation(&spoiled(wiped), INVARIANT, "goes back from term");
-        // Its next term was not on the disk yet.
-        silent(spoiled(|run| {
+        // The node's new term had not been written to disk yet.
+        assert_no_violations(spoiled(|run| {
             restart(run);
             let raft = raft(run, 1, 1);
             (raft.term, raft.voted_for) = (9, None);
         }));
-        silent(spoiled(|run| {
+        assert_no_violations(spoiled(|run| {
             wiped(run);
             let at = run.samples[2].at;
             run.faults

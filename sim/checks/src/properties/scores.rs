@@ -1,6 +1,6 @@
-//! Scores are right (DET-1): after each command, the current results of NEWS2, qSOFA, SIRS and
-//! shock index are what an independent reference says of the values in the journal. So is every
-//! result that the command recorded on the way, at the instant for which it holds.
+//! Scores are correct (DET-1). After each command, the current NEWS2, qSOFA, SIRS and shock index
+//! results match an independent reference applied to the values in the journal. Every intermediate
+//! result that the command recorded must also match, as of its own time.
 
 use actors_core::Entity;
 use actors_patient::Patient;
@@ -8,18 +8,18 @@ use schema_types::ids::EntityId;
 use schema_types::patient::{PatientEvent, PatientState};
 use schema_types::score::ScoreResult;
 
-use crate::durable::JournalRow;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
-use crate::oracle::scores::{ExpectedScore, MODELS, expected, expected_at, is_known};
+use crate::oracle::scores::{ExpectedScore, MODELS, expected, expected_at, has_all_inputs};
 use crate::oracle::values::PatientValues;
+use crate::stored_rows::JournalRow;
 
 /// The property's name.
 pub const NAME: &str = "scores-right";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "DET-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -36,36 +36,36 @@ fn check_patient(judge: &mut PropertyFindings, patient: &EntityId, rows: &[Journ
     for row in rows {
         for event in row.patient_events() {
             Patient::evolve(&mut state, event);
-            values.take(event);
+            values.apply_event(event);
         }
-        if let Some(reason) = values.beyond() {
+        if let Some(reason) = values.unsupported_reason() {
             judge.skip(format!("a patient {reason}"));
             return;
         }
-        let place = (patient, row);
-        for result in recorded(row) {
-            if MODELS.contains(&result.model) && is_known(result.model, &values) {
+        for result in recorded_scores(row) {
+            if MODELS.contains(&result.model) && has_all_inputs(result.model, &values) {
                 let right = expected_at(result.model, &values, result.as_of);
-                compare(judge, place, Some(result), right);
+                compare(judge, patient, row, Some(result), right);
             }
         }
         if has_values(row) {
             right = MODELS.map(|model| expected(model, &values));
         }
-        let known = MODELS.into_iter().zip(right).filter(|(model, _)| is_known(*model, &values));
+        let known =
+            MODELS.into_iter().zip(right).filter(|(model, _)| has_all_inputs(*model, &values));
         for (model, right) in known {
-            compare(judge, place, state.scores.get(&model), right);
+            compare(judge, patient, row, state.scores.get(&model), right);
         }
     }
 }
 
-/// Whether the row changes what scores are made of.
+/// Returns whether the row changes any score input.
 pub(crate) fn has_values(row: &JournalRow) -> bool {
     let is_value = |event| matches!(event, &PatientEvent::ObservationRecorded { .. });
     row.patient_events().iter().any(is_value)
 }
 
-fn recorded(row: &JournalRow) -> impl Iterator<Item = &ScoreResult> {
+fn recorded_scores(row: &JournalRow) -> impl Iterator<Item = &ScoreResult> {
     let recorded = row.patient_events().iter().filter_map(|event| {
         let PatientEvent::ScoresRecorded { results } = event else { return None };
         Some(results)
@@ -75,7 +75,8 @@ fn recorded(row: &JournalRow) -> impl Iterator<Item = &ScoreResult> {
 
 fn compare(
     judge: &mut PropertyFindings,
-    (patient, row): (&EntityId, &JournalRow),
+    patient: &EntityId,
+    row: &JournalRow,
     found: Option<&ScoreResult>,
     right: Option<ExpectedScore>,
 ) {
@@ -101,12 +102,14 @@ mod tests {
     use schema_types::Decimal;
 
     use super::*;
-    use crate::testing::{expect_violation, patient_events_mut, right_run, silent, spoil_values};
+    use crate::testing::{
+        assert_no_violations, corrupt_values, expect_violation, patient_events_mut, valid_run,
+    };
 
     #[test]
-    fn another_score_is_found_det_1() {
-        let mut run = right_run();
-        silent(check(&run));
+    fn wrong_score_is_found_det_1() {
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         for event in patient_events_mut(&mut run) {
             if let PatientEvent::ScoresRecorded { results } = event {
                 results.iter_mut().for_each(|result| result.minimum += Decimal::ONE);
@@ -116,15 +119,15 @@ mod tests {
     }
 
     #[test]
-    fn a_score_of_other_values_is_found() {
-        let mut run = right_run();
-        spoil_values(&mut run, |value| *value = Decimal::from(23));
+    fn score_computed_from_other_values_is_found() {
+        let mut run = valid_run();
+        corrupt_values(&mut run, |value| *value = Decimal::from(23));
         expect_violation(&check(&run), INVARIANT, "should be");
     }
 
     #[test]
     fn a_missing_score_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         for event in patient_events_mut(&mut run) {
             if let PatientEvent::ScoresRecorded { results } = event {
                 results.clear();

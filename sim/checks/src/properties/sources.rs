@@ -1,15 +1,14 @@
-//! Whatever a journal says came with a message can be shown: the message is kept, byte for byte
-//! (AUD-1).
+//! Every source message that a journal references is archived, byte for byte (AUD-1).
 
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 
 /// The property's name.
 pub const NAME: &str = "sources-are-kept";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "AUD-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -18,7 +17,8 @@ pub fn check(evidence: &Evidence) -> Findings {
         let named = rows.iter().filter_map(|row| Some((row, row.message?)));
         for (row, _) in named.filter(|(_, message)| !durable.archived.contains(message)) {
             let (source, command_id) = (row.source.as_str(), row.command_id.as_str());
-            let detail = format!("{entity:?}: the message of {source}/{command_id} is not kept");
+            let detail =
+                format!("{entity:?}: the message of {source}/{command_id} is not archived");
             judge.violate(INVARIANT, None, detail);
         }
     }
@@ -30,16 +30,16 @@ mod tests {
     use schema_types::ids::MessageDigest;
 
     use super::*;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
-    fn a_message_that_is_gone_is_missed_aud_1() {
-        let mut run = right_run();
+    fn missing_source_message_is_found_aud_1() {
+        let mut run = valid_run();
         let digest = MessageDigest::of(b"MSH");
         run.durable.journals.values_mut().next().unwrap()[0].message = Some(digest);
         run.durable.archived.insert(digest);
-        silent(check(&run));
+        assert_no_violations(check(&run));
         run.durable.archived.clear();
-        expect_violation(&check(&run), INVARIANT, "is not kept");
+        expect_violation(&check(&run), INVARIANT, "is not archived");
     }
 }

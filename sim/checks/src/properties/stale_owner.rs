@@ -1,6 +1,6 @@
-//! A fenced owner stops (OWN-1): some time after another node claimed a shard, whoever had it
-//! before no longer believes to own it, unless it could not hear of it all that time. The fence
-//! keeps such a zombie harmless; this finds it all the same.
+//! A fenced owner gives up its shard (OWN-1). Within a bound after another node claims a shard, the
+//! previous owner no longer believes it owns it, unless it was isolated for that entire time.
+//! Fencing makes such a zombie owner harmless, but this property still detects it.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ use crate::history::Micros;
 
 /// The property's name.
 pub const NAME: &str = "fenced-owners-stop";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "OWN-1";
 
-/// Claims of each shard: epochs, and when they were durable.
+/// The claims of each shard: the epoch, and the time at which it became durable.
 type Claims = BTreeMap<ShardId, Vec<(Epoch, Micros)>>;
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -37,7 +37,7 @@ pub fn check(evidence: &Evidence) -> Findings {
     for sample in &evidence.samples {
         for node in &sample.nodes {
             let since = *begun.entry((node.node, node.incarnation)).or_insert(sample.at);
-            check_node(&mut judge, evidence, (node, sample.at, since), &claims);
+            check_node(&mut judge, evidence, node, sample.at, since, &claims);
         }
     }
     judge.done()
@@ -46,13 +46,15 @@ pub fn check(evidence: &Evidence) -> Findings {
 fn check_node(
     judge: &mut PropertyFindings,
     evidence: &Evidence,
-    (node, at, since): (&NodeSample, Micros, Micros),
+    node: &NodeSample,
+    at: Micros,
+    since: Micros,
     claims: &Claims,
 ) {
     for (shard, epoch) in &node.owned {
         let newer = claims.get(shard).into_iter().flatten().filter(|(newer, _)| newer > epoch);
         let Some(fenced_at) = newer.map(|(_, at)| *at).min() else { continue };
-        let Some(hears_since) = hears_since(evidence, node.node, at) else { continue };
+        let Some(hears_since) = connected_since(evidence, node.node, at) else { continue };
         let known_from = fenced_at.max(hears_since).max(since);
         if at.saturating_sub(known_from) > evidence.bounds.stale_owner_micros {
             let (node, shard) = (node.node, shard.0);
@@ -62,8 +64,9 @@ fn check_node(
     }
 }
 
-/// Since when the node has been connected to the others without a break; `None` if it is not.
-fn hears_since(evidence: &Evidence, node: NodeId, at: Micros) -> Option<Micros> {
+/// Returns the time since which the node has been continuously connected to the others, or `None`
+/// if it is not connected.
+fn connected_since(evidence: &Evidence, node: NodeId, at: Micros) -> Option<Micros> {
     let begun = |fault: &&crate::evidence::InjectedFault| fault.concerns(node) && fault.from <= at;
     let mut since = 0;
     for fault in evidence.faults.iter().filter(begun) {
@@ -76,12 +79,12 @@ fn hears_since(evidence: &Evidence, node: NodeId, at: Micros) -> Option<Micros> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{expect_violation, fault, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, fault, valid_run};
 
     #[test]
-    fn a_zombie_is_found_unless_it_cannot_hear_own_1() {
-        let mut run = right_run();
-        silent(check(&run));
+    fn zombie_owner_is_found_unless_isolated_own_1() {
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
         for sample in &mut run.samples {
             for epoch in sample.nodes[0].owned.values_mut() {
                 epoch.0 -= 1;
@@ -89,9 +92,9 @@ mod tests {
         }
         expect_violation(&check(&run), INVARIANT, "still owns shard");
         run.bounds.stale_owner_micros = u64::MAX;
-        silent(check(&run));
+        assert_no_violations(check(&run));
         run.bounds.stale_owner_micros = 0;
         run.faults = vec![fault(0, None)];
-        silent(check(&run));
+        assert_no_violations(check(&run));
     }
 }

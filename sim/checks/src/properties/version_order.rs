@@ -1,6 +1,6 @@
-//! Versions follow time (OWN-1, ACK-1): who asks after another one was answered sees at least that
-//! version, and a client sees its own writes. Cheap beside the search for an order, and without its
-//! limit of commands.
+//! Versions follow real time (OWN-1, ACK-1). A request sent after a response sees at least that
+//! response's version, and a client reads its own writes. This is cheaper than the linearizability
+//! search and has no limit on the number of commands.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,10 @@ use crate::oracle::value_order::ValueOrder;
 
 /// The property's name.
 pub const NAME: &str = "version-order";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "OWN-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -33,17 +33,17 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// Sweeps answers and questions by time and remembers the highest version that was answered.
+/// Scans requests and responses in time order, tracking the highest version returned so far.
 fn check_versions(judge: &mut PropertyFindings, operations: &[&Operation]) {
     let mut moments: Vec<(Micros, bool, &Operation)> = Vec::with_capacity(operations.len() * 2);
     for operation in operations {
         moments.push((operation.invoked_at, false, operation));
         moments.extend(operation.completed_at.map(|at| (at, true, *operation)));
     }
-    // At one instant questions come before answers: they may overlap.
+    // At equal times, requests precede responses, because the operations may overlap.
     moments.sort_by_key(|(at, is_answer, _)| (*at, *is_answer));
     let mut answered = 0;
-    // Operations are few at a time, so a list is as good as a map.
+    // Few operations are in flight at once, so a list is as good as a map.
     let mut open: Vec<(&Operation, u64)> = Vec::new();
     for (at, is_answer, operation) in moments {
         if !is_answer {
@@ -52,23 +52,24 @@ fn check_versions(judge: &mut PropertyFindings, operations: &[&Operation]) {
         }
         let place = open.iter().position(|(one, _)| std::ptr::eq(*one, operation));
         let before = place.map_or(0, |place| open.swap_remove(place).1);
-        let Some(version) = named_version(operation) else { continue };
+        let Some(version) = response_version(operation) else { continue };
         let must_grow = matches!(operation.kind, OperationKind::Observe(_));
         if version < before || (must_grow && version == before) {
             let label = operation.label();
-            let detail = format!("{label} has version {version}, {before} was answered before");
+            let detail =
+                format!("{label} has version {version}, but {before} was returned earlier");
             judge.violate(INVARIANT, at, detail);
         }
         answered = answered.max(version);
     }
 }
 
-fn named_version(operation: &Operation) -> Option<u64> {
+fn response_version(operation: &Operation) -> Option<u64> {
     operation.reply().filter(|reply| !reply.is_repeated)?.version
 }
 
-/// The newest value per client and measure that the client was told is there.
-type ToldVersions<'a> =
+/// The acknowledged values per client and measure, with their acknowledgement times.
+type AcknowledgedValues<'a> =
     BTreeMap<(ClientId, Measure), Vec<(Micros, (Timestamp, &'a ObservationId))>>;
 
 fn check_own_writes(
@@ -76,15 +77,15 @@ fn check_own_writes(
     operations: &[&Operation],
     places: &ValueOrder<'_>,
 ) {
-    let mut told: ToldVersions<'_> = BTreeMap::new();
+    let mut told: AcknowledgedValues<'_> = BTreeMap::new();
     for operation in operations {
         let OperationKind::Observe(observed) = &operation.kind else { continue };
         let Some(at) = operation.done_at() else { continue };
         for one in observed {
-            if places.is_doubtful(one.measure) {
+            if places.is_order_ambiguous(one.measure) {
                 continue;
             }
-            let place = places.of_reported(&one.observation, one.effective_at);
+            let place = places.reported_position(&one.observation, one.effective_at);
             let value = (place, &one.observation);
             told.entry((operation.client, one.measure)).or_default().push((at, value));
         }
@@ -96,7 +97,7 @@ fn check_own_writes(
             let before = values.iter().filter(|(at, _)| *at < read.invoked_at);
             let newest = before.map(|(_, value)| *value).max();
             let shown = seen.newest.get(measure);
-            let shown = shown.map(|(at, id)| (places.of_shown(id, *at), id));
+            let shown = shown.map(|(at, id)| (places.returned_position(id, *at), id));
             if newest > shown {
                 let detail = format!("{} misses the client's own write", read.label());
                 judge.violate(INVARIANT, read.completed_at, detail);
@@ -109,13 +110,13 @@ fn check_own_writes(
 mod tests {
     use super::*;
     use crate::history::Outcome;
-    use crate::testing::{expect_violation, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
     #[test]
     fn versions_that_go_back_are_found_own_1() {
-        let mut run = right_run();
-        silent(check(&run));
-        let last = run.history.iter_mut().rfind(|one| named_version(one).is_some()).unwrap();
+        let mut run = valid_run();
+        assert_no_violations(check(&run));
+        let last = run.history.iter_mut().rfind(|one| response_version(one).is_some()).unwrap();
         let Outcome::Done(reply) = &mut last.outcome else { panic!("it was done") };
         reply.version = Some(0);
         expect_violation(&check(&run), INVARIANT, "has version 0");
@@ -123,7 +124,7 @@ mod tests {
 
     #[test]
     fn a_read_that_misses_its_clients_write_is_found() {
-        let mut run = right_run();
+        let mut run = valid_run();
         let read = run.history.iter_mut().rfind(|one| {
             one.reply().and_then(|reply| reply.seen.as_ref()).is_some_and(|s| !s.newest.is_empty())
         });

@@ -1,5 +1,5 @@
-//! Who may not see labelled results is shown nothing of them (PHI-1, 42 CFR Part 2): neither the
-//! values, nor a score or a warning that was made of them. A danger to life is told all the same.
+//! A caller who may not access results with a security label sees nothing derived from them (PHI-1,
+//! 42 CFR Part 2): no values, scores or warnings. Life-threatening alerts are still disclosed.
 
 use std::collections::BTreeSet;
 
@@ -8,18 +8,18 @@ use actors_patient::{Patient, Withheld};
 use schema_types::ids::EntityId;
 use schema_types::patient::{Alert, AlertCondition, PatientState, Severity};
 
-use crate::durable::JournalRow;
 use crate::evidence::Evidence;
 use crate::findings::{Findings, PropertyFindings};
 use crate::oracle::scores::{MODELS, expected_at};
 use crate::oracle::values::PatientValues;
+use crate::stored_rows::JournalRow;
 
 /// The property's name.
 pub const NAME: &str = "labelled-is-withheld";
-/// What it enforces.
+/// The invariant that the property enforces.
 pub const INVARIANT: &str = "PHI-1";
 
-/// Checks it.
+/// Checks the property.
 #[must_use]
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
@@ -34,7 +34,7 @@ fn check_patient(judge: &mut PropertyFindings, patient: &EntityId, rows: &[Journ
     let mut values = PatientValues::default();
     for event in rows.iter().flat_map(JournalRow::patient_events) {
         Patient::evolve(&mut state, event);
-        values.take(event);
+        values.apply_event(event);
     }
     let marks = state.marks.iter().filter(|(_, marks)| !marks.labels.is_empty());
     let labels: BTreeSet<&String> = marks.clone().flat_map(|(_, marks)| &marks.labels).collect();
@@ -42,20 +42,22 @@ fn check_patient(judge: &mut PropertyFindings, patient: &EntityId, rows: &[Journ
     if hidden.is_empty() {
         return;
     }
-    if let Some(reason) = values.beyond() {
+    if let Some(reason) = values.unsupported_reason() {
         return judge.skip(format!("a patient {reason}"));
     }
-    values.leave_out(&hidden);
+    values.remove_observations(&hidden);
     let labels: Vec<&str> = labels.into_iter().map(String::as_str).collect();
     let shown = Withheld::of(&state, &labels).without(&state);
-    judge_shown(judge, (patient, &shown), (&values, &hidden));
+    check_visible_state(judge, patient, &shown, &values, &hidden);
 }
 
-/// Judges what somebody is shown by the values that he may see.
-fn judge_shown(
+/// Checks the state returned to a caller against the values that the caller may access.
+fn check_visible_state(
     judge: &mut PropertyFindings,
-    (patient, shown): (&EntityId, &PatientState),
-    (values, hidden): (&PatientValues, &BTreeSet<&str>),
+    patient: &EntityId,
+    shown: &PatientState,
+    values: &PatientValues,
+    hidden: &BTreeSet<&str>,
 ) {
     let of_hidden = |value: &str| hidden.contains(value);
     for value in shown.measures.values().flatten() {
@@ -67,7 +69,7 @@ fn judge_shown(
         let open = expected_at(result.model, values, result.as_of);
         if open.map(|open| (open.minimum, open.band)) != Some((result.minimum, result.band)) {
             let model = result.model.label();
-            let detail = format!("{patient:?}: {model} is shown, which labelled values made");
+            let detail = format!("{patient:?}: {model} is shown but derives from labelled values");
             judge.violate(INVARIANT, None, detail);
         }
     }
@@ -77,7 +79,7 @@ fn judge_shown(
             AlertCondition::CriticalValue(_) | AlertCondition::FlaggedResult(_) => {
                 alert.observation.as_ref().is_some_and(|id| of_hidden(id.as_str()))
             }
-            // Simulated patients have no plans for monitoring at home.
+            // Simulated patients have no remote monitoring plans.
             AlertCondition::DeviceSilent(_)
             | AlertCondition::OverdueResult(_)
             | AlertCondition::PersonalLimit(_) => false,
@@ -97,11 +99,11 @@ mod tests {
     use schema_types::privacy::AccessMarks;
 
     use super::*;
-    use crate::testing::{expect_violation, patient_rows_mut, right_run, silent};
+    use crate::testing::{assert_no_violations, expect_violation, patient_rows_mut, valid_run};
 
-    /// Labels every observation of a run.
+    /// Builds a run in which every observation has a security label.
     fn labelled() -> Evidence {
-        let mut run = right_run();
+        let mut run = valid_run();
         for row in patient_rows_mut(&mut run) {
             let marked = row.iter().filter_map(|event| {
                 let PatientEvent::ObservationRecorded { observation, .. } = event else {
@@ -119,8 +121,8 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_labelled_results_shows_none_phi_1() {
-        silent(check(&labelled()));
+    fn labelled_results_are_withheld_phi_1() {
+        assert_no_violations(check(&labelled()));
     }
 
     #[test]
@@ -132,10 +134,10 @@ mod tests {
             let events = rows.iter().flat_map(JournalRow::patient_events);
             events.for_each(|event| Patient::evolve(&mut state, event));
             let hidden = state.marks.keys().map(|key| key.id.as_str()).collect();
-            judge_shown(&mut judge, (patient, &state), (&PatientValues::default(), &hidden));
+            check_visible_state(&mut judge, patient, &state, &PatientValues::default(), &hidden);
         }
         let findings = judge.done();
         expect_violation(&findings, INVARIANT, "a labelled value is shown");
-        expect_violation(&findings, INVARIANT, "is shown, which labelled values made");
+        expect_violation(&findings, INVARIANT, "derives from labelled values");
     }
 }

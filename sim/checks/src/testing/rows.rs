@@ -1,4 +1,4 @@
-//! Rows of the store as the product lays them out.
+//! Builds store rows in the product's layout.
 
 use actors_core::{Effect, Entity, IndexEntry};
 use actors_patient::Patient;
@@ -13,7 +13,7 @@ use schema_wire::journal::{
 
 use super::{FoldedEntity, TestCommand};
 
-fn packed(content: Vec<u8>) -> Vec<u8> {
+fn pack_inline(content: Vec<u8>) -> Vec<u8> {
     let mut value = vec![0];
     value.extend(content);
     value
@@ -41,7 +41,7 @@ pub(super) fn journal_row<E: Entity>(
         event_kind: E::KIND,
         event: framed,
     };
-    Mutation::set(keys::journal(entity_ref(entity), sequence), packed(encode_record(&record)))
+    Mutation::set(keys::journal(entity_ref(entity), sequence), pack_inline(encode_record(&record)))
 }
 
 pub(super) fn done_row(entity: &EntityId, named: &TestCommand) -> Mutation {
@@ -66,11 +66,11 @@ pub(super) fn snapshot_row(entity: &EntityId, kept: &FoldedEntity<Patient>) -> M
         state,
         outbox_next: 0,
     };
-    Mutation::set(keys::snapshot(entity_ref(entity)), packed(encode_snapshot(&record)))
+    Mutation::set(keys::snapshot(entity_ref(entity)), pack_inline(encode_snapshot(&record)))
 }
 
-/// What live queries and the list of open alerts are told of a state.
-pub(super) fn listed_rows<E: Entity>(
+/// Returns the live query row and open-alerts index mutations for a state.
+pub(super) fn index_rows<E: Entity>(
     entity: &EntityId,
     state: &E::State,
     effects: &[Effect],
@@ -93,8 +93,8 @@ pub(super) fn listed_rows<E: Entity>(
     rows
 }
 
-/// The row that knows when a timer of an entity is due.
-pub(super) fn timer_of(entity: &EntityId, name: &str) -> Bytes {
+/// Returns the key of the index row that stores when an entity's timer is due.
+pub(super) fn timer_index_key(entity: &EntityId, name: &str) -> Bytes {
     let kind = u64::from(entity.kind().number());
     let index = keys::index("timer-of", entity.tenant().as_str()).unsigned(kind);
     index.text(entity.key()).text(name).finish()

@@ -1,26 +1,26 @@
-//! An application that writes results over FHIR under names of its own choice (`Idempotency-Key`).
-//! It repeats what was not answered, and now and then what was, or sends it twice at once; a name
-//! that it uses again for something else must be refused.
+//! An application that writes results over FHIR with its own `Idempotency-Key`s. It retries
+//! unanswered requests, and occasionally repeats an answered one or sends one twice concurrently.
+//! Reusing a key for different content must be rejected.
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
+use schema_env::Clock;
 use serde_json::Value;
 use sim_world::HostContext;
 
-use super::{BACKOFF_MS, ClientPlan, SharedLedger, WriteSeen, heart_rate};
-use crate::lines::{HttpRequest, http};
+use super::{BACKOFF_MS, ClientPlan, RecordedWrite, SharedLedger, heart_rate};
+use crate::protocol_clients::{HttpRequest, http};
 use crate::setup::http_address;
 
-/// When everything was true.
+/// The effective time of all observations.
 const AT: &str = "2025-12-31T12:00:00Z";
-/// Attempts after which a write is given up.
+/// Maximum number of attempts per write.
 const ATTEMPTS_MAX: usize = 40;
 
-/// The host of an application.
+/// Returns the host program of an application.
 pub(crate) fn application_program(
     plan: ClientPlan,
     ledger: SharedLedger,
@@ -41,26 +41,26 @@ struct Application {
     context: HostContext,
 }
 
-/// What is written under one name.
+/// A write with its idempotency key.
 struct NamedWrite {
-    /// The name, and the principal by which the audit log tells of it.
+    /// The idempotency key, which is also the principal in the audit log.
     name: String,
     patient: u64,
     body: Value,
 }
 
-/// How an attempt ended, as far as a client has to know.
+/// The outcome of an attempt, from the client's point of view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum WriteEnd {
+enum WriteOutcome {
     Done,
     Refused,
-    /// No node gave a definite answer.
+    /// No node gave a conclusive response.
     Not,
 }
 
 impl Application {
     async fn work(&self) {
-        self.plan.wait_for_begin(&self.context).await;
+        self.plan.wait_for_start(&self.context).await;
         let rng = &self.context.rng;
         let mut number = 0;
         while self.context.time.monotonic_micros() < self.plan.ends_micros {
@@ -81,38 +81,43 @@ impl Application {
     async fn write(&self, write: &NamedWrite, number: usize) {
         let is_impatient = self.context.rng.chance_permille(150);
         for turn in number..number + ATTEMPTS_MAX {
-            let first = self.ask(write, turn, &write.body);
+            let first = self.send_attempt(write, turn, &write.body);
             let answered = if is_impatient {
-                let (one, other) = tokio::join!(first, self.ask(write, turn + 1, &write.body));
-                if one == WriteEnd::Not { other } else { one }
+                let (one, other) =
+                    tokio::join!(first, self.send_attempt(write, turn + 1, &write.body));
+                if one == WriteOutcome::Not { other } else { one }
             } else {
                 first.await
             };
-            // An honest repeat is no misuse of a name.
-            assert_ne!(answered, WriteEnd::Refused, "an honest write was refused");
-            if answered == WriteEnd::Done {
-                return self.try_the_name_again(write, turn).await;
+            // A retry with identical content is not a misuse of the key.
+            assert_ne!(answered, WriteOutcome::Refused, "a valid write was rejected");
+            if answered == WriteOutcome::Done {
+                return self.reuse_key(write, turn).await;
             }
             tokio::time::sleep(Duration::from_millis(BACKOFF_MS)).await;
         }
     }
 
-    async fn try_the_name_again(&self, write: &NamedWrite, turn: usize) {
+    async fn reuse_key(&self, write: &NamedWrite, turn: usize) {
         match self.context.rng.below(10) {
             0..2 => {
-                let again = self.ask(write, turn + 1, &write.body).await;
-                assert_ne!(again, WriteEnd::Refused, "an honest repeat was refused");
+                let again = self.send_attempt(write, turn + 1, &write.body).await;
+                assert_ne!(again, WriteOutcome::Refused, "an identical retry was rejected");
             }
             2 => {
                 let other = heart_rate(&patient_key(write.patient), AT, 30);
-                let misused = self.ask(write, turn, &other).await;
-                assert_ne!(misused, WriteEnd::Done, "a name was taken for something else");
+                let misused = self.send_attempt(write, turn, &other).await;
+                assert_ne!(
+                    misused,
+                    WriteOutcome::Done,
+                    "an idempotency key was accepted for different content"
+                );
             }
             _ => {}
         }
     }
 
-    async fn ask(&self, write: &NamedWrite, turn: usize, body: &Value) -> WriteEnd {
+    async fn send_attempt(&self, write: &NamedWrite, turn: usize, body: &Value) -> WriteOutcome {
         let node = self.plan.nodes.at(turn, self.context.time.monotonic_micros());
         let now = || self.context.time.monotonic_micros();
         let invoked_at = now();
@@ -125,7 +130,7 @@ impl Application {
         };
         let status = http(&self.context.network, &http_address(node), ask).await;
         let status = status.ok().map(|answer| answer.status);
-        self.ledger.borrow_mut().writes.push(WriteSeen {
+        self.ledger.borrow_mut().writes.push(RecordedWrite {
             principal: write.name.clone(),
             patient: patient_key(write.patient),
             invoked_at,
@@ -133,9 +138,9 @@ impl Application {
             status,
         });
         match status {
-            Some(200 | 201) => WriteEnd::Done,
-            Some(400..=428 | 430..=499) => WriteEnd::Refused,
-            Some(_) | None => WriteEnd::Not,
+            Some(200 | 201) => WriteOutcome::Done,
+            Some(400..=428 | 430..=499) => WriteOutcome::Refused,
+            Some(_) | None => WriteOutcome::Not,
         }
     }
 }

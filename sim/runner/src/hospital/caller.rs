@@ -1,5 +1,5 @@
-//! A system that reports results over the actor RPC API: it keeps a connection, asks again under
-//! the same name what was not answered, and goes to another node when one is gone.
+//! A system that reports results over the actor RPC API. It keeps a connection open, retries
+//! unanswered calls with the same command id, and fails over to another node.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use futures::future::LocalBoxFuture;
 use node_client::{
     Client, ClientConfig, ClientError, Credentials, Execution, NewObservation, RetryPolicy,
 };
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::Decimal;
 use schema_types::ids::{CommandId, EntityId, EntityKind, ObservationId, SourceId, TenantId};
 use schema_types::measure::Measure;
@@ -19,19 +19,19 @@ use sim_checks::{ClientId, ClientReply, Operation, OperationKind, Outcome, Repor
 use sim_world::HostContext;
 use sim_world::time::WORLD_BEGINS_UNIX_MICROS;
 
-use super::{ClientPlan, SharedLedger, refused};
+use super::{ClientPlan, SharedLedger, outcome_of_error};
 use crate::setup::rpc_address;
 
-/// Pause after an attempt without an answer that counts, milliseconds.
+/// Backoff after an attempt without a conclusive response, in milliseconds.
 const BACKOFF_MS: u64 = 200;
-/// Attempts after which a result is given up.
+/// Maximum number of attempts per result.
 const ATTEMPTS_MAX: usize = 60;
-/// How long a call may take, milliseconds.
+/// Call deadline, in milliseconds.
 const DEADLINE_MS: u64 = 5_000;
-/// Results lie back this far at most, seconds.
+/// Maximum age of a reported result, in seconds.
 const LATE_SECONDS: u64 = 600;
 
-/// The host of a system that speaks RPC.
+/// Returns the host program of an RPC client.
 pub(crate) fn caller_program(
     plan: ClientPlan,
     ledger: SharedLedger,
@@ -55,7 +55,7 @@ struct RpcReporter {
     context: HostContext,
 }
 
-/// A result under its name.
+/// A result with its command id.
 struct NamedResult {
     name: String,
     patient: String,
@@ -63,7 +63,7 @@ struct NamedResult {
 }
 
 impl NamedResult {
-    fn stated(&self) -> NewObservation {
+    fn to_new_observation(&self) -> NewObservation {
         let at = self.observed.effective_at.unix_micros();
         let stated = NewObservation::quantity("8867-4", self.observed.value, "/min", at);
         let id = Some(self.observed.observation.as_str().to_owned());
@@ -73,15 +73,15 @@ impl NamedResult {
 
 impl RpcReporter {
     async fn work(&self) {
-        self.plan.wait_for_begin(&self.context).await;
+        self.plan.wait_for_start(&self.context).await;
         let (mut client, mut turn) = (None, self.plan.nodes.all.len() - 1);
         let mut number = 0;
         while self.context.time.monotonic_micros() < self.plan.ends_micros {
             let told = self.next(number);
             for attempt in 0..ATTEMPTS_MAX {
-                // In order are those that were never in doubt, over one connection (ORD-1).
+                // Order is guaranteed only for first attempts over one connection (ORD-1).
                 let order = (attempt == 0).then_some(number);
-                if self.tell(&mut client, turn, (&told, order)).await {
+                if self.attempt_report(&mut client, turn, &told, order).await {
                     break;
                 }
                 (client, turn) = (None, turn + 1);
@@ -111,12 +111,13 @@ impl RpcReporter {
         }
     }
 
-    /// One attempt; whether it needs no other.
-    async fn tell(
+    /// Makes one attempt, and returns whether its outcome is final.
+    async fn attempt_report(
         &self,
         client: &mut Option<Client>,
         turn: usize,
-        (told, order): (&NamedResult, Option<u64>),
+        told: &NamedResult,
+        order: Option<u64>,
     ) -> bool {
         let now = || self.context.time.monotonic_micros();
         let tenant = TenantId::new("default");
@@ -133,10 +134,10 @@ impl RpcReporter {
             completed_at: None,
             outcome: Outcome::Unknown,
         });
-        let asked = self.ask(client, turn, told).await;
+        let asked = self.send_observation(client, turn, told).await;
         let outcome = match asked {
             Ok(reply) => Outcome::Done(reply),
-            Err(ClientError::Refused { code, .. }) => refused(code),
+            Err(ClientError::Refused { code, .. }) => outcome_of_error(code),
             Err(_) => Outcome::Unknown,
         };
         let is_settled =
@@ -148,7 +149,7 @@ impl RpcReporter {
         is_settled
     }
 
-    async fn ask(
+    async fn send_observation(
         &self,
         client: &mut Option<Client>,
         turn: usize,
@@ -159,7 +160,7 @@ impl RpcReporter {
             *client = Some(Client::connect(self.config(node)).await?);
         }
         let Some(client) = client else { return Err(ClientError::Closed) };
-        let receipt = client.observe(&told.patient, told.stated()).await?;
+        let receipt = client.observe(&told.patient, told.to_new_observation()).await?;
         let (is_repeated, version) = (receipt.repeated, Some(receipt.sequence));
         Ok(ClientReply { is_repeated, version, ..ClientReply::default() })
     }
@@ -169,11 +170,11 @@ impl RpcReporter {
             address: rpc_address(node),
             credentials: Credentials::unproven(&self.principal),
             deadline_ms: DEADLINE_MS,
-            // What is tried again is a new attempt, and noted as one.
+            // Disable automatic retries, so that each retry is recorded as a separate attempt.
             retry: RetryPolicy::NEVER,
             execution: Execution::Inline,
             network: Arc::clone(&self.context.network),
-            rng: Arc::clone(&self.context.rng) as Arc<dyn node_env::Rng>,
+            rng: Arc::clone(&self.context.rng) as Arc<dyn schema_env::Rng>,
             ..ClientConfig::default()
         }
     }

@@ -1,5 +1,5 @@
-//! A clerk who handles refused messages: each waits in quarantine until its repaired bytes are
-//! accepted, once; the same mistake made again waits again.
+//! A clerk who handles rejected messages. Each message stays in quarantine until its repaired
+//! version is accepted, exactly once. The same malformed message sent again is quarantined again.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -7,25 +7,25 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::ids::{CommandId, SourceId};
 use serde_json::Value;
 use sim_checks::{ClientId, ClientReply, Operation, Outcome};
 use sim_world::HostContext;
 
-use super::messages::{MessageKind, MessageSubject, SentMessage, make};
+use super::messages::{MessageKind, MessageSubject, SentMessage, generate_message};
 use super::{CLERK, ClientPlan, SharedLedger};
-use crate::lines::{HttpRequest, MllpLine, http};
+use crate::protocol_clients::{HttpRequest, MllpConnection, http};
 use crate::setup::{http_address, mllp_address};
 
-/// Pause before another node is asked, milliseconds.
+/// Backoff before trying another node, in milliseconds.
 const BACKOFF_MS: u64 = 200;
-/// So long after the last message its end is asked for, microseconds.
-const LAST_LOOK_MICROS: u64 = 4_000_000;
-/// Of a thousand messages so many come a second time before they are repaired, or after.
+/// How long the clerk keeps polling for the outcome after the last message, in microseconds.
+const FINAL_POLL_MICROS: u64 = 4_000_000;
+/// The per mille chance that a message is resent, before or after its repair.
 const AGAIN_PERMILLE: u64 = 400;
 
-/// The host of the clerk.
+/// Returns the host program of the clerk.
 pub(crate) fn clerk_program(
     plan: ClientPlan,
     ledger: SharedLedger,
@@ -34,9 +34,9 @@ pub(crate) fn clerk_program(
         let system = format!("DESK{}", context.incarnation);
         let clerk = Clerk { system, plan: plan.clone(), ledger: Rc::clone(&ledger), context };
         async move {
-            clerk.plan.wait_for_begin(&clerk.context).await;
+            clerk.plan.wait_for_start(&clerk.context).await;
             for number in 0.. {
-                if clerk.look_after(number).await.is_none() {
+                if clerk.process_message(number).await.is_none() {
                     break;
                 }
                 clerk.plan.pause(&clerk.context).await;
@@ -54,7 +54,7 @@ struct Clerk {
     context: HostContext,
 }
 
-/// What waits in quarantine.
+/// A quarantined message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct QuarantinedItem {
     id: String,
@@ -74,8 +74,8 @@ impl QuarantinedItem {
     }
 }
 
-/// The message without its patient.
-fn broken(message: &[u8]) -> Vec<u8> {
+/// Returns the message with its PID segment emptied.
+fn without_patient(message: &[u8]) -> Vec<u8> {
     let text = String::from_utf8_lossy(message);
     let lines = text.split_inclusive('\r');
     lines
@@ -89,14 +89,14 @@ impl Clerk {
         self.context.time.monotonic_micros()
     }
 
-    /// One message on its way through quarantine; nothing when it is time to go.
-    async fn look_after(&self, number: u64) -> Option<()> {
+    /// Takes one message through quarantine. Returns `None` when the client's time is up.
+    async fn process_message(&self, number: u64) -> Option<()> {
         let patient = *self.plan.patients.first()?;
         let about =
             MessageSubject { system: &self.system, number, patient, now_micros: self.now() };
         let kind = if number == 0 { MessageKind::Admit } else { MessageKind::Vitals };
-        let told = make(&self.context.rng, about, kind)?;
-        let broken = broken(&told.bytes);
+        let told = generate_message(&self.context.rng, about, kind)?;
+        let broken = without_patient(&told.bytes);
         let mut known = BTreeSet::new();
         while self.now() < self.plan.ends_micros {
             self.send_broken_message(&broken).await?;
@@ -113,7 +113,7 @@ impl Clerk {
         None
     }
 
-    /// Another node, a little later; nothing when it is time to go.
+    /// Returns the next node after a backoff, or `None` when the time is up.
     async fn next_node(&self, turn: &mut usize, until_micros: u64) -> Option<u8> {
         if *turn > 0 {
             tokio::time::sleep(Duration::from_millis(BACKOFF_MS)).await;
@@ -123,32 +123,34 @@ impl Clerk {
         (now < until_micros).then(|| self.plan.nodes.at(*turn, now))
     }
 
-    /// Sends a message that has to be refused until a node refuses it: then it is in quarantine.
+    /// Sends a malformed message until a node rejects it, which places it in quarantine.
     async fn send_broken_message(&self, bytes: &[u8]) -> Option<()> {
         let mut turn = 0;
         loop {
             let address = mllp_address(self.next_node(&mut turn, self.plan.ends_micros).await?);
-            let Ok(mut line) = MllpLine::open(&self.context.network, &address).await else {
+            let Ok(mut line) = MllpConnection::open(&self.context.network, &address).await else {
                 continue;
             };
             let Ok(answer) = line.exchange(bytes).await else { continue };
-            assert_ne!(answer.code, "AA", "a message about nobody was taken");
+            assert_ne!(answer.code, "AA", "a message without a patient was accepted");
             if answer.error.is_some_and(|code| code.starts_with("MED-HL7")) {
                 return Some(());
             }
         }
     }
 
-    /// Asks until there is an answer that is one.
-    async fn ask(
+    /// Retries a request until it succeeds.
+    async fn request_until_ok(
         &self,
-        (method, path): (&str, &str),
-        (principal, body): (&str, Option<&str>),
+        method: &str,
+        path: &str,
+        principal: &str,
+        body: Option<&str>,
     ) -> Option<Value> {
         let mut turn = 0;
         loop {
-            // What was begun is looked after a little longer.
-            let until_micros = self.plan.ends_micros + LAST_LOOK_MICROS;
+            // Work in progress continues for a short time after the end.
+            let until_micros = self.plan.ends_micros + FINAL_POLL_MICROS;
             let address = http_address(self.next_node(&mut turn, until_micros).await?);
             let body = body.map(Value::from);
             let ask = HttpRequest { method, path, principal, key: None, body };
@@ -159,14 +161,14 @@ impl Clerk {
         }
     }
 
-    /// What waits of this system and is so long, besides what is known. A message of before may
-    /// wait again, when one of its copies was late.
+    /// Finds a quarantined item from this system that has the given length and is not in `known`.
+    /// An earlier message may be quarantined again if one of its copies was delayed.
     async fn find(&self, known: &BTreeSet<String>, bytes: u64) -> Option<QuarantinedItem> {
         let source = format!("{}|H", self.system);
         let mut after = String::new();
         loop {
             let path = format!("/api/v1/quarantine?state=waiting{after}");
-            let page = self.ask(("GET", &path), (CLERK, None)).await?;
+            let page = self.request_until_ok("GET", &path, CLERK, None).await?;
             let items = page["items"].as_array().into_iter().flatten();
             let mut own = items.filter(|item| item["source"] == source.as_str());
             if let Some(item) = own.find_map(|one| {
@@ -175,12 +177,13 @@ impl Clerk {
                 return Some(item);
             }
             let next = page["next"].as_str();
-            assert!(next.is_some(), "a message was refused and does not wait in quarantine");
+            assert!(next.is_some(), "a message was rejected but is not in quarantine");
             after = next.map(|next| format!("&after={next}")).unwrap_or_default();
         }
     }
 
-    /// Has the right message taken in place of the broken one. `is_first`: nobody had it before.
+    /// Replays the corrected message in place of the malformed one. `is_first` is true if the
+    /// message has not been accepted before.
     async fn repair(
         &self,
         item: QuarantinedItem,
@@ -193,10 +196,11 @@ impl Clerk {
         let mut shown = item.clone();
         let mut tried = Vec::new();
         while !shown.is_settled {
-            // What was taken before is a repeat, under a name that nobody else has.
+            // If the message was already accepted, this replay is a duplicate with a command id
+            // that nothing else uses. It is sent as the clerk and not recorded as an attempt.
             let principal = if is_first { &desk } else { CLERK };
             if is_first {
-                tried.push((shown.attempts, self.begin(&shown, told)));
+                tried.push((shown.attempts, self.record_attempt(&shown, told)));
             }
             let turn = usize::try_from(self.context.rng.below(60)).unwrap_or(0);
             let node = self.plan.nodes.at(turn, self.now());
@@ -207,23 +211,25 @@ impl Clerk {
                 key: None,
                 body: Some(Value::from(text.clone())),
             };
-            // Whatever it says, what counts is whether the item is settled.
+            // Ignore the response. Only the item's resolved state matters.
             drop(http(&self.context.network, &http_address(node), ask).await);
             if let Some((_, at)) = tried.last() {
                 self.ledger.borrow_mut().operations[*at].completed_at = Some(self.now());
             }
-            shown = QuarantinedItem::read(&self.ask(("GET", &path), (CLERK, None)).await?)?;
+            shown =
+                QuarantinedItem::read(&self.request_until_ok("GET", &path, CLERK, None).await?)?;
         }
-        // Under another number of attempts it had another name.
+        // The command id includes the item's attempt count, so a different count means that the
+        // command had a different id.
         let is_one_name = tried.iter().all(|(attempts, _)| *attempts == shown.attempts);
         if is_one_name {
-            tried.last().iter().for_each(|(_, at)| self.end(*at));
+            tried.last().iter().for_each(|(_, at)| self.record_success(*at));
         }
         Some(())
     }
 
-    /// Notes a try; its place in the ledger.
-    fn begin(&self, item: &QuarantinedItem, told: &SentMessage) -> usize {
+    /// Records an attempt and returns its index in the ledger.
+    fn record_attempt(&self, item: &QuarantinedItem, told: &SentMessage) -> usize {
         let name = format!("{}.repair-{}-{}", told.control_id, item.id, item.attempts);
         let mut ledger = self.ledger.borrow_mut();
         ledger.operations.push(Operation {
@@ -241,8 +247,8 @@ impl Clerk {
         ledger.operations.len() - 1
     }
 
-    /// Notes that a try shows that the message was taken, then or before.
-    fn end(&self, at: usize) {
+    /// Records that the message was accepted, by this attempt or an earlier one.
+    fn record_success(&self, at: usize) {
         let mut ledger = self.ledger.borrow_mut();
         ledger.operations[at].completed_at = Some(self.now());
         ledger.operations[at].outcome =
@@ -255,8 +261,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_broken_message_is_about_nobody() {
+    fn broken_message_has_no_patient() {
         let whole = b"MSH|^~\\&|A\rPID|1||7^^^H^MR||Doe\rOBX|1\r";
-        assert_eq!(broken(whole), b"MSH|^~\\&|A\rPID|1\rOBX|1\r");
+        assert_eq!(without_patient(whole), b"MSH|^~\\&|A\rPID|1\rOBX|1\r");
     }
 }

@@ -1,5 +1,5 @@
-//! Somebody on duty: follows the alerts of all patients at one node after the other, and asks for
-//! the census when all is over.
+//! The on-call clinician, who watches the alerts of all patients on one node after another and
+//! requests the census at the end.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,41 +8,42 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::ids::{AlertId, EntityId, EntityKind, TenantId};
 use serde_json::Value;
-use sim_checks::{CensusSeen, ReceivedAlert};
+use sim_checks::{CensusResponse, ReceivedAlert};
 use sim_world::HostContext;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{DUTY, KnownNodes, SharedLedger};
-use crate::lines::{HttpRequest, PATIENCE, http};
+use crate::protocol_clients::{CLIENT_TIMEOUT, HttpRequest, http};
 use crate::setup::http_address;
 
-/// How long one line is held: a line that broke in silence is not heard to be broken.
-const LINE_SECONDS: u64 = 5;
-/// Pause before the next line, milliseconds.
+/// How long one connection is used. It is limited because a silently broken connection cannot be
+/// detected.
+const CONNECTION_SECONDS: u64 = 5;
+/// Delay before the next connection, in milliseconds.
 const PAUSE_MS: u64 = 100;
-/// Time between two looks at what waits for an answer, milliseconds.
-const ANSWER_MS: u64 = 200;
-/// Of a thousand alerts so many are answered.
-const ANSWERED_PERMILLE: u64 = 400;
-/// The hospital of all messages.
+/// Interval between polls for alerts to acknowledge, in milliseconds.
+const ACKNOWLEDGE_POLL_MS: u64 = 200;
+/// The per mille of alerts that are acknowledged.
+const ACKNOWLEDGED_PERMILLE: u64 = 400;
+/// The facility used in all messages.
 const FACILITY: &str = "H";
-/// Tries to learn the census.
+/// Maximum number of attempts to read the census.
 const CENSUS_TRIES: usize = 8;
 
-/// The hours of duty.
+/// The schedule of the on-call shift.
 #[derive(Debug, Clone)]
 pub(crate) struct DutyTimes {
     pub(crate) nodes: KnownNodes,
     pub(crate) begins_micros: u64,
     pub(crate) ends_micros: u64,
-    /// When the census is asked for: nobody is moved any more.
+    /// The time of the census request, after all ADT events have ended.
     pub(crate) census_micros: u64,
 }
 
-/// The host of the person on duty.
+/// Returns the host program of the on-call clinician.
 pub(crate) fn duty_program(
     duty: DutyTimes,
     ledger: SharedLedger,
@@ -55,9 +56,12 @@ pub(crate) fn duty_program(
                 tokio::time::sleep(Duration::from_micros(left))
             };
             until(duty.begins_micros).await;
-            tokio::join!(watch(&context, &duty, &ledger), answer(&context, &duty, &ledger));
+            tokio::join!(
+                watch(&context, &duty, &ledger),
+                acknowledge_alerts(&context, &duty, &ledger)
+            );
             until(duty.census_micros).await;
-            ask_census(&context, &duty.nodes, FACILITY, &ledger).await;
+            request_census(&context, &duty.nodes, FACILITY, &ledger).await;
             context.leave();
         }
         .boxed_local()
@@ -69,37 +73,38 @@ async fn watch(context: &HostContext, duty: &DutyTimes, ledger: &SharedLedger) {
     while context.time.monotonic_micros() < duty.ends_micros {
         let node = duty.nodes.at(turn, context.time.monotonic_micros());
         let line = follow(context, node, ledger);
-        // A line that breaks is taken up elsewhere.
-        drop(tokio::time::timeout(Duration::from_secs(LINE_SECONDS), line).await);
+        // If the connection breaks, continue on another node.
+        drop(tokio::time::timeout(Duration::from_secs(CONNECTION_SECONDS), line).await);
         turn += 1;
         tokio::time::sleep(Duration::from_millis(PAUSE_MS)).await;
     }
 }
 
-/// Answers some of the alerts.
-async fn answer(context: &HostContext, duty: &DutyTimes, ledger: &SharedLedger) {
+/// Acknowledges some of the alerts.
+async fn acknowledge_alerts(context: &HostContext, duty: &DutyTimes, ledger: &SharedLedger) {
     let mut next = 0;
     while context.time.monotonic_micros() < duty.ends_micros {
-        tokio::time::sleep(Duration::from_millis(ANSWER_MS)).await;
+        tokio::time::sleep(Duration::from_millis(ACKNOWLEDGE_POLL_MS)).await;
         let page = ledger.borrow().pages.get(next).cloned();
         let Some(ReceivedAlert { entity, alert, .. }) = page else { continue };
         next += 1;
-        if !context.rng.chance_permille(ANSWERED_PERMILLE) {
+        if !context.rng.chance_permille(ACKNOWLEDGED_PERMILLE) {
             continue;
         }
         let path = format!("/api/v1/alerts/{}/{alert}/acknowledge", entity.key());
         let ask =
             HttpRequest { method: "POST", path: &path, principal: DUTY, key: None, body: None };
         let node = duty.nodes.at(next, context.time.monotonic_micros());
-        // Somebody else may have been faster, and what is lost is told again.
+        // Ignore failures: another user may have acknowledged first, and an unacknowledged alert is
+        // sent again.
         drop(http(&context.network, &http_address(node), ask).await);
     }
 }
 
-/// Takes down every alert that a node tells of, until the line breaks.
+/// Records every alert that a node sends, until the connection breaks.
 async fn follow(context: &HostContext, node: u8, ledger: &SharedLedger) -> io::Result<()> {
     let address = http_address(node);
-    let opened = tokio::time::timeout(PATIENCE, context.network.connect(&address)).await;
+    let opened = tokio::time::timeout(CLIENT_TIMEOUT, context.network.connect(&address)).await;
     let mut stream = opened.map_err(|_| io::ErrorKind::TimedOut)??;
     let request = format!(
         "GET /api/v1/alerts/watch HTTP/1.1\r\nhost: {address}\r\n\
@@ -116,13 +121,13 @@ async fn follow(context: &HostContext, node: u8, ledger: &SharedLedger) -> io::R
         while let Some(end) = text.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = text.drain(..=end).collect();
             if let Some(data) = line.strip_prefix(b"data: ") {
-                note(&serde_json::from_slice(data).unwrap_or_default(), context, ledger);
+                record_alert(&serde_json::from_slice(data).unwrap_or_default(), context, ledger);
             }
         }
     }
 }
 
-fn note(event: &Value, context: &HostContext, ledger: &SharedLedger) {
+fn record_alert(event: &Value, context: &HostContext, ledger: &SharedLedger) {
     let (Some(alert), Some(patient)) = (event["id"].as_str(), event["patient"].as_str()) else {
         return;
     };
@@ -131,8 +136,8 @@ fn note(event: &Value, context: &HostContext, ledger: &SharedLedger) {
     ledger.borrow_mut().pages.push(ReceivedAlert { entity, alert: AlertId::new(alert), at });
 }
 
-/// Notes who is in which ward of a facility, if anybody says so.
-pub(super) async fn ask_census(
+/// Requests and records a facility's ward occupancy, if any node responds.
+pub(super) async fn request_census(
     context: &HostContext,
     nodes: &KnownNodes,
     facility: &str,
@@ -149,7 +154,7 @@ pub(super) async fn ask_census(
         {
             let facility = EntityId::new(TenantId::new("default"), EntityKind::Facility, facility);
             let occupied = wards(&answer.body["wards"]);
-            ledger.borrow_mut().census.push(CensusSeen { facility, asked_at, occupied });
+            ledger.borrow_mut().census.push(CensusResponse { facility, asked_at, occupied });
             return;
         }
     }

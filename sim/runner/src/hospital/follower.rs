@@ -1,5 +1,5 @@
-//! A system that follows the alerts of all patients over the actor RPC API: when a node is gone it
-//! goes on at the next one, behind what it was told.
+//! A system that subscribes to the alerts of all patients over the actor RPC API. When a node
+//! fails, it resumes on the next node from its last position.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -8,29 +8,30 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use node_client::{Client, ClientConfig, ClientError, Credentials, Execution, Position};
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::ids::{AlertId, EntityId, EntityKind, TenantId};
-use sim_checks::{AlertSubscription, ToldChange};
+use sim_checks::{AlertSubscription, DeliveredAlertChange};
 use sim_world::HostContext;
 
 use super::{DutyTimes, FOLLOWER, SharedLedger};
 use crate::setup::rpc_address;
 
-/// How long it stays at one node, seconds: a line that broke in silence is not heard to be broken.
-/// So much longer for each time that it learned nothing there, since a node may only be slow.
-const LINE_SECONDS: u64 = 8;
-/// After so long at a node it was told of all that it had missed, microseconds.
+/// How long the client stays on one node, in seconds, since a silently broken connection cannot be
+/// detected. Extended by this amount after each connection that delivered nothing, because the node
+/// may only be slow.
+const CONNECTION_SECONDS: u64 = 8;
+/// The time on one node after which the client has received all missed changes, in microseconds.
 const CAUGHT_UP_MICROS: u64 = 5_000_000;
-/// Of a thousand lines so many are left soon, as long as not half of the time is over.
-const HURRIED_PERMILLE: u64 = 400;
-/// How long such a line is held, milliseconds.
-const HURRIED_MS_MAX: u64 = 1_500;
-/// Pause before the next node, milliseconds.
+/// The per mille of connections that are closed early, during the first half of the run.
+const SHORT_CONNECTION_PERMILLE: u64 = 400;
+/// Maximum duration of such a short connection, in milliseconds.
+const SHORT_CONNECTION_MS_MAX: u64 = 1_500;
+/// Delay before connecting to the next node, in milliseconds.
 const PAUSE_MS: u64 = 100;
-/// Now and then it is slow: longest pause between two changes, milliseconds.
+/// Maximum delay between two changes when the client simulates slowness, in milliseconds.
 const SLOW_MS_MAX: u64 = 400;
 
-/// The host of a system that follows the alerts.
+/// Returns the host program of the alert subscriber.
 pub(crate) fn follower_program(
     duty: DutyTimes,
     ledger: SharedLedger,
@@ -48,26 +49,27 @@ pub(crate) fn follower_program(
 async fn follow_until_over(context: &HostContext, duty: &DutyTimes, ledger: &SharedLedger) {
     let now = || context.time.monotonic_micros();
     tokio::time::sleep(Duration::from_micros(duty.begins_micros.saturating_sub(now()))).await;
-    let (mut position, mut turn, mut patience) = (None, 0, LINE_SECONDS);
+    let (mut position, mut turn, mut patience) = (None, 0, CONNECTION_SECONDS);
     while now() < duty.ends_micros {
         let node = duty.nodes.at(turn, now());
         let (before, began) = (position.clone(), now());
-        let line = follow(context, rpc_address(node), (&mut position, ledger));
+        let line = follow(context, rpc_address(node), &mut position, ledger);
         let is_early = now() < (duty.begins_micros + duty.ends_micros) / 2;
-        let is_hurried = is_early && context.rng.chance_permille(HURRIED_PERMILLE);
+        let is_hurried = is_early && context.rng.chance_permille(SHORT_CONNECTION_PERMILLE);
         let limit = if is_hurried {
-            Duration::from_millis(context.rng.below(HURRIED_MS_MAX))
+            Duration::from_millis(context.rng.below(SHORT_CONNECTION_MS_MAX))
         } else {
             Duration::from_secs(patience)
         };
         let limit = limit.min(Duration::from_micros(duty.nodes.left_micros(node, now())));
         let is_silent = tokio::time::timeout(limit, line).await.is_err() && !is_hurried;
         if position != before {
-            patience = LINE_SECONDS;
+            patience = CONNECTION_SECONDS;
         } else if is_silent {
-            patience += LINE_SECONDS;
+            patience += CONNECTION_SECONDS;
         }
-        // Behind a line that was long dead there is much to be told of first.
+        // The client counts as caught up only after some time on one node, because after a long
+        // outage a large backlog must be delivered first.
         let is_there = duty.nodes.left_micros(node, now()) > 0;
         let has_caught_up = is_there && now() - began >= CAUGHT_UP_MICROS;
         if let Some(followed) = ledger.borrow_mut().followed.as_mut().filter(|_| has_caught_up) {
@@ -78,18 +80,19 @@ async fn follow_until_over(context: &HostContext, duty: &DutyTimes, ledger: &Sha
     }
 }
 
-/// Follows at one node from a position on, and moves it.
+/// Subscribes on one node from `position`, advancing it as changes arrive.
 async fn follow(
     context: &HostContext,
     address: String,
-    (position, ledger): (&mut Option<Position>, &SharedLedger),
+    position: &mut Option<Position>,
+    ledger: &SharedLedger,
 ) -> Result<(), ClientError> {
     let client = Client::connect(ClientConfig {
         address,
         credentials: Credentials::unproven(FOLLOWER),
         execution: Execution::Inline,
         network: Arc::clone(&context.network),
-        rng: Arc::clone(&context.rng) as Arc<dyn node_env::Rng>,
+        rng: Arc::clone(&context.rng) as Arc<dyn schema_env::Rng>,
         ..ClientConfig::default()
     })
     .await?;
@@ -98,13 +101,14 @@ async fn follow(
     let from = context.time.monotonic_micros();
     let begun = AlertSubscription { from, until: from, told: Vec::new() };
     ledger.borrow_mut().followed.get_or_insert(begun);
-    // What came without a position comes again after a change of the node.
+    // Buffer changes until one arrives with a position, because changes received without a position
+    // are delivered again after a failover.
     let mut told = Vec::new();
     while let Some(item) = alerts.next().await {
         let item = item?;
         let patient = EntityId::new(TenantId::new("default"), EntityKind::Patient, &item.patient);
         let alert = item.alert.map(|alert| AlertId::new(alert.id));
-        told.push(ToldChange { patient, sequence: item.sequence, alert });
+        told.push(DeliveredAlertChange { patient, sequence: item.sequence, alert });
         if item.position.is_some() {
             *position = item.position;
             let mut ledger = ledger.borrow_mut();

@@ -1,8 +1,8 @@
-//! Messages of a hospital, made from random numbers, and what they mean.
+//! Generates random HL7 v2 messages together with their expected meaning.
 
 use std::sync::Arc;
 
-use node_env::Rng;
+use schema_env::Rng;
 use schema_hl7::time::SourceZone;
 use schema_hl7::typed::{Adt, Results};
 use schema_hl7::{DecodeContext, Message, MessageContent, decode};
@@ -17,47 +17,47 @@ use sim_world::time::WORLD_BEGINS_UNIX_MICROS;
 
 use super::{CANARY, GARBLED};
 
-/// What a message is about.
+/// The kind of message to generate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MessageKind {
     /// Vital signs of a patient.
     Vitals,
-    /// Vital signs of a patient who is very ill.
+    /// Vital signs of a critically ill patient.
     Critical,
     /// A temperature in Fahrenheit.
     Fahrenheit,
-    /// A patient comes (A01).
+    /// An admission (A01).
     Admit,
-    /// A patient changes bed (A02).
+    /// A transfer to another bed (A02).
     Transfer,
-    /// A patient goes (A03).
+    /// A discharge (A03).
     Discharge,
-    /// New data of a patient (A08).
+    /// An update of patient information (A08).
     Update,
-    /// Another record turns out to be of the same patient (A40).
+    /// A merge of two records of the same patient (A40).
     Merge {
-        /// The record that is given up.
+        /// The record that is retired.
         retired: u64,
     },
-    /// It was not, after all (A37).
+    /// An unmerge (A37).
     Unmerge {
-        /// The record that comes back.
+        /// The record that becomes active again.
         retired: u64,
     },
 }
 
-/// A message with what the hospital knows of it.
+/// A message with its expected meaning.
 #[derive(Debug, Clone)]
 pub(crate) struct SentMessage {
     pub(crate) control_id: String,
     pub(crate) bytes: Vec<u8>,
     pub(crate) patient: EntityId,
     pub(crate) kind: OperationKind,
-    /// Commands that follow from the same message: to whom, and under which name.
+    /// Further commands that result from the same message, by entity and command id.
     pub(crate) further: Vec<(EntityId, String)>,
 }
 
-/// Who a message is from and about.
+/// The sender and patient of a message.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct MessageSubject<'a> {
     pub(crate) system: &'a str,
@@ -69,29 +69,29 @@ pub(crate) struct MessageSubject<'a> {
 const SECOND_MICROS: i64 = 1_000_000;
 
 const DAY_SECONDS: i64 = 86_400;
-/// Of a thousand reports of vital signs so many are of days ago.
+/// The per mille of vital sign reports that are several days old.
 const OLD_PERMILLE: u64 = 60;
-/// How old they are at most, days.
+/// Maximum age of such reports, in days.
 const OLD_DAYS_MAX: u64 = 4;
 
-/// Where senders are, in hours east of UTC.
+/// The senders' time zones, in hours east of UTC.
 const ZONES: [i64; 3] = [0, 2, -5];
-/// Of a thousand reports of vital signs so many have a result that is taken back at once.
-const TAKEN_BACK_PERMILLE: u64 = 60;
+/// The per mille of vital sign reports that contain an already withdrawn result.
+const WITHDRAWN_PERMILLE: u64 = 60;
 
-/// `yyyymmddhhmmss` of a wall time.
+/// Formats a wall-clock time as `yyyymmddhhmmss`.
 fn stamp(wall_micros: i64) -> String {
     let since = (wall_micros - WORLD_BEGINS_UNIX_MICROS).div_euclid(SECOND_MICROS);
     let (days, rest) = (since.div_euclid(DAY_SECONDS), since.rem_euclid(DAY_SECONDS));
-    // Runs are shorter than a day and speak of the days before the first of 2026.
+    // Runs last less than a day and refer only to 1 January 2026 and the days just before it.
     let day = if days < 0 { 20_251_232 + days } else { 20_260_101 + days };
     format!("{day}{:02}{:02}{:02}", rest / 3_600, rest / 60 % 60, rest % 60)
 }
 
-/// LOINC code, or one of our own; what it means; value; unit.
+/// A result: its LOINC or local code, measure, value and unit.
 type ResultCode = (&'static str, Measure, String, &'static str);
 
-fn results_of_the_very_ill(rng: &SeededRng) -> Vec<ResultCode> {
+fn critical_results(rng: &SeededRng) -> Vec<ResultCode> {
     let whole = |from: u64, spread: u64| (from + rng.below(spread)).to_string();
     vec![
         ("9279-1", Measure::RespiratoryRate, whole(26, 10), "/min"),
@@ -124,15 +124,15 @@ fn results(rng: &SeededRng) -> Vec<ResultCode> {
     ]
 }
 
-/// What was measured, in the unit of the measure.
+/// A measured value, in the unit of its measure.
 type Measured = (Measure, Decimal);
 
-/// A setting that clinicians make here, and no measurement of LOINC.
+/// The local code of a setting chosen by clinicians. It is not a LOINC measurement.
 const OXYGEN_SCALE: &str = "oxygen-scale";
 
-/// Lines of results, and what they say.
+/// Returns OBR and OBX segments for vital signs, and the values that they contain.
 fn vitals(rng: &SeededRng, at: &str, is_critical: bool) -> (String, Vec<Measured>) {
-    let values = if is_critical { results_of_the_very_ill(rng) } else { results(rng) };
+    let values = if is_critical { critical_results(rng) } else { results(rng) };
     let kinds = values.len() as u64;
     let (first, count) =
         if is_critical { (0, kinds) } else { (rng.below(kinds), 1 + rng.below(6)) };
@@ -149,7 +149,7 @@ fn vitals(rng: &SeededRng, at: &str, is_critical: bool) -> (String, Vec<Measured
             measure.label()
         ));
     }
-    if rng.chance_permille(TAKEN_BACK_PERMILLE) {
+    if rng.chance_permille(WITHDRAWN_PERMILLE) {
         lines.push_str(&format!(
             "OBX|{}|NM|2823-3^Potassium^LN||7.9|mmol/L^^UCUM|||||D|||{at}\r",
             count + 1
@@ -158,7 +158,7 @@ fn vitals(rng: &SeededRng, at: &str, is_critical: bool) -> (String, Vec<Measured
     (lines, measured)
 }
 
-/// A temperature as a thermometer from elsewhere writes it, and what it is.
+/// Returns segments for a temperature in Fahrenheit, and its value in Celsius.
 fn fahrenheit(rng: &SeededRng, at: &str) -> (String, Vec<Measured>) {
     let celsius = Decimal::from(35 + rng.below(5));
     let value = celsius * Decimal::new(18, 1) + Decimal::from(32);
@@ -169,7 +169,7 @@ fn fahrenheit(rng: &SeededRng, at: &str) -> (String, Vec<Measured>) {
     (lines, vec![(Measure::BodyTemperature, celsius)])
 }
 
-/// Trigger and structure of a message (MSH-9).
+/// Returns the message type, trigger event and structure (MSH-9).
 const fn event(kind: MessageKind) -> &'static str {
     match kind {
         MessageKind::Vitals | MessageKind::Critical | MessageKind::Fahrenheit => "ORU^R01^ORU_R01",
@@ -183,20 +183,20 @@ const fn event(kind: MessageKind) -> &'static str {
 }
 
 fn person(patient: u64) -> String {
-    // The number of an insurance comes first with every third patient.
+    // For every third patient, an insurance number is the first identifier.
     let insurance =
         if patient.is_multiple_of(3) { format!("I{patient}^^^PAYER^MA~") } else { String::new() };
     format!("PID|1||{insurance}{patient}^^^H^MR||{CANARY}{patient}^Pat||19600101|F\r")
 }
 
-/// Makes a message.
-pub(crate) fn make(
+/// Generates a message.
+pub(crate) fn generate_message(
     rng: &SeededRng,
     about: MessageSubject<'_>,
     kind: MessageKind,
 ) -> Option<SentMessage> {
     let MessageSubject { system, number, patient, now_micros } = about;
-    // Each message of a system has a second of its own, up to some hours in the past.
+    // Each message from a system has its own second, up to a few hours in the past.
     let now = WORLD_BEGINS_UNIX_MICROS + i64::try_from(now_micros).unwrap_or(0);
     let late = i64::try_from(rng.below(1_800)).unwrap_or(0) * SECOND_MICROS;
     let late = if rng.chance_permille(200) { late } else { 0 };
@@ -204,12 +204,12 @@ pub(crate) fn make(
     let days = if is_old { 1 + rng.below(OLD_DAYS_MAX) } else { 0 };
     let old = i64::try_from(days).unwrap_or(0) * DAY_SECONDS * SECOND_MICROS;
     let at_micros = now - SECOND_MICROS - late - old;
-    // Only the header says in which zone all times of a message are.
+    // Only the header specifies the time zone, which applies to all times in the message.
     let zone = ZONES[usize::try_from(rng.below(3)).unwrap_or(0)];
     let stamp = |micros: i64| stamp(micros + zone * 3_600 * SECOND_MICROS);
     let at = stamp(at_micros);
     let mut measured = Vec::new();
-    // Other systems use the same.
+    // Other systems use the same control ids, so an id is unique only together with its source.
     let control_id = format!("M{number}");
     let (bed, ward) = (rng.below(6), rng.below(3));
     let body = match kind {
@@ -238,7 +238,7 @@ pub(crate) fn make(
     let event = event(kind);
     let event_segment = if event.starts_with("ADT") {
         let trigger = event.get(4..7)?;
-        // What happened a while ago may be said to have been recorded now.
+        // An event that occurred earlier may have the current time as its recorded time.
         match rng.chance_permille(500) {
             true => format!("EVN|{trigger}|{}||||{at}\r", stamp(now - SECOND_MICROS)),
             false => format!("EVN|{trigger}|{at}\r"),
@@ -252,30 +252,36 @@ pub(crate) fn make(
          {}{body}",
         person(patient)
     );
-    let told = told(text.into_bytes(), control_id, now)?;
+    let told = decode_sent_message(text.into_bytes(), control_id, now)?;
     assert_eq!(
         told.patient.key(),
         format!("H.{patient}"),
-        "a message is read as of another patient"
+        "the message was decoded with a different patient"
     );
     let at = at_micros.div_euclid(SECOND_MICROS) * SECOND_MICROS;
     let ward = format!("W{ward}");
-    check_reading(&told.kind, (kind, Timestamp::from_unix_micros(at), &ward), &measured);
+    assert_decoded_as_intended(&told.kind, kind, Timestamp::from_unix_micros(at), &ward, &measured);
     Some(told)
 }
 
-/// A message is read as what it was written to say: the checkers judge by that reading.
-fn check_reading(
+/// Asserts that a message decodes to what it was generated from, because the checkers rely on the
+/// decoded form.
+fn assert_decoded_as_intended(
     read: &OperationKind,
-    (kind, at, ward): (MessageKind, Timestamp, &str),
+    kind: MessageKind,
+    at: Timestamp,
+    ward: &str,
     measured: &[Measured],
 ) {
     match read {
         OperationKind::Observe(observed) => {
             let values = observed.iter().map(|one| (one.measure, one.value));
-            assert!(values.eq(measured.iter().copied()), "results are read as others");
+            assert!(
+                values.eq(measured.iter().copied()),
+                "the results were decoded with different values"
+            );
             let is_then = observed.iter().all(|one| one.effective_at == at);
-            assert!(is_then, "results are read as of another time");
+            assert!(is_then, "the results were decoded with a different time");
         }
         OperationKind::Move { movement, .. } => {
             let meant = match kind {
@@ -289,30 +295,30 @@ fn check_reading(
                 | MessageKind::Merge { .. }
                 | MessageKind::Unmerge { .. } => MovementKind::Update,
             };
-            assert_eq!(movement.kind, meant, "a movement is read as another one");
-            assert_eq!(movement.at, at, "a movement is read as of another time");
+            assert_eq!(movement.kind, meant, "the ADT event was decoded with a different kind");
+            assert_eq!(movement.at, at, "the ADT event was decoded with a different time");
             let place = movement.location.as_ref().map(|place| place.ward.as_str());
-            assert_eq!(place, Some(ward), "a movement is read as to another ward");
+            assert_eq!(place, Some(ward), "the ADT event was decoded with a different ward");
         }
         OperationKind::Change | OperationKind::Part { .. } | OperationKind::Read => {}
     }
 }
 
-/// Bytes that are no message that anybody could take.
-pub(crate) fn garbled(rng: &SeededRng) -> Vec<u8> {
+/// Generates bytes that are not an acceptable message.
+pub(crate) fn garbled_message(rng: &SeededRng) -> Vec<u8> {
     let head = format!("MSH|^~\\&|{GARBLED}|H|MEDULLA|H|");
     match rng.below(4) {
-        // Neither a patient nor a name of its own.
+        // No patient and no control id.
         0 => format!("{head}20260101||ORU^R01^ORU_R01||P|2.5.1\rPID|1\r").into_bytes(),
         1 => format!("{head}20260101||ZZZ^Z99|{}|P|2.5.1\r", rng.below(1_000)).into_bytes(),
         2 => format!("{head}yesterday||ADT^A01^ADT_A01|G|P|9.9\rPID|1||1^^^H^MR\r").into_bytes(),
-        // Nothing of HL7, and nothing that ends a frame.
+        // Not HL7, and without any byte that would end an MLLP frame.
         _ => (0..1 + rng.below(200)).map(|_| b' ' + rng.next_u64().to_le_bytes()[0] % 95).collect(),
     }
 }
 
-/// What a message means, by the hospital's own reading of it.
-fn told(bytes: Vec<u8>, control_id: String, now: i64) -> Option<SentMessage> {
+/// Decodes a message on the client side to determine its expected meaning.
+fn decode_sent_message(bytes: Vec<u8>, control_id: String, now: i64) -> Option<SentMessage> {
     let message = Message::parse(&bytes).ok()?;
     let tenant = TenantId::new("default");
     let context = DecodeContext {
@@ -350,7 +356,7 @@ fn told(bytes: Vec<u8>, control_id: String, now: i64) -> Option<SentMessage> {
         MessageContent::Merge { merges, .. } => {
             let merge = merges.first()?;
             let survivor = entity(merge.survivor.key.expose());
-            // Both records are told who they are of, then the one takes the other in.
+            // Both records first receive the demographics, then one is merged into the other.
             further.push((entity(merge.retired.key.expose()), format!("{control_id}.1")));
             further.push((survivor.clone(), format!("{control_id}.2")));
             (survivor, OperationKind::Change)
@@ -369,7 +375,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_before_the_world_began_have_their_dates() {
+    fn dates_before_the_simulation_start_are_formatted() {
         let day = DAY_SECONDS * SECOND_MICROS;
         let cases = [(0, "20260101000000"), (-1, "20251231235959"), (-day, "20251231000000")];
         for (micros, shown) in cases {
@@ -380,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_makes_a_message_that_is_understood() {
+    fn every_message_kind_can_be_decoded() {
         let kinds = [
             MessageKind::Vitals,
             MessageKind::Critical,
@@ -396,7 +402,7 @@ mod tests {
         for kind in kinds {
             let about =
                 MessageSubject { system: "LAB", number: 1, patient: 7, now_micros: 5_000_000 };
-            let told = make(&rng, about, kind).unwrap();
+            let told = generate_message(&rng, about, kind).unwrap();
             match told.kind {
                 OperationKind::Observe(observed) => assert!(!observed.is_empty()),
                 OperationKind::Move { .. } => assert_ne!(kind, MessageKind::Vitals),

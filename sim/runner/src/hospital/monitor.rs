@@ -1,12 +1,12 @@
-//! Monitors at the bedside. Each measures one patient and then the next, keeps what it measured
-//! until somebody takes it, sends some of it twice, and falls silent now and then.
+//! Bedside monitors. Each measures several patients in sequence, buffers readings until they are
+//! acknowledged, sends some twice, and occasionally stops sending.
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
@@ -14,20 +14,20 @@ use sim_checks::DeviceReading;
 use sim_world::HostContext;
 
 use super::{ClientPlan, MONITOR, SharedLedger, heart_rate, person};
-use crate::lines::{HttpRequest, http};
+use crate::protocol_clients::{HttpRequest, http};
 
-/// 2025-12-31T08:00:00Z: a minute of the device is one of that morning.
+/// 2025-12-31T08:00:00Z, the origin of the devices' minute counter.
 const MORNING_UNIX_SECONDS: i64 = 1_767_168_000;
-/// A batch is expected so often; after three times as long a device is silent.
+/// The expected interval between batches. A device is inactive after three intervals.
 const INTERVAL_SECONDS: u64 = 1;
-/// A pause after which it is silent, milliseconds.
+/// A pause long enough for the device to be flagged as inactive, in milliseconds.
 const SILENCE_MS: u64 = 4_500;
-/// Patients whom a device measures, one after the other.
+/// The number of patients that a device measures in sequence.
 const PATIENTS: u64 = 3;
-/// Samples of a patient at most.
+/// Maximum number of samples per patient.
 const SAMPLES_MAX: u64 = 4;
 
-/// The host of the monitors, one after the other.
+/// Returns the host program that runs the monitors in sequence.
 pub(crate) fn monitor_program(
     plan: ClientPlan,
     ledger: SharedLedger,
@@ -35,7 +35,7 @@ pub(crate) fn monitor_program(
     move |context| {
         let (plan, ledger) = (plan.clone(), Rc::clone(&ledger));
         async move {
-            plan.wait_for_begin(&context).await;
+            plan.wait_for_start(&context).await;
             for number in 0.. {
                 let name = format!("monitor{}x{number}", context.incarnation);
                 let mut monitor =
@@ -63,9 +63,10 @@ fn entity(kind: EntityKind, key: &str) -> EntityId {
 }
 
 impl Monitor<'_> {
-    /// Two records, then patients from the first to the last; nothing when it is time to go.
+    /// Merges two records, then measures each patient in turn. Returns `None` when the client's
+    /// time is up.
     async fn measure(&mut self) -> Option<()> {
-        self.join().await?;
+        self.merge_records().await?;
         let own = format!("/api/v1/devices/{}", self.name);
         self.send_request(&format!("{own}/interval"), json!({ "seconds": INTERVAL_SECONDS }))
             .await?;
@@ -81,7 +82,7 @@ impl Monitor<'_> {
                 self.minute += 1;
                 waiting.push(self.sample(&patient));
             }
-            // What is left goes with the first values of the next patient.
+            // Unsent samples are sent with the next patient's first batch.
             if self.context.rng.below(3) > 0 {
                 self.send(&own, std::mem::take(&mut waiting)).await?;
             }
@@ -95,8 +96,8 @@ impl Monitor<'_> {
         self.send(&own, waiting).await
     }
 
-    /// Two records turn out to be of one patient: the resource of one names the other.
-    async fn join(&self) -> Option<()> {
+    /// Merges two records by adding a `link` to one of the `Patient` resources.
+    async fn merge_records(&self) -> Option<()> {
         let [stays, goes] = ["one", "same"].map(|which| format!("{}{which}", self.name));
         for id in [&stays, &goes] {
             self.put(&format!("/fhir/Patient/{id}"), person(id)).await?;
@@ -118,7 +119,7 @@ impl Monitor<'_> {
         format!("2025-12-31T{:02}:{:02}:00Z", 8 + self.minute / 60, self.minute % 60)
     }
 
-    /// A value, and its place in the ledger.
+    /// Generates a sample and returns it with its index in the ledger.
     fn sample(&self, patient: &str) -> (usize, Value) {
         let value = 60 + self.context.rng.below(40);
         let mut ledger = self.ledger.borrow_mut();
@@ -128,7 +129,7 @@ impl Monitor<'_> {
             effective_at: Timestamp::from_unix_seconds(MORNING_UNIX_SECONDS + 60 * self.minute),
             is_taken: false,
         });
-        // The device does not know whom it measures.
+        // The device does not know which patient it measures.
         let mut sample = heart_rate("", &self.time(), value);
         if let Some(fields) = sample.as_object_mut() {
             fields.remove("subject");
@@ -149,7 +150,7 @@ impl Monitor<'_> {
         if self.context.rng.below(2) == 0 {
             batch["sequence"] = json!(self.minute);
         }
-        // Without a name of its own: a device knows nothing of such things.
+        // No idempotency key, because devices do not support them.
         let path = format!("{own}/samples");
         let ask = HttpRequest {
             method: "POST",
@@ -159,15 +160,15 @@ impl Monitor<'_> {
             body: Some(batch),
         };
         for _ in 0..=self.context.rng.below(2) {
-            let (status, _) = self.plan.ask(self.context, ask.clone()).await?;
-            assert!(matches!(status, 200..300), "samples were answered with {status}");
+            let (status, _) = self.plan.request_with_retry(self.context, ask.clone()).await?;
+            assert!(matches!(status, 200..300), "the sample batch failed with status {status}");
             let mut ledger = self.ledger.borrow_mut();
             places.iter().for_each(|place| ledger.measured[*place].is_taken = true);
         }
         Some(())
     }
 
-    /// A result was written down at the wrong patient, and is put right.
+    /// Records a result for the wrong patient, then corrects it.
     async fn correct(&self, wrong: &str, right: &str) -> Option<()> {
         let path = format!("/fhir/Observation/{right}");
         for patient in [wrong, right] {
@@ -184,7 +185,7 @@ impl Monitor<'_> {
         self.fail_a_transaction(right).await
     }
 
-    /// One result of two values.
+    /// Writes a blood pressure observation with two components.
     async fn measure_pressure(&self, patient: &str) -> Option<()> {
         let part = |code: &str, value: u64| {
             json!({
@@ -206,12 +207,12 @@ impl Monitor<'_> {
         for measure in ["systolic-pressure", "diastolic-pressure"] {
             let latest = shown["latest"].as_array().into_iter().flatten();
             let is_there = latest.into_iter().any(|value| value["measure"] == measure);
-            assert!(is_there || status != 200, "the {measure} of a result is not there");
+            assert!(is_there || status != 200, "the {measure} of a result is missing");
         }
         Some(())
     }
 
-    /// Of a transaction that stands on an old version of one record nothing is done at any.
+    /// Checks that a transaction with a stale version of one record changes none of its records.
     async fn fail_a_transaction(&self, patient: &str) -> Option<()> {
         let others = ["0", "z"].map(|side| format!("{side}{patient}"));
         let put = |id: &str| {
@@ -229,37 +230,37 @@ impl Monitor<'_> {
             key: None,
             body: Some(bundle),
         };
-        let (status, _) = self.plan.ask(self.context, ask).await?;
-        assert_eq!(status, 412, "a change on the ground of an old version");
+        let (status, _) = self.plan.request_with_retry(self.context, ask).await?;
+        assert_eq!(status, 412, "a change based on a stale version must be rejected");
         for other in others {
             let (status, _) = self.get(&format!("/fhir/Patient/{other}")).await;
-            assert!(status != 200, "a part of a refused transaction was done");
+            assert!(status != 200, "a rejected transaction was partially applied");
         }
         Some(())
     }
 
-    /// The status, or none, and what is shown.
+    /// Returns the status and body of a GET request. The status is 0 if there is no response.
     async fn get(&self, path: &str) -> (u16, Value) {
-        let node = self.plan.some_node(self.context);
+        let node = self.plan.random_http_address(self.context);
         let ask = HttpRequest { method: "GET", path, principal: MONITOR, key: None, body: None };
         let answer = http(&self.context.network, &node, ask).await;
         answer.map_or((0, Value::Null), |answer| (answer.status, answer.body))
     }
 
     async fn send_request(&self, path: &str, body: Value) -> Option<()> {
-        self.change(("POST", path), body).await
+        self.change("POST", path, body).await
     }
 
     async fn put(&self, path: &str, body: Value) -> Option<()> {
-        self.change(("PUT", path), body).await
+        self.change("PUT", path, body).await
     }
 
-    async fn change(&self, (method, path): (&str, &str), body: Value) -> Option<()> {
+    async fn change(&self, method: &str, path: &str, body: Value) -> Option<()> {
         let key = format!("{path}-{}", self.context.time.monotonic_micros());
         let (key, body) = (Some(key.as_str()), Some(body));
         let ask = HttpRequest { method, path, principal: MONITOR, key, body };
-        let (status, _) = self.plan.ask(self.context, ask).await?;
-        assert!(matches!(status, 200..300), "{method} by a device was answered with {status}");
+        let (status, _) = self.plan.request_with_retry(self.context, ask).await?;
+        assert!(matches!(status, 200..300), "{method} by a device failed with status {status}");
         Some(())
     }
 }

@@ -1,6 +1,6 @@
-//! A privacy officer: records that a patient withholds their record from everybody, has others try
-//! to read it, and finally has it erased, after which nobody finds it. Some patients occupy a bed
-//! until just before that, and the ward is told that they have left.
+//! A privacy officer. Records a patient's consent that denies all access, has other users try to
+//! read the record, and finally erases it, after which no user can find it. Some patients occupy a
+//! bed until just before the erasure, and the ward is notified of their discharge.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -8,24 +8,24 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
+use schema_env::Clock;
 use serde_json::{Value, json};
 use sim_checks::{AccessBar, BarredAccess};
 use sim_world::HostContext;
 
-use super::duty::ask_census;
+use super::duty::request_census;
 use super::{CANARY, ClientPlan, OFFICER, SNOOP, SharedLedger, person};
-use crate::lines::{HttpRequest, MllpLine, http};
+use crate::protocol_clients::{HttpRequest, MllpConnection, http};
 use crate::setup::mllp_address;
 
-/// How many look at a record at most each time.
+/// Maximum number of unauthorised readers per round.
 const SNOOPS_MAX: u64 = 4;
-/// So long after the last word the wards have heard of it, microseconds.
-const HEARD_MICROS: u64 = 8_000_000;
-/// Pause before a message is sent again, milliseconds.
+/// The time after the last message by which the wards have been notified, in microseconds.
+const PROPAGATION_MICROS: u64 = 8_000_000;
+/// Backoff before a message is resent, in milliseconds.
 const BACKOFF_MS: u64 = 300;
 
-/// The host of the officer. Records can be erased where the store is encrypted.
+/// Returns the host program of the officer. Records can be erased only if the store is encrypted.
 pub(crate) fn officer_program(
     plan: ClientPlan,
     can_erase: bool,
@@ -35,14 +35,14 @@ pub(crate) fn officer_program(
         let (plan, ledger) = (plan.clone(), Rc::clone(&ledger));
         let officer = Officer { plan, ledger, context, left: RefCell::default() };
         async move {
-            officer.plan.wait_for_begin(&officer.context).await;
+            officer.plan.wait_for_start(&officer.context).await;
             for number in 0.. {
-                if officer.look_after(number, can_erase).await.is_none() {
+                if officer.process_patient(number, can_erase).await.is_none() {
                     break;
                 }
                 officer.plan.pause(&officer.context).await;
             }
-            officer.look_into_beds().await;
+            officer.record_final_census().await;
             officer.context.leave();
         }
         .boxed_local()
@@ -53,15 +53,15 @@ struct Officer {
     plan: ClientPlan,
     ledger: SharedLedger,
     context: HostContext,
-    /// Facilities whose only patient has left.
+    /// Facilities whose only patient has been discharged.
     left: RefCell<Vec<String>>,
 }
 
-/// What was asked for, and whether at once.
+/// Whether a request succeeded on its first attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RequestTime {
     AtOnce,
-    /// An earlier request may still be on its way.
+    /// The request succeeded on a retry, so an earlier attempt may still be in flight.
     Later,
 }
 
@@ -70,56 +70,58 @@ impl Officer {
         self.context.time.monotonic_micros()
     }
 
-    /// One patient from the first word to the last; nothing when it is time to go.
-    async fn look_after(&self, number: u64, can_erase: bool) -> Option<()> {
+    /// Takes one patient from registration to erasure. Returns `None` when the client's time is up.
+    async fn process_patient(&self, number: u64, can_erase: bool) -> Option<()> {
         let facility = format!("K{}x{number}", self.context.incarnation);
         let id = format!("{facility}.kept");
         let patient = format!("/fhir/Patient/{id}");
         let consent = format!("/fhir/Consent/{id}");
-        let mut ways = vec![self.send_request(("PUT", &patient), person(&id)).await?];
+        let mut ways = vec![self.send_request("PUT", &patient, person(&id)).await?];
         let is_in_bed = can_erase && self.context.rng.below(2) == 0;
         if is_in_bed {
-            ways.push(self.tell(&facility, "A01").await?);
+            ways.push(self.send_adt(&facility, "A01").await?);
         }
-        ways.push(self.send_request(("PUT", &consent), refusal(&id, "active")).await?);
+        ways.push(self.send_request("PUT", &consent, deny_all_consent(&id, "active")).await?);
         self.let_others_read(&id, AccessBar::Consent).await;
         if !can_erase {
             return Some(());
         }
-        ways.push(self.send_request(("PUT", &consent), refusal(&id, "inactive")).await?);
+        ways.push(self.send_request("PUT", &consent, deny_all_consent(&id, "inactive")).await?);
         if is_in_bed {
-            ways.push(self.tell(&facility, "A03").await?);
+            ways.push(self.send_adt(&facility, "A03").await?);
         }
         let erase = format!("/api/v1/patients/{id}/erase");
-        ways.push(self.send_request(("POST", &erase), json!({})).await?);
-        // What was said to the record before and is late makes another one of that name.
+        ways.push(self.send_request("POST", &erase, json!({})).await?);
+        // Check the erasure only if no request was retried, because a delayed earlier attempt would
+        // recreate a record with the same id.
         if ways.iter().all(|way| *way == RequestTime::AtOnce) {
             self.let_others_read(&id, AccessBar::Erased).await;
             if is_in_bed {
                 self.left.borrow_mut().push(facility);
             }
         }
-        // Somebody of that name comes again: nothing of before may be there.
+        // Register a patient with the same id again. None of the erased data may reappear.
         if self.context.rng.below(2) == 0 {
-            self.send_request(("PUT", &patient), person(&id)).await?;
+            self.send_request("PUT", &patient, person(&id)).await?;
         }
         Some(())
     }
 
-    /// Asks until it is done, under one name.
-    async fn send_request(&self, (method, path): (&str, &str), body: Value) -> Option<RequestTime> {
+    /// Retries a request with the same idempotency key until it succeeds.
+    async fn send_request(&self, method: &str, path: &str, body: Value) -> Option<RequestTime> {
         let key = format!("{path}-{}", self.now());
         let (key, body) = (Some(key.as_str()), Some(body));
         let ask = HttpRequest { method, path, principal: OFFICER, key, body };
-        match self.plan.ask(&self.context, ask).await? {
+        match self.plan.request_with_retry(&self.context, ask).await? {
             (200..300, true) => Some(RequestTime::AtOnce),
             (200..300, false) => Some(RequestTime::Later),
-            (status, _) => panic!("{method} by the officer was answered with {status}"),
+            (status, _) => panic!("{method} by the officer failed with status {status}"),
         }
     }
 
-    /// Has the patient of a facility admitted (A01) or discharged (A03), an hour apart.
-    async fn tell(&self, facility: &str, event: &str) -> Option<RequestTime> {
+    /// Sends the admission (A01) or discharge (A03) of a facility's patient. The two events are an
+    /// hour apart.
+    async fn send_adt(&self, facility: &str, event: &str) -> Option<RequestTime> {
         let at = if event == "A01" { "20251231080000" } else { "20251231090000" };
         let message = format!(
             "MSH|^~\\&|{OFFICER}|{facility}|MEDULLA|H|{at}||ADT^{event}^ADT_A01|{event}{facility}|P\
@@ -130,7 +132,7 @@ impl Officer {
         while self.now() < self.plan.ends_micros {
             let turn = usize::try_from(self.context.rng.below(60)).unwrap_or(0);
             let node = mllp_address(self.plan.nodes.at(turn, self.now()));
-            if let Ok(mut line) = MllpLine::open(&self.context.network, &node).await
+            if let Ok(mut line) = MllpConnection::open(&self.context.network, &node).await
                 && let Ok(answer) = line.exchange(message.as_bytes()).await
                 && answer.code == "AA"
             {
@@ -142,20 +144,21 @@ impl Officer {
         None
     }
 
-    /// Notes whether anybody is still in a bed who has left and was erased.
-    async fn look_into_beds(&self) {
-        let heard = (self.plan.ends_micros + HEARD_MICROS).saturating_sub(self.now());
+    /// Records the census of each facility, to check that no discharged and erased patient still
+    /// occupies a bed.
+    async fn record_final_census(&self) {
+        let heard = (self.plan.ends_micros + PROPAGATION_MICROS).saturating_sub(self.now());
         tokio::time::sleep(Duration::from_micros(heard)).await;
         for facility in self.left.take() {
-            ask_census(&self.context, &self.plan.nodes, &facility, &self.ledger).await;
+            request_census(&self.context, &self.plan.nodes, &facility, &self.ledger).await;
         }
     }
 
-    /// Some try to see the record.
+    /// Has several principals try to read the record.
     async fn let_others_read(&self, id: &str, bar: AccessBar) {
         for number in 0..=self.context.rng.below(SNOOPS_MAX) {
             let principal = format!("{SNOOP}-{id}-{bar:?}-{number}");
-            let node = self.plan.some_node(&self.context);
+            let node = self.plan.random_http_address(&self.context);
             let path = format!("/api/v1/patients/{id}");
             let ask = HttpRequest {
                 method: "GET",
@@ -177,7 +180,7 @@ impl Officer {
     }
 }
 
-fn refusal(id: &str, status: &str) -> Value {
+fn deny_all_consent(id: &str, status: &str) -> Value {
     json!({
         "resourceType": "Consent",
         "id": id,

@@ -1,5 +1,5 @@
-//! An operator who keeps the cluster busy during faults: moves and splits shards, drains nodes and
-//! takes them back.
+//! An operator who changes the cluster during faults: moves and splits shards, and drains and
+//! resumes nodes.
 
 use std::collections::VecDeque;
 use std::io;
@@ -7,37 +7,37 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{LocalBoxFuture, select_ok};
-use node_env::Clock;
+use schema_env::Clock;
 use serde_json::{Value, json};
 use sim_world::HostContext;
 
 use super::{ClientPlan, OPERATOR};
-use crate::lines::{HttpRequest, http};
+use crate::protocol_clients::{HttpRequest, http};
 use crate::setup::http_address;
 
-/// Shards there are at the beginning at least.
+/// The minimum number of shards at the start of a run.
 const SHARDS: u64 = 6;
-/// Pause between two tries to take a node back, milliseconds.
-const AGAIN_MS: u64 = 200;
+/// Delay between attempts to resume a node, in milliseconds.
+const RETRY_MS: u64 = 200;
 
-/// The host of an operator.
+/// Returns the host program of an operator.
 pub(crate) fn operator_program(
     plan: ClientPlan,
 ) -> impl Fn(HostContext) -> LocalBoxFuture<'static, ()> {
     move |context| {
         let plan = plan.clone();
         async move {
-            plan.wait_for_begin(&context).await;
+            plan.wait_for_start(&context).await;
             while context.time.monotonic_micros() < plan.ends_micros {
                 operate(&plan, &context).await;
                 plan.pause(&context).await;
             }
-            // One of them may never answer again.
+            // Retry the nodes in rotation, because one of them may never respond again.
             let mut left: VecDeque<u8> = plan.nodes.all.iter().copied().collect();
             while let Some(node) = left.pop_front() {
-                if !take_back(&plan, &context, node).await {
+                if !resume_node(&plan, &context, node).await {
                     left.push_back(node);
-                    tokio::time::sleep(Duration::from_millis(AGAIN_MS)).await;
+                    tokio::time::sleep(Duration::from_millis(RETRY_MS)).await;
                 }
             }
             context.leave();
@@ -55,25 +55,31 @@ async fn operate(plan: &ClientPlan, context: &HostContext) {
         2 => (format!("/api/v1/shards/{shard}/split"), json!({})),
         _ => (format!("/api/v1/shards/{shard}/move"), json!({ "to": node })),
     };
-    // Whether it may be done now is for the cluster to say.
-    drop(ask(plan, context, &path, body).await);
+    // Ignore the result, since the cluster decides whether the operation is currently allowed.
+    drop(post_to_any_node(plan, context, &path, body).await);
 }
 
-/// Whether the node may have shards again: any other node may say so, as some may be gone.
-async fn take_back(plan: &ClientPlan, context: &HostContext, node: u8) -> bool {
+/// Resumes a node and returns whether that succeeded. The request goes to all nodes, since some may
+/// be lost.
+async fn resume_node(plan: &ClientPlan, context: &HostContext, node: u8) -> bool {
     let path = format!("/api/v1/nodes/{}/resume", name(node));
     let asks = plan.nodes.all.iter().map(|at| {
-        let asked = ask_at(*at, context, &path, json!({}));
+        let asked = post_to_node(*at, context, &path, json!({}));
         Box::pin(async { if asked.await? < 300 { Ok(()) } else { Err(io::Error::other("no")) } })
     });
     select_ok(asks).await.is_ok()
 }
 
-async fn ask(plan: &ClientPlan, context: &HostContext, path: &str, body: Value) -> io::Result<u16> {
-    ask_at(pick(plan, context), context, path, body).await
+async fn post_to_any_node(
+    plan: &ClientPlan,
+    context: &HostContext,
+    path: &str,
+    body: Value,
+) -> io::Result<u16> {
+    post_to_node(pick(plan, context), context, path, body).await
 }
 
-async fn ask_at(at: u8, context: &HostContext, path: &str, body: Value) -> io::Result<u16> {
+async fn post_to_node(at: u8, context: &HostContext, path: &str, body: Value) -> io::Result<u16> {
     let at = http_address(at);
     let ask =
         HttpRequest { method: "POST", path, principal: OPERATOR, key: None, body: Some(body) };

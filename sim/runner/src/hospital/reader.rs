@@ -1,19 +1,19 @@
-//! People who look at patients over HTTP. Each read has a principal of its own, by which its audit
-//! record is found.
+//! Users who read patients over HTTP. Each read uses a unique principal, by which its audit record
+//! is identified.
 
 use std::rc::Rc;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
+use schema_env::Clock;
 use serde_json::Value;
 use sim_world::HostContext;
 
-use super::{ClientPlan, ReadSeen, SharedLedger};
-use crate::lines::{HttpRequest, http};
+use super::{ClientPlan, RecordedRead, SharedLedger};
+use crate::protocol_clients::{HttpRequest, http};
 use crate::setup::http_address;
 
-/// The host of a reader.
+/// Returns the host program of a reader.
 pub(crate) fn reader_program(
     plan: ClientPlan,
     ledger: SharedLedger,
@@ -30,7 +30,7 @@ pub(crate) fn reader_program(
 
 async fn read_until_over(plan: &ClientPlan, ledger: &SharedLedger, context: &HostContext) {
     let now = || context.time.monotonic_micros();
-    plan.wait_for_begin(context).await;
+    plan.wait_for_start(context).await;
     let mut number = 0_usize;
     while now() < plan.ends_micros {
         let pick = context.rng.below(plan.patients.len() as u64);
@@ -47,7 +47,7 @@ async fn read_until_over(plan: &ClientPlan, ledger: &SharedLedger, context: &Hos
             body: None,
         };
         let answer = http(&context.network, &http_address(node), ask).await;
-        ledger.borrow_mut().reads.push(ReadSeen {
+        ledger.borrow_mut().reads.push(RecordedRead {
             principal: principal.clone(),
             patient: format!("H.{patient}"),
             invoked_at,
@@ -60,7 +60,7 @@ async fn read_until_over(plan: &ClientPlan, ledger: &SharedLedger, context: &Hos
     }
 }
 
-/// Measure and observation of each newest value that an answer shows.
+/// Returns the measure and observation id of each latest value in a response.
 fn newest(body: &Value) -> Vec<(String, String)> {
     let shown = body["latest"].as_array().into_iter().flatten();
     let present = shown.filter(|value| value["future_dated"] != true);

@@ -1,5 +1,5 @@
-//! An audit repository (IHE ATNA) that begins to listen when there are records already. It keeps
-//! which records came, and when; what they say it does not read.
+//! An audit repository (IHE ATNA) that starts listening only after audit records already exist. It
+//! logs which records arrived and when, without parsing their content.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::{BoxedStream, Clock};
+use schema_env::{BoxedStream, Clock};
 use sim_checks::AuditFeedEvidence;
 use sim_world::HostContext;
 use tokio::io::AsyncReadExt;
@@ -15,12 +15,11 @@ use tokio::io::AsyncReadExt;
 use super::SharedLedger;
 use crate::setup::REPOSITORY_PORT;
 
-/// The host of the audit repository.
-pub(crate) const REPOSITORY_HOST: u8 = 14;
-/// So long after work has begun it listens, at the latest, milliseconds.
+/// Maximum delay between the start of the workload and the start of listening, in milliseconds.
 const LATE_MS_MAX: u64 = 4_000;
 
-/// The host of an audit repository. Work begins at a time of the world.
+/// Returns the host program of an audit repository. `work_micros` is the simulated time at which
+/// the workload starts.
 pub(crate) fn repository_program(
     work_micros: u64,
     ledger: SharedLedger,
@@ -45,7 +44,7 @@ pub(crate) fn repository_program(
                 note(&|fed, now| fed.opened.push(now));
                 tokio::task::spawn_local(async move {
                     let each = |place| note(&|fed, now| fed.records.push((now, place)));
-                    take_frames(stream, each).await;
+                    read_frames(stream, each).await;
                 });
             }
         }
@@ -53,29 +52,30 @@ pub(crate) fn repository_program(
     }
 }
 
-/// Reads frames (RFC 5425, 4.3) until the stream ends; `each` is told the shard and the index.
-async fn take_frames(mut stream: BoxedStream, mut each: impl FnMut((u16, u64))) {
+/// Reads frames (RFC 5425, 4.3) until the stream ends, calling `each` with the shard and index of
+/// each record.
+async fn read_frames(mut stream: BoxedStream, mut each: impl FnMut((u16, u64))) {
     let (mut waiting, mut buffer) = (Vec::new(), vec![0; 16 * 1_024]);
     while let Ok(read @ 1..) = stream.read(&mut buffer).await {
         waiting.extend_from_slice(&buffer[..read]);
         while let Some((message, rest)) = first_frame(&waiting) {
-            let place = place(message);
+            let place = record_position(message);
             waiting = rest.to_vec();
-            assert!(place.is_some(), "an audit message does not say which record it is");
+            assert!(place.is_some(), "an audit message does not identify its record");
             place.into_iter().for_each(&mut each);
         }
     }
 }
 
-/// The first message, and what is behind it.
+/// Returns the first complete message and the remaining bytes.
 fn first_frame(waiting: &[u8]) -> Option<(&[u8], &[u8])> {
     let digits = waiting.iter().position(|byte| *byte == b' ')?;
     let length: usize = std::str::from_utf8(&waiting[..digits]).ok()?.parse().ok()?;
     waiting[digits + 1..].split_at_checked(length)
 }
 
-/// Which record a message is: its PROCID (RFC 5424, 6.2.6).
-fn place(message: &[u8]) -> Option<(u16, u64)> {
+/// Parses the shard and index of a record from the message's PROCID (RFC 5424, 6.2.6).
+fn record_position(message: &[u8]) -> Option<(u16, u64)> {
     let head = message.split(|byte| *byte == b' ').nth(4)?;
     let (shard, index) = std::str::from_utf8(head).ok()?.split_once('.')?;
     Some((shard.parse().ok()?, index.parse().ok()?))
@@ -86,11 +86,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_come_apart_where_their_lengths_say() {
+    fn frames_are_split_by_their_length_prefix() {
         let text = b"60 <85>1 2026-01-01T00:00:00Z n1 medulla 3.71 x";
         assert!(first_frame(text).is_none(), "not all of it is there");
         let text = b"38 <85>1 2026-01-01T00:00:00Z n1 m 3.71 x9 <8";
         let (message, rest) = first_frame(text).unwrap();
-        assert_eq!((place(message), rest), (Some((3, 71)), &b"9 <8"[..]));
+        assert_eq!((record_position(message), rest), (Some((3, 71)), &b"9 <8"[..]));
     }
 }

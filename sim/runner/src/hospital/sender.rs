@@ -1,43 +1,45 @@
-//! A system that sends HL7 v2 messages over MLLP to any node, and repeats each under its control
-//! id until it is acknowledged.
+//! A system that sends HL7 v2 messages over MLLP to any node, and retries each with the same
+//! control id until it is acknowledged.
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use node_env::Clock;
+use schema_env::Clock;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, SourceId};
 use sim_checks::{ClientId, ClientReply, Operation, OperationKind, Outcome};
 use sim_world::HostContext;
 use sim_world::fake::SeededRng;
 
-use super::messages::{MessageKind, MessageSubject, SentMessage, garbled, make};
+use super::messages::{
+    MessageKind, MessageSubject, SentMessage, garbled_message, generate_message,
+};
 use super::{ClientPlan, Ledger, SharedLedger};
-use crate::lines::{Acknowledgement, MllpLine};
+use crate::protocol_clients::{Acknowledgement, MllpConnection};
 use crate::setup::mllp_address;
 
-/// Pause after a failed attempt, milliseconds.
+/// Backoff after a failed attempt, in milliseconds.
 const BACKOFF_MS: u64 = 150;
-/// Attempts after which a sender gives a message up.
+/// Maximum number of attempts per message.
 const ATTEMPTS_MAX: usize = 60;
-/// Of a thousand messages so many follow one that nobody can read.
+/// The per mille of messages that are preceded by a malformed message.
 const GARBLED_PERMILLE: u64 = 15;
-/// Of a thousand messages so many are sent over two connections at once.
+/// The per mille of messages that are sent over two connections concurrently.
 const TWICE_PERMILLE: u64 = 40;
-/// Every so many messages one is about the records that are joined and parted.
+/// One in this many messages concerns the pair of records that is merged and unmerged.
 const TWINS_EVERY: u64 = 4;
 
-/// How the names of sending systems begin.
+/// The name prefix of sending systems.
 const SYSTEM: &str = "SYS";
 
-/// Whether a source is a sending system, which makes no mistakes.
+/// Returns whether a source is one of the sending systems, whose messages are always valid.
 pub(crate) fn is_sender(source: &SourceId) -> bool {
     source.as_str().starts_with(SYSTEM)
 }
 
-/// The host of a sending system.
+/// Returns the host program of a sending system.
 pub(crate) fn sender_program(
     plan: ClientPlan,
     ledger: SharedLedger,
@@ -64,10 +66,10 @@ struct Sender {
     context: HostContext,
 }
 
-/// A connection, and where the next one goes.
+/// The current connection, and the round-robin position for the next one.
 #[derive(Default)]
 struct Route {
-    line: Option<MllpLine>,
+    line: Option<MllpConnection>,
     turn: usize,
 }
 
@@ -81,28 +83,28 @@ impl Sender {
     }
 
     async fn work(&self) {
-        self.plan.wait_for_begin(&self.context).await;
+        self.plan.wait_for_start(&self.context).await;
         let first = usize::try_from(self.plan.client).unwrap_or(0);
         let mut route = Route { line: None, turn: first };
         let mut number = 0;
         let mut twins = Twins::default();
         while self.now() < self.plan.ends_micros {
             if self.rng().chance_permille(GARBLED_PERMILLE) {
-                self.garble(&mut route).await;
+                self.send_garbled(&mut route).await;
             }
             let of_twins = self.plan.twins.filter(|_| number % TWINS_EVERY == TWINS_EVERY - 1);
             let (patient, kind) = match of_twins {
                 Some(pair) => twins.next(pair),
-                // A patient is admitted first, by whoever speaks of him first.
+                // The first message is always an admission.
                 None if number == 0 => (self.patient(), MessageKind::Admit),
                 None => (self.patient(), self.kind()),
             };
             let about =
                 MessageSubject { system: &self.system, number, patient, now_micros: self.now() };
-            if let Some(told) = make(self.rng(), about, kind) {
+            if let Some(told) = generate_message(self.rng(), about, kind) {
                 let is_done = self.deliver(&mut route, &told, number).await;
                 if of_twins.is_some() {
-                    twins.note(is_done);
+                    twins.advance_step(is_done);
                 }
             }
             number += 1;
@@ -110,11 +112,11 @@ impl Sender {
         }
     }
 
-    /// Sends what nobody can read. It must be answered, and never as taken.
-    async fn garble(&self, route: &mut Route) {
-        let bytes = garbled(self.rng());
+    /// Sends a malformed message, which must receive an ACK other than AA.
+    async fn send_garbled(&self, route: &mut Route) {
+        let bytes = garbled_message(self.rng());
         match self.exchange(route, &bytes, 1).await {
-            Ok(answer) => assert_ne!(answer.code, "AA", "a message was taken that is none"),
+            Ok(answer) => assert_ne!(answer.code, "AA", "a malformed message was accepted"),
             Err(_) => route.line = None,
         }
     }
@@ -138,27 +140,29 @@ impl Sender {
         }
     }
 
-    /// Sends a message until it is acknowledged, and now and then once more after that. Whether it
-    /// was answered for good.
+    /// Sends a message until it is acknowledged, and occasionally once more afterwards. Returns
+    /// whether it received a final ACK.
     async fn deliver(&self, route: &mut Route, told: &SentMessage, number: u64) -> bool {
-        // Of several commands each of two messages may do some: nobody could say which.
+        // Only single-command messages are sent twice concurrently. With several commands, each
+        // copy could execute some of them, and it would be impossible to determine which.
         let is_hasty = self.rng().chance_permille(TWICE_PERMILLE) && told.further.is_empty();
         if is_hasty && Box::pin(self.deliver_twice(route, told)).await {
             return true;
         }
         for attempt in 0..ATTEMPTS_MAX {
-            let at = self.begin(told, (attempt == 0 && !is_hasty).then_some(number));
+            let at = self.record_attempt(told, (attempt == 0 && !is_hasty).then_some(number));
             let answer = self.send(route, told).await;
-            let is_done = self.end(at, told, answer);
+            let is_done = self.record_outcome(at, told, answer);
             if is_done {
                 if self.rng().chance_permille(50) {
-                    let again = self.begin(told, None);
+                    let again = self.record_attempt(told, None);
                     let answer = self.send(route, told).await;
                     if answer.is_err() {
-                        // Its answer may still come, and would be taken for that of another one.
+                        // A late ACK could be mistaken for that of the next message, so drop the
+                        // connection.
                         route.line = None;
                     }
-                    self.end(again, told, answer);
+                    self.record_outcome(again, told, answer);
                 }
                 return true;
             }
@@ -170,17 +174,18 @@ impl Sender {
         false
     }
 
-    /// As a system does that starts again while its old connection is still read.
+    /// Sends a message over two connections, like a system that restarts while its old connection
+    /// is still being read.
     async fn deliver_twice(&self, route: &mut Route, told: &SentMessage) -> bool {
-        let places = [self.begin(told, None), self.begin(told, None)];
+        let places = [self.record_attempt(told, None), self.record_attempt(told, None)];
         let turn = route.turn + usize::try_from(self.rng().below(2)).unwrap_or(0);
         let mut other = Route { line: None, turn };
         let (first, second) = tokio::join!(self.send(route, told), self.send(&mut other, told));
         if first.is_err() {
             route.line = None;
         }
-        let is_done = self.end(places[0], told, first);
-        self.end(places[1], told, second) || is_done
+        let is_done = self.record_outcome(places[0], told, first);
+        self.record_outcome(places[1], told, second) || is_done
     }
 
     async fn send(
@@ -200,7 +205,8 @@ impl Sender {
     ) -> std::io::Result<Acknowledgement> {
         if route.line.is_none() {
             let node = self.plan.nodes.at(route.turn, self.now());
-            route.line = Some(MllpLine::open(&self.context.network, &mllp_address(node)).await?);
+            route.line =
+                Some(MllpConnection::open(&self.context.network, &mllp_address(node)).await?);
         }
         let Some(line) = &mut route.line else {
             return Err(std::io::ErrorKind::NotConnected.into());
@@ -208,9 +214,9 @@ impl Sender {
         line.exchange_commands(bytes, commands).await
     }
 
-    /// Notes that an attempt begins, one entry for each command of the message; the place of the
-    /// first in the ledger.
-    fn begin(&self, told: &SentMessage, order: Option<u64>) -> usize {
+    /// Records the start of an attempt, with one entry per command in the message. Returns the
+    /// ledger index of the first entry.
+    fn record_attempt(&self, told: &SentMessage, order: Option<u64>) -> usize {
         let now = self.now();
         let operation =
             |entity: &EntityId, command_id: &str, kind: OperationKind, order| Operation {
@@ -236,8 +242,13 @@ impl Sender {
         at
     }
 
-    /// Notes how it ended; whether the message needs no further attempt.
-    fn end(&self, at: usize, told: &SentMessage, answer: std::io::Result<Acknowledgement>) -> bool {
+    /// Records the outcome of an attempt, and returns whether it is final.
+    fn record_outcome(
+        &self,
+        at: usize,
+        told: &SentMessage,
+        answer: std::io::Result<Acknowledgement>,
+    ) -> bool {
         let now = self.now();
         let (outcome, is_done) = match answer {
             Ok(answer) if answer.control_id != told.control_id => (Outcome::Unknown, false),
@@ -245,7 +256,7 @@ impl Sender {
                 let reply = ClientReply { is_repeated: answer.is_repeat, ..ClientReply::default() };
                 (Outcome::Done(reply), true)
             }
-            Ok(answer) => refused(&answer),
+            Ok(answer) => outcome_of_nak(&answer),
             Err(_) => (Outcome::Unknown, false),
         };
         let mut ledger = self.ledger.borrow_mut();
@@ -256,14 +267,15 @@ impl Sender {
         let last = told.further.len();
         for (place, operation) in operations.iter_mut().skip(at).take(1 + last).enumerate() {
             operation.completed_at = Some(now);
-            // A refusal is of the last command; those before it took effect, now or earlier.
+            // A rejection applies to the last command. The preceding commands took effect, in this
+            // attempt or an earlier one.
             let is_before =
                 place < last && matches!(outcome, Outcome::Refused { is_judged: true, .. });
             operation.outcome = match is_before {
                 true => Outcome::Done(ClientReply { is_repeated: true, ..ClientReply::default() }),
                 false => outcome.clone(),
             };
-            // A message that is known is not looked into.
+            // The further commands of a duplicate message are not evaluated.
             if matches!(&outcome, Outcome::Done(reply) if reply.is_repeated) && place > 0 {
                 unlooked.insert(at + place);
             }
@@ -272,7 +284,7 @@ impl Sender {
     }
 }
 
-/// Two records: results of both, then they are joined, then parted again.
+/// The state of a pair of records that receive results and are then merged and unmerged.
 #[derive(Default)]
 struct Twins {
     step: usize,
@@ -283,7 +295,7 @@ impl Twins {
     fn next(&self, [one, other]: [u64; 2]) -> (u64, MessageKind) {
         match self.step % 5 {
             0 => (one, MessageKind::Vitals),
-            // Somebody has the two the wrong way round: there is no circle of records.
+            // Merge in the opposite direction, which must not create a cycle of records.
             3 if self.are_joined && self.step % 10 == 3 => {
                 (other, MessageKind::Merge { retired: one })
             }
@@ -295,8 +307,8 @@ impl Twins {
         }
     }
 
-    /// How the last message ended.
-    const fn note(&mut self, is_done: bool) {
+    /// Advances the state with the outcome of the last message.
+    const fn advance_step(&mut self, is_done: bool) {
         if is_done {
             match self.step % 5 {
                 2 => self.are_joined = true,
@@ -308,14 +320,14 @@ impl Twins {
     }
 }
 
-/// A refusal: by an entity, which is final, or for want of room or of an owner. What the store
-/// could not say counts as unknown.
-fn refused(answer: &Acknowledgement) -> (Outcome, bool) {
+/// Classifies a negative ACK, and returns whether it is final. A rejection by an entity is final,
+/// unlike one due to overload or a missing owner. An uncertain store result counts as unknown.
+fn outcome_of_nak(answer: &Acknowledgement) -> (Outcome, bool) {
     let code = answer.error.clone().unwrap_or_default();
     let Ok(code) = serde_json::from_value::<ErrorCode>(code.clone().into()) else {
         return (Outcome::Unknown, false);
     };
-    let outcome = super::refused(code);
+    let outcome = super::outcome_of_error(code);
     let is_judged = matches!(outcome, Outcome::Refused { is_judged: true, .. });
     (outcome, is_judged)
 }

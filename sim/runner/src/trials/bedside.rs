@@ -1,5 +1,5 @@
-//! A device at a bedside: it measures one patient and then another, sends some of it late or twice,
-//! falls silent now and then, and may have a wrong clock (DEV-1, DEV-3, DEV-4, DEV-5).
+//! A bedside device. It measures one patient after another, sends some readings late or twice,
+//! occasionally stops sending, and may have a wrong clock (DEV-1, DEV-3, DEV-4, DEV-5).
 
 use actors_device::command::Command;
 use schema_types::Decimal;
@@ -13,22 +13,22 @@ use sim_world::fake::SeededRng;
 
 use super::requests::observation;
 
-/// Whom a device measures, one at a time; others speak for the first two as well.
+/// The patients that a device measures, one at a time. Other sources also report on the first two.
 const PATIENTS: [&str; 3] = ["p0", "p3", "bed"];
-/// A batch is expected at least so often, minutes at most.
+/// Maximum expected interval between batches, in minutes.
 const INTERVAL_MINUTES_MAX: u64 = 10;
-/// By how much the clock of a device may be behind or ahead, minutes.
+/// Maximum skew of a device's clock in either direction, in minutes.
 const CLOCK_MINUTES_MAX: u64 = 300;
 
 pub(super) struct Bedside {
     pub(super) device: EntityId,
     patient: Option<EntityId>,
-    /// What was measured and is not sent yet.
+    /// Readings that have not been sent yet.
     waiting: Vec<Observation>,
     last: Option<Command>,
     serial: u64,
     batches: u64,
-    /// The device's clock minus that of the hospital.
+    /// The device's clock minus the hospital's clock.
     clock_offset_micros: i64,
 }
 
@@ -37,7 +37,7 @@ fn entity(kind: EntityKind, key: &str) -> EntityId {
 }
 
 impl Bedside {
-    /// A device, with its first commands.
+    /// Creates a device and returns it with its first command.
     pub(super) fn new(rng: &SeededRng, name: &str) -> (Self, Command) {
         let device = entity(EntityKind::Device, name);
         let (patient, waiting, last) = (None, Vec::new(), None);
@@ -50,13 +50,14 @@ impl Bedside {
         (Self { device, patient, waiting, last, serial, batches, clock_offset_micros }, interval)
     }
 
-    /// The empty first batch of a device with a slow clock. Without it the first values count as a
-    /// backlog until the runtime dates them again, and this trial has no runtime.
+    /// Returns an empty first batch if the device's clock is slow. Without this batch, the first
+    /// values would count as a backlog until the runtime corrects their times, and this trial has
+    /// no runtime.
     pub(super) fn power_on(&mut self, now: Timestamp) -> Option<Command> {
         (self.clock_offset_micros < 0).then(|| self.send(now))
     }
 
-    /// What the device is asked next, if anything, and what it has measured for that.
+    /// Returns the device's next command, if any, which may carry its pending readings.
     pub(super) fn next(&mut self, rng: &SeededRng, now: Timestamp) -> Option<Command> {
         match rng.below(16) {
             0 => {
@@ -64,14 +65,15 @@ impl Bedside {
                 Some(Command::Dissociate { at: now })
             }
             1 | 2 => Some(self.change(rng, now)),
-            // Nobody had answered, or so it seemed.
+            // Resend the last batch, as if its response had been lost.
             3 => self.last.clone(),
             4..7 => None,
             _ => Some(self.send(now)),
         }
     }
 
-    /// A value of just before now, if anybody wears the device: from now on it may be another one.
+    /// Takes a reading if the device has a patient. It is dated just before `now`, because the
+    /// patient may change at `now`.
     pub(super) fn measure(&mut self, rng: &SeededRng, now: Timestamp) -> Option<DeviceReading> {
         let patient = self.patient.clone()?;
         let effective_at = now.plus_micros(-1);
@@ -88,7 +90,7 @@ impl Bedside {
         Some(DeviceReading { device: self.device.clone(), patient, effective_at, is_taken: true })
     }
 
-    /// It is assigned to another patient.
+    /// Assigns the device to a random patient.
     pub(super) fn change(&mut self, rng: &SeededRng, now: Timestamp) -> Command {
         let which = usize::try_from(rng.below(PATIENTS.len() as u64)).unwrap_or(0);
         let patient = entity(EntityKind::Patient, PATIENTS[which]);
@@ -113,7 +115,7 @@ impl Bedside {
         batch
     }
 
-    /// What it still has when everybody leaves.
+    /// Sends the remaining readings at the end of the trial.
     pub(super) fn end(&mut self, now: Timestamp) -> Command {
         self.send(now)
     }

@@ -1,18 +1,18 @@
-//! The control plane's decisions and the planner, with nodes that die, stand still, do nothing or
-//! hear late, over tens of seconds that take milliseconds. Raft is left out: proposals are applied
-//! one after the other. After each of them one owner at most can commit (OWN-1); whoever does not
-//! get on is helped in time, and in the end every shard is open, all have their part and nothing
-//! moves (LIVE-1).
+//! Tests the control plane's decisions and the planner with nodes that crash, freeze, idle or
+//! receive updates late. Tens of simulated seconds take milliseconds. There is no Raft; proposals
+//! are applied sequentially. After each proposal, at most one owner can commit (OWN-1). Stuck
+//! hand-offs are resolved in time, and at the end every shard is open, the load is balanced and no
+//! shard moves (LIVE-1).
 
+mod invariants;
 mod leader;
 mod machine;
-mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use consensus_control::bytes::Fixed;
-use consensus_control::command::{Formation, TakenOver};
+use consensus_control::command::{ExistingShardLayout, Formation};
 use consensus_control::{
     Command, ControlState, Drain, Feature, JoinKey, Node, NodeSpec, Outcome, Proposal, PublicKey,
     Timeouts,
@@ -23,39 +23,39 @@ use schema_types::time::Timestamp;
 use sim_world::Seed;
 use sim_world::fake::SeededRng;
 
+use self::invariants::PlanInvariants;
 use self::leader::TrialLeader;
 use self::machine::TrialNode;
-use self::watch::PlanInvariants;
-use super::{TrialJudge, judged};
+use super::{TrialChecker, to_verdict};
 use crate::plan::RunPlan;
 
-/// Clusters of a trial, one after the other.
+/// The number of clusters that a trial simulates in sequence.
 const CLUSTERS: u64 = 4;
-/// One turn of the world, milliseconds.
-const TURN_MS: u64 = 100;
-/// Faults come until then.
-const TROUBLE_MS: u64 = 30_000;
-/// All has found its place by then.
+/// One simulation step, in milliseconds.
+const STEP_MS: u64 = 100;
+/// The time at which faults end.
+const FAULTS_END_MS: u64 = 30_000;
+/// The time by which placement must have converged.
 const SETTLED_MS: u64 = 90_000;
-/// Nothing moves until then.
+/// The end of the trial. No shard may move between convergence and this time.
 const END_MS: u64 = 100_000;
-/// The store stands still again after so long at the earliest, milliseconds.
-const STANDS_AGAIN_MS: u64 = 3_000;
-/// Nodes at most.
+/// Minimum interval between store stalls, in milliseconds.
+const STALL_INTERVAL_MS_MIN: u64 = 3_000;
+/// Maximum number of nodes.
 const NODES_MAX: u64 = 5;
-/// Nodes that take shards are never fewer.
+/// Minimum number of nodes that accept shards.
 const NODES_KEPT: usize = 2;
 
-pub(super) fn begin(plan: &RunPlan) -> TrialJudge {
+pub(super) fn begin(plan: &RunPlan) -> TrialChecker {
     let seed = plan.seed;
     Box::new(move |_| {
-        let mut all = crate::evidence::Judgement::default();
+        let mut all = crate::evidence::RunVerdict::default();
         for number in 0..CLUSTERS {
             let seed = Seed(Seed(seed).number(&format!("cluster.{number}")));
-            let lived = std::panic::catch_unwind(|| PlannedCluster::new(seed).live());
-            // What a panic says is noted where all panics are.
+            let lived = std::panic::catch_unwind(|| PlannedCluster::new(seed).run_to_end());
+            // The panic hook has already recorded the panic's message.
             let Ok((broken, figures)) = lived else { return all };
-            let judged = judged("plan-keeps-owners", "OWN-1, LIVE-1", broken, &figures);
+            let judged = to_verdict("plan-keeps-owners", "OWN-1, LIVE-1", broken, &figures);
             all.violations.extend(judged.violations);
             all.figures.extend(judged.figures);
         }
@@ -63,17 +63,17 @@ pub(super) fn begin(plan: &RunPlan) -> TrialJudge {
     })
 }
 
-/// Whether a node is to stay without shards.
-const fn is_wanted(drain: Drain) -> bool {
+/// Returns whether a node is meant to remain without shards.
+const fn is_permanent_drain(drain: Drain) -> bool {
     matches!(drain, Drain::ForGood)
 }
 
-/// `own/{shard}` and the audit logs as the store has them.
+/// The `own/{shard}` rows and audit logs in the store.
 #[derive(Default)]
 struct OwnershipRows {
     owners: BTreeMap<ShardId, (Epoch, NodeId)>,
     records: BTreeMap<ShardId, u64>,
-    /// It takes nothing until then.
+    /// The time until which the store is stalled.
     stands_until_ms: u64,
 }
 
@@ -85,14 +85,14 @@ struct PlannedCluster {
     machines: BTreeMap<NodeId, TrialNode>,
     rows: OwnershipRows,
     leader: TrialLeader,
-    /// Reports that are on their way, and when they arrive.
+    /// Reports in flight, with their arrival times.
     late: Vec<(u64, Command)>,
     /// Load by hash.
     loads: BTreeMap<u64, u64>,
     watch: PlanInvariants,
 }
 
-/// The description of a node. One of the previous release supports only the base features.
+/// Builds a node's specification. A node of the previous release supports only the base features.
 fn spec(number: u64, is_old: bool) -> NodeSpec {
     NodeSpec {
         name: format!("n{number}"),
@@ -134,7 +134,7 @@ impl PlannedCluster {
             watch: PlanInvariants::default(),
         };
         let shards = 4 + u16::try_from(cluster.rng.below(9)).unwrap_or(0);
-        // Some clusters begin with the release before, and are upgraded node by node.
+        // Some clusters start on the previous release and are upgraded node by node.
         let are_old = cluster.rng.below(3) == 0;
         cluster.propose(Command::FormCluster(Formation {
             join_key: join_key(1),
@@ -142,7 +142,7 @@ impl PlannedCluster {
             shards,
             epoch_floor: Epoch(cluster.rng.below(3)),
             timeouts: Timeouts::default(),
-            taken_over: TakenOver::default(),
+            taken_over: ExistingShardLayout::default(),
         }));
         cluster.machines.insert(NodeId(1), TrialNode::new(1, are_old));
         for _ in 0..1 + cluster.rng.below(3) {
@@ -151,18 +151,18 @@ impl PlannedCluster {
         cluster
     }
 
-    /// Lives to the end; what was broken, and figures.
-    fn live(mut self) -> (Vec<String>, [(&'static str, u64); 2]) {
+    /// Runs the trial to its end, and returns the violations and measurements.
+    fn run_to_end(mut self) -> (Vec<String>, [(&'static str, u64); 2]) {
         while self.now_ms < END_MS {
-            if self.now_ms < TROUBLE_MS {
-                self.trouble();
-            } else if self.now_ms == TROUBLE_MS {
+            if self.now_ms < FAULTS_END_MS {
+                self.inject_fault();
+            } else if self.now_ms == FAULTS_END_MS {
                 self.heal();
             }
             self.turn();
-            self.now_ms += TURN_MS;
+            self.now_ms += STEP_MS;
             if self.now_ms == SETTLED_MS {
-                self.look_settled();
+                self.check_converged();
             }
         }
         self.replay();
@@ -184,10 +184,11 @@ impl PlannedCluster {
             self.propose(report);
         }
         self.lead();
-        self.watch.look(&self.state, (self.now_ms, self.leader.since_ms));
+        self.watch.check_hand_offs(&self.state, self.now_ms, self.leader.since_ms);
     }
 
-    /// Applies a proposal. Its time is that of some clock, and must mean nothing (TIME-1).
+    /// Applies a proposal. Its timestamp comes from an arbitrary clock and must have no effect
+    /// (TIME-1).
     fn propose(&mut self, command: Command) -> bool {
         let wrong_by = i64::try_from(self.rng.below(7_200_000_000)).unwrap_or(0) - 3_600_000_000;
         let at = Timestamp::from_unix_micros(1_700_000_000_000_000 + wrong_by);
@@ -195,14 +196,14 @@ impl PlannedCluster {
         let mut next = (*self.state).clone();
         let outcome = next.apply(&proposal);
         let before = std::mem::replace(&mut self.state, Rc::new(next));
-        self.watch.compare((&before, &self.state), (&proposal.command, &outcome), &self.rows);
+        self.watch.compare(&before, &self.state, &proposal.command, &outcome, &self.rows);
         let is_change = !outcome.events().is_empty();
         if is_change && self.now_ms > SETTLED_MS {
-            self.watch.moves_at_rest(&outcome);
+            self.watch.report_late_change(&outcome);
         }
         match proposal.encode() {
             Ok(bytes) => self.log.push(bytes),
-            Err(error) => self.watch.broken.push(format!("a proposal has no bytes: {error}")),
+            Err(error) => self.watch.broken.push(format!("a proposal cannot be encoded: {error}")),
         }
         outcome.is_done()
     }
@@ -220,8 +221,8 @@ impl PlannedCluster {
         from.get(usize::try_from(self.rng.below(from.len() as u64)).unwrap_or(0)).copied()
     }
 
-    /// Something goes wrong, or somebody wants something.
-    fn trouble(&mut self) {
+    /// Injects a random fault or operator action.
+    fn inject_fault(&mut self) {
         let nodes: Vec<NodeId> = self.machines.keys().copied().collect();
         let Some(node) = self.pick(&nodes) else { return };
         let until_ms = self.now_ms + 100 + self.rng.below(9) * self.rng.below(900);
@@ -231,12 +232,13 @@ impl PlannedCluster {
             3 => self.with(node, |machine| machine.frozen_until_ms = until_ms),
             4 => self.with(node, |machine| machine.cut_off_until_ms = until_ms),
             5 | 6 => self.with(node, |machine| machine.idle_until_ms = until_ms + 7_000),
-            // Time and again is another matter: then the one who is quick looks well, others dead.
-            7 if self.rows.stands_until_ms + STANDS_AGAIN_MS < self.now_ms => {
+            // Stalls are spaced apart, because repeated stalls would make a fast node look healthy
+            // and the others dead.
+            7 if self.rows.stands_until_ms + STALL_INTERVAL_MS_MIN < self.now_ms => {
                 self.rows.stands_until_ms = until_ms;
             }
             8 if nodes.len() < usize::try_from(NODES_MAX).unwrap_or(0) => self.join(),
-            9 if self.kept() > NODES_KEPT => {
+            9 if self.undrained_count() > NODES_KEPT => {
                 let drain = if self.rng.below(2) == 0 { Drain::ForRestart } else { Drain::ForGood };
                 self.propose(Command::DrainNode { node, drain, incarnation: None });
             }
@@ -249,8 +251,8 @@ impl PlannedCluster {
         }
     }
 
-    /// Nodes that may have shards, dead or alive.
-    fn kept(&self) -> usize {
+    /// Returns the number of nodes that may own shards, whether dead or alive.
+    fn undrained_count(&self) -> usize {
         self.state.nodes().values().filter(|node| node.drain.is_none()).count()
     }
 
@@ -260,7 +262,7 @@ impl PlannedCluster {
         }
     }
 
-    /// An operator asks for something about a shard.
+    /// Proposes a random operator command for a shard.
     fn operate(&mut self, to: NodeId) {
         let shards: Vec<ShardId> = self.state.shards().keys().copied().collect();
         let Some(holding) = self.pick(&shards).and_then(|shard| self.holding(shard)) else {
@@ -278,18 +280,19 @@ impl PlannedCluster {
         self.propose(command);
     }
 
-    /// Nothing goes wrong any more; who is to leave has left or is empty in the end.
+    /// Ends all faults. Nodes that are meant to leave must eventually be gone or own no shards.
     fn heal(&mut self) {
         self.rows.stands_until_ms = 0;
         let now_ms = self.now_ms;
-        // Now and then one of several stays broken for ever, and the others have it all.
+        // Occasionally one node fails permanently, and the others must take over all shards.
         let broken = self.machines.keys().nth(1).copied();
-        let broken = broken.filter(|_| self.kept() > NODES_KEPT && self.rng.below(4) == 0);
+        let broken =
+            broken.filter(|_| self.undrained_count() > NODES_KEPT && self.rng.below(4) == 0);
         let is_starting = self.rng.below(2) == 0;
         for (node, machine) in &mut self.machines {
             machine.heal(now_ms);
             if Some(*node) == broken {
-                machine.break_for_good(is_starting);
+                machine.fail_permanently(is_starting);
             }
         }
         let restarting: BTreeSet<NodeId> = (self.state.nodes().iter())
@@ -301,30 +304,35 @@ impl PlannedCluster {
         }
     }
 
-    fn look_settled(&mut self) {
+    fn check_converged(&mut self) {
         let held: BTreeMap<NodeId, BTreeSet<ShardId>> = (self.machines.iter())
             .map(|(node, machine)| (*node, machine.held.keys().copied().collect()))
             .collect();
         let awake = self.machines.iter().filter(|(_, machine)| machine.is_awake(self.now_ms));
         for (node, _) in awake {
             let known = self.state.nodes().get(node);
-            let is_kept =
-                |known: &Node| known.may_get_shards() || known.drain.is_some_and(is_wanted);
+            let is_kept = |known: &Node| {
+                known.may_get_shards() || known.drain.is_some_and(is_permanent_drain)
+            };
             if !known.is_some_and(is_kept) {
-                self.watch.broken.push(format!("{node} lives and is given no shards"));
+                self.watch.broken.push(format!("{node} is alive but is assigned no shards"));
             }
         }
-        self.watch.settled(&self.state, &held, &self.leader.figures(&self.state, &self.loads));
+        self.watch.check_final_placement(
+            &self.state,
+            &held,
+            &self.leader.figures(&self.state, &self.loads),
+        );
     }
 
-    /// The same log gives the same bytes, over a snapshot in the middle too (DET-1).
+    /// Checks that replaying the log, with a snapshot in the middle, yields the same state (DET-1).
     fn replay(&mut self) {
         let mut state = ControlState::new();
         let middle = self.log.len() / 2;
         for (at, bytes) in self.log.iter().enumerate() {
             let outcome = state.apply_bytes(bytes);
             if matches!(outcome, Outcome::MustStop { .. }) {
-                self.watch.broken.push("a node does not know what it proposed itself".to_owned());
+                self.watch.broken.push("a node cannot apply its own proposal".to_owned());
             }
             if at == middle {
                 let snapshot = state.encode().map(|bytes| ControlState::decode(&bytes));
@@ -336,7 +344,7 @@ impl PlannedCluster {
             }
         }
         if state != *self.state {
-            self.watch.broken.push("the same log gives another state (DET-1)".to_owned());
+            self.watch.broken.push("replaying the log yields a different state (DET-1)".to_owned());
         }
     }
 }
@@ -346,9 +354,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clusters_come_to_rest_own_1_live_1() {
+    fn clusters_converge_own_1_live_1() {
         for seed in 0..8 {
-            let (broken, figures) = PlannedCluster::new(Seed(seed)).live();
+            let (broken, figures) = PlannedCluster::new(Seed(seed)).run_to_end();
             assert_eq!(broken, Vec::<String>::new(), "seed {seed}");
             assert!(figures.iter().all(|(_, figure)| *figure > 4), "{figures:?}");
         }

@@ -1,6 +1,6 @@
-//! Three nodes that agree on a list of numbers by the control plane's Raft. Whatever happens to
-//! them, each has a beginning of the same list; what was answered is in it once and where it was
-//! said to be, and what was refused is not (DET-1).
+//! Three nodes replicate a list of numbers using the control plane's Raft. Under any fault, each
+//! node has a prefix of the same list. Every acknowledged number appears exactly once, at its
+//! reported position, and no rejected number appears (DET-1).
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,37 +16,37 @@ use consensus_raft::{
 };
 use futures::FutureExt;
 use futures::future::{LocalBoxFuture, join, join_all, join3};
-use node_env::fake::FakeDisk;
-use node_env::{Clock, Disk};
 use node_rpc::peer::PeerSecurity;
 use node_rpc::secured::{RaftTransport, SecuredConfig};
+use schema_env::fake::FakeDisk;
+use schema_env::{Clock, Disk};
 use schema_types::cluster::NodeId;
 use sim_world::fault::Fault;
 use sim_world::{HostContext, Seed, World};
 
-use super::damage::damage;
-use super::{TrialJudge, judged};
+use super::corruption::corrupt_file;
+use super::{TrialChecker, to_verdict};
 use crate::plan::RunPlan;
 use crate::setup::address;
 
 const HOSTS: [u8; 3] = [1, 2, 3];
 const PORT: u16 = 7200;
 const DIRECTORY: &str = "/raft";
-/// Places that are damaged, each on a copy of the disk.
-const PLACES: u64 = 6;
-const LOOK_MS: u64 = 100;
-/// Numbers that a node proposes at once.
+/// The number of corruptions to test, each on a copy of the disk.
+const CORRUPTION_TRIALS: u64 = 6;
+const POLL_MS: u64 = 100;
+/// The number of concurrent proposals per node.
 const PROPOSERS: usize = 3;
-/// The last numbers are proposed so long before the end that all nodes have them then.
+/// Proposals stop this long before the end, so that all nodes have received them.
 const QUIET_MICROS: u64 = 6_000_000;
 
-/// The list, which is the whole state.
+/// The list, which is the entire replicated state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Numbers(Vec<u64>);
 
 impl Machine for Numbers {
     type Command = u64;
-    /// Where the number stands, from 1.
+    /// The 1-based position of the number.
     type Outcome = u64;
 
     fn apply(&mut self, _index: u64, number: u64) -> u64 {
@@ -61,7 +61,7 @@ impl Machine for Numbers {
     fn restore(bytes: &[u8]) -> Result<Self, RestoreError> {
         let (numbers, rest) = bytes.as_chunks::<8>();
         if !rest.is_empty() {
-            return Err(RestoreError { reason: "half a number".to_owned() });
+            return Err(RestoreError { reason: "truncated number".to_owned() });
         }
         Ok(Self(numbers.iter().map(|number| u64::from_le_bytes(*number)).collect()))
     }
@@ -71,52 +71,52 @@ impl Machine for Numbers {
 struct ListKnowledge {
     is_formed: bool,
     next: u64,
-    /// Where each number that was answered stands.
+    /// The position of each acknowledged number.
     answered: BTreeMap<u64, u64>,
     refused: BTreeSet<u64>,
-    /// The newest list of each node.
+    /// The latest list of each node.
     lists: BTreeMap<u8, Vec<u64>>,
     broken: Vec<String>,
     starts: u64,
     reads: u64,
-    /// Who stopped because others know an earlier node of its name.
+    /// The nodes that stopped because their id was already used by an earlier node.
     reused: BTreeSet<u8>,
 }
 
 type SharedKnowledge = Rc<RefCell<ListKnowledge>>;
 
-pub(super) fn begin(world: &mut World, plan: &RunPlan) -> TrialJudge {
+pub(super) fn begin(world: &mut World, plan: &RunPlan) -> TrialChecker {
     let known: SharedKnowledge = Rc::default();
     let (seed, last_micros) = (plan.seed, plan.times.end_micros - QUIET_MICROS);
     for host in HOSTS {
         let shared = Rc::clone(&known);
         world.add(host, 0, move |context: HostContext| -> LocalBoxFuture<'static, ()> {
             let known = Rc::clone(&shared);
-            async move { run(&context, (seed, last_micros), &known).await }.boxed_local()
+            async move { run(&context, seed, last_micros, &known).await }.boxed_local()
         });
     }
     let wiped = plan.faults.iter().filter(|planned| planned.fault == Fault::DiskWiped);
     let wiped: BTreeSet<u8> = wiped.map(|planned| planned.host).collect();
     Box::new(move |world| {
         let mut known = std::mem::take(&mut *known.borrow_mut());
-        // Nothing happens to a host that is down just then.
+        // The fault is not injected if the host is down at that time.
         let is_wiped = world.injected().contains_key(Fault::DiskWiped.class());
         let wiped = if is_wiped { wiped } else { BTreeSet::new() };
         compare_all(&mut known, &wiped);
         for host in HOSTS.iter().filter(|host| !wiped.contains(host)) {
             if let Some(disk) = world.disk(*host) {
-                known.broken.extend(forgets_after_damage(&disk, *host, seed));
+                known.broken.extend(check_corrupt_disk(&disk, *host, seed));
             }
         }
         let answered = known.answered.len() as u64;
         let figures = [("answered", answered), ("reads", known.reads), ("starts", known.starts)];
-        judged("raft-keeps-one-list", "DET-1", known.broken, &figures)
+        to_verdict("raft-keeps-one-list", "DET-1", known.broken, &figures)
     })
 }
 
-/// A node whose disk was damaged refuses to start, or has all that it promised to keep. Only a last
-/// block that is broken looks like one that was never finished.
-fn forgets_after_damage(disk: &FakeDisk, host: u8, seed: u64) -> Option<String> {
+/// Checks that a node with a corrupt disk either fails to start or retains all durable entries. The
+/// exception is a corrupt last block, which is indistinguishable from an unfinished write.
+fn check_corrupt_disk(disk: &FakeDisk, host: u8, seed: u64) -> Option<String> {
     let rng = Seed(seed).stream(&format!("rot.{host}"));
     let last = |damage: &dyn Fn(&FakeDisk) -> Option<String>| {
         let copy = disk.fork(seed);
@@ -128,13 +128,14 @@ fn forgets_after_damage(disk: &FakeDisk, host: u8, seed: u64) -> Option<String> 
     };
     let (whole, _) = last(&|_| Some(String::new()))?;
     let without_last = last(&|copy| lose_last_sector(copy)).map_or(whole, |(last, _)| last);
-    let damaged = (0..PLACES).filter_map(|_| last(&|copy| damage(copy, DIRECTORY.as_ref(), &rng)));
+    let damaged = (0..CORRUPTION_TRIALS)
+        .filter_map(|_| last(&|copy| corrupt_file(copy, DIRECTORY.as_ref(), &rng)));
     let mut forgotten = damaged.filter(|(last, _)| *last < without_last);
     let (last, what) = forgotten.next()?;
     Some(format!("{what}, and node {host} starts with {last} of {whole} entries"))
 }
 
-/// Loses the end of what is in the newest file of the log.
+/// Zeroes the last used sector of the latest log file.
 fn lose_last_sector(disk: &FakeDisk) -> Option<String> {
     let folder = Path::new(DIRECTORY);
     let names = disk.list(folder).ok()?;
@@ -155,7 +156,8 @@ fn options(host: u8, seed: u64) -> Options {
     }
 }
 
-/// Small files and short logs, so that segments change and snapshots travel.
+/// Returns a configuration with small files and short logs, so that segments roll over and
+/// snapshots are transferred.
 fn config(seed: u64) -> Config {
     let rng = Seed(seed).stream("raft-sizes");
     Config {
@@ -167,7 +169,7 @@ fn config(seed: u64) -> Config {
     }
 }
 
-async fn run(context: &HostContext, (seed, last_micros): (u64, u64), known: &SharedKnowledge) {
+async fn run(context: &HostContext, seed: u64, last_micros: u64, known: &SharedKnowledge) {
     let node = NodeId(u64::from(context.host));
     let at = SocketAddr::from(([127, 0, 0, context.host], PORT));
     let carried = (Arc::clone(&context.time) as Arc<dyn Clock>, Arc::clone(&context.network));
@@ -175,7 +177,7 @@ async fn run(context: &HostContext, (seed, last_micros): (u64, u64), known: &Sha
     let Ok(transport) = RaftTransport::bind(node, at, secured).await else { return };
     let outside = Environment {
         disk: Arc::new(context.disk.clone()) as Arc<dyn Disk>,
-        rng: Arc::clone(&context.rng) as Arc<dyn node_env::Rng>,
+        rng: Arc::clone(&context.rng) as Arc<dyn schema_env::Rng>,
         execution: Execution::Inline,
         transport: Arc::new(transport),
     };
@@ -183,17 +185,17 @@ async fn run(context: &HostContext, (seed, last_micros): (u64, u64), known: &Sha
         match ControlPlane::start(outside, options(context.host, seed), Numbers::default()).await {
             Ok(plane) => plane,
             Err(error) => {
-                // Disks fail here; that what they kept makes no sense they never do.
-                tracing::warn!(error = %error, host = context.host, "a node does not start");
+                // Disk I/O can fail in this trial, but the stored data is never corrupt.
+                tracing::warn!(error = %error, host = context.host, "node failed to start");
                 return;
             }
         };
     known.borrow_mut().starts += 1;
-    let until = (last_micros, known);
-    let asking = join_all((0..PROPOSERS).map(|_| propose(&plane, context, until)));
+    let asking = join_all((0..PROPOSERS).map(|_| propose(&plane, context, last_micros, known)));
     let mut stopping = context.stopping.clone();
     let working = join(form(&plane, context, known), async {
-        join3(asking, read(&plane, context, until), look(&plane, context, known)).await
+        join3(asking, read(&plane, context, last_micros, known), poll_list(&plane, context, known))
+            .await
     });
     tokio::select! {
         _ = stopping.wait_for(|stop| *stop) => {}
@@ -208,15 +210,15 @@ async fn run(context: &HostContext, (seed, last_micros): (u64, u64), known: &Sha
 }
 
 async fn pause() {
-    tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
+    tokio::time::sleep(Duration::from_millis(POLL_MS)).await;
 }
 
-/// The first node makes the cluster of all, however often it is interrupted.
+/// Forms the cluster on the first node, resuming after any interruption.
 async fn form(plane: &ControlPlane<Numbers>, context: &HostContext, known: &SharedKnowledge) {
     if context.host != HOSTS[0] || known.borrow().is_formed {
         return;
     }
-    // It may have been done by an earlier run of the process.
+    // An earlier incarnation may already have initialised the cluster.
     drop(plane.initialize().await);
     for host in &HOSTS[1..] {
         let at = address(*host, PORT);
@@ -233,7 +235,8 @@ async fn form(plane: &ControlPlane<Numbers>, context: &HostContext, known: &Shar
 async fn propose(
     plane: &ControlPlane<Numbers>,
     context: &HostContext,
-    (last_micros, known): (u64, &SharedKnowledge),
+    last_micros: u64,
+    known: &SharedKnowledge,
 ) {
     while context.time.world_micros() < last_micros {
         let number = {
@@ -254,11 +257,12 @@ async fn propose(
     }
 }
 
-/// Asks for the list as it is now: all that was answered before is in it.
+/// Performs linearizable reads, which must include every previously acknowledged number.
 async fn read(
     plane: &ControlPlane<Numbers>,
     context: &HostContext,
-    (last_micros, known): (u64, &SharedKnowledge),
+    last_micros: u64,
+    known: &SharedKnowledge,
 ) {
     while context.time.world_micros() < last_micros {
         let last = known.borrow().answered.values().max().copied().unwrap_or(0);
@@ -266,20 +270,22 @@ async fn read(
             let mut known = known.borrow_mut();
             known.reads += 1;
             if (length as u64) < last {
-                known.broken.push(format!("{last} were answered, a read shows {length}"));
+                known
+                    .broken
+                    .push(format!("{last} numbers were acknowledged, but a read shows {length}"));
             }
         }
         tokio::time::sleep(Duration::from_millis(context.rng.below(40))).await;
     }
 }
 
-/// Notes the node's list. Between two looks of one process it only grows.
-async fn look(plane: &ControlPlane<Numbers>, context: &HostContext, known: &SharedKnowledge) {
+/// Records the node's list, and checks that it only grows within one incarnation.
+async fn poll_list(plane: &ControlPlane<Numbers>, context: &HostContext, known: &SharedKnowledge) {
     let mut before: Vec<u64> = Vec::new();
     loop {
         let list = plane.read(|numbers| numbers.0.clone());
         if !list.starts_with(&before) {
-            let found = format!("node {} took something back", context.host);
+            let found = format!("node {} removed or changed an entry", context.host);
             known.borrow_mut().broken.push(found);
         }
         before.clone_from(&list);
@@ -290,19 +296,20 @@ async fn look(plane: &ControlPlane<Numbers>, context: &HostContext, known: &Shar
 
 fn compare_all(known: &mut ListKnowledge, wiped: &BTreeSet<u8>) {
     for host in wiped {
-        // Without memory it could vote twice in a term.
+        // A node that lost its disk must stop using its old id, because it could otherwise vote
+        // twice in one term.
         if !known.reused.contains(host) {
-            known.broken.push(format!("node {host} lost its disk and goes on under its old id"));
+            known.broken.push(format!("node {host} lost its disk but continues with its old id"));
         }
         known.lists.remove(host);
     }
     if known.answered.is_empty() || known.lists.len() + wiped.len() < HOSTS.len() {
-        known.broken.push("not all nodes came to agree on anything".to_owned());
+        known.broken.push("no number was acknowledged, or a node has no list".to_owned());
     }
     let longest = known.lists.values().max_by_key(|list| list.len()).cloned().unwrap_or_default();
     for (host, list) in &known.lists {
         if !longest.starts_with(list) {
-            known.broken.push(format!("node {host} has another list"));
+            known.broken.push(format!("node {host} has a different list"));
         } else if *list != longest {
             let (has, all) = (list.len(), longest.len());
             known.broken.push(format!("node {host} has {has} of {all} numbers in the end"));
@@ -310,16 +317,18 @@ fn compare_all(known: &mut ListKnowledge, wiped: &BTreeSet<u8>) {
     }
     let mut once = BTreeSet::new();
     if let Some(twice) = longest.iter().find(|number| !once.insert(**number)) {
-        known.broken.push(format!("{twice} stands there twice"));
+        known.broken.push(format!("{twice} appears twice in the list"));
     }
     for (number, place) in &known.answered {
         let at = usize::try_from(*place).ok().and_then(|place| longest.get(place.checked_sub(1)?));
         if at != Some(number) {
-            known.broken.push(format!("{number} was answered at {place}, where {at:?} stands"));
+            known.broken.push(format!(
+                "{number} was acknowledged at position {place}, which contains {at:?}"
+            ));
         }
     }
     if let Some(number) = longest.iter().find(|number| known.refused.contains(number)) {
-        known.broken.push(format!("{number} was refused, and stands there"));
+        known.broken.push(format!("{number} was rejected but is in the list"));
     }
 }
 
@@ -328,7 +337,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_that_agree_on_nothing_are_no_success() {
+    fn run_without_any_agreement_fails() {
         let mut known = ListKnowledge::default();
         compare_all(&mut known, &BTreeSet::new());
         assert_eq!(known.broken.len(), 1);

@@ -1,5 +1,5 @@
-//! Generates requests about patients for trials: values at the edges of every chart, late,
-//! corrected and withdrawn; beds changed, alerts answered, records joined and separated.
+//! Generates patient requests for trials: values at the boundaries of every chart, including late,
+//! corrected and withdrawn ones; bed changes; alert handling; and merges and unmerges.
 
 use std::collections::VecDeque;
 
@@ -17,8 +17,8 @@ use schema_types::time::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, Tim
 use sim_checks::{OperationKind, ReportedValue};
 use sim_world::fake::SeededRng;
 
-/// Measures with the tenths of their unit between which values are drawn, so that all edges of the
-/// charts are met, and the value of a healthy person.
+/// Each measure's range of generated values and its healthy value, in tenths of its unit. The
+/// ranges cover all chart boundaries.
 const VALUES: &[(Measure, i64, i64, i64)] = &[
     (Measure::RespiratoryRate, 60, 320, 160),
     (Measure::OxygenSaturation, 820, 1_000, 980),
@@ -38,8 +38,8 @@ const VALUES: &[(Measure, i64, i64, i64)] = &[
     (Measure::Potassium, 23, 68, 42),
     (Measure::Lactate, 5, 50, 10),
 ];
-/// Measures that are read in whole units.
-const WHOLE: [Measure; 6] = [
+/// Measures that have only integer values.
+const INTEGER_MEASURES: [Measure; 6] = [
     Measure::RespiratoryRate,
     Measure::OxygenSaturation,
     Measure::HeartRate,
@@ -48,38 +48,38 @@ const WHOLE: [Measure; 6] = [
     Measure::OxygenScale,
 ];
 const WARDS: u64 = 3;
-/// Records that are joined and parted.
+/// The number of records that are merged and unmerged.
 const TWINS: usize = 3;
-/// Patients whose results come two at a time.
+/// The number of patients whose results are sent in pairs.
 const COUPLED: usize = 6;
-/// Of so many reports one has a security label.
+/// One in this many reports has a security label.
 const LABELLED_ONE_IN: u64 = 12;
-/// Of so many reports one is the chart of what a patient passed.
+/// One in this many reports is a urine output chart.
 const CHARTED_ONE_IN: u64 = 40;
-/// Observations that may be corrected, and alerts that may be answered.
+/// Maximum number of observations remembered for correction, and of alerts remembered for handling.
 const KNOWN_MAX: usize = 64;
 
-/// Something that is asked of a patient, as the checkers have to know it.
+/// A request to a patient entity, with its description for the checkers.
 pub(super) struct PatientRequest {
     pub(super) patient: EntityId,
     pub(super) command: Command,
     pub(super) kind: OperationKind,
 }
 
-/// Who asks, with what is remembered of earlier asks.
+/// Generates requests, remembering earlier ones.
 pub(super) struct RequestGenerator {
-    /// Beginning of all names that it gives.
+    /// The prefix of all generated ids.
     name: String,
     patients: Vec<EntityId>,
     twins: Vec<EntityId>,
-    /// Whether results are corrected and taken back: then the newest one is no longer known by what
-    /// was asked alone.
+    /// Whether results are corrected and withdrawn. If so, the latest value cannot be derived from
+    /// the requests alone.
     corrects: bool,
     known: Vec<(EntityId, ReportedValue)>,
     alerts: Vec<(EntityId, AlertId)>,
     waiting: VecDeque<PatientRequest>,
     serial: u64,
-    /// Who is meant for a while, whoever would be drawn.
+    /// A patient that temporarily replaces the random choice.
     preferred: Option<EntityId>,
 }
 
@@ -107,17 +107,17 @@ impl RequestGenerator {
         }
     }
 
-    /// A patient of whom nothing is known but what was asked.
-    pub(super) fn one(&self, rng: &SeededRng) -> Option<&EntityId> {
+    /// Returns a random patient whose state depends only on the requests.
+    pub(super) fn random_patient(&self, rng: &SeededRng) -> Option<&EntityId> {
         pick(rng, &self.patients)
     }
 
-    /// The first patient of whom something is true.
-    pub(super) fn one_of(&self, is_meant: impl Fn(&EntityId) -> bool) -> Option<EntityId> {
+    /// Returns the first patient that satisfies a predicate.
+    pub(super) fn find_patient(&self, is_meant: impl Fn(&EntityId) -> bool) -> Option<EntityId> {
         self.patients.iter().find(|one| is_meant(one)).cloned()
     }
 
-    /// New results of one patient.
+    /// Generates new results for a patient.
     pub(super) fn results(
         &mut self,
         rng: &SeededRng,
@@ -128,18 +128,18 @@ impl RequestGenerator {
         self.observe(rng, now, patient)
     }
 
-    /// From now on everything happens to one patient.
+    /// Directs all following requests to one patient.
     pub(super) fn prefer_one(&mut self, rng: &SeededRng) {
         let first = self.patients.first().filter(|_| rng.below(2) == 0);
-        self.preferred = first.or_else(|| self.one(rng)).cloned();
+        self.preferred = first.or_else(|| self.random_patient(rng)).cloned();
     }
 
-    /// All are meant again.
+    /// Returns to choosing patients at random.
     pub(super) fn prefer_none(&mut self) {
         self.preferred = None;
     }
 
-    /// Results of two patients whom nobody else is about, in the order of their ids.
+    /// Generates results for two patients that no other request uses, ordered by id.
     pub(super) fn pair(&mut self, rng: &SeededRng, now: Timestamp) -> Vec<PatientRequest> {
         self.serial += 1;
         let couples = patients("couple", COUPLED);
@@ -151,14 +151,14 @@ impl RequestGenerator {
         let mut asks = Vec::new();
         for patient in pair {
             asks.push(self.observe(rng, now, patient));
-            // Each value has a name of its own.
+            // Give each value a unique id.
             self.serial += 1;
         }
         asks
     }
 
-    /// Parts some of the records that are joined.
-    pub(super) fn part(&self, rng: &SeededRng, at: Timestamp) -> Vec<PatientRequest> {
+    /// Generates unmerge requests for a random subset of the record pairs.
+    pub(super) fn unmerge_requests(&self, rng: &SeededRng, at: Timestamp) -> Vec<PatientRequest> {
         let pairs =
             self.twins.iter().flat_map(|one| self.twins.iter().map(move |other| (one, other)));
         let parted = pairs.filter(|(one, other)| one != other && rng.below(2) == 0);
@@ -170,7 +170,7 @@ impl RequestGenerator {
         parted.map(ask).collect()
     }
 
-    /// The next thing that happens.
+    /// Generates the next request.
     pub(super) fn next(&mut self, rng: &SeededRng, now: Timestamp) -> Option<PatientRequest> {
         if let Some(ask) = self.waiting.pop_front() {
             return Some(ask);
@@ -181,14 +181,14 @@ impl RequestGenerator {
         let patient = self.preferred.as_ref().unwrap_or(drawn).clone();
         match rng.below(20) {
             0..13 => Some(self.observe(rng, now, patient)),
-            13..15 => self.answer(rng, now),
-            15 | 16 if of_twins => self.join_or_part(rng, now, patient),
+            13..15 => self.alert_request(rng, now),
+            15 | 16 if of_twins => self.merge_or_unmerge(rng, now, patient),
             _ => self.move_patient(rng, now, patient),
         }
     }
 
-    /// Learns from an answer which alerts there are.
-    pub(super) fn note_reply(&mut self, patient: &EntityId, reply: &Reply) {
+    /// Remembers the alerts in a reply.
+    pub(super) fn remember_alerts(&mut self, patient: &EntityId, reply: &Reply) {
         let Reply::Done(changes) = reply else { return };
         let alerts = changes.alerts.iter().map(|alert| (patient.clone(), alert.id.clone()));
         self.alerts.extend(alerts);
@@ -203,12 +203,12 @@ impl RequestGenerator {
             self.known.extend(observed.iter().map(|one| (patient.clone(), one.clone())));
             self.known.drain(..self.known.len().saturating_sub(KNOWN_MAX));
         }
-        // Some are of a kind that not everybody may see (42 CFR Part 2).
+        // Some results have a security label that restricts access (42 CFR Part 2).
         let is_labelled = self.corrects && rng.below(LABELLED_ONE_IN) == 0;
         let labels = if is_labelled { vec!["ETH".to_owned()] } else { Vec::new() };
         let report = ObservationReport {
             operation: "oru-r01".to_owned(),
-            patch: born(&patient).map(|patch| (patch, now)),
+            patch: birth_date_patch(&patient).map(|patch| (patch, now)),
             observations: observed.iter().map(|one| observation(one, status)).collect(),
             provisional: true,
             labels,
@@ -219,9 +219,13 @@ impl RequestGenerator {
         PatientRequest { patient, command, kind: OperationKind::Observe(observed) }
     }
 
-    /// A critical value of somebody of whom nothing else is known, of now or, by a wrong clock, of
-    /// the day after tomorrow.
-    pub(super) fn doubtful(&mut self, rng: &SeededRng, now: Timestamp) -> PatientRequest {
+    /// Generates a critical value for a patient with no other data. It is dated either now or, as
+    /// if by a wrong clock, two days ahead.
+    pub(super) fn possibly_future_dated(
+        &mut self,
+        rng: &SeededRng,
+        now: Timestamp,
+    ) -> PatientRequest {
         self.serial += 1;
         let days = if rng.below(2) == 0 { 2 } else { 0 };
         let observed = ReportedValue {
@@ -244,9 +248,9 @@ impl RequestGenerator {
         PatientRequest { patient, command, kind: OperationKind::Observe(vec![observed]) }
     }
 
-    /// Hourly volumes up to now, written down together: of somebody whose kidneys fail, or not, and
-    /// with an hour that nobody measured.
-    fn chart(&self, rng: &SeededRng, now: Timestamp) -> Vec<ReportedValue> {
+    /// Generates hourly urine volumes up to now as one report. They may indicate kidney failure,
+    /// and one hour may be missing.
+    fn urine_chart(&self, rng: &SeededRng, now: Timestamp) -> Vec<ReportedValue> {
         let hours = signed(5 + rng.below(22));
         let most = [1, 20, 40, 120][usize::try_from(rng.below(4)).unwrap_or(0)];
         let missing = signed(rng.below(60));
@@ -259,10 +263,10 @@ impl RequestGenerator {
         (0..hours).rev().filter(|hour| *hour != missing).map(volume).collect()
     }
 
-    /// Values of now, of a while ago or of days ago.
+    /// Generates values dated now, some hours ago or some days ago.
     fn measure(&self, rng: &SeededRng, now: Timestamp) -> Vec<ReportedValue> {
         if rng.below(CHARTED_ONE_IN) == 0 {
-            return self.chart(rng, now);
+            return self.urine_chart(rng, now);
         }
         let is_healthy = rng.below(3) == 0;
         let late = match rng.below(10) {
@@ -277,20 +281,21 @@ impl RequestGenerator {
         let one = |place| {
             let index = usize::try_from((first + place) % kinds).unwrap_or(0);
             let (measure, least, most, healthy) = VALUES[index];
-            let value = value(rng, measure, (least, most), is_healthy.then_some(healthy));
+            let value = value(rng, measure, least, most, is_healthy.then_some(healthy));
             let observation = ObservationId::new(format!("{}-{}-{index}", self.name, self.serial));
             ReportedValue { observation, measure, value, effective_at }
         };
         (0..count).map(one).collect()
     }
 
-    /// Another value for an earlier one, or none; or none for all that are remembered.
+    /// Generates a correction or withdrawal of an earlier value, or withdraws all remembered values
+    /// of the patient.
     fn correct(
         &self,
         rng: &SeededRng,
         patient: &EntityId,
     ) -> Option<(Vec<ReportedValue>, ObservationStatus)> {
-        // What is wrong at one of two records is wrong at both (PAT-8).
+        // A correction in one of two merged records must apply to both (PAT-8).
         let one_in = if self.twins.contains(patient) { 2 } else { 8 };
         if !self.corrects || rng.below(one_in) > 0 {
             return None;
@@ -298,27 +303,27 @@ impl RequestGenerator {
         let own = self.known.iter().filter(|(of, _)| of == patient);
         let own: Vec<&ReportedValue> = own.map(|(_, observed)| observed).collect();
         if !own.is_empty() && rng.below(12) == 0 {
-            // All of these results belonged to another patient.
+            // Withdraw all remembered results, as if they had belonged to another patient.
             return Some((own.into_iter().cloned().collect(), ObservationStatus::Withdrawn));
         }
         let earlier = *pick(rng, &own)?;
         let (_, least, most, _) = VALUES.iter().find(|(of, ..)| *of == earlier.measure)?;
         if rng.below(6) == 0 {
-            // It was read at another time.
+            // Correct only the time of the reading.
             let minutes = signed(1 + rng.below(300));
             let effective_at = earlier.effective_at.plus_micros(-minutes * MICROS_PER_MINUTE);
             let corrected = ReportedValue { effective_at, ..earlier.clone() };
             return Some((vec![corrected], ObservationStatus::Final));
         }
-        let value = value(rng, earlier.measure, (*least, *most), None);
+        let value = value(rng, earlier.measure, *least, *most, None);
         let is_withdrawn = rng.below(3) == 0;
         let status =
             if is_withdrawn { ObservationStatus::Withdrawn } else { ObservationStatus::Final };
         Some((vec![ReportedValue { value, ..earlier.clone() }], status))
     }
 
-    /// An alert is acknowledged or resolved.
-    fn answer(&self, rng: &SeededRng, now: Timestamp) -> Option<PatientRequest> {
+    /// Generates a request that handles an alert, such as acknowledging or resolving it.
+    fn alert_request(&self, rng: &SeededRng, now: Timestamp) -> Option<PatientRequest> {
         let (patient, alert) = pick(rng, &self.alerts)?.clone();
         let command = match rng.below(6) {
             0 | 1 => Command::ResolveAlert { alert },
@@ -332,7 +337,7 @@ impl RequestGenerator {
         Some(PatientRequest { patient, command, kind: OperationKind::Change })
     }
 
-    fn join_or_part(
+    fn merge_or_unmerge(
         &mut self,
         rng: &SeededRng,
         at: Timestamp,
@@ -340,7 +345,7 @@ impl RequestGenerator {
     ) -> Option<PatientRequest> {
         let place = usize::try_from(rng.below(TWINS as u64)).unwrap_or(0);
         if rng.below(4) == 0 {
-            // A record that was just made, of which there are no values.
+            // Use a new record that has no values.
             let name = format!("{}-twin{}", self.name, self.serial);
             self.twins[place] = patients(&name, 1).remove(0);
         }
@@ -358,11 +363,11 @@ impl RequestGenerator {
             at,
             provenance: Provenance::default(),
         };
-        // Both are known before anybody joins them.
+        // Register both records before merging them.
         self.waiting.push_back(change(&retired, registration(at, None)));
         self.waiting.push_back(change(&survivor, merge(&retired)));
         if rng.below(3) == 0 {
-            // Somebody else does so too, the other way round.
+            // Also request the merge in the opposite direction.
             self.waiting.push_back(change(&retired, merge(&survivor)));
         }
         Some(change(&survivor, registration(at, None)))
@@ -399,13 +404,13 @@ impl RequestGenerator {
     }
 }
 
-/// Dates of birth of those who are numbered, when the world is of January 2026: somebody who grows
-/// up within days, one who does so in summer, one in whose year the day is not known, and adults.
+/// Birth dates of the numbered patients. In January 2026, one turns 16 within days, one does so in
+/// summer, one has only a birth year, and the others count as adults.
 const BIRTHS: [Option<&str>; 5] =
     [None, Some("2010-06-15"), Some("2010-01-04"), Some("1950-02-03"), Some("2010")];
 
-/// The demographics in every report of a patient: the same each time.
-fn born(patient: &EntityId) -> Option<DemographicsPatch> {
+/// Returns the demographics sent with every report for a patient, which never change.
+fn birth_date_patch(patient: &EntityId) -> Option<DemographicsPatch> {
     let number: usize = patient.key().strip_prefix('p')?.parse().ok()?;
     let birth_date = FieldUpdate::Set(Phi::new((*BIRTHS.get(number)?)?.to_owned()));
     Some(DemographicsPatch { birth_date, ..DemographicsPatch::default() })
@@ -415,16 +420,18 @@ fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(0)
 }
 
-/// A value between two tenths, often near one that healthy people have.
+/// Returns `healthy` if given, or else a random value between two bounds. All inputs are in tenths
+/// of the unit.
 fn value(
     rng: &SeededRng,
     measure: Measure,
-    (least, most): (i64, i64),
+    least: i64,
+    most: i64,
     healthy: Option<i64>,
 ) -> Decimal {
     let spread = u64::try_from(most - least + 1).unwrap_or(1);
     let tenths = healthy.unwrap_or_else(|| least + i64::try_from(rng.below(spread)).unwrap_or(0));
-    let is_whole = WHOLE.contains(&measure) || rng.below(2) == 0;
+    let is_whole = INTEGER_MEASURES.contains(&measure) || rng.below(2) == 0;
     Decimal::new(if is_whole { (tenths / 10 * 10).max(least) } else { tenths }, 1)
 }
 
@@ -445,7 +452,8 @@ pub(super) fn observation(observed: &ReportedValue, status: ObservationStatus) -
     }
 }
 
-/// What is said of a person goes with the time when it was said, which may be a while ago.
+/// Builds a registration whose demographics have the source timestamp `stated_at`, which may be in
+/// the past.
 fn registration(stated_at: Timestamp, movement: Option<(EncounterId, Movement)>) -> Command {
     let phone = FieldUpdate::Set(Phi::new(format!("{}", stated_at.unix_micros())));
     Command::ApplyAdt(Box::new(AdtReport {

@@ -1,7 +1,7 @@
-//! Nodes without gateways and without a control plane, over one store that lies: shards go from
-//! one to the other, and are cut in two and joined, whatever the last owner knows of it (OWN-1);
-//! clients inside each node send, repeat and read as fast as they can. It leaves what a whole run
-//! leaves, and is judged like one.
+//! Nodes without gateways or a control plane, sharing one store with injected faults. Shards move
+//! between nodes and are split and merged, whether or not the previous owner knows (OWN-1). Clients
+//! inside each node write, retry and read as fast as they can. The trial produces the same evidence
+//! as a full run and has the same checks.
 
 mod client;
 mod link;
@@ -17,7 +17,8 @@ use self::moves::ShardMoves;
 use self::node::NodeProgram;
 use super::RunShared;
 use crate::plan::RunPlan;
-use crate::stores::{STORE_HOST, fdb_program};
+use crate::setup::STORE_HOST;
+use crate::stores::fdb_program;
 
 pub(super) fn begin(world: &mut World, plan: &RunPlan, (seen, ledger, stores): RunShared<'_>) {
     if let Some(cluster) = &stores.cluster {

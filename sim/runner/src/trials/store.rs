@@ -1,8 +1,9 @@
-//! Stores with writers who know what must be in them (ACK-1): the embedded one on a disk that
-//! fails, is cut off and rots, and the same one served to other hosts over a network that breaks.
+//! Store trials, with writers that track the expected contents (ACK-1). The embedded store is
+//! tested on a disk with I/O errors, power cuts and corruption, and also served to other hosts over
+//! an unreliable network.
 
+mod bit_rot;
 mod remote;
-mod rot;
 mod writers;
 
 use std::sync::Arc;
@@ -11,16 +12,16 @@ use std::time::Duration;
 use actors_store::Store;
 use futures::FutureExt;
 use futures::future::{LocalBoxFuture, join_all};
-use node_env::fake::FakeDisk;
-use node_env::{Clock, Disk};
 use node_store_embedded::{EmbeddedStore, Environment, Execution, OpenError, Options};
+use schema_env::fake::FakeDisk;
+use schema_env::{Clock, Disk};
 use sim_world::fake::{ManualClock, SeededRng};
 use sim_world::{HostContext, Seed, World};
 
 use self::writers::{
     SharedModel, WriterModel, compare, watch_for_ever, write_for_ever, write_late,
 };
-use super::{TrialJudge, judged};
+use super::{TrialChecker, to_verdict};
 use crate::driver::SteppedDriver;
 use crate::plan::RunPlan;
 
@@ -30,7 +31,8 @@ const HOST: u8 = 1;
 const FOLDER: &str = "/store";
 const WRITERS: usize = 4;
 
-/// Sizes that a run has, small enough for checkpoints and merges to come all the time.
+/// Returns a run's store options, with sizes small enough to trigger frequent checkpoints and
+/// merges.
 fn options(seed: u64) -> Options {
     let rng = Seed(seed).stream("store-sizes");
     let mut options = Options::new(FOLDER);
@@ -40,26 +42,27 @@ fn options(seed: u64) -> Options {
     options
 }
 
-pub(super) fn begin(world: &mut World, plan: &RunPlan) -> TrialJudge {
+pub(super) fn begin(world: &mut World, plan: &RunPlan) -> TrialChecker {
     let model = WriterModel::shared(WRITERS, plan.times.heal_micros);
     let (seed, shared) = (plan.seed, SharedModel::clone(&model));
     world.add(HOST, 0, move |context: HostContext| -> LocalBoxFuture<'static, ()> {
         let model = SharedModel::clone(&shared);
         async move { run(&context, &options(seed), &model).await }.boxed_local()
     });
-    Box::new(move |world| judge(world.disk(HOST), (seed, "store"), &model))
+    Box::new(move |world| check_final_disk(world.disk(HOST), seed, "store", &model))
 }
 
-/// Looks at the disk after the last power cut, and at what damage does to it.
-fn judge(
+/// Checks the disk after the final power cut, and the store's behaviour when the disk is corrupted.
+fn check_final_disk(
     disk: Option<FakeDisk>,
-    (seed, name): (u64, &str),
+    seed: u64,
+    name: &str,
     model: &SharedModel,
-) -> super::Judgement {
+) -> super::RunVerdict {
     if let Some(disk) = disk {
         let compared = reopen(&disk, seed).and_then(|store| compare_now(&store, model));
         match compared {
-            Ok(()) => rot::check(&disk, seed, model),
+            Ok(()) => bit_rot::check(&disk, seed, model),
             Err(error) => {
                 model.borrow_mut().broken.push(format!("after the last power cut: {error}"));
             }
@@ -67,13 +70,13 @@ fn judge(
     }
     let mut model = std::mem::take(&mut *model.borrow_mut());
     if model.commits == 0 {
-        model.broken.push("the store took nothing".to_owned());
+        model.broken.push("the store accepted no commits".to_owned());
     }
     let figures = [("commits", model.commits), ("starts", model.starts)];
-    judged(&format!("{name}-keeps-what-it-took"), "ACK-1", model.broken, &figures)
+    to_verdict(&format!("{name}-keeps-what-it-took"), "ACK-1", model.broken, &figures)
 }
 
-/// The store as a later process finds it.
+/// Opens the store as a restarted process would.
 fn reopen(disk: &FakeDisk, seed: u64) -> Result<EmbeddedStore, String> {
     let environment = Environment {
         disk: Arc::new(disk.clone()) as Arc<dyn Disk>,
@@ -91,7 +94,8 @@ fn compare_now(store: &EmbeddedStore, model: &SharedModel) -> Result<(), String>
     })
 }
 
-/// Opens the store of a host. Nothing when its disk fails now: the next start may do better.
+/// Opens a host's store. Returns `None` if the disk is currently failing; a later start may
+/// succeed.
 async fn open(
     context: &HostContext,
     options: &Options,
@@ -100,7 +104,7 @@ async fn open(
     let outside = Environment {
         disk: Arc::new(context.disk.clone()) as Arc<dyn Disk>,
         clock: Arc::clone(&context.time) as Arc<dyn Clock>,
-        rng: Arc::clone(&context.rng) as Arc<dyn node_env::Rng>,
+        rng: Arc::clone(&context.rng) as Arc<dyn schema_env::Rng>,
         execution: Execution::Stepped(SteppedDriver::new(context)),
     };
     match EmbeddedStore::open(outside, options) {
@@ -113,7 +117,7 @@ async fn open(
     }
 }
 
-/// A process with the store, until the store or somebody else ends it.
+/// Runs a process with the store until the store stops or the process is told to stop.
 async fn run(context: &HostContext, options: &Options, model: &SharedModel) {
     let Some(store) = open(context, options, model).await else { return };
     let port = Arc::clone(&store) as Arc<dyn Store>;
@@ -126,12 +130,12 @@ async fn run(context: &HostContext, options: &Options, model: &SharedModel) {
     }
     model.borrow_mut().starts += 1;
     if context.rng.below(4) == 0 {
-        // Nobody wants anything for a while; what a start leaves on the disk is all there is.
+        // Stay idle for a while, so that the disk contains only what the start wrote.
         tokio::time::sleep(Duration::from_millis(context.rng.below(600))).await;
     }
     let writing = (0..WRITERS).map(|number| write_for_ever(&port, model, number, context));
     let late = async {
-        // Whether it was answered is its own matter.
+        // Ignore errors, since the function records its own violations.
         drop(write_late(&port, model, context).await);
         std::future::pending().await
     };

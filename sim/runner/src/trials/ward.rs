@@ -1,7 +1,7 @@
-//! Patients, devices and hospitals alone, without a node around them: their decisions, what they
-//! tell each other and their timers, over days that take milliseconds. What is left is judged by
-//! the same checkers as a whole run: scores, alerts, joined records, the census (PAT-2, PAT-5,
-//! PAT-8) and devices (DEV-1, DEV-5).
+//! Tests patient, device and facility entities without a node: their decisions, messages and
+//! timers. Simulated days take milliseconds. The result is checked by the same checkers as a full
+//! run, covering scores, alerts, merged records and the census (PAT-2, PAT-5, PAT-8), and devices
+//! (DEV-1, DEV-5).
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -20,15 +20,15 @@ use sim_world::Seed;
 use sim_world::fake::SeededRng;
 use sim_world::time::WORLD_BEGINS_UNIX_MICROS;
 
-use super::TrialJudge;
+use super::TrialChecker;
 use super::bedside::Bedside;
 use super::requests::{PatientRequest, RequestGenerator};
-use crate::evidence::Judgement;
+use crate::evidence::RunVerdict;
 use crate::journal;
 use crate::plan::RunPlan;
 
-/// What can be said without a node.
-const JUDGED: [&str; 11] = [
+/// The properties that can be checked without a node.
+const CHECKED_PROPERTIES: [&str; 11] = [
     "critical-is-alerted",
     "alerts-by-the-rules",
     "critical-alert-stands",
@@ -41,29 +41,30 @@ const JUDGED: [&str; 11] = [
     "labelled-is-withheld",
     "state-is-the-fold",
 ];
-/// What somebody on a ward does until the trial is over, besides waiting.
+/// The number of steps in a trial, not counting waits.
 const STEPS: u64 = 500;
-/// Before one step in so many a value comes of which nobody knows whether its clock is right.
+/// One in this many steps is preceded by a value whose clock may be wrong.
 const DOUBTFUL_ONE_IN: u64 = 40;
-/// After the last step so much time passes that every escalation has come.
+/// The time that passes after the last step, long enough for every escalation to fire.
 const LAST_MINUTES: i64 = 200;
 
-pub(super) fn begin(plan: &RunPlan) -> TrialJudge {
+pub(super) fn begin(plan: &RunPlan) -> TrialChecker {
     let seed = plan.seed;
     Box::new(move |_| {
-        let lived = std::panic::catch_unwind(|| TrialWard::new(Seed(seed)).live());
-        // What a panic says is noted where all panics are.
-        lived.map_or_else(|_| Judgement::default(), |evidence| judge(&evidence))
+        let lived = std::panic::catch_unwind(|| TrialWard::new(Seed(seed)).run_to_end());
+        // The panic hook has already recorded the panic's message.
+        lived.map_or_else(|_| RunVerdict::default(), |evidence| check_ward(&evidence))
     })
 }
 
-fn judge(evidence: &Evidence) -> Judgement {
+fn check_ward(evidence: &Evidence) -> RunVerdict {
     journal::show(evidence);
     let mut findings = Findings::default();
-    for property in PROPERTIES.iter().filter(|property| JUDGED.contains(&property.name)) {
+    for property in PROPERTIES.iter().filter(|property| CHECKED_PROPERTIES.contains(&property.name))
+    {
         findings.extend((property.check)(evidence));
     }
-    Judgement::of(findings)
+    RunVerdict::of(findings)
 }
 
 /// An entity with its journal.
@@ -81,13 +82,13 @@ impl<E: Entity> Default for WardEntity<E> {
 
 type WardEntities<E> = BTreeMap<EntityId, WardEntity<E>>;
 
-/// A kind of entity that lives on a ward.
-trait Inhabitant: Entity {
+/// An entity type that the ward trial can host.
+trait HostedEntity: Entity {
     fn shelf(ward: &mut TrialWard) -> &mut WardEntities<Self>;
     fn events(events: Vec<Self::Event>) -> Events;
 }
 
-impl Inhabitant for Patient {
+impl HostedEntity for Patient {
     fn shelf(ward: &mut TrialWard) -> &mut WardEntities<Self> {
         &mut ward.patients
     }
@@ -97,7 +98,7 @@ impl Inhabitant for Patient {
     }
 }
 
-impl Inhabitant for Device {
+impl HostedEntity for Device {
     fn shelf(ward: &mut TrialWard) -> &mut WardEntities<Self> {
         &mut ward.devices
     }
@@ -107,7 +108,7 @@ impl Inhabitant for Device {
     }
 }
 
-impl Inhabitant for Facility {
+impl HostedEntity for Facility {
     fn shelf(ward: &mut TrialWard) -> &mut WardEntities<Self> {
         &mut ward.facilities
     }
@@ -124,7 +125,7 @@ struct TrialWard {
     devices: WardEntities<Device>,
     facilities: WardEntities<Facility>,
     timers: BTreeMap<(EntityId, String), Timestamp>,
-    /// What entities tell each other, in the order of each sender (ORD-1).
+    /// Pending messages between entities, in order per sender (ORD-1).
     post: BTreeMap<EntityId, VecDeque<(EntityId, Notice)>>,
     commands: u64,
     history: Vec<Operation>,
@@ -147,34 +148,34 @@ impl TrialWard {
         }
     }
 
-    fn live(mut self) -> Evidence {
+    fn run_to_end(mut self) -> Evidence {
         let patients = 1 + usize::try_from(self.rng.below(5)).unwrap_or(0);
         let mut asker = RequestGenerator::new("w", patients, true);
         let (mut bedside, interval) = Bedside::new(&self.rng, "monitor");
-        self.ask::<Device>(&bedside.device, "ward", interval);
+        self.execute_command::<Device>(&bedside.device, "ward", interval);
         if let Some(heartbeat) = bedside.power_on(self.now) {
-            self.ask::<Device>(&bedside.device, "ward", heartbeat);
+            self.execute_command::<Device>(&bedside.device, "ward", heartbeat);
         }
         let (mut spare, interval) = Bedside::new(&self.rng, "spare");
         let (spare_at, is_set_up_last) = (self.rng.below(2 * STEPS), self.rng.below(2) == 0);
         if !is_set_up_last {
-            self.ask::<Device>(&spare.device, "ward", interval.clone());
+            self.execute_command::<Device>(&spare.device, "ward", interval.clone());
         }
         for step in 0..STEPS {
             if step == spare_at {
-                // Somebody gets it, and it never says a word.
+                // Assign the spare device to a patient. It never sends anything.
                 let worn = spare.change(&self.rng, self.now);
-                self.ask::<Device>(&spare.device, "ward", worn);
+                self.execute_command::<Device>(&spare.device, "ward", worn);
                 if is_set_up_last {
-                    self.ask::<Device>(&spare.device, "ward", interval.clone());
+                    self.execute_command::<Device>(&spare.device, "ward", interval.clone());
                 }
             }
             if self.rng.below(DOUBTFUL_ONE_IN) == 0 {
-                let ask = asker.doubtful(&self.rng, self.now);
-                self.answer(&mut asker, ask);
+                let ask = asker.possibly_future_dated(&self.rng, self.now);
+                self.submit_request(&mut asker, ask);
             }
             if let Some(ask) = asker.next(&self.rng, self.now) {
-                self.answer(&mut asker, ask);
+                self.submit_request(&mut asker, ask);
             }
             self.measure(&mut bedside);
             if self.rng.below(3) > 0 {
@@ -189,21 +190,21 @@ impl TrialWard {
             self.wait(i64::try_from(passed).unwrap_or(0));
         }
         let rest = bedside.end(self.now);
-        self.ask::<Device>(&bedside.device, "ward", rest);
+        self.execute_command::<Device>(&bedside.device, "ward", rest);
         self.deliver_all();
-        // What they say of themselves when the others have left.
-        for ask in asker.part(&self.rng, self.now) {
-            self.answer(&mut asker, ask);
+        // Unmerge records, to check their state once they are separate again.
+        for ask in asker.unmerge_requests(&self.rng, self.now) {
+            self.submit_request(&mut asker, ask);
         }
         self.deliver_all();
         self.wait(LAST_MINUTES * MICROS_PER_MINUTE);
         self.deliver_all();
         if self.rng.below(2) == 0 {
             let worn = bedside.change(&self.rng, self.now);
-            self.ask::<Device>(&bedside.device, "ward", worn);
+            self.execute_command::<Device>(&bedside.device, "ward", worn);
             self.deliver_all();
         }
-        self.left()
+        self.into_evidence()
     }
 
     fn measure(&mut self, bedside: &mut Bedside) {
@@ -212,17 +213,19 @@ impl TrialWard {
         }
         self.measured.extend(bedside.measure(&self.rng, self.now));
         if let Some(command) = bedside.next(&self.rng, self.now) {
-            self.ask::<Device>(&bedside.device, "ward", command);
+            self.execute_command::<Device>(&bedside.device, "ward", command);
         }
     }
 
-    fn answer(
+    fn submit_request(
         &mut self,
         asker: &mut RequestGenerator,
         PatientRequest { patient, command, kind }: PatientRequest,
     ) {
-        let Some(reply) = self.ask::<Patient>(&patient, "ward", command) else { return };
-        asker.note_reply(&patient, &reply);
+        let Some(reply) = self.execute_command::<Patient>(&patient, "ward", command) else {
+            return;
+        };
+        asker.remember_alerts(&patient, &reply);
         let at = self.commands;
         self.history.push(Operation {
             client: ClientId(1),
@@ -238,15 +241,15 @@ impl TrialWard {
         });
     }
 
-    /// Asks an entity; nothing when it refuses.
-    fn ask<E: Inhabitant>(
+    /// Executes a command on an entity. Returns `None` if it is rejected.
+    fn execute_command<E: HostedEntity>(
         &mut self,
         entity: &EntityId,
         source: &str,
         command: E::Command,
     ) -> Option<E::Reply> {
         self.commands += 1;
-        // Copies of a value are told apart by when they were sent.
+        // Advance the clock, because copies of a value are distinguished by their send time.
         self.now = self.now.plus_micros(1);
         let source = SourceId::new(source);
         let command_id = CommandId::new(format!("c{}", self.commands));
@@ -265,8 +268,8 @@ impl TrialWard {
         let mut answer = None;
         if let Ok(Decision { events, effects, reply, .. }) = decided {
             answer = Some(reply);
-            self.take_effects(entity, effects);
-            let events: Vec<E::Event> = events.iter().map(stored::<E>).collect();
+            self.apply_effects(entity, effects);
+            let events: Vec<E::Event> = events.iter().map(round_trip_event::<E>).collect();
             for event in &events {
                 E::evolve(&mut kept.state, event);
             }
@@ -285,13 +288,13 @@ impl TrialWard {
             }
         }
         if self.rng.below(16) == 0 {
-            kept.state = slept::<E>(&kept.state);
+            kept.state = round_trip_state::<E>(&kept.state);
         }
         E::shelf(self).insert(entity.clone(), kept);
         answer
     }
 
-    fn take_effects(&mut self, entity: &EntityId, effects: Vec<Effect>) {
+    fn apply_effects(&mut self, entity: &EntityId, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Send { to, notice } => {
@@ -311,7 +314,7 @@ impl TrialWard {
         }
     }
 
-    /// Lets time pass, and timers fire when they are due.
+    /// Advances time, firing timers as they become due.
     fn wait(&mut self, micros: i64) {
         let until = self.now.plus_micros(micros);
         loop {
@@ -330,13 +333,13 @@ impl TrialWard {
         self.now = until;
     }
 
-    fn fire<E: Inhabitant>(&mut self, entity: &EntityId, name: &str, due: Timestamp) {
+    fn fire<E: HostedEntity>(&mut self, entity: &EntityId, name: &str, due: Timestamp) {
         if let Some(command) = E::timer_command(name, due) {
-            self.ask::<E>(entity, "timer", command);
+            self.execute_command::<E>(entity, "timer", command);
         }
     }
 
-    /// Delivers one notice of an entity; `false` when none is pending.
+    /// Delivers one pending `Notice` from one entity to another. Returns `false` if there is none.
     fn deliver_one(&mut self) -> bool {
         let senders = self.post.len() as u64;
         if senders == 0 {
@@ -351,16 +354,16 @@ impl TrialWard {
         }
         let Some((to, notice)) = next else { return true };
         match to.kind() {
-            EntityKind::Patient => self.tell::<Patient>(&to, notice),
-            EntityKind::Facility => self.tell::<Facility>(&to, notice),
-            EntityKind::Device => self.tell::<Device>(&to, notice),
+            EntityKind::Patient => self.deliver_notice::<Patient>(&to, notice),
+            EntityKind::Facility => self.deliver_notice::<Facility>(&to, notice),
+            EntityKind::Device => self.deliver_notice::<Device>(&to, notice),
         }
         true
     }
 
-    fn tell<E: Inhabitant>(&mut self, to: &EntityId, notice: Notice) {
+    fn deliver_notice<E: HostedEntity>(&mut self, to: &EntityId, notice: Notice) {
         if let Some(command) = E::notice_command(notice) {
-            self.ask::<E>(to, "outbox", command);
+            self.execute_command::<E>(to, "outbox", command);
         }
     }
 
@@ -368,7 +371,7 @@ impl TrialWard {
         while self.deliver_one() {}
     }
 
-    fn left(self) -> Evidence {
+    fn into_evidence(self) -> Evidence {
         let timer = |((entity, name), due): ((EntityId, String), Timestamp)| TimerKey {
             shard: 0,
             due_unix_micros: due.unix_micros(),
@@ -382,9 +385,9 @@ impl TrialWard {
         };
         let timers = self.timers.into_iter().map(timer).collect();
         let mut durable = Durable { timers, ..Durable::default() };
-        put_down(&mut durable, self.patients);
-        put_down(&mut durable, self.devices);
-        put_down(&mut durable, self.facilities);
+        add_to_durable(&mut durable, self.patients);
+        add_to_durable(&mut durable, self.devices);
+        add_to_durable(&mut durable, self.facilities);
         Evidence {
             history: self.history,
             measured: self.measured,
@@ -396,19 +399,19 @@ impl TrialWard {
     }
 }
 
-/// What is read of an event that was written.
-#[expect(clippy::expect_used, reason = "an event that cannot be read again is a finding")]
-fn stored<E: Entity>(event: &E::Event) -> E::Event {
-    E::decode_event(&E::encode_event(event)).expect("an event that was written")
+/// Returns an event after a round trip through its storage encoding.
+#[expect(clippy::expect_used, reason = "an event that cannot be decoded is a violation")]
+fn round_trip_event<E: Entity>(event: &E::Event) -> E::Event {
+    E::decode_event(&E::encode_event(event)).expect("an encoded event must decode")
 }
 
-/// The state of an entity that was passivated and loaded again.
-#[expect(clippy::expect_used, reason = "a state that cannot be read again is a finding")]
-fn slept<E: Entity>(state: &E::State) -> E::State {
-    E::decode_state(&E::encode_state(state)).expect("a state that was written")
+/// Returns an entity's state after passivation and reloading.
+#[expect(clippy::expect_used, reason = "a state that cannot be decoded is a violation")]
+fn round_trip_state<E: Entity>(state: &E::State) -> E::State {
+    E::decode_state(&E::encode_state(state)).expect("an encoded state must decode")
 }
 
-fn put_down<E: Inhabitant>(durable: &mut Durable, shelf: WardEntities<E>) {
+fn add_to_durable<E: HostedEntity>(durable: &mut Durable, shelf: WardEntities<E>) {
     for (entity, WardEntity { state, sequence, rows }) in shelf {
         if sequence > 0 {
             let hash = MessageDigest::of(&E::encode_state(&state)).0;
@@ -424,12 +427,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wards_are_right_and_busy() {
+    fn ward_trials_pass_and_produce_many_rows() {
         for seed in 0..8 {
-            let evidence = TrialWard::new(Seed(seed)).live();
+            let evidence = TrialWard::new(Seed(seed)).run_to_end();
             let rows: usize = evidence.durable.journals.values().map(Vec::len).sum();
             assert!(rows > 100, "{rows} rows");
-            assert_eq!(judge(&evidence).violations, [], "seed {seed}");
+            assert_eq!(check_ward(&evidence).violations, [], "seed {seed}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The network as one host has it: `node_env::Network` over the simulated streams.
+//! A host's view of the network: `schema_env::Network` implemented over the simulated streams.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,16 +6,16 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use node_env::fake::FakeDisk;
-use node_env::net::{BoxedReader, BoxedWriter, Detached, Listener, NetFuture, Network, Stream};
-use node_env::{BoxedStream, Clock};
+use schema_env::fake::FakeDisk;
+use schema_env::net::{BoxedReader, BoxedWriter, Detached, Listener, NetFuture, Network, Stream};
+use schema_env::{BoxedStream, Clock};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::sim_net::SimNet;
 use super::state::{Opening, Segment, host_of};
 use crate::time::HostTime;
 
-/// Largest segment, bytes.
+/// Maximum segment size, in bytes.
 const SEGMENT_BYTES_MAX: usize = 16 * 1024;
 
 /// The network seen from one host, whose address is `127.0.0.<host>`.
@@ -28,7 +28,7 @@ pub struct HostNetwork {
 }
 
 impl HostNetwork {
-    /// The view of a host. When the power of its disk goes, it sends nothing more.
+    /// Creates a host's view of the network. The host stops sending when its disk loses power.
     #[must_use]
     pub const fn new(net: SimNet, host: u8, time: Arc<HostTime>, power: FakeDisk) -> Self {
         Self { net, host, time, power }
@@ -107,7 +107,7 @@ impl Drop for SimListener {
     }
 }
 
-/// One end of a stream; the last one to drop it leaves.
+/// One end of a stream. It is released when the last handle is dropped.
 struct Half {
     network: HostNetwork,
     id: u64,
@@ -122,7 +122,7 @@ impl Half {
         if stream.ends[0].is_reset {
             return refused();
         }
-        // `Opened` has arrived when it has touched the pipe.
+        // The flag on the pipe shows that `Opened` has arrived.
         let has_answer = stream.opening == Opening::Open && stream.pipes[0].is_answered;
         if has_answer {
             return Poll::Ready(Ok(()));
@@ -176,7 +176,7 @@ impl Half {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         let pipe = &mut stream.pipes[self.end];
-        let count = bytes.len().min(pipe.room()).min(SEGMENT_BYTES_MAX);
+        let count = bytes.len().min(pipe.free_window()).min(SEGMENT_BYTES_MAX);
         if count == 0 && !bytes.is_empty() {
             pipe.writer = Some(context.waker().clone());
             return Poll::Pending;
@@ -185,7 +185,7 @@ impl Half {
         Poll::Ready(Ok(count))
     }
 
-    /// Sends the end of this direction, once.
+    /// Closes the sending direction. Repeated calls have no effect.
     fn close(&self) {
         if !self.network.power.is_powered() {
             return;
@@ -210,7 +210,8 @@ impl Drop for Half {
     }
 }
 
-/// A stream, or a half of one: only what may write sends the end when it is dropped.
+/// A stream or one half of it. Only a handle that can write closes the sending direction when
+/// dropped.
 struct SimStream {
     half: Arc<Half>,
     writes: bool,

@@ -1,21 +1,21 @@
-//! What a segment meets on its way from one host to another.
+//! The latency, loss and bandwidth that a segment experiences between two hosts.
 
-use node_env::fake::SeededRng;
+use schema_env::fake::SeededRng;
 use serde::{Deserialize, Serialize};
 
-/// How a network is on its ordinary days, drawn once for a run.
+/// The behaviour of the network without faults, generated once per run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Profile {
-    /// Shortest time on the way, microseconds. The world lives in steps of this length: what is
-    /// longer is faster to simulate.
+    /// Minimum latency, in microseconds. This is also the simulation step, so a larger value
+    /// simulates faster.
     pub latency_min_micros: u64,
-    /// Spread above it, microseconds.
+    /// Maximum random latency above the minimum, in microseconds.
     pub latency_spread_micros: u64,
-    /// How many of a thousand segments take long.
+    /// The per mille of segments with tail latency.
     pub tail_permille: u64,
-    /// How long those take at most, microseconds.
+    /// Maximum additional tail latency, in microseconds.
     pub tail_max_micros: u64,
-    /// How many of a thousand segments are lost and sent again.
+    /// The per mille of segments that are lost and retransmitted.
     pub loss_permille: u64,
 }
 
@@ -29,7 +29,7 @@ impl Profile {
         loss_permille: 0,
     };
 
-    /// Time on the way of one segment, microseconds.
+    /// Draws the latency of one segment, in microseconds.
     pub(super) fn draw_micros(&self, rng: &SeededRng) -> u64 {
         let mut micros = self.latency_min_micros + rng.below(self.latency_spread_micros + 1);
         if rng.chance_permille(self.tail_permille) {
@@ -42,26 +42,26 @@ impl Profile {
     }
 }
 
-/// When a sender that hears nothing sends again, microseconds (RFC 6298: not below 200 ms in
-/// common implementations).
+/// The initial retransmission timeout, in microseconds (RFC 6298; at least 200 ms in common
+/// implementations).
 pub(super) const RETRANSMIT_MICROS: u64 = 200_000;
-/// Longest time between two attempts, microseconds.
+/// Maximum retransmission timeout, in microseconds.
 pub(super) const RETRANSMIT_MICROS_MAX: u64 = 2_000_000;
-/// Attempts after which a stream counts as broken.
+/// The number of retransmissions after which a stream is considered broken.
 pub(super) const RETRANSMITS_MAX: u32 = 12;
 
-/// The state of the way from one host to another; the way back has its own.
+/// The state of the link from one host to another. The reverse direction is a separate link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Link {
-    /// Nothing arrives.
+    /// Whether all traffic is dropped.
     pub is_cut: bool,
-    /// More time on the way, microseconds.
+    /// Additional latency, in microseconds.
     pub delay_micros: u64,
-    /// Bytes a second that pass; 0: no limit.
+    /// The bandwidth in bytes per second, or 0 for no limit.
     pub bytes_per_second: u64,
 }
 
-/// Time after which attempt number `attempt` follows the one before, microseconds.
+/// Returns the delay before retransmission number `attempt`, in microseconds.
 pub(super) fn retransmit_micros(attempt: u32) -> u64 {
     RETRANSMIT_MICROS.saturating_mul(1 << attempt.min(8)).min(RETRANSMIT_MICROS_MAX)
 }

@@ -1,12 +1,12 @@
-//! Streams between two hosts in simulated time, with and without trouble.
+//! Tests streams between two hosts in simulated time, with and without faults.
 
 use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
-use node_env::Clock;
+use schema_env::Clock;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::fault::{Fault, Planned};
+use crate::fault::{Fault, PlannedFault};
 use crate::net::Profile;
 use crate::trace::Trace;
 use crate::{HostContext, Seed, World};
@@ -18,7 +18,7 @@ fn note(log: &Log, context: &HostContext, text: &str) {
     log.lock().unwrap().push(format!("{at} {text}"));
 }
 
-/// Answers each line with the same line.
+/// An echo server.
 fn echo(context: HostContext) -> futures::future::LocalBoxFuture<'static, ()> {
     async move {
         let listener = context.network.listen(&context.address(7)).await.unwrap();
@@ -30,7 +30,7 @@ fn echo(context: HostContext) -> futures::future::LocalBoxFuture<'static, ()> {
     .boxed_local()
 }
 
-/// Asks host 1 again and again, over a new stream when the old one is broken.
+/// Sends repeated requests to host 1, reconnecting when the stream breaks.
 fn asker(
     log: Log,
     rounds: u32,
@@ -64,7 +64,7 @@ async fn ask(context: &HostContext, round: u32) -> std::io::Result<()> {
     Ok(())
 }
 
-fn run(seed: u64, rounds: u32, seconds: u64, faults: Vec<Planned>) -> (Vec<String>, u64, u64) {
+fn run(seed: u64, rounds: u32, seconds: u64, faults: Vec<PlannedFault>) -> (Vec<String>, u64, u64) {
     let trace = Arc::new(Trace::new(false));
     let log = Log::default();
     let mut world = World::new(Seed(seed), Profile::CALM, faults, Arc::clone(&trace));
@@ -75,8 +75,8 @@ fn run(seed: u64, rounds: u32, seconds: u64, faults: Vec<Planned>) -> (Vec<Strin
     (log, trace.summary().hash, world.net_counts().resets)
 }
 
-fn fault(at_ms: u64, for_ms: u64, fault: Fault) -> Planned {
-    Planned { at_micros: at_ms * 1_000, host: 1, for_micros: for_ms * 1_000, fault }
+fn fault(at_ms: u64, for_ms: u64, fault: Fault) -> PlannedFault {
+    PlannedFault { at_micros: at_ms * 1_000, host: 1, for_micros: for_ms * 1_000, fault }
 }
 
 fn counted(log: &[String], what: &str) -> usize {
@@ -84,7 +84,7 @@ fn counted(log: &[String], what: &str) -> usize {
 }
 
 #[test]
-fn a_calm_network_answers_and_a_seed_repeats() {
+fn healthy_network_delivers_and_is_deterministic() {
     let (log, hash, resets) = run(1, 10, 3, Vec::new());
     assert_eq!((log.len(), counted(&log, "answered"), resets), (10, 10, 0));
     assert_eq!(run(1, 10, 3, Vec::new()).1, hash);
@@ -101,7 +101,7 @@ fn a_short_cut_delays_and_a_long_one_times_out() {
 }
 
 #[test]
-fn a_killed_process_resets_and_refuses_and_a_power_cut_is_silent() {
+fn kill_resets_connections_and_power_cut_is_silent() {
     let (log, ..) = run(1, 20, 30, vec![fault(300, 1_000, Fault::Kill)]);
     assert_eq!(log.len(), 20);
     assert!(log.last().unwrap().ends_with("answered"), "{log:?}");
@@ -111,7 +111,7 @@ fn a_killed_process_resets_and_refuses_and_a_power_cut_is_silent() {
 }
 
 #[test]
-fn a_paused_process_takes_no_part_and_then_goes_on() {
+fn paused_process_stalls_and_then_resumes() {
     let (log, ..) = run(1, 10, 20, vec![fault(300, 2_000, Fault::Pause)]);
     assert_eq!(counted(&log, "answered"), 10, "{log:?}");
     let gap = |log: &[String]| {
@@ -122,7 +122,7 @@ fn a_paused_process_takes_no_part_and_then_goes_on() {
 }
 
 #[test]
-fn streams_that_ended_are_forgotten() {
+fn closed_streams_are_released() {
     let trace = Arc::new(Trace::new(false));
     let log = Log::default();
     let mut world = World::new(Seed(4), Profile::CALM, Vec::new(), trace);

@@ -1,4 +1,5 @@
-//! The network as the world holds it: who is up, how the links are, and what arrives when.
+//! The simulator's control of the network: which hosts are up, the state of the links, and delivery
+//! times.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
@@ -8,13 +9,13 @@ use super::state::{HostState, NetCounts, State};
 use crate::seed::Seed;
 use crate::trace::Trace;
 
-/// The network of a world; clones are the same network.
+/// The network of a world. Clones share the same state.
 #[derive(Clone)]
 pub struct SimNet {
     state: Arc<Mutex<State>>,
 }
 
-/// A locked network; wakes who is to be woken when the lock is gone.
+/// A lock guard for the network that wakes pending tasks after the lock is released.
 pub(super) struct Locked<'a> {
     guard: Option<MutexGuard<'a, State>>,
 }
@@ -23,13 +24,13 @@ impl std::ops::Deref for Locked<'_> {
     type Target = State;
 
     fn deref(&self) -> &State {
-        self.guard.as_ref().unwrap_or_else(|| unreachable!("held until the drop"))
+        self.guard.as_ref().unwrap_or_else(|| unreachable!("the guard is present until drop"))
     }
 }
 
 impl std::ops::DerefMut for Locked<'_> {
     fn deref_mut(&mut self) -> &mut State {
-        self.guard.as_mut().unwrap_or_else(|| unreachable!("held until the drop"))
+        self.guard.as_mut().unwrap_or_else(|| unreachable!("the guard is present until drop"))
     }
 }
 
@@ -43,7 +44,7 @@ impl Drop for Locked<'_> {
 }
 
 impl SimNet {
-    /// A network without hosts.
+    /// Creates a network without hosts.
     #[must_use]
     pub fn new(seed: Seed, profile: Profile, trace: Arc<Trace>) -> Self {
         let state = State::empty(seed.stream("net"), profile, trace);
@@ -54,24 +55,24 @@ impl SimNet {
         Locked { guard: Some(self.state.lock().unwrap_or_else(PoisonError::into_inner)) }
     }
 
-    /// What happened so far.
+    /// Returns the traffic counters.
     #[must_use]
     pub fn counts(&self) -> NetCounts {
         self.lock().counts
     }
 
-    /// Streams that somebody holds, or that something is on its way in.
+    /// Returns the number of streams that are still referenced or have segments in flight.
     #[must_use]
     pub fn streams(&self) -> usize {
         self.lock().streams.len()
     }
 
-    /// Sets how the way from one host to another is.
+    /// Sets the state of the link from one host to another.
     pub fn set_link(&self, from: u8, to: u8, link: Link) {
         self.lock().links.insert((from, to), link);
     }
 
-    /// Mends all links and makes the ordinary days good ones.
+    /// Restores all links and disables packet loss and tail latency.
     pub fn heal(&self) {
         let mut state = self.lock();
         state.links.clear();
@@ -79,7 +80,7 @@ impl SimNet {
         state.profile.tail_permille = 0;
     }
 
-    /// Breaks all streams between two hosts, at both ends.
+    /// Resets all streams between two hosts, at both ends.
     pub fn reset_between(&self, one: u8, other: u8) {
         let mut state = self.lock();
         let between: Vec<u64> = (state.streams.iter())
@@ -95,7 +96,7 @@ impl SimNet {
         }
     }
 
-    /// A host begins to run.
+    /// Marks a host as running.
     pub(crate) fn host_up(&self, host: u8) {
         let mut state = self.lock();
         let known = state.hosts.entry(host);
@@ -104,7 +105,7 @@ impl SimNet {
         known.incarnation += 1;
     }
 
-    /// A host no longer runs. Its kernel tells the other ends, or nobody does (`silently`).
+    /// Marks a host as down. Its kernel sends resets to the peers unless `silently` is set.
     pub(crate) fn host_down(&self, host: u8, silently: bool) {
         let mut state = self.lock();
         if let Some(known) = state.hosts.get_mut(&host) {
@@ -122,19 +123,19 @@ impl SimNet {
                 stream.ends[end].is_gone = true;
             }
             if !silently {
-                state.tell_reset(id, 1 - end);
+                state.send_reset(id, 1 - end);
             }
         }
     }
 
-    /// When the next segment arrives, microseconds.
+    /// Returns the arrival time of the next segment, in microseconds.
     #[must_use]
     pub fn next_micros(&self) -> Option<u64> {
         self.lock().next_micros()
     }
 
-    /// Lets everything arrive that is due, and promises that nothing sent from now on arrives
-    /// before `horizon_micros`.
+    /// Delivers everything that is due, and guarantees that nothing sent from now on arrives before
+    /// `horizon_micros`.
     pub(crate) fn deliver(&self, now_micros: u64, horizon_micros: u64) {
         let mut state = self.lock();
         state.horizon_micros = horizon_micros;

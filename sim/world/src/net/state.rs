@@ -1,4 +1,4 @@
-//! All streams, listeners and links, and what is on its way.
+//! The network state: all streams, listeners, links and in-flight segments.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
@@ -6,36 +6,36 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::Waker;
 
-use node_env::fake::SeededRng;
+use schema_env::fake::SeededRng;
 
 use super::link::{Link, Profile, RETRANSMITS_MAX, retransmit_micros};
 use crate::trace::Trace;
 
-/// Bytes that one direction of a stream takes before its writer has to wait.
+/// The number of bytes that one direction of a stream buffers before its writer blocks.
 pub(super) const WINDOW_BYTES: usize = 256 * 1024;
-/// Streams that wait to be accepted at one address.
+/// Maximum number of streams waiting to be accepted at one address.
 const BACKLOG_MAX: usize = 128;
 
-/// What became of the network so far.
+/// Network traffic counters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize)]
 pub struct NetCounts {
-    /// Streams that were asked for.
+    /// Connection attempts.
     pub connects: u64,
     /// Segments that arrived.
     pub segments: u64,
     /// Bytes that arrived.
     pub bytes: u64,
-    /// Attempts that met a cut link or a dead host.
+    /// Delivery attempts that met a cut link or a dead host.
     pub held: u64,
-    /// Streams that ended by a reset.
+    /// Streams that ended with a reset.
     pub resets: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum What {
-    /// The wish for a stream reaches the host of end 1.
+enum EventKind {
+    /// The connection request reaches the host of end 1.
     Open,
-    /// The answer to it reaches end 0.
+    /// The response to the connection request reaches end 0.
     Opened,
     /// The first segment of direction 0 or 1 arrives.
     Segment(usize),
@@ -48,7 +48,7 @@ struct Event {
     at_micros: u64,
     number: u64,
     stream: u64,
-    what: What,
+    what: EventKind,
     attempt: u32,
 }
 
@@ -58,13 +58,14 @@ pub(super) enum Segment {
     End,
 }
 
-/// One direction: from end `i` to end `1 - i`.
+/// One direction of a stream, from end `i` to end `1 - i`.
 #[derive(Debug, Default)]
 pub(super) struct Pipe {
     flight: VecDeque<Segment>,
     flight_bytes: usize,
     last_micros: u64,
-    /// Of direction 0: the asker knows that the stream is open.
+    /// For direction 0, whether the connecting side has received the response to its connection
+    /// request.
     pub(super) is_answered: bool,
     pub(super) arrived: VecDeque<u8>,
     pub(super) has_ended: bool,
@@ -74,7 +75,7 @@ pub(super) struct Pipe {
 }
 
 impl Pipe {
-    pub(super) fn room(&self) -> usize {
+    pub(super) fn free_window(&self) -> usize {
         WINDOW_BYTES.saturating_sub(self.flight_bytes + self.arrived.len())
     }
 }
@@ -86,7 +87,7 @@ pub(super) struct End {
     incarnation: u64,
     pub(super) address: SocketAddr,
     pub(super) is_reset: bool,
-    /// Nobody holds it any longer.
+    /// Whether all handles to this end have been dropped.
     pub(super) is_gone: bool,
 }
 
@@ -122,7 +123,7 @@ pub(super) struct HostState {
 pub(super) struct State {
     pub(super) rng: SeededRng,
     pub(super) profile: Profile,
-    /// No segment arrives before this: the hosts have lived up to it already.
+    /// No segment arrives before this time, because the hosts have already run up to it.
     pub(super) horizon_micros: u64,
     next_stream: u64,
     next_event: u64,
@@ -137,7 +138,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// Nobody is there and nothing is on its way.
+    /// Creates a state with no hosts and nothing in flight.
     pub(super) const fn empty(rng: SeededRng, profile: Profile, trace: Arc<Trace>) -> Self {
         Self {
             rng,
@@ -156,12 +157,12 @@ impl State {
         }
     }
 
-    /// When the next event is due, microseconds.
+    /// Returns the time of the next event, in microseconds.
     pub(super) fn next_micros(&self) -> Option<u64> {
         self.events.peek().map(|Reverse(event)| event.at_micros)
     }
 
-    /// Lets everything happen that is due.
+    /// Processes all events that are due.
     pub(super) fn arrive_until(&mut self, now_micros: u64) {
         while let Some(Reverse(event)) = self.events.peek().copied() {
             if event.at_micros > now_micros {
@@ -176,7 +177,7 @@ impl State {
         self.wakers.extend(waker);
     }
 
-    fn schedule(&mut self, at_micros: u64, stream: u64, what: What, attempt: u32) {
+    fn schedule(&mut self, at_micros: u64, stream: u64, what: EventKind, attempt: u32) {
         let number = self.next_event;
         self.next_event += 1;
         self.events.push(Reverse(Event { at_micros, number, stream, what, attempt }));
@@ -186,7 +187,7 @@ impl State {
         self.links.get(&(from, to)).copied().unwrap_or_default()
     }
 
-    /// When something sent now arrives, links as they are now.
+    /// Returns the arrival time of data sent now, given the current link state.
     fn arrival_micros(&mut self, now_micros: u64, from: u8, to: u8, bytes: usize) -> u64 {
         let link = self.link(from, to);
         let mut at = now_micros + self.profile.draw_micros(&self.rng) + link.delay_micros;
@@ -195,7 +196,7 @@ impl State {
         at.max(self.horizon_micros)
     }
 
-    /// Begins a stream; the id of it.
+    /// Opens a stream and returns its id.
     pub(super) fn open(&mut self, now: u64, host: u8, ip: [u8; 4], to: SocketAddr) -> u64 {
         let id = self.next_stream;
         self.next_stream += 1;
@@ -215,7 +216,7 @@ impl State {
         let stream = StreamState { ends, pipes, opening: Opening::Asked, opener: None };
         self.streams.insert(id, stream);
         let at = self.arrival_micros(now, host, other, 0);
-        self.schedule(at, id, What::Open, 0);
+        self.schedule(at, id, EventKind::Open, 0);
         id
     }
 
@@ -237,7 +238,7 @@ impl State {
         self.hosts.get(&host).map_or(0, |known| known.incarnation)
     }
 
-    /// Puts a segment on its way from an end.
+    /// Sends a segment from one end.
     pub(super) fn send(&mut self, now: u64, id: u64, end: usize, segment: Segment) {
         let Some(stream) = self.streams.get(&id) else { return };
         let (from, to) = (stream.ends[end].host, stream.ends[1 - end].host);
@@ -256,9 +257,9 @@ impl State {
         pipe.last_micros = at;
         pipe.flight_bytes += bytes;
         pipe.flight.push_back(segment);
-        self.schedule(at, id, What::Segment(end), 0);
+        self.schedule(at, id, EventKind::Segment(end), 0);
         let numbers = [id, u64::from(to), bytes as u64, checksum];
-        self.trace.note((now, Some(from)), "send", &numbers, || {
+        self.trace.note(now, Some(from), "send", &numbers, || {
             format!("stream {id} to {to}: {bytes} bytes")
         });
     }
@@ -266,34 +267,35 @@ impl State {
     fn arrive(&mut self, now: u64, event: Event) {
         let Some(stream) = self.streams.get(&event.stream) else { return };
         let (from, to) = match event.what {
-            What::Open => (0, 1),
-            What::Opened => (1, 0),
-            What::Segment(end) => (end, 1 - end),
-            What::Reset(end) => (1 - end, end),
+            EventKind::Open => (0, 1),
+            EventKind::Opened => (1, 0),
+            EventKind::Segment(end) => (end, 1 - end),
+            EventKind::Reset(end) => (1 - end, end),
         };
         let (sender, receiver) = (stream.ends[from], stream.ends[to]);
         let is_up = self.hosts.get(&receiver.host).is_some_and(|host| host.is_up);
         if self.link(sender.host, receiver.host).is_cut || !is_up {
-            self.hold(now, event);
+            self.retransmit(now, event);
             return;
         }
         match event.what {
-            What::Open => self.arrive_open(now, event.stream),
-            What::Opened => self.arrive_opened(event.stream),
-            What::Segment(end) => self.arrive_segment(now, event.stream, end),
-            What::Reset(end) => self.break_end(event.stream, end),
+            EventKind::Open => self.arrive_open(now, event.stream),
+            EventKind::Opened => self.arrive_opened(event.stream),
+            EventKind::Segment(end) => self.arrive_segment(now, event.stream, end),
+            EventKind::Reset(end) => self.break_end(event.stream, end),
         }
     }
 
-    /// Not now: the sender tries again later, and at last gives up.
-    fn hold(&mut self, now: u64, event: Event) {
+    /// Schedules a retransmission of an undeliverable event, or breaks the stream after too many
+    /// attempts.
+    fn retransmit(&mut self, now: u64, event: Event) {
         self.counts.held += 1;
         if event.attempt >= RETRANSMITS_MAX {
             let sender = match event.what {
-                What::Open => 0,
-                What::Opened => 1,
-                What::Segment(end) => end,
-                What::Reset(_) => return,
+                EventKind::Open => 0,
+                EventKind::Opened => 1,
+                EventKind::Segment(end) => end,
+                EventKind::Reset(_) => return,
             };
             self.break_end(event.stream, sender);
             return;
@@ -320,7 +322,7 @@ impl State {
         };
         self.wake(woken);
         let at = self.arrival_micros(now, from, to, 0);
-        self.schedule(at, id, What::Opened, 0);
+        self.schedule(at, id, EventKind::Opened, 0);
     }
 
     fn arrive_opened(&mut self, id: u64) {
@@ -338,7 +340,7 @@ impl State {
             != Some(receiver.incarnation);
         let is_end = matches!(stream.pipes[end].flight.front(), Some(Segment::End));
         if receiver.is_gone && is_end && !is_another {
-            // It has left as well: an ordinary end.
+            // The receiver has closed too, so this is a normal shutdown.
             let pipes_are_empty = stream.pipes[1 - end].flight.is_empty();
             stream.pipes[end].flight.pop_front();
             if pipes_are_empty && stream.ends[end].is_gone {
@@ -347,8 +349,8 @@ impl State {
             return;
         }
         if is_another || receiver.is_reset || receiver.is_gone {
-            // Nobody there knows this stream: its kernel says so.
-            self.tell_reset_at(now, id, end);
+            // The receiving host does not know this stream, so its kernel sends a reset.
+            self.send_reset_at(now, id, end);
             return;
         }
         let pipe = &mut stream.pipes[end];
@@ -369,22 +371,22 @@ impl State {
         }
         let waker = pipe.reader.take();
         self.wake(waker);
-        self.trace.note((now, Some(receiver.host)), "arrive", &numbers, || format!("stream {id}"));
+        self.trace.note(now, Some(receiver.host), "arrive", &numbers, || format!("stream {id}"));
     }
 
-    pub(super) fn tell_reset(&mut self, id: u64, end: usize) {
+    pub(super) fn send_reset(&mut self, id: u64, end: usize) {
         let now = self.horizon_micros;
-        self.tell_reset_at(now, id, end);
+        self.send_reset_at(now, id, end);
     }
 
-    fn tell_reset_at(&mut self, now: u64, id: u64, end: usize) {
+    fn send_reset_at(&mut self, now: u64, id: u64, end: usize) {
         let Some(stream) = self.streams.get(&id) else { return };
         let (from, to) = (stream.ends[1 - end].host, stream.ends[end].host);
         let at = self.arrival_micros(now, from, to, 0);
-        self.schedule(at, id, What::Reset(end), 0);
+        self.schedule(at, id, EventKind::Reset(end), 0);
     }
 
-    /// An end learns that its stream is broken.
+    /// Marks one end of a stream as reset.
     pub(super) fn break_end(&mut self, id: u64, end: usize) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         if stream.ends[end].is_reset {
@@ -400,7 +402,7 @@ impl State {
         wakers.into_iter().for_each(|waker| self.wake(waker));
     }
 
-    /// Nobody holds an end any longer.
+    /// Releases an end after its last handle has been dropped.
     pub(super) fn leave(&mut self, now: u64, id: u64, end: usize) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         stream.ends[end].is_gone = true;
@@ -409,13 +411,13 @@ impl State {
         if is_over && stream.pipes.iter().all(|pipe| pipe.flight.is_empty()) {
             self.streams.remove(&id);
         } else if is_heard && !stream.ends[end].is_reset {
-            // Bytes that nobody will read: the other end is told so (RFC 1122, 4.2.2.13).
-            self.tell_reset_at(now, id, 1 - end);
+            // Closing with unread data sends a reset to the peer (RFC 1122, 4.2.2.13).
+            self.send_reset_at(now, id, 1 - end);
         }
     }
 }
 
-/// The host at an address `127.0.0.N`.
+/// Returns the host number of an address `127.0.0.N`.
 pub(super) fn host_of(address: SocketAddr) -> u8 {
     match address.ip() {
         std::net::IpAddr::V4(ip) => ip.octets()[3],

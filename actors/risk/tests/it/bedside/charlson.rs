@@ -1,4 +1,5 @@
-//! The Charlson index against another implementation, and codes as hospitals write them.
+//! Tests of the Charlson index against another implementation and with real-world diagnosis code
+//! formats.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +13,8 @@ const WHO: &str = "http://hl7.org/fhir/sid/icd-10";
 const GERMAN: &str = "http://fhir.de/CodeSystem/bfarm/icd-10-gm";
 const CLINICAL: &str = "http://hl7.org/fhir/sid/icd-10-cm";
 
-/// Points, then codes drawn at random: what `comorbidipy` 0.5.0 gives with Quan's codes and
-/// Charlson's weights.
+/// Each line has the expected points followed by random codes. The points come from `comorbidipy`
+/// 0.5.0 with Quan's codes and Charlson's weights.
 const VECTORS: &str = "\
 4 M83.0 K70.4 Z95.9
 4 F01.6 E14.0 C33.0 D28.9 S74.6
@@ -96,7 +97,7 @@ fn agrees_with_another_implementation() {
 }
 
 #[test]
-fn spellings_of_one_disease() {
+fn code_format_variants_map_to_the_same_disease() {
     let german = [
         "E11.90",
         "E1190",
@@ -142,7 +143,7 @@ fn spellings_of_one_disease() {
 }
 
 #[test]
-fn a_text_may_hold_two_codes() {
+fn one_string_may_contain_two_codes() {
     for text in ["E11.74+ I79.2*", "E11.74+I79.2*", "E11.74+,I79.2*G", "E11.74/I79.2"] {
         let found: Vec<_> = read(GERMAN, &[text]).found.into_keys().collect();
         let both = [Comorbidity::PeripheralVascular, Comorbidity::DiabetesWithComplications];
@@ -151,7 +152,7 @@ fn a_text_may_hold_two_codes() {
 }
 
 #[test]
-fn what_is_not_certain_is_left_out_and_said() {
+fn uncertain_diagnoses_are_skipped_and_reported() {
     let cases = [
         (GERMAN, "I50.01V", WhyNotCounted::Suspected),
         (GERMAN, "I50.01 V", WhyNotCounted::Suspected),
@@ -163,7 +164,7 @@ fn what_is_not_certain_is_left_out_and_said() {
         (GERMAN, "I5", WhyNotCounted::NotACode),
         ("http://snomed.info/sct", "84114007", WhyNotCounted::UnknownSystem),
         ("", "I50.0", WhyNotCounted::UnknownSystem),
-        // Procedures that begin like a diagnosis.
+        // Procedure codes that start like diagnosis codes.
         ("http://www.cms.gov/Medicare/Coding/ICD10", "B2000ZZ", WhyNotCounted::UnknownSystem),
         ("ICD-10-PCS", "B2000ZZ", WhyNotCounted::UnknownSystem),
     ];
@@ -173,11 +174,11 @@ fn what_is_not_certain_is_left_out_and_said() {
         let reasons: Vec<_> = read.not_counted.iter().map(|left_out| left_out.why).collect();
         assert_eq!(reasons, [why], "{code}");
     }
-    // A history of these is what the index asks for.
+    // For these diagnoses, the index counts a past history.
     for code in ["I21.9Z", "I64Z", "K25.9 Z"] {
         assert_eq!(points(read(GERMAN, &[code])), 1, "{code}");
     }
-    // Letters belong to the codes of the United States.
+    // Letters in these positions are valid in the US code system (ICD-10-CM).
     assert_eq!(points(read(CLINICAL, &["I21.A1"])), 1);
     assert_eq!(points(read(CLINICAL, &["C4A.9"])), 0);
 }

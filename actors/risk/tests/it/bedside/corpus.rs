@@ -1,4 +1,5 @@
-//! Independent vectors of SOFA with the points of every organ, outside the repository.
+//! Tests against independent SOFA vectors with per-organ points. The vectors are stored outside the
+//! repository.
 
 use std::path::PathBuf;
 
@@ -9,7 +10,8 @@ use schema_types::measure::Measure;
 use super::people::{adult, exact};
 use crate::chart::decimal;
 
-/// The rows of SOFA: inputs as a flat JSON object, total, points by organ.
+/// Reads the SOFA vectors. Each row has the inputs as a flat JSON object, the total and the points
+/// per organ.
 #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
 fn vectors() -> Option<String> {
     let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {

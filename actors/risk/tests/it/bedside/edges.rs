@@ -1,5 +1,5 @@
-//! Both sides of every edge. Vectors are `value points`, one input away from somebody without
-//! points.
+//! Tests of both sides of every threshold. Each vector is `value points` and changes one input of a
+//! baseline patient who scores zero.
 
 use actors_risk::bedside::{self, BedsideScore, Comorbidities, Inputs, RespiratorySupport};
 use rust_decimal::Decimal;
@@ -8,7 +8,7 @@ use schema_types::measure::Measure;
 use super::people::{adult, child, exact};
 use crate::chart::decimal;
 
-/// What a vector changes.
+/// The input that a vector changes.
 enum Change {
     To(Measure),
     By(fn(Inputs, Decimal) -> Inputs),
@@ -33,7 +33,8 @@ fn check(score: BedsideScore, baseline: &Inputs, vectors: &[(Change, &str)]) {
     }
 }
 
-/// Half of the ratio in half oxygen.
+/// Produces the given ratio with 50 % inspired oxygen and an arterial oxygen pressure of half the
+/// ratio.
 fn oxygenation(inputs: Inputs, ratio: Decimal) -> Inputs {
     let inputs = inputs.with(Measure::InspiredOxygen, Decimal::from(50));
     inputs.with(Measure::ArterialOxygen, ratio / Decimal::TWO)
@@ -167,7 +168,7 @@ fn curb_65() {
         &adult(),
         &[
             (To(Measure::Consciousness), "0 0, 1 1, 4 1"),
-            // 7.0 and 7.1 mmol/L of urea, then the edge as printed in mg/dL of its nitrogen.
+            // Urea of 7.0 and 7.1 mmol/L, then the published threshold in mg/dL of urea nitrogen.
             (To(Measure::UreaNitrogen), "19.61 0, 19.89 1, 19 0, 20 1"),
             (To(Measure::RespiratoryRate), "29 0, 30 1"),
             (To(Measure::SystolicPressure), "90 0, 89 1"),
@@ -217,7 +218,8 @@ fn lace() {
     let cases = [
         (admission(diseases("I50.0"), 5, 1), 10),
         (admission(Comorbidities::default(), 14, 0), 7),
-        // Infarction and stroke 2, dementia 3: weights of its own, not those of Charlson.
+        // LACE has its own weights, not Charlson's: infarction plus stroke scores 2, and dementia
+        // scores 3.
         (admission(diseases("I21 I64"), 0, 0), 2),
         (admission(diseases("F00"), 0, 0), 3),
         (admission(diseases("F00 I21"), 0, 0), 5),

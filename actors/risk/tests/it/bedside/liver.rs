@@ -1,4 +1,4 @@
-//! MELD and its successors: published limits, worked examples and the effect of what is missing.
+//! Tests of MELD and its successors: published limits, worked examples and missing inputs.
 
 use actors_risk::bedside::{self, Inputs, Points};
 use rust_decimal::Decimal;
@@ -81,7 +81,7 @@ fn dialysis_counts_as_the_highest_creatinine() {
 }
 
 #[test]
-fn an_unknown_sex_leaves_both() {
+fn unknown_sex_gives_a_range_covering_both_sexes() {
     let unknown = Inputs { sex: Some(AdministrativeSex::Other), ..adult() };
     let result = bedside::meld_3(&unknown);
     assert_eq!(result.points, Some(Points { low: 6, high: 7 }));

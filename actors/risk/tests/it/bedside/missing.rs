@@ -1,5 +1,5 @@
-//! What is unknown, too old or impossible widens the range and is named; a score that is not for
-//! somebody says so.
+//! Tests that unknown, stale or implausible inputs widen the range and are reported, and that a
+//! score reports when it does not apply to a patient.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use super::people::{adult, child, total};
 use crate::chart::{Chart, NOW, decimal};
 
 #[test]
-fn nothing_known_leaves_everything_possible() {
+fn no_inputs_give_the_full_range() {
     let expected = [
         ("sofa", 0, 24),
         ("sofa-2", 0, 24),
@@ -38,7 +38,7 @@ fn nothing_known_leaves_everything_possible() {
 }
 
 #[test]
-fn all_says_for_whom_a_score_is_not() {
+fn all_reports_scores_that_do_not_apply() {
     let left_out = |inputs: &Inputs| -> Vec<&str> {
         let results = bedside::all(inputs).into_iter();
         let reasons = results.filter(|result| result.not_applicable.is_some());
@@ -66,7 +66,7 @@ fn all_says_for_whom_a_score_is_not() {
 }
 
 #[test]
-fn a_missing_input_is_named_with_its_reason() {
+fn a_missing_input_is_reported_with_its_reason() {
     let mut inputs = Inputs { as_of: Some(NOW), ..adult() };
     let dated = |value: &str, micros: i64| Measured {
         value: decimal(value),
@@ -90,7 +90,7 @@ fn a_missing_input_is_named_with_its_reason() {
 }
 
 #[test]
-fn what_cannot_change_the_result_is_not_missing() {
+fn inputs_that_cannot_affect_the_result_are_not_missing() {
     let mut shocked = adult().with(Measure::SystolicPressure, Decimal::from(80));
     shocked.values.remove(&Measure::DiastolicPressure);
     let result = bedside::curb65(&shocked);
@@ -98,7 +98,7 @@ fn what_cannot_change_the_result_is_not_missing() {
 }
 
 #[test]
-fn a_history_gives_the_newest_values() {
+fn a_history_supplies_the_latest_values() {
     let chart = Chart::new(&[(Measure::Creatinine, "5.0"), (Measure::Platelets, "60")]).and(
         Measure::Creatinine,
         "1.0",

@@ -1,4 +1,4 @@
-//! People of whom everything is known and nothing gives a point.
+//! Baseline patients who have every input and score zero.
 
 use actors_risk::bedside::{
     BedsideResult, BedsideScore, Behaviour, BreathingEffort, Comorbidities, Inputs, Points,
@@ -10,7 +10,7 @@ use schema_types::patient::AdministrativeSex;
 
 use crate::chart::decimal;
 
-/// Values of healthy adults, which give no point in any score.
+/// Values for a healthy adult, which score zero in every score.
 const VALUES: &[(Measure, &str)] = &[
     (Measure::ArterialOxygen, "95"),
     (Measure::InspiredOxygen, "21"),
@@ -78,7 +78,7 @@ pub(super) fn total(score: BedsideScore, inputs: &Inputs) -> Points {
     score(inputs).points.unwrap()
 }
 
-/// The total when it is one number.
+/// Returns the total, asserting that it is exact rather than a range.
 pub(super) fn exact(result: &BedsideResult) -> i32 {
     let points = result.points.unwrap();
     assert!(points.is_exact(), "{result:?}");

@@ -1,5 +1,5 @@
-//! For any input: a range is a range, an unknown input takes nothing away from the upper end and
-//! adds nothing to the lower one, and somebody who is worse has no fewer points.
+//! Property tests: ranges are well formed, removing an input never narrows the range, and a sicker
+//! patient never scores fewer points.
 
 use actors_risk::bedside::{self, Inputs, RespiratorySupport, SCORES};
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ use schema_types::measure::Measure;
 
 use super::people::{adult, child};
 
-/// From well to ill, in tenths.
+/// The healthy and the worst value of each measure, in tenths.
 const WORSE: &[(Measure, i64, i64)] = &[
     (Measure::ArterialOxygen, 1_200, 300),
     (Measure::Platelets, 3_000, 50),
@@ -26,7 +26,7 @@ const WORSE: &[(Measure, i64, i64)] = &[
     (Measure::InspiredOxygen, 210, 1_000),
 ];
 
-/// Somebody who is ill to a degree, in percent, for each measure.
+/// Builds a patient with the given severity, in percent, for each measure.
 fn ill(baseline: Inputs, degrees: &[i64]) -> Inputs {
     let measures = WORSE.iter().zip(degrees);
     measures.fold(baseline, |inputs, ((measure, well, worst), degree)| {
@@ -49,7 +49,8 @@ fn support() -> impl Strategy<Value = Option<RespiratorySupport>> {
     ])
 }
 
-/// What stands for a measure when it is missing; it has to go too.
+/// Pairs of a measure and the measure that scores use as its fallback. To remove an input, a test
+/// must remove both.
 const STAND_INS: &[(Measure, Measure)] = &[
     (Measure::ArterialOxygen, Measure::OxygenSaturation),
     (Measure::InspiredOxygen, Measure::OxygenFlow),
@@ -69,7 +70,7 @@ proptest! {
     })]
 
     #[test]
-    fn forgetting_only_widens(
+    fn removing_an_input_only_widens_the_range(
         degrees in degrees(), support in support(), forgotten in 0..WORSE.len(), is_child: bool,
     ) {
         let baseline = if is_child { child() } else { adult() };
@@ -95,7 +96,7 @@ proptest! {
     }
 
     #[test]
-    fn worse_is_never_fewer_points(
+    fn a_sicker_patient_never_scores_fewer_points(
         before in degrees(), after in degrees(), support in support(), is_child: bool,
     ) {
         let baseline = if is_child { child() } else { adult() };

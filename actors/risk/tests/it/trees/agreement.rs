@@ -1,4 +1,4 @@
-//! What the product says of a row is what the library said that trained the model, bit by bit.
+//! Tests that predictions are bit-identical to those of the training library.
 
 use actors_risk::Person;
 use actors_risk::trees::{Feature, Status, Window};
@@ -6,7 +6,8 @@ use schema_types::measure::Measure;
 
 use super::{SMALL, TINY, read};
 
-/// Margin and probability of the trainer, then the values of the row; `-` for a missing one.
+/// Each line has the trainer's margin and probability, followed by the feature values. `-` marks a
+/// missing value.
 const ROWS: &str = include_str!("small.rows");
 
 fn number(text: &str) -> Option<f64> {
@@ -14,7 +15,7 @@ fn number(text: &str) -> Option<f64> {
 }
 
 #[test]
-fn det_1_every_row_has_the_bits_of_the_trainer() {
+fn det_1_every_row_is_bit_identical_to_the_trainer() {
     let model = read(SMALL);
     let mut rows = 0;
     for line in ROWS.lines() {
@@ -33,7 +34,7 @@ fn det_1_every_row_has_the_bits_of_the_trainer() {
 }
 
 #[test]
-fn values_go_their_way_and_missing_ones_take_the_stated_side() {
+fn splits_route_values_and_missing_values_as_specified() {
     let model = read(TINY);
     let cases = [
         (Some(90.0), -2.0),
@@ -53,7 +54,7 @@ fn values_go_their_way_and_missing_ones_take_the_stated_side() {
 }
 
 #[test]
-fn contributions_lead_from_the_mean_to_the_margin() {
+fn contributions_sum_to_the_margin_minus_the_mean() {
     let model = read(TINY);
     let mean = (-2.0 * 600.0 - 0.5 * 300.0 + 1.5 * 100.0) / 1_000.0;
     for (value, margin) in [(80.0, -2.0), (100.0, -0.5), (130.0, 1.5)] {
@@ -63,7 +64,7 @@ fn contributions_lead_from_the_mean_to_the_margin() {
 }
 
 #[test]
-fn a_model_says_what_it_is() {
+fn a_model_exposes_its_metadata() {
     let model = read(TINY);
     assert_eq!((model.name(), model.outcome()), ("tiny", "NEWS2 reaches 7"));
     assert_eq!((model.status(), model.within_hours()), (Status::Trial, 12));

@@ -1,5 +1,5 @@
-//! Features mean the same here and in training: both read the same examples, and the trainer's list
-//! of measures is that of the product.
+//! Tests that features have the same definitions here and in training. Both sides read the same
+//! examples, and their lists of measures must match.
 
 use actors_risk::Person;
 use actors_risk::trees::features;
@@ -15,14 +15,14 @@ fn measure(label: &str) -> Measure {
     Measure::ALL.iter().copied().find(|measure| measure.label() == label).unwrap()
 }
 
-/// Hours as the examples state them; always whole minutes.
+/// Converts hours from the examples to microseconds. The values are always whole minutes.
 #[expect(clippy::cast_possible_truncation, reason = "some hundred hours")]
 fn micros(hours: &str) -> i64 {
     let hours: f64 = hours.parse().unwrap();
     (hours * (MICROS_PER_HOUR / MICROS_PER_MINUTE) as f64).round() as i64 * MICROS_PER_MINUTE
 }
 
-/// The tiny model with this feature instead of its own.
+/// Returns the tiny model with its feature replaced by the given one.
 fn definition(words: &[&str]) -> String {
     let feature = match words {
         [window, name, hours] => {
@@ -44,7 +44,7 @@ fn check(examples: &str) -> usize {
                 (chart, person) = (Chart::default(), Person { age_years: years.parse().ok() });
             }
             ["value", name, hours, value] => {
-                // The history of a patient holds no implausible values.
+                // A patient's history never contains implausible values.
                 if measure(name).is_plausible(decimal(value)) {
                     chart = chart.and_value(measure(name), decimal(value), micros(hours));
                 }
@@ -65,21 +65,21 @@ fn check(examples: &str) -> usize {
 }
 
 #[test]
-fn examples_by_hand_hold() {
+fn features_match_the_worked_examples() {
     assert!(check(include_str!("examples.txt")) > 30);
 }
 
 #[test]
-fn det_1_features_of_made_up_patients_have_the_bits_of_the_trainer() {
+fn det_1_synthetic_features_are_bit_identical_to_the_trainer() {
     assert!(check(include_str!("drawn.txt")) > 100);
 }
 
 #[test]
-fn the_trainer_knows_the_measures_of_the_product() {
+fn the_trainer_and_the_product_list_the_same_measures() {
     let mut expected = "name\tunit\tlow\thigh\tzero\tvalid_hours\tcodes\n".to_owned();
     for measure in Measure::ALL {
         let (low, high) = measure.plausible();
-        // Bounds are no guide to zero: some that begin at 0 exclude it.
+        // The bounds do not show whether zero is plausible: some ranges start at 0 but exclude it.
         let zero = if measure.is_plausible(decimal("0")) { "yes" } else { "no" };
         let hours = measure.validity_micros() / MICROS_PER_HOUR;
         let codes = measure.loinc_codes().join(" ");

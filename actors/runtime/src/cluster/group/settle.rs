@@ -1,4 +1,4 @@
-//! The end of a group: its one commit, and telling everybody who holds a member.
+//! Completes a group: commits it in one transaction and notifies every node that holds a member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,28 +6,28 @@ use std::time::Duration;
 use actors_store::CommitError;
 use bytes::Bytes;
 use futures::future::join_all;
-use node_env::trace::{self, Operation};
+use schema_env::trace::{self, Operation};
 use schema_types::ids::ShardId;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::{Elsewhere, Named};
+use super::{RemoteHold, RemoteMember};
 use crate::cluster::backoff::Backoff;
 use crate::cluster::node::Node;
 use crate::cluster::peers::ForwardError;
 use crate::cluster::remote;
 use crate::commit::held_unit::HeldUnit;
 use crate::commit::marks::Guard;
-use crate::commit::unit::{CommitFailure, Unit, Work, traced};
+use crate::commit::unit::{CommitFailure, Unit, Work, commit_span_outcome};
 use crate::entity::holds::Verdict;
 use crate::error::SubmitError;
 use crate::limits::{GROUP_BYTES_MAX, GROUP_HOLD_MS_MAX};
 
-/// Told to the actors of this node that hold a member.
+/// Channels that deliver the commit result to the local actors that hold a member.
 type Verdicts = Vec<oneshot::Sender<Result<(), CommitFailure>>>;
 
 impl Verdict {
-    /// What is known of a group after its commit ended like this.
+    /// Returns the group's verdict for a commit result.
     pub(crate) const fn of(result: &Result<(), CommitFailure>) -> Self {
         let Err(failure) = result else { return Self::Committed };
         match failure {
@@ -52,8 +52,8 @@ impl Verdict {
         }
     }
 
-    /// The same as told by the node that committed.
-    pub(crate) fn of_answer(result: &Result<(), SubmitError>) -> Self {
+    /// Returns the group's verdict for the response of the node that ran the commit.
+    pub(crate) fn from_response(result: &Result<(), SubmitError>) -> Self {
         match result {
             Ok(()) => Self::Committed,
             Err(
@@ -67,67 +67,68 @@ impl Verdict {
     }
 }
 
-/// Commits a group whose members are all here.
+/// Commits a group whose members are all local.
 pub(super) async fn commit_here(
     node: &Node,
     units: Vec<Unit>,
     verdicts: Verdicts,
 ) -> Result<(), SubmitError> {
     let work = Work { units, guards: Vec::new() };
-    // A member that is gone reloads from the store.
+    // Ignore send errors: if a member's actor has stopped, the entity reloads from the store.
     let settled = move |result: &Result<(), CommitFailure>| {
         verdicts.into_iter().for_each(|verdict| drop(verdict.send(result.clone())));
     };
     commit(node, work, settled).await
 }
 
-/// Commits a group of which some members are here: the log of the first one's shard keeps the
-/// records of those elsewhere.
+/// Commits a group with both local and remote members. The audit records of the remote members go
+/// into the log of the first local member's shard.
 pub(super) async fn commit_across(
     node: &Arc<Node>,
-    (mut units, verdicts): (Vec<Unit>, Verdicts),
-    elsewhere: Vec<Elsewhere>,
+    mut units: Vec<Unit>,
+    verdicts: Verdicts,
+    elsewhere: Vec<RemoteMember>,
 ) -> Result<(), SubmitError> {
-    let (holds, held, answers) = apart(elsewhere);
+    let (holds, held, answers) = split_remote_members(elsewhere);
     let home = units.first().and_then(|unit| unit.shard(&node.core.served));
     let guards = match with_guards(held, home, &mut units) {
         Ok(guards) => guards,
         Err(error) => {
-            tokio::spawn(tell(Arc::clone(node), holds, Verdict::GivenUp));
+            tokio::spawn(send_verdicts(Arc::clone(node), holds, Verdict::GivenUp));
             return Err(error);
         }
     };
     let teller = Arc::clone(node);
-    // In the committer's hands, so that it happens whoever still waits.
+    // The committer runs this callback, so it runs even if the caller has stopped waiting.
     let settled = move |result: &Result<(), CommitFailure>| {
         verdicts.into_iter().for_each(|verdict| drop(verdict.send(result.clone())));
         answers.into_iter().for_each(|answer| answer(result.clone()));
-        tokio::spawn(tell(teller, holds, Verdict::of(result)));
+        tokio::spawn(send_verdicts(teller, holds, Verdict::of(result)));
     };
     commit(node, Work { units, guards }, settled).await
 }
 
-/// Has the owner of the first member commit a group without a member here.
-pub(super) async fn commit_elsewhere(
+/// Delegates the commit of a group with no local member to the owner of the first member.
+pub(super) async fn commit_remotely(
     node: &Arc<Node>,
-    elsewhere: Vec<Elsewhere>,
+    elsewhere: Vec<RemoteMember>,
 ) -> Result<(), SubmitError> {
     let node = Arc::clone(node);
-    // A task of its own: it ends also when nobody waits for it any more.
+    // Spawn a task so that the commit completes even if the caller stops waiting.
     let committed = tokio::spawn(async move {
-        let (holds, held, answers) = apart(elsewhere);
-        let result = ask_to_commit(&node, &holds, &held).await;
-        let told = result.clone().map_err(|error| failure(&error));
+        let (holds, held, answers) = split_remote_members(elsewhere);
+        let result = request_remote_commit(&node, &holds, &held).await;
+        let told = result.clone().map_err(|error| to_commit_failure(&error));
         answers.into_iter().for_each(|answer| answer(told.clone()));
-        let verdict = Verdict::of_answer(&result);
-        tokio::spawn(tell(node, holds, verdict));
+        let verdict = Verdict::from_response(&result);
+        tokio::spawn(send_verdicts(node, holds, verdict));
         result
     });
     committed.await.unwrap_or(Err(SubmitError::OutcomeUnknown))
 }
 
-/// The failure that members of a group are told which another node did not commit.
-fn failure(error: &SubmitError) -> CommitFailure {
+/// Converts the error from a remote commit into the failure reported to the group's members.
+fn to_commit_failure(error: &SubmitError) -> CommitFailure {
     match error {
         SubmitError::Precondition => CommitFailure::Precondition,
         SubmitError::NotServed { shard } => CommitFailure::NotServed(shard.map(ShardId)),
@@ -152,14 +153,19 @@ fn failure(error: &SubmitError) -> CommitFailure {
     }
 }
 
-async fn ask_to_commit(node: &Node, holds: &[Named], held: &[HeldUnit]) -> Result<(), SubmitError> {
+async fn request_remote_commit(
+    node: &Node,
+    holds: &[RemoteHold],
+    held: &[HeldUnit],
+) -> Result<(), SubmitError> {
     let (Some((hash, hold)), Some(forward)) = (holds.first(), node.peers.forward()) else {
         return Err(SubmitError::NotServed { shard: None });
     };
     let call = Bytes::from(remote::encode_commit(hold, held)?);
     match forward.call(*hash, call, GROUP_HOLD_MS_MAX).await {
-        Ok(answer) => remote::decode_record_answer(&answer),
-        // The owner that held it is not to be found: it is about to lose the shard.
+        Ok(answer) => remote::decode_record_response(&answer),
+        // The owner that holds the member is unreachable and is about to lose the shard, so report
+        // the shard as not served.
         Err(ForwardError::Unreached) => Err(SubmitError::NotServed { shard: None }),
         Err(ForwardError::Overloaded { retry_after_ms }) => {
             Err(SubmitError::Overloaded { what: "calls to another node", retry_after_ms })
@@ -170,8 +176,9 @@ async fn ask_to_commit(node: &Node, holds: &[Named], held: &[HeldUnit]) -> Resul
 }
 
 impl Node {
-    /// Commits a group that another node put together, with a member that is held here. Once.
-    pub(crate) async fn commit_for_another(
+    /// Commits, at most once, a group that another node assembled and that has a member held on
+    /// this node.
+    pub(crate) async fn commit_for_peer(
         &self,
         hold: String,
         held: Vec<HeldUnit>,
@@ -184,7 +191,7 @@ impl Node {
         let mut units = Vec::with_capacity(held.len());
         let guards = with_guards(held, home, &mut units)?;
         if !self.entities.context.holds.begin_commit(&hold) {
-            // Committed by an earlier call of the same, or not held here any more.
+            // An earlier copy of this call has already run the commit, or the hold has ended.
             return Err(SubmitError::OutcomeUnknown);
         }
         let context = Arc::clone(&self.entities.context);
@@ -195,11 +202,13 @@ impl Node {
     }
 }
 
-type Answers = Vec<super::Answer>;
+type ResultCallbacks = Vec<super::ResultCallback>;
 
-fn apart(elsewhere: Vec<Elsewhere>) -> (Vec<Named>, Vec<HeldUnit>, Answers) {
-    let (mut holds, mut held, mut answers) = (Vec::new(), Vec::new(), Answers::new());
-    for Elsewhere { hold, unit, answer, _until_settled: permit } in elsewhere {
+fn split_remote_members(
+    elsewhere: Vec<RemoteMember>,
+) -> (Vec<RemoteHold>, Vec<HeldUnit>, ResultCallbacks) {
+    let (mut holds, mut held, mut answers) = (Vec::new(), Vec::new(), ResultCallbacks::new());
+    for RemoteMember { hold, unit, answer, _until_settled: permit } in elsewhere {
         holds.push((unit.entity.hash(), hold));
         held.push(unit);
         answers.push(Box::new(move |result| {
@@ -220,7 +229,8 @@ fn with_guards(
     for held in held {
         let (unit, guard) = held.into_unit(home)?;
         units.push(unit);
-        // One of several members in a shard may have been held under an older mark: all count.
+        // Members in the same shard may have been held under different fencing marks, so every
+        // distinct guard is checked.
         if !guards.contains(&guard) {
             guards.push(guard);
         }
@@ -228,7 +238,7 @@ fn with_guards(
     Ok(guards)
 }
 
-/// Commits a work and calls `tell` when its fate is known.
+/// Commits `work` and passes the result to the given callback.
 async fn commit(
     node: &Node,
     mut work: Work,
@@ -239,7 +249,7 @@ async fn commit(
     last.done = Box::new(move |result| {
         let result = result.map(|_| ());
         tell(&result);
-        // Nobody may wait any more.
+        // The caller may have stopped waiting.
         drop(sender.send(result));
     });
     let Some(permit) = node.core.committer.reserve().await else {
@@ -251,33 +261,33 @@ async fn commit(
     permit.send(work);
     let span = trace::child(Operation::Commit);
     let result = settled.await.unwrap_or_else(|_| {
-        let reason = "the committer has ended".to_owned();
+        let reason = "the committer has stopped".to_owned();
         Err(CommitFailure::Store(CommitError::UnknownResult { reason }))
     });
     if let Some(span) = span {
-        span.end(traced(&result));
+        span.end(commit_span_outcome(&result));
     }
     result.map_err(SubmitError::from)
 }
 
-/// Tells the owners of members what became of their group, until each was reached or waits no
-/// longer by itself.
-pub(super) async fn tell(node: Arc<Node>, holds: Vec<Named>, verdict: Verdict) {
-    join_all(holds.iter().map(|named| tell_one(&node, named, verdict))).await;
+/// Sends the group's verdict to the owners of its members, retrying until each has received it or
+/// its hold has timed out.
+pub(super) async fn send_verdicts(node: Arc<Node>, holds: Vec<RemoteHold>, verdict: Verdict) {
+    join_all(holds.iter().map(|named| send_verdict(&node, named, verdict))).await;
 }
 
-async fn tell_one(node: &Node, (hash, hold): &Named, verdict: Verdict) {
+async fn send_verdict(node: &Node, (hash, hold): &RemoteHold, verdict: Verdict) {
     let Ok(call) = remote::encode_settle(hold, verdict) else { return };
     let (call, wait) = (Bytes::from(call), Duration::from_millis(GROUP_HOLD_MS_MAX));
     let mut backoff = Backoff::until(Instant::now() + wait);
     loop {
         let Some(forward) = node.peers.forward() else { return };
-        let told = forward.call(*hash, Bytes::clone(&call), backoff.left_ms()).await;
-        if told.is_ok_and(|answer| remote::decode_record_answer(&answer).is_ok()) {
+        let told = forward.call(*hash, Bytes::clone(&call), backoff.remaining_ms()).await;
+        if told.is_ok_and(|answer| remote::decode_record_response(&answer).is_ok()) {
             return;
         }
-        // Also while the shard is here: the call to hold the entity may still be on its way to an
-        // earlier owner, and be served when that one is the owner again.
+        // Retry even while the shard is local. The prepare call may still be in transit to a
+        // previous owner, which could serve it after regaining the shard.
         if backoff.pause(&node.core).await.is_err() {
             return;
         }

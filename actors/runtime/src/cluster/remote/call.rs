@@ -1,4 +1,5 @@
-//! Calls: a command with its envelope and attachments, or rows with their audit record.
+//! Encodes and decodes calls: a command with its envelope and attachments, or rows with their audit
+//! record.
 
 use actors_core::Envelope;
 use actors_store::Mutation;
@@ -6,36 +7,37 @@ use schema_types::audit::AuditDraft;
 use schema_types::ids::EntityId;
 use serde::{Deserialize, Serialize};
 
-use super::form::{self, Fault, Form};
+use super::framing::{self, CallMessageType, Fault};
 use crate::entity::command::Attachments;
 use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
 use crate::limits::{REMOTE_CALL_BYTES_MAX, TOUCHED_MAX};
 
-/// A command as it is written. The fields are those of [`SubmitCall`].
+/// The borrowed form of [`SubmitCall`], used for serialisation.
 #[derive(Serialize)]
-pub(crate) struct SubmitWords<'a, C> {
+pub(crate) struct SubmitCallRef<'a, C> {
     pub(crate) envelope: &'a Envelope<C>,
     pub(crate) attachments: &'a Attachments,
 }
 
-/// A command as it is read.
+/// A decoded submit call.
 #[derive(Debug, Deserialize)]
 pub(crate) struct SubmitCall<C> {
     pub(crate) envelope: Envelope<C>,
     pub(crate) attachments: Attachments,
 }
 
-/// An audit record with its rows or the entities by which it is found, as it is written. The fields
-/// are those of [`RecordCall`].
+/// The borrowed form of [`RecordCall`], used for serialisation: an audit record with its rows or
+/// the entities under which it is indexed.
 #[derive(Serialize)]
-struct RecordWords<'a> {
+struct RecordCallRef<'a> {
     audit: &'a AuditDraft,
     rows: &'a [Mutation],
     touched: &'a [EntityId],
 }
 
-/// The same as it is read. Either rows or touched entities, as [`crate::Runtime`] takes them.
+/// A decoded record call. It has either rows or touched entities, matching the methods of
+/// [`crate::Runtime`].
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct RecordCall {
     pub(crate) audit: AuditDraft,
@@ -43,32 +45,33 @@ pub(crate) struct RecordCall {
     pub(crate) touched: Vec<EntityId>,
 }
 
-/// The bytes of a command for [`crate::Runtime::serve_call`] of the entity's owner. Holds patient
-/// data: only a connection to a peer may have them (PHI-1).
+/// Encodes a command for [`crate::Runtime::serve_call`] on the entity's owner. The bytes contain
+/// patient data and may be sent only over a peer connection (PHI-1).
 ///
 /// # Errors
-/// [`SubmitError::TooLarge`] beyond [`REMOTE_CALL_BYTES_MAX`].
+/// Returns [`SubmitError::TooLarge`] if the call exceeds [`REMOTE_CALL_BYTES_MAX`].
 pub fn encode_submit<E: HostedEntity>(
     envelope: &Envelope<E::Command>,
     attachments: &Attachments,
 ) -> Result<Vec<u8>, SubmitError> {
-    let words = SubmitWords { envelope, attachments };
-    let bytes = form::write(Form::Submit(E::KIND), &words, REMOTE_CALL_BYTES_MAX);
-    bytes.map_err(Fault::refusal)
+    let words = SubmitCallRef { envelope, attachments };
+    let bytes = framing::write(CallMessageType::Submit(E::KIND), &words, REMOTE_CALL_BYTES_MAX);
+    bytes.map_err(Fault::into_submit_error)
 }
 
-/// The bytes of a call of [`crate::Runtime::record`].
+/// Encodes a call to [`crate::Runtime::record`].
 ///
 /// # Errors
-/// [`SubmitError::TooLarge`] beyond [`REMOTE_CALL_BYTES_MAX`].
+/// Returns [`SubmitError::TooLarge`] if the call exceeds [`REMOTE_CALL_BYTES_MAX`].
 pub fn encode_record(audit: &AuditDraft, rows: &[Mutation]) -> Result<Vec<u8>, SubmitError> {
-    write_record(&RecordWords { audit, rows, touched: &[] })
+    write_record(&RecordCallRef { audit, rows, touched: &[] })
 }
 
-/// The bytes of a call of [`crate::Runtime::record_touching`].
+/// Encodes a call to [`crate::Runtime::record_touching`].
 ///
 /// # Errors
-/// [`SubmitError::TooLarge`] beyond [`REMOTE_CALL_BYTES_MAX`] or [`TOUCHED_MAX`] entities.
+/// Returns [`SubmitError::TooLarge`] if the call exceeds [`REMOTE_CALL_BYTES_MAX`] or has more than
+/// [`TOUCHED_MAX`] entities.
 pub fn encode_record_touching(
     audit: &AuditDraft,
     touched: &[EntityId],
@@ -76,24 +79,25 @@ pub fn encode_record_touching(
     if touched.len() > TOUCHED_MAX {
         return Err(SubmitError::TooLarge { bytes: touched.len() });
     }
-    write_record(&RecordWords { audit, rows: &[], touched })
+    write_record(&RecordCallRef { audit, rows: &[], touched })
 }
 
-fn write_record(words: &RecordWords<'_>) -> Result<Vec<u8>, SubmitError> {
-    form::write(Form::Record, words, REMOTE_CALL_BYTES_MAX).map_err(Fault::refusal)
+fn write_record(words: &RecordCallRef<'_>) -> Result<Vec<u8>, SubmitError> {
+    framing::write(CallMessageType::Record, words, REMOTE_CALL_BYTES_MAX)
+        .map_err(Fault::into_submit_error)
 }
 
-/// A command out of the body of a call.
+/// Decodes a command from the body of a call.
 pub(crate) fn read_submit<E: HostedEntity>(body: &[u8]) -> Result<SubmitCall<E::Command>, Fault> {
-    let call: SubmitCall<E::Command> = form::read(body)?;
-    // The head names the actor's kind, the envelope its id: both or neither.
+    let call: SubmitCall<E::Command> = framing::read(body)?;
+    // The entity kind in the message header must match the entity id in the envelope.
     let is_sound = call.envelope.header.entity.kind() == E::KIND;
     if is_sound { Ok(call) } else { Err(Fault::Contradiction) }
 }
 
-/// An audit record out of the body of a call.
+/// Decodes an audit record from the body of a call.
 pub(crate) fn read_record(body: &[u8]) -> Result<RecordCall, Fault> {
-    let call: RecordCall = form::read(body)?;
+    let call: RecordCall = framing::read(body)?;
     let is_sound = call.rows.is_empty() || call.touched.is_empty();
     if is_sound { Ok(call) } else { Err(Fault::Contradiction) }
 }

@@ -1,5 +1,5 @@
-//! Failures as they travel: a kind by name, and beside it what a node that does not know the kind
-//! needs to act rightly.
+//! The wire format of failures: the name of the failure kind, plus the fields that a node needs to
+//! handle a kind that it does not recognise.
 
 use std::borrow::Cow;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::SubmitError;
 use crate::limits::RETRY_AFTER_MS;
 
-/// Why a call did not get its result, as it travels.
+/// The wire representation of a failed call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Failure {
     kind: Cow<'static, str>,
@@ -23,10 +23,10 @@ pub(super) struct Failure {
     details: Details,
 }
 
-/// What some kinds have to say.
+/// Additional fields that only some failure kinds use.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Details {
-    /// What, why or where; never patient data.
+    /// A description, reason or location. It never contains patient data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     text: Option<Cow<'static, str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -36,12 +36,12 @@ struct Details {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     shard: Option<u16>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    refused: Option<Refused>,
+    refused: Option<RejectionDetails>,
 }
 
-/// What a refusal says beside code and reason.
+/// The fields of a rejection other than its code and reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Refused {
+struct RejectionDetails {
     denied: bool,
     audit: AuditNote,
 }
@@ -71,8 +71,8 @@ mod kind {
     pub(super) const SHUTTING_DOWN: &str = "shutting-down";
 }
 
-/// The limits that a node names when it has no room. One that is not in the list, because the
-/// owner is of another release, is told by [`OTHER_LIMIT`].
+/// The limit names that a node reports when it is overloaded. An unlisted name, sent by an owner
+/// running a different release, is reported as [`OTHER_LIMIT`].
 const LIMITS: &[&str] = &[
     "calls to another node",
     "commands of one entity",
@@ -91,7 +91,7 @@ impl From<SubmitError> for Failure {
         let (code, transient) = (Cow::Borrowed(error.code().as_str()), error.is_transient());
         let (kind, details) = match error {
             SubmitError::Rejected(Rejection { reason, denied, audit, .. }) => {
-                let refused = Some(Refused { denied, audit });
+                let refused = Some(RejectionDetails { denied, audit });
                 (kind::REJECTED, Details { refused, ..Details::text(reason) })
             }
             SubmitError::Overloaded { what, retry_after_ms } => {
@@ -140,7 +140,8 @@ impl From<Failure> for SubmitError {
             }
             kind::NOT_SERVED => Self::NotServed { shard: *shard },
             kind::SHUTTING_DOWN => Self::ShuttingDown,
-            // Of a newer release. To ask again by the same name is right whatever happened.
+            // An unknown kind from a newer release. Retrying with the same idempotency key is safe
+            // whatever happened.
             other if other != kind::REJECTED && failure.transient => Self::OutcomeUnknown,
             _ => Self::Rejected(failure.into_rejection()),
         }
@@ -148,7 +149,8 @@ impl From<Failure> for SubmitError {
 }
 
 impl Failure {
-    /// A code of a newer release is told in the reason.
+    /// Converts the failure into a rejection. An unknown code from a newer release is included in
+    /// the reason.
     fn into_rejection(self) -> Rejection {
         let Details { text, refused, .. } = self.details;
         let text = text.unwrap_or_default();
@@ -156,11 +158,11 @@ impl Failure {
             Some(code) => (code, text.into_owned()),
             None => (ErrorCode::NotAvailable, format!("{}: {text}", self.code)),
         };
-        let unsaid = || Refused {
+        let unsaid = || RejectionDetails {
             denied: false,
             audit: AuditNote::new(AuditAction::Execute, String::new()),
         };
-        let Refused { denied, audit } = refused.unwrap_or_else(unsaid);
+        let RejectionDetails { denied, audit } = refused.unwrap_or_else(unsaid);
         Rejection { code, reason, denied, audit }
     }
 }

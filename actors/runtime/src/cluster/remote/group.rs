@@ -1,12 +1,12 @@
-//! Calls of groups whose members are on several nodes: to hold an entity, to commit what was
-//! decided, and to tell what became of it.
+//! Calls for groups that span nodes: prepare (hold an entity), commit, and settle (report the
+//! verdict).
 
 use actors_core::Envelope;
 use schema_types::ids::EntityId;
 use serde::{Deserialize, Serialize};
 
-use super::answer;
-use super::form::{self, Fault, Form};
+use super::framing::{self, CallMessageType, Fault};
+use super::response;
 use crate::commit::held_unit::HeldUnit;
 use crate::entity::command::{Attachments, Outcome};
 use crate::entity::holds::Verdict;
@@ -14,15 +14,15 @@ use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
 use crate::limits::{GROUP_HOLD_NAME_BYTES_MAX, GROUP_MEMBERS_MAX, REMOTE_CALL_BYTES_MAX};
 
-/// A command that is decided and held, as it is written. The fields are those of [`PrepareCall`].
+/// The borrowed form of [`PrepareCall`], used for serialisation.
 #[derive(Serialize)]
-struct PrepareWords<'a, C> {
+struct PrepareCallRef<'a, C> {
     hold: &'a str,
     envelope: &'a Envelope<C>,
     attachments: &'a Attachments,
 }
 
-/// The same as it is read.
+/// A decoded prepare call: a command to decide, and the name under which to hold its entity.
 #[derive(Debug, Deserialize)]
 pub(crate) struct PrepareCall<C> {
     pub(crate) hold: String,
@@ -30,77 +30,80 @@ pub(crate) struct PrepareCall<C> {
     pub(crate) attachments: Attachments,
 }
 
-/// What an owner answers that holds an entity.
+/// The response of an owner that now holds the entity.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Prepared<R> {
     pub(crate) outcome: Outcome<R>,
     pub(crate) unit: HeldUnit,
 }
 
-/// What became of a group.
+/// A call that reports a group's verdict.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SettleCall {
     pub(crate) hold: String,
     pub(crate) verdict: Verdict,
 }
 
-/// A group as it is written. The fields are those of [`CommitCall`].
+/// The borrowed form of [`CommitCall`], used for serialisation.
 #[derive(Serialize)]
-struct CommitWords<'a> {
+struct CommitCallRef<'a> {
     hold: &'a str,
     units: &'a [HeldUnit],
 }
 
-/// A group to be committed. The first unit is that of the named hold.
+/// A call to commit a group. The first `HeldUnit` belongs to the named hold.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct CommitCall {
     pub(crate) hold: String,
     pub(crate) units: Vec<HeldUnit>,
 }
 
-/// The bytes of a call to decide a command and hold its entity under a name.
+/// Encodes a call that decides a command and holds its entity under the name `hold`.
 ///
 /// # Errors
-/// [`SubmitError::TooLarge`] beyond [`REMOTE_CALL_BYTES_MAX`].
+/// Returns [`SubmitError::TooLarge`] if the call exceeds [`REMOTE_CALL_BYTES_MAX`].
 pub(crate) fn encode_prepare<E: HostedEntity>(
     hold: &str,
     envelope: &Envelope<E::Command>,
     attachments: &Attachments,
 ) -> Result<Vec<u8>, SubmitError> {
-    let words = PrepareWords { hold, envelope, attachments };
-    let bytes = form::write(Form::Prepare(E::KIND), &words, REMOTE_CALL_BYTES_MAX);
-    bytes.map_err(Fault::refusal)
+    let words = PrepareCallRef { hold, envelope, attachments };
+    let bytes = framing::write(CallMessageType::Prepare(E::KIND), &words, REMOTE_CALL_BYTES_MAX);
+    bytes.map_err(Fault::into_submit_error)
 }
 
-/// The outcome of a held command and its unit out of the answer to [`encode_prepare`].
+/// Decodes the outcome of a held command and its pending writes (`HeldUnit`) from the response to
+/// [`encode_prepare`].
 ///
 /// # Errors
-/// What the owner said. [`SubmitError::OutcomeUnknown`] when the answer is not understood, or is
-/// about another entity: something may be held.
+/// Returns the error reported by the owner, or [`SubmitError::OutcomeUnknown`] if the response
+/// cannot be decoded or concerns a different entity. In that case a hold may exist.
 pub(crate) fn decode_prepared<E: HostedEntity>(
     bytes: &[u8],
     entity: &EntityId,
 ) -> Result<(Outcome<E::Reply>, HeldUnit), SubmitError> {
-    let Prepared { outcome, unit } = answer::decode::<Prepared<E::Reply>>(bytes)?;
+    let Prepared { outcome, unit } = response::decode::<Prepared<E::Reply>>(bytes)?;
     if unit.entity == *entity { Ok((outcome, unit)) } else { Err(SubmitError::OutcomeUnknown) }
 }
 
-/// The bytes of a call that ends a hold; [`super::decode_record_answer`] reads the answer.
+/// Encodes a call that ends a hold. Decode the response with [`super::decode_record_response`].
 ///
 /// # Errors
-/// [`SubmitError::TooLarge`] beyond [`REMOTE_CALL_BYTES_MAX`].
+/// Returns [`SubmitError::TooLarge`] if the call exceeds [`REMOTE_CALL_BYTES_MAX`].
 pub(crate) fn encode_settle(hold: &str, verdict: Verdict) -> Result<Vec<u8>, SubmitError> {
     let call = SettleCall { hold: hold.to_owned(), verdict };
-    form::write(Form::Settle, &call, REMOTE_CALL_BYTES_MAX).map_err(Fault::refusal)
+    framing::write(CallMessageType::Settle, &call, REMOTE_CALL_BYTES_MAX)
+        .map_err(Fault::into_submit_error)
 }
 
-/// The bytes of a call to commit a group; [`super::decode_record_answer`] reads the answer.
+/// Encodes a call that commits a group. Decode the response with [`super::decode_record_response`].
 ///
 /// # Errors
-/// [`SubmitError::TooLarge`] beyond [`REMOTE_CALL_BYTES_MAX`].
+/// Returns [`SubmitError::TooLarge`] if the call exceeds [`REMOTE_CALL_BYTES_MAX`].
 pub(crate) fn encode_commit(hold: &str, units: &[HeldUnit]) -> Result<Vec<u8>, SubmitError> {
-    let words = CommitWords { hold, units };
-    form::write(Form::Commit, &words, REMOTE_CALL_BYTES_MAX).map_err(Fault::refusal)
+    let words = CommitCallRef { hold, units };
+    framing::write(CallMessageType::Commit, &words, REMOTE_CALL_BYTES_MAX)
+        .map_err(Fault::into_submit_error)
 }
 
 fn check_name(hold: &str) -> Result<(), Fault> {
@@ -111,24 +114,24 @@ fn check_name(hold: &str) -> Result<(), Fault> {
     }
 }
 
-/// A command to be held out of the body of a call.
+/// Decodes the body of a prepare call.
 pub(crate) fn read_prepare<E: HostedEntity>(body: &[u8]) -> Result<PrepareCall<E::Command>, Fault> {
-    let call: PrepareCall<E::Command> = form::read(body)?;
+    let call: PrepareCall<E::Command> = framing::read(body)?;
     check_name(&call.hold)?;
-    // The head names the actor's kind, the envelope its id: both or neither.
+    // The entity kind in the message header must match the entity id in the envelope.
     let is_sound = call.envelope.header.entity.kind() == E::KIND;
     if is_sound { Ok(call) } else { Err(Fault::Contradiction) }
 }
 
-/// What became of a group out of the body of a call.
+/// Decodes the body of a settle call.
 pub(crate) fn read_settle(body: &[u8]) -> Result<SettleCall, Fault> {
-    let call: SettleCall = form::read(body)?;
+    let call: SettleCall = framing::read(body)?;
     check_name(&call.hold).map(|()| call)
 }
 
-/// A group out of the body of a call: each entity once, in order.
+/// Decodes the body of a commit call. The entities must be unique and in ascending order.
 pub(crate) fn read_commit(body: &[u8]) -> Result<CommitCall, Fault> {
-    let call: CommitCall = form::read(body)?;
+    let call: CommitCall = framing::read(body)?;
     check_name(&call.hold)?;
     if call.units.len() > GROUP_MEMBERS_MAX {
         return Err(Fault::TooLarge(call.units.len()));

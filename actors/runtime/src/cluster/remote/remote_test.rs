@@ -1,4 +1,4 @@
-//! Calls and answers as bytes: everything comes back as it was, and nothing else is understood.
+//! Tests of the wire format: calls and responses round-trip, and other input is rejected.
 
 mod device;
 mod facility;
@@ -7,7 +7,7 @@ mod group;
 mod hostile;
 mod patient;
 mod releases;
-mod words;
+mod sample_values;
 
 use std::fmt::Debug;
 
@@ -18,18 +18,20 @@ use actors_patient::Patient;
 use actors_store::{KeyRange, Mutation};
 use bytes::Bytes;
 use proptest::prelude::*;
+use sample_values::{Seed, assert_covers};
 use schema_types::audit::{AuditAction, AuditDraft, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityKind, PrincipalId, SourceId};
 use schema_types::phi::{Phi, expose_to_peer};
-use words::{Seed, assert_covers};
 
-use super::answer::{self, Oversize};
 use super::call::{self, RecordCall};
 use super::failure::Failure;
-use super::form::{self, Fault, Form};
-use super::{decode_answer, decode_record_answer};
-use super::{encode_record, encode_record_touching, encode_submit};
+use super::framing::{self, CallMessageType, Fault};
+use super::response::{self, Oversize};
+use super::{
+    decode_record_response, decode_submit_response, encode_record, encode_record_touching,
+    encode_submit,
+};
 use crate::limits::REMOTE_CALL_BYTES_MAX;
 use crate::{Attachments, HostedEntity, Outcome, Precondition, SubmitError, Urgency};
 
@@ -84,7 +86,7 @@ fn attachments(seed: &Seed) -> Attachments {
         rows: rows(seed),
         preconditions,
         urgency: urgencies[seed.pick % urgencies.len()],
-        // Written only where it is so: earlier releases do not know it.
+        // This field is serialised only when true, because earlier releases do not have it.
         recorded: seed.pick.is_multiple_of(2),
     }
 }
@@ -116,14 +118,14 @@ fn drafts(seed: &Seed) -> Vec<AuditDraft> {
 }
 
 fn submitted<E: HostedEntity>(bytes: &[u8]) -> call::SubmitCall<E::Command> {
-    let (form, body) = form::open(bytes, REMOTE_CALL_BYTES_MAX).unwrap();
-    assert_eq!(form, Form::Submit(E::KIND));
+    let (form, body) = framing::open(bytes, REMOTE_CALL_BYTES_MAX).unwrap();
+    assert_eq!(form, CallMessageType::Submit(E::KIND));
     call::read_submit::<E>(body).unwrap()
 }
 
 fn recorded(bytes: &[u8]) -> RecordCall {
-    let (form, body) = form::open(bytes, REMOTE_CALL_BYTES_MAX).unwrap();
-    assert_eq!(form, Form::Record);
+    let (form, body) = framing::open(bytes, REMOTE_CALL_BYTES_MAX).unwrap();
+    assert_eq!(form, CallMessageType::Record);
     call::read_record(body).unwrap()
 }
 
@@ -144,7 +146,7 @@ where
 }
 
 fn answer<T: serde::Serialize>(result: Result<T, SubmitError>) -> Vec<u8> {
-    answer::write(result, Oversize::Harmless)
+    response::write(result, Oversize::Harmless)
 }
 
 fn replies_come_back<E: HostedEntity>(seed: &Seed, replies: Vec<E::Reply>)
@@ -153,7 +155,7 @@ where
 {
     for reply in replies {
         let done = Outcome::Done { reply: reply.clone(), sequence: seed.number };
-        match decode_answer::<E>(&answer(Ok(done))).unwrap() {
+        match decode_submit_response::<E>(&answer(Ok(done))).unwrap() {
             Outcome::Done { reply: came, sequence } => {
                 assert_eq!((came, sequence), (reply, seed.number));
             }
@@ -161,7 +163,7 @@ where
         }
     }
     let repeated = Outcome::<E::Reply>::Repeated { at: seed.at(), reply: None, sequence: 0 };
-    let came = decode_answer::<E>(&answer(Ok(repeated))).unwrap();
+    let came = decode_submit_response::<E>(&answer(Ok(repeated))).unwrap();
     assert!(matches!(came, Outcome::Repeated { at, .. } if at == seed.at()));
 }
 
@@ -169,21 +171,21 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn every_command_comes_back_as_it_was(seed in Seed::any()) {
+    fn every_command_round_trips(seed in Seed::any()) {
         commands_come_back::<Patient>(&seed, patient::commands(&seed));
         commands_come_back::<Device>(&seed, device::commands(&seed));
         commands_come_back::<Facility>(&seed, facility::commands(&seed));
     }
 
     #[test]
-    fn every_reply_comes_back_as_it_was(seed in Seed::any()) {
+    fn every_reply_round_trips(seed in Seed::any()) {
         replies_come_back::<Patient>(&seed, patient::replies(&seed));
         replies_come_back::<Device>(&seed, device::replies(&seed));
         replies_come_back::<Facility>(&seed, facility::replies(&seed));
     }
 
     #[test]
-    fn records_come_back_as_they_were(seed in Seed::any()) {
+    fn records_round_trip(seed in Seed::any()) {
         for audit in drafts(&seed) {
             let audit = AuditDraft { client: seed.maybe([192, 0, 2, 7].into()), ..audit };
             let (rows, touched) = (rows(&seed), vec![seed.entity(EntityKind::Patient)]);
@@ -202,7 +204,7 @@ proptest! {
 fn errors() -> Vec<SubmitError> {
     let audit = AuditNote::new(AuditAction::Update, "test");
     let errors = vec![
-        Rejection::wrong(ErrorCode::PatientUnknown, "nobody", audit.clone()).into(),
+        Rejection::invalid(ErrorCode::PatientUnknown, "nobody", audit.clone()).into(),
         Rejection::denied(ErrorCode::PurposeRefused, "not for this", audit).into(),
         SubmitError::Overloaded { what: "store queue", retry_after_ms: 123 },
         SubmitError::CommandIdReused,
@@ -236,9 +238,9 @@ fn errors() -> Vec<SubmitError> {
 }
 
 #[test]
-fn errors_come_back_with_code_and_retry_hint() {
+fn errors_round_trip_with_code_and_retry_hint() {
     for error in errors() {
-        let came = decode_record_answer(&answer::<()>(Err(error.clone()))).unwrap_err();
+        let came = decode_record_response(&answer::<()>(Err(error.clone()))).unwrap_err();
         assert_eq!((came.code(), came.is_transient()), (error.code(), error.is_transient()));
         assert_eq!(came, error);
     }
@@ -274,14 +276,14 @@ struct Wrapped {
 }
 
 #[test]
-fn nothing_larger_than_the_limit_is_put_together_or_taken_lim_1() {
+fn oversized_messages_are_neither_built_nor_accepted_lim_1() {
     let body = vec![7_u8; 1_000];
-    assert_eq!(form::write(Form::Record, &body, 1_000), Err(Fault::TooLarge(1_000)));
-    let bytes = form::write(Form::Record, &body, 4_000).unwrap();
-    assert_eq!(form::open(&bytes, bytes.len() - 1), Err(Fault::TooLarge(bytes.len() - 1)));
-    assert!(form::open(&bytes, bytes.len()).is_ok());
-    let exact = form::write(Form::Record, &body, bytes.len());
+    assert_eq!(framing::write(CallMessageType::Record, &body, 1_000), Err(Fault::TooLarge(1_000)));
+    let bytes = framing::write(CallMessageType::Record, &body, 4_000).unwrap();
+    assert_eq!(framing::open(&bytes, bytes.len() - 1), Err(Fault::TooLarge(bytes.len() - 1)));
+    assert!(framing::open(&bytes, bytes.len()).is_ok());
+    let exact = framing::write(CallMessageType::Record, &body, bytes.len());
     assert_eq!(exact, Ok(bytes));
-    let error = Fault::TooLarge(5).refusal();
+    let error = Fault::TooLarge(5).into_submit_error();
     assert_eq!(error.code(), ErrorCode::EntityLimit);
 }

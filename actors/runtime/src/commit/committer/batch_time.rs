@@ -1,27 +1,27 @@
-//! How many units a batch may have so that the store is done with it soon. A store that pays by the
-//! row gets smaller batches. One that is slow whatever it is given keeps large ones: small ones
-//! would take as long, and do less.
+//! Adaptive batch sizing, which limits the time that the store spends on one batch. A store whose
+//! cost is mainly per row gets smaller batches. A store with a high fixed cost keeps large batches,
+//! because small ones would take as long and commit less.
 
-use crate::limits::{BATCH_MICROS_WANTED_MAX, BATCH_TIME_KNOWN_MICROS_MAX, BATCH_UNITS_MAX};
+use crate::limits::{BATCH_COST_AGE_MICROS_MAX, BATCH_MICROS_WANTED_MAX, BATCH_UNITS_MAX};
 
-/// Sizes are known by their power of two.
+/// The number of size classes. Batch sizes are grouped by power of two.
 const CLASSES: usize = BATCH_UNITS_MAX.ilog2() as usize + 1;
-/// No batch is held to fewer than 32 units.
+/// The smallest size class. The limit never falls below 32 units.
 const CLASS_MIN: usize = 5;
 
-/// What batches of one size took lately.
+/// The recent cost of batches in one size class.
 #[derive(Debug, Clone, Copy)]
-struct Seen {
+struct BatchCost {
     nanos_per_unit: u64,
     at_micros: u64,
 }
 
-/// The bound, and what it was learned from.
+/// The batch size limit and the measurements on which it is based.
 #[derive(Debug)]
 pub(super) struct BatchTime {
     class: usize,
-    seen: [Option<Seen>; CLASSES],
-    /// When the batch before ended.
+    seen: [Option<BatchCost>; CLASSES],
+    /// The time at which the previous batch completed.
     ended_micros: u64,
 }
 
@@ -36,15 +36,15 @@ impl BatchTime {
         1 << self.class
     }
 
-    /// Learns from a batch that became durable, by the monotonic clock.
-    pub(super) fn note(&mut self, units: usize, (began_micros, now_micros): (u64, u64)) {
-        // Behind another one it only waited.
+    /// Updates the limit from a batch that became durable. Times are from the monotonic clock.
+    pub(super) fn record_batch(&mut self, units: usize, began_micros: u64, now_micros: u64) {
+        // Exclude the time spent waiting for the previous batch.
         let before = std::mem::replace(&mut self.ended_micros, now_micros);
         let micros = now_micros.saturating_sub(began_micros.max(before));
         let class = (units.next_power_of_two().ilog2() as usize).min(CLASSES - 1);
         let nanos = micros.saturating_mul(1_000) / units.max(1) as u64;
         let nanos = self.cost(class, now_micros).map_or(nanos, |known| (known * 3 + nanos) / 4);
-        self.seen[class] = Some(Seen { nanos_per_unit: nanos, at_micros: now_micros });
+        self.seen[class] = Some(BatchCost { nanos_per_unit: nanos, at_micros: now_micros });
 
         let usual_micros = nanos.saturating_mul(units as u64) / 1_000;
         let is_cheaper = |one: u64, other: u64| one.saturating_mul(5) < other.saturating_mul(4);
@@ -63,7 +63,7 @@ impl BatchTime {
 
     fn cost(&self, class: usize, now_micros: u64) -> Option<u64> {
         let seen = (*self.seen.get(class)?)?;
-        let is_fresh = now_micros.saturating_sub(seen.at_micros) < BATCH_TIME_KNOWN_MICROS_MAX;
+        let is_fresh = now_micros.saturating_sub(seen.at_micros) < BATCH_COST_AGE_MICROS_MAX;
         is_fresh.then_some(seen.nanos_per_unit)
     }
 }
@@ -72,14 +72,14 @@ impl BatchTime {
 mod tests {
     use super::*;
 
-    /// The median batch of a store that always has work and takes so long for a batch and a unit,
-    /// and its units a second.
-    fn served(bound: &mut BatchTime, (batch_micros, unit_micros): (u64, u64)) -> (usize, u64) {
+    /// Simulates a saturated store with the given cost per batch and per unit. Returns the median
+    /// batch size and the units per second.
+    fn served(bound: &mut BatchTime, batch_micros: u64, unit_micros: u64) -> (usize, u64) {
         let (first, mut now, mut sizes) = (bound.ended_micros, bound.ended_micros, Vec::new());
         for _ in 0..2_000 {
             let (units, began) = (bound.units_max().min(500), now);
             now += batch_micros + unit_micros * units as u64;
-            bound.note(units, (began, now));
+            bound.record_batch(units, began, now);
             sizes.push(units);
         }
         sizes.sort_unstable();
@@ -88,24 +88,24 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_pays_by_the_row_gets_batches_that_end_soon() {
-        let (units, rate) = served(&mut BatchTime::default(), (2_000, 300));
+    fn a_high_per_row_cost_gives_small_batches() {
+        let (units, rate) = served(&mut BatchTime::default(), 2_000, 300);
         assert_eq!(units, 64, "21 ms, not 152");
         assert!(rate > 2_900, "{rate} of 3,289");
     }
 
     #[test]
     fn a_slow_disk_keeps_large_batches() {
-        let (units, rate) = served(&mut BatchTime::default(), (100_000, 10));
+        let (units, rate) = served(&mut BatchTime::default(), 100_000, 10);
         assert_eq!(units, 500);
         assert!(rate > 4_600, "{rate} of 4,761");
     }
 
     #[test]
-    fn the_bound_follows_a_store_that_changes() {
+    fn the_limit_adapts_when_store_costs_change() {
         let mut bound = BatchTime::default();
-        assert_eq!(served(&mut bound, (200, 5)).0, 500);
-        assert_eq!(served(&mut bound, (2_000, 1_000)).0, 32);
-        assert_eq!(served(&mut bound, (100_000, 10)).0, 500);
+        assert_eq!(served(&mut bound, 200, 5).0, 500);
+        assert_eq!(served(&mut bound, 2_000, 1_000).0, 32);
+        assert_eq!(served(&mut bound, 100_000, 10).0, 500);
     }
 }

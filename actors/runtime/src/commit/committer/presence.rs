@@ -1,7 +1,6 @@
-//! What a batch finds in the store before it is sent: rows that preconditions ask about, as the
-//! batches in flight leave them, the guards of groups with members elsewhere, and the owners of its
-//! shards. All is read at once: over a network, every read that waits for another is a round trip
-//! for which nothing is committed.
+//! The reads that precede a batch: precondition rows (including the effects of batches in flight),
+//! the guards of groups with remote members, and shard owners. The reads run concurrently, because
+//! with a remote store each sequential read adds a round trip during which nothing is committed.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,17 +14,18 @@ use crate::commit::ownership::{Fence, Ownership};
 use crate::commit::unit::{CommitFailure, Precondition, Work};
 use crate::limits::{BATCH_READS_AT_ONCE_MAX, OWNERS_READ_ALONG_MAX};
 
-/// Whether keys hold a value, by key.
+/// Whether each key has a value.
 pub(super) type Presence = BTreeMap<Bytes, bool>;
 
-/// What reads find, in their order.
-async fn together<T>(
+/// Runs reads concurrently and returns their results in order.
+async fn read_concurrently<T>(
     reads: Vec<impl Future<Output = Result<T, ReadError>>>,
 ) -> Result<Vec<T>, ReadError> {
     stream::iter(reads).buffered(BATCH_READS_AT_ONCE_MAX).try_collect().await
 }
 
-/// What the store says of the owner of each shard, given in order (OWN-1). Neighbours are one read.
+/// Checks the stored owner of each shard (OWN-1). `shards` must be sorted. Nearby shards are read
+/// with one range query.
 pub(super) async fn fences(
     snapshot: &dyn Snapshot,
     ownership: &Ownership,
@@ -39,10 +39,11 @@ pub(super) async fn fences(
         let rows = RangeQuery::forward(range, span).read(snapshot).await?;
         return Ok(shards.iter().map(|shard| ownership.check_among(&rows, *shard)).collect());
     }
-    together(shards.iter().map(|shard| ownership.check(snapshot, *shard)).collect()).await
+    read_concurrently(shards.iter().map(|shard| ownership.check(snapshot, *shard)).collect()).await
 }
 
-/// What batches in flight made of the asked keys, else what is stored.
+/// Returns the presence of each key, from the batches in flight if they write it, otherwise from
+/// the store.
 pub(super) async fn presence(
     snapshot: &dyn Snapshot,
     written: &VecDeque<Presence>,
@@ -56,12 +57,13 @@ pub(super) async fn presence(
             None => unknown.push(key),
         }
     }
-    let stored = together(unknown.iter().map(|key| snapshot.get(key)).collect()).await?;
+    let stored = read_concurrently(unknown.iter().map(|key| snapshot.get(key)).collect()).await?;
     present.extend(unknown.into_iter().zip(stored.iter().map(Option::is_some)));
     Ok(present)
 }
 
-/// All units of a work must be current and have their preconditions, or none takes effect.
+/// Validates a work item. Every unit must be current and meet its preconditions, or none takes
+/// effect.
 pub(super) fn check(present: &Presence, stale: &[Guard], work: &Work) -> Result<(), CommitFailure> {
     if let Some(guard) = work.guards.iter().find(|guard| stale.contains(guard)) {
         return Err(CommitFailure::NotServed(Some(guard.shard)));
@@ -72,7 +74,7 @@ pub(super) fn check(present: &Presence, stale: &[Guard], work: &Work) -> Result<
         {
             return Err(CommitFailure::Discarded);
         }
-        // One row that the store cannot take must not fail the others in its batch.
+        // One invalid row must not fail the rest of the batch.
         unit.mutations.iter().try_for_each(Mutation::validate).map_err(CommitFailure::Store)?;
         let holds = |precondition: &Precondition| {
             let is_there = present.get(precondition.key()).copied().unwrap_or(false);
@@ -88,18 +90,22 @@ pub(super) fn check(present: &Presence, stale: &[Guard], work: &Work) -> Result<
     Ok(())
 }
 
-/// Whether a precondition of the work is about a key that something not yet durable writes. Such a
-/// transaction may still fail: who was refused for its sake would take for done what never was.
-pub(super) fn is_open(in_flight: &VecDeque<Presence>, batch: &[Mutation], work: &Work) -> bool {
+/// Returns whether a precondition depends on a write that is not yet durable. That write may still
+/// fail, so a rejection based on it could make the caller assume an effect that never happened.
+pub(super) fn depends_on_pending_write(
+    in_flight: &VecDeque<Presence>,
+    batch: &[Mutation],
+    work: &Work,
+) -> bool {
     let mut asked = work.units.iter().flat_map(|unit| &unit.preconditions).map(Precondition::key);
     asked.any(|asked| {
         in_flight.iter().any(|keys| keys.contains_key(asked))
-            || batch.iter().filter_map(written).any(|(key, _)| key == asked)
+            || batch.iter().filter_map(key_presence_after).any(|(key, _)| key == asked)
     })
 }
 
-/// The key that a mutation writes, and whether it holds a value then.
-const fn written(mutation: &Mutation) -> Option<(&Bytes, bool)> {
+/// Returns the key that a mutation writes, and whether the key has a value afterwards.
+const fn key_presence_after(mutation: &Mutation) -> Option<(&Bytes, bool)> {
     match mutation {
         Mutation::Set { key, .. } => Some((key, true)),
         Mutation::Clear { key } => Some((key, false)),
@@ -110,10 +116,14 @@ const fn written(mutation: &Mutation) -> Option<(&Bytes, bool)> {
     }
 }
 
-/// Follows what the batch does to asked keys, and to timers and messages, which later batches may
-/// ask about while this one is in flight.
-pub(super) fn note_presence(present: &mut Presence, followed: &[KeyRange], mutations: &[Mutation]) {
-    for (key, is_set) in mutations.iter().filter_map(written) {
+/// Tracks the batch's writes to precondition keys, and to timers and outbox messages, which later
+/// batches may check while this one is in flight.
+pub(super) fn track_presence(
+    present: &mut Presence,
+    followed: &[KeyRange],
+    mutations: &[Mutation],
+) {
+    for (key, is_set) in mutations.iter().filter_map(key_presence_after) {
         if let Some(holds) = present.get_mut(key) {
             *holds = is_set;
         } else if followed.iter().any(|range| range.contains(key)) {
@@ -122,16 +132,19 @@ pub(super) fn note_presence(present: &mut Presence, followed: &[KeyRange], mutat
     }
 }
 
-/// The guards that do not hold: a member's shard has another owner, or its owner waits no longer.
+/// Returns the guards that are no longer valid, because a member's shard has a new owner or its
+/// owner has stopped waiting.
 pub(super) async fn stale(
     snapshot: &dyn Snapshot,
     guards: &[Guard],
 ) -> Result<Vec<Guard>, ReadError> {
-    let held = together(guards.iter().map(|guard| holds(snapshot, guard)).collect()).await?;
+    let held =
+        read_concurrently(guards.iter().map(|guard| is_guard_valid(snapshot, guard)).collect())
+            .await?;
     Ok(guards.iter().zip(held).filter(|(_, holds)| !holds).map(|(one, _)| one.clone()).collect())
 }
 
-async fn holds(snapshot: &dyn Snapshot, guard: &Guard) -> Result<bool, ReadError> {
+async fn is_guard_valid(snapshot: &dyn Snapshot, guard: &Guard) -> Result<bool, ReadError> {
     let [(owner_key, owner), (mark_key, mark)] = guard.rows();
     let stored = futures::try_join!(snapshot.get(&owner_key), snapshot.get(&mark_key))?;
     let is_marked = stored.1.as_ref() == Some(mark);

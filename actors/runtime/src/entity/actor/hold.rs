@@ -1,5 +1,5 @@
-//! The owner's side of a group that another node puts together: the entity decides, then waits for
-//! the verdict, but not for ever (LIVE-1).
+//! The owner's side of a group coordinated by another node. The entity decides its command and then
+//! waits a limited time for the verdict (LIVE-1).
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use schema_types::ids::EntityId;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-use super::{Resident, answer};
+use super::{Resident, send_outcome};
 use crate::commit::core::Core;
 use crate::commit::held_unit::HeldUnit;
 use crate::commit::marks::Guard;
@@ -17,7 +17,7 @@ use crate::entity::holds::Verdict;
 use crate::error::SubmitError;
 use crate::limits::{GROUP_CLOSING_MS_MAX, GROUP_HOLD_MS_MAX, GROUP_PAUSE_MS};
 
-/// A request to decide now and wait for the verdict on a group of another node.
+/// A request to decide a command and wait for the verdict on another node's group.
 pub(crate) struct HoldRequest<E: Entity> {
     /// The name of the hold.
     pub(crate) name: String,
@@ -26,45 +26,45 @@ pub(crate) struct HoldRequest<E: Entity> {
     pub(crate) held: oneshot::Sender<HeldMember<E::Reply>>,
 }
 
-/// One member of a group that another node puts together, decided and held.
+/// A decided and held member of a group coordinated by another node.
 pub(crate) struct HeldMember<R> {
     pub(crate) unit: HeldUnit,
     pub(crate) outcome: Outcome<R>,
-    /// Told what became of the group.
+    /// The channel that receives the group's verdict.
     pub(crate) verdict: oneshot::Sender<Verdict>,
 }
 
 impl<E: Entity> Resident<E> {
-    /// Decides, gives the unit away and holds still until it is known what became of the group, so
-    /// that nothing else is decided on a state that may be taken back.
+    /// Decides a command and passes the unit to the coordinator. Blocks until the group's verdict
+    /// is known, so that no other command is decided on state that may be rolled back.
     pub(super) async fn hold(&mut self, request: HoldRequest<E>) {
         let HoldRequest { name, pending, reply, held } = request;
         let PendingCommand { envelope, attachments, permits, .. } = *pending;
-        let guard = match self.settled_state().await {
+        let guard = match self.flush_and_get_guard().await {
             Ok(guard) => guard,
-            Err(error) => return answer(reply, Err(error)),
+            Err(error) => return send_outcome(reply, Err(error)),
         };
-        let before = self.decider.mark();
+        let before = self.decider.savepoint();
         let decided = match self.decider.decide(&self.node, envelope, attachments).await {
             Ok(decided) if decided.is_refused() => {
-                return self.answer_alone(decided, reply, permits).await;
+                return self.commit_rejection(decided, reply, permits).await;
             }
             Ok(decided) => decided,
-            Err(error) => return answer(reply, Err(error)),
+            Err(error) => return send_outcome(reply, Err(error)),
         };
         let (mut parts, outcome) = decided.into_parts();
         let outcome = match outcome {
             Ok(outcome) => outcome,
-            Err(error) => return answer(reply, Err(error)),
+            Err(error) => return send_outcome(reply, Err(error)),
         };
         parts.require_journal_end(&self.residency.entity, &before);
         let (unit, outbox) = parts.into_held(guard.clone());
         let (verdict, told) = oneshot::channel();
-        // Before anybody can commit it: an actor that fails from here on must not start again from
-        // a store that may still change.
+        // Set the flag before the unit can be committed. If the actor fails after this point, it
+        // must not restart while the stored state may still change.
         self.residency.set_held(true);
         if held.send(HeldMember { unit, outcome, verdict }).is_err() {
-            // Nobody waits for it any more, so nobody commits it.
+            // The requester has stopped waiting, so the unit will never be committed.
             self.decider.restore(before);
             return self.residency.set_held(false);
         }
@@ -80,7 +80,7 @@ impl<E: Entity> Resident<E> {
                 if !self.node.core.stop_waiting(guard.shard, Some(&guard.mark)).await {
                     return;
                 }
-                // What the store has now stays: the next message starts from there.
+                // The stored state is now final, so reload it for the next message.
                 self.residency.discard(self.decider.generation);
                 self.node.core.outbox.sweep();
             }
@@ -89,15 +89,17 @@ impl<E: Entity> Resident<E> {
         drop(permits);
     }
 
-    /// Makes sure that all that the entity decided before is durable, since another node commits
-    /// what comes next; gives what must then be so in the store.
-    async fn settled_state(&mut self) -> Result<Guard, SubmitError> {
+    /// Waits until the entity's earlier decisions are durable, because another node will commit the
+    /// next one. Returns the guard that this commit must satisfy.
+    async fn flush_and_get_guard(&mut self) -> Result<Guard, SubmitError> {
         self.residency.units_settled().await;
         self.refresh().await?;
-        // Nothing is awaited in between: the state is the one of this owner and mark.
+        // There is no await between these steps, so the state belongs to this owner and fencing
+        // mark.
         let shard = self.node.core.shard_of(&self.residency.entity)?;
         if self.residency.is_abandoned() {
-            // The shard went, and may be back: then another actor has the entity.
+            // The shard was released. If it has been reclaimed, a different actor now runs the
+            // entity.
             return Err(SubmitError::NotServed { shard: Some(shard.0) });
         }
         let guard = self.node.core.marks.guard(shard);
@@ -105,7 +107,7 @@ impl<E: Entity> Resident<E> {
     }
 }
 
-/// Waits for the verdict on a group; a shard that closes does not wait for long.
+/// Waits for a group's verdict. The wait is shortened if the shard is closing.
 async fn await_verdict(
     core: &Core,
     entity: &EntityId,
@@ -118,12 +120,12 @@ async fn await_verdict(
             Ok(Ok(verdict)) => verdict,
             Ok(Err(_)) | Err(_) => Verdict::Unknown,
         },
-        () = closing(core, entity) => Verdict::Unknown,
+        () = wait_for_shard_closing(core, entity) => Verdict::Unknown,
     }
 }
 
-/// Ends some time after the shard of an entity began to close.
-async fn closing(core: &Core, entity: &EntityId) {
+/// Completes a fixed delay after the entity's shard starts closing.
+async fn wait_for_shard_closing(core: &Core, entity: &EntityId) {
     while core.served.admit(entity.hash()).is_ok() {
         sleep(Duration::from_millis(GROUP_PAUSE_MS)).await;
     }

@@ -1,4 +1,4 @@
-//! Whether somebody may have what an entity decided, by that entity's own state.
+//! Access checks for an entity's decisions, based on the entity's own state.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,8 @@ use crate::error::SubmitError;
 use crate::rows::merge::MergeSearch;
 
 impl<E: Entity> Decider<E> {
-    /// The other records to read before a command is judged. What was read for an earlier command
-    /// is dropped.
+    /// Returns a search for the merged records that must be read before a command is authorised.
+    /// Discards the data read for an earlier command.
     pub(super) fn merge_to_read(&mut self, header: &Header) -> Option<MergeSearch<E>> {
         let entity = &self.residency.entity;
         E::attach_merged(entity, &mut self.state, Some(&BTreeMap::new()));
@@ -36,7 +36,7 @@ impl<E: Entity> Decider<E> {
         Ok(())
     }
 
-    /// Refuses what policies do not allow, by the state that is asked for.
+    /// Denies access that the policies do not allow, based on the state of the requested entity.
     pub(super) fn check_access(
         &self,
         node: &NodeContext,
@@ -46,7 +46,7 @@ impl<E: Entity> Decider<E> {
         self.check_access_to(node, header, note, Vec::new())
     }
 
-    /// The same for a command that changes parts with these labels.
+    /// Checks access for a command that changes data with the given security labels.
     pub(super) fn check_access_to(
         &self,
         node: &NodeContext,
@@ -62,7 +62,7 @@ impl<E: Entity> Decider<E> {
         })
     }
 
-    /// Refuses a change of what its patient decided about who may see a record.
+    /// Denies an unauthorised change to the patient's consents.
     pub(super) fn check_consent_change(
         &self,
         node: &NodeContext,
@@ -72,15 +72,17 @@ impl<E: Entity> Decider<E> {
         let request = AccessRequest::of(header);
         let entity = self.entity();
         let facts = Facts { labels: E::labels(&self.state), ..E::facts(entity, &self.state) };
-        node.access.check_consent_change(request, (entity, note), &facts)
+        node.access.check_consent_change(request, entity, note, &facts)
     }
 
-    /// Whether somebody may know of the entity: then a refusal need not hide it.
-    pub(super) fn may_look(&self, node: &NodeContext, header: &Header) -> bool {
+    /// Returns whether the caller may know that the entity exists, in which case a denial need not
+    /// hide it.
+    pub(super) fn may_know_entity_exists(&self, node: &NodeContext, header: &Header) -> bool {
         self.check_access(node, header, &AuditNote::new(AuditAction::Read, "search")).is_ok()
     }
 
-    /// Whether a user's command would change or delete something that is withheld from the user.
+    /// Returns whether a user's command would change or delete data that is withheld from that
+    /// user.
     pub(super) fn changes_withheld(
         &self,
         node: &NodeContext,
@@ -91,13 +93,13 @@ impl<E: Entity> Decider<E> {
         if E::is_question(command) || request.is_emergency() || E::labels(&self.state).is_empty() {
             return false;
         }
-        let Some(user) = node.access.user_behind(request, self.entity()) else { return false };
+        let Some(user) = node.access.user_authority(request, self.entity()) else { return false };
         let request = AccessRequest { authority: &user, ..request };
-        let parts = node.access.withheld_parts::<E>(request, (self.entity(), &self.state));
+        let parts = node.access.withheld_parts::<E>(request, self.entity(), &self.state);
         !parts.is_empty() && E::changes_parts(&self.state, command, &parts)
     }
 
-    /// The command as somebody may give it who does not see all labels.
+    /// Adjusts a command so that it preserves the labels that the caller cannot see.
     pub(super) fn with_labels_kept(
         &self,
         node: &NodeContext,
@@ -108,14 +110,15 @@ impl<E: Entity> Decider<E> {
             return command;
         }
         let request = AccessRequest::of(header);
-        let labels = node.access.withheld_labels::<E>(request, (self.entity(), &self.state));
+        let labels = node.access.withheld_labels::<E>(request, self.entity(), &self.state);
         E::with_labels_kept(&self.state, command, &labels)
     }
 
-    /// The state without what somebody may not see of it; `None`: all may be seen.
-    pub(super) fn withheld(&self, node: &NodeContext, header: &Header) -> Option<E::State> {
+    /// Returns the state without the parts that the caller may not see, or `None` if everything is
+    /// visible.
+    pub(super) fn redacted_state(&self, node: &NodeContext, header: &Header) -> Option<E::State> {
         let request = AccessRequest::of(header);
-        let labels = node.access.withheld_labels::<E>(request, (self.entity(), &self.state));
+        let labels = node.access.withheld_labels::<E>(request, self.entity(), &self.state);
         (!labels.is_empty()).then(|| E::without(&self.state, &labels))
     }
 
@@ -136,9 +139,9 @@ impl<E: Entity> Decider<E> {
         decision
     }
 
-    /// The audit log has the denial; who asked is told the same as of an entity that does not
-    /// exist, if it is only for what the entity is that they may not ask.
-    pub(super) fn denied(
+    /// Builds an audited denial. If the caller would be allowed access but for this entity's
+    /// attributes, the caller gets the same error as for an entity that does not exist.
+    pub(super) fn build_denial(
         &self,
         node: &NodeContext,
         header: &Header,
@@ -147,16 +150,16 @@ impl<E: Entity> Decider<E> {
         let request = AccessRequest::of(header);
         let what = (self.entity(), &denied.audit);
         let is_hidden = node.access.check(request, what, Facts::default).is_ok();
-        let mut decided = self.refused(header, denied.clone())?;
+        let mut decided = self.build_rejection(header, denied.clone())?;
         if is_hidden {
             let (code, reason) = E::UNKNOWN;
-            let unknown = Rejection::wrong(code, reason, denied.audit);
+            let unknown = Rejection::invalid(code, reason, denied.audit);
             decided.outcome = Err(unknown.into());
         }
         Ok(decided)
     }
 
-    /// The denial of a command that would change something withheld.
+    /// Builds the denial for a command that would change withheld data.
     pub(super) fn denied_by_label(
         &self,
         node: &NodeContext,
@@ -164,11 +167,15 @@ impl<E: Entity> Decider<E> {
         note: &AuditNote,
     ) -> Result<Decided<E::Reply>, SubmitError> {
         let reason = "no policy allows this";
-        self.denied(node, header, Rejection::denied(ErrorCode::AccessDenied, reason, note.clone()))
+        self.build_denial(
+            node,
+            header,
+            Rejection::denied(ErrorCode::AccessDenied, reason, note.clone()),
+        )
     }
 
-    /// A refusal with its record.
-    pub(super) fn refused(
+    /// Builds a rejection with its audit record.
+    pub(super) fn build_rejection(
         &self,
         header: &Header,
         rejection: Rejection,
@@ -178,7 +185,7 @@ impl<E: Entity> Decider<E> {
         } else {
             AuditOutcome::Rejected(rejection.code)
         };
-        let audit = self.audit(header, rejection.audit.clone(), outcome, (self.sequence, 0))?;
+        let audit = self.audit(header, rejection.audit.clone(), outcome, self.sequence, 0)?;
         Ok(Decided { parts: UnitParts::audit_only(audit), outcome: Err(rejection.into()) })
     }
 }

@@ -1,6 +1,7 @@
-//! Versions of resources that are not stored twice: an observation of a patient that did not arrive
-//! as FHIR is the event that recorded it, and its version is the event's place in the journal. The
-//! index row of the newest one holds the sequence of its journal row.
+//! Resource versions that are stored only in the journal, to avoid duplication. A patient
+//! observation that was not received as FHIR is represented by the event that recorded it, and its
+//! version is that event's journal sequence. The observation's index row contains the sequence of
+//! the journal row with its latest version.
 
 use std::collections::BTreeMap;
 
@@ -18,12 +19,12 @@ use crate::rows::{blob, entity_ref};
 
 const OBSERVATION: &str = "Observation";
 
-/// Whether versions of resources of this type may be in the entity's journal.
+/// Returns whether the entity's journal may contain versions of resources of this type.
 pub(super) fn may_have(owner: &EntityId, resource_type: &str) -> bool {
     owner.kind() == EntityKind::Patient && resource_type == OBSERVATION
 }
 
-/// One version of an observation; the newest when `version` is `None`.
+/// Returns one version of an observation, or the latest version if `version` is `None`.
 pub(super) async fn find(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
@@ -50,20 +51,20 @@ pub(super) async fn find(
         }
     };
     let Some(row) = row else { return Ok(None) };
-    let recorded = recorded(snapshot, &row).await?;
+    let recorded = versions_in_row(snapshot, &row).await?;
     let is_it = |found: &StoredResource| {
         found.meta.key.id == id && version.is_none_or(|version| found.meta.version == version)
     };
     Ok(recorded.into_iter().rfind(is_it))
 }
 
-/// Every version of an observation that is in the journal, in order.
+/// Returns all versions of an observation in the journal, in order.
 pub(super) async fn versions(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
     id: &str,
 ) -> Result<Vec<StoredResource>, SubmitError> {
-    // Without a row no event ever told of it.
+    // Without an index row, no event has ever recorded this observation.
     if snapshot.get(&resource_index_key(owner, OBSERVATION, id)).await?.is_none() {
         return Ok(Vec::new());
     }
@@ -73,7 +74,7 @@ pub(super) async fn versions(
     while let Some(current) = query {
         let page = snapshot.range(current.clone()).await?;
         for (_, row) in &page.items {
-            let recorded = recorded(snapshot, row).await?;
+            let recorded = versions_in_row(snapshot, row).await?;
             versions.extend(recorded.into_iter().filter(|found| found.meta.key.id == id));
         }
         query = current.after(&page);
@@ -81,7 +82,7 @@ pub(super) async fn versions(
     Ok(versions)
 }
 
-/// The version of an observation in the journal row that begins with an event.
+/// Returns the version of an observation in the journal row that starts at `sequence`.
 pub(super) async fn at(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
@@ -90,11 +91,11 @@ pub(super) async fn at(
 ) -> Result<Option<StoredResource>, SubmitError> {
     let row = snapshot.get(&keys::journal(entity_ref(owner), sequence)).await?;
     let Some(row) = row else { return Ok(None) };
-    let recorded = recorded(snapshot, &row).await?;
+    let recorded = versions_in_row(snapshot, &row).await?;
     Ok(recorded.into_iter().rfind(|found| found.meta.key.id == id))
 }
 
-/// Joins the newest version of every observation in the journal with those that are stored, in id
+/// Merges the latest version of each observation in the journal with the stored resources, in id
 /// order.
 pub(super) async fn join(
     snapshot: &dyn Snapshot,
@@ -102,20 +103,20 @@ pub(super) async fn join(
     stored: Vec<StoredResource>,
 ) -> Result<Vec<StoredResource>, SubmitError> {
     let held = stored.into_iter().map(|found| (found.meta.key.id.clone(), found)).collect();
-    let newest = joined(snapshot, owner, held, Timestamp::MAX).await?;
+    let newest = merge_journal_versions(snapshot, owner, held, Timestamp::MAX).await?;
     Ok(newest.into_values().collect())
 }
 
-/// The newest version of every observation in the journal at a time, by id.
+/// Returns the latest version of each observation in the journal as of a time, keyed by id.
 pub(super) async fn newest(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
     at: Timestamp,
 ) -> Result<BTreeMap<String, StoredResource>, SubmitError> {
-    joined(snapshot, owner, BTreeMap::new(), at).await
+    merge_journal_versions(snapshot, owner, BTreeMap::new(), at).await
 }
 
-async fn joined(
+async fn merge_journal_versions(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
     mut newest: BTreeMap<String, StoredResource>,
@@ -126,7 +127,7 @@ async fn joined(
     while let Some(current) = query {
         let page = snapshot.range(current.clone()).await?;
         for (_, row) in &page.items {
-            for found in recorded(snapshot, row).await? {
+            for found in versions_in_row(snapshot, row).await? {
                 let held = newest.get(&found.meta.key.id);
                 let is_newer = held.is_none_or(|held| held.meta.version < found.meta.version);
                 if is_newer && found.meta.updated_at <= at {
@@ -139,8 +140,11 @@ async fn joined(
     Ok(newest)
 }
 
-/// The versions of resources that the events of one journal row are.
-async fn recorded(snapshot: &dyn Snapshot, row: &[u8]) -> Result<Vec<StoredResource>, SubmitError> {
+/// Returns the resource versions represented by the events of one journal row.
+async fn versions_in_row(
+    snapshot: &dyn Snapshot,
+    row: &[u8],
+) -> Result<Vec<StoredResource>, SubmitError> {
     let damaged = |error: schema_wire::WireError| SubmitError::Damaged { place: error.to_string() };
     let content = blob::unpack(snapshot, row).await?;
     let record = schema_wire::journal::decode_record(&content).map_err(damaged)?;

@@ -1,4 +1,4 @@
-//! All versions of one resource, and the version that a row by time names.
+//! Reads the version history of a resource, and the version that a time index row refers to.
 
 use actors_store::{KeyRange, RangeQuery, Snapshot, keys};
 use schema_types::ids::EntityId;
@@ -8,13 +8,13 @@ use super::{decode, in_journal};
 use crate::error::SubmitError;
 use crate::limits::PAGE_ITEMS_MAX;
 use crate::rows::entity_ref;
-use crate::rows::found::StoredAs;
+use crate::rows::resource_index::StoredAs;
 
-/// Versions of a resource, the newest first, deletions included: those below `below`, at most
-/// `limit`.
+/// Returns up to `limit` versions of a resource below version `below`, latest first, including
+/// deletions.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a row does not decode.
+/// Returns [`SubmitError::Damaged`] if a row cannot be decoded.
 pub async fn versions(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
@@ -44,14 +44,15 @@ pub async fn versions(
     Ok(found)
 }
 
-/// The version that a row by time names; `None` when it is gone.
+/// Returns the version that a time index row refers to, or `None` if it no longer exists.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a row does not decode.
+/// Returns [`SubmitError::Damaged`] if a row cannot be decoded.
 pub async fn version_stored_as(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
-    (resource_type, id): (&str, &str),
+    resource_type: &str,
+    id: &str,
     stored: StoredAs,
 ) -> Result<Option<StoredResource>, SubmitError> {
     match stored {

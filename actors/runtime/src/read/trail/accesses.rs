@@ -1,36 +1,36 @@
-//! The audit records of one entity: those that have an index row for it, and for a patient also
-//! those of her bucket that list her.
+//! Reads the audit records of one entity. These are the records indexed under the entity and, for a
+//! patient, also the records that list the patient but are indexed under the patient's hash bucket.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use actors_store::keys::Family;
-use actors_store::{KeyRange, Snapshot, keys};
+use actors_store::keys::{self, Family};
+use actors_store::{KeyRange, Snapshot};
 use schema_types::ids::{EntityId, EntityKind};
 
-use super::{TrailEntry, damaged, place_of_entity, places_of_entity, record_at};
+use super::{TrailEntry, corruption_error, entity_index_range, parse_entity_index_key, record_at};
 use crate::error::SubmitError;
-use crate::rows::disclosed::bucket_of;
+use crate::rows::disclosures::bucket_of;
 use crate::rows::entity_ref;
 use crate::rows::pages::Pages;
 
 /// A shard and an index in its log.
-type Place = (u16, u64);
+type LogPosition = (u16, u64);
 
-/// The places in a range of index rows.
-struct Places {
+/// A cursor over the log positions in a range of index rows.
+struct LogPositions {
     pages: Option<Pages>,
-    ready: VecDeque<Place>,
+    ready: VecDeque<LogPosition>,
 }
 
-impl Places {
-    async fn peek(&mut self, snapshot: &dyn Snapshot) -> Result<Option<Place>, SubmitError> {
+impl LogPositions {
+    async fn peek(&mut self, snapshot: &dyn Snapshot) -> Result<Option<LogPosition>, SubmitError> {
         while self.ready.is_empty()
             && let Some(pages) = &mut self.pages
             && let Some(items) = pages.next(snapshot).await?
         {
             for (key, _) in items {
-                self.ready.push_back(place_of_entity(&key)?);
+                self.ready.push_back(parse_entity_index_key(&key)?);
             }
         }
         Ok(self.ready.front().copied())
@@ -40,47 +40,49 @@ impl Places {
 /// A cursor over the audit records of one entity, in the order of shard and index.
 pub struct EntityRecords {
     entity: EntityId,
-    own: Places,
-    bucket: Places,
+    own: LogPositions,
+    bucket: LogPositions,
     is_backward: bool,
 }
 
 impl EntityRecords {
     fn new(entity: &EntityId, is_backward: bool, pages: impl Fn(&EntityId) -> Pages) -> Self {
-        let places = |pages| Places { pages, ready: VecDeque::new() };
+        let places = |pages| LogPositions { pages, ready: VecDeque::new() };
         let bucket = (entity.kind() == EntityKind::Patient).then(|| pages(&bucket_of(entity)));
         let own = places(Some(pages(entity)));
         Self { entity: entity.clone(), own, bucket: places(bucket), is_backward }
     }
 
-    /// All records, oldest first in the log of each shard.
+    /// Creates a cursor over all records, oldest first within each shard's log.
     #[must_use]
     pub fn all(entity: &EntityId) -> Self {
         Self::new(entity, false, |of| Pages::new(index_rows(of)))
     }
 
-    /// The records of one shard at some indices, oldest first.
+    /// Creates a cursor over a range of one shard's log, oldest first.
     #[must_use]
     pub fn of_shard(entity: &EntityId, shard: u16, indices: Range<u64>) -> Self {
-        Self::new(entity, false, |of| Pages::new(places_of_entity(of, shard, indices.clone())))
+        Self::new(entity, false, |of| Pages::new(entity_index_range(of, shard, indices.clone())))
     }
 
-    /// The records of one shard at some indices, newest first, read `page` index rows at a time.
+    /// Creates a cursor over a range of one shard's log, latest first, that reads `page` index rows
+    /// at a time.
     #[must_use]
     pub fn of_shard_backward(
         entity: &EntityId,
-        (shard, indices): (u16, Range<u64>),
+        shard: u16,
+        indices: Range<u64>,
         page: usize,
     ) -> Self {
         let pages =
-            |of: &EntityId| Pages::backward(places_of_entity(of, shard, indices.clone()), page);
+            |of: &EntityId| Pages::backward(entity_index_range(of, shard, indices.clone()), page);
         Self::new(entity, true, pages)
     }
 
-    /// The next record; `None` at the end.
+    /// Returns the next record, or `None` at the end.
     ///
     /// # Errors
-    /// [`SubmitError::Damaged`] when a record that the index names is missing or does not decode.
+    /// Returns [`SubmitError::Damaged`] if an indexed record is missing or cannot be decoded.
     pub async fn next(
         &mut self,
         snapshot: &dyn Snapshot,
@@ -97,7 +99,7 @@ impl EntityRecords {
                 self.bucket.ready.pop_front();
             }
             let entry = record_at(snapshot, shard, index).await?;
-            let entry = entry.ok_or_else(|| damaged("missing audit record"))?;
+            let entry = entry.ok_or_else(|| corruption_error("missing audit record"))?;
             if own == place || entry.lists(&self.entity)? {
                 return Ok(Some(entry));
             }
@@ -113,7 +115,8 @@ impl EntityRecords {
         while entries.len() < limit
             && let Some(entry) = self.next(snapshot).await?
         {
-            // Up to `limit` records are held, and a set can be a hundred times their size.
+            // Drop the patient set, because up to `limit` records stay in memory and a set can be a
+            // hundred times the size of its record.
             entries.push(TrailEntry { patients: None, ..entry });
         }
         Ok(entries)
@@ -124,11 +127,11 @@ fn index_rows(entity: &EntityId) -> KeyRange {
     keys::entity_range(Family::AuditByEntity, entity_ref(entity))
 }
 
-/// The audit records of one entity, oldest first in the log of each shard, at most `limit`. Their
-/// sets of patients are omitted.
+/// Returns up to `limit` audit records of one entity, oldest first within each shard's log. Their
+/// patient sets are omitted.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a record that the index names is missing or does not decode.
+/// Returns [`SubmitError::Damaged`] if an indexed record is missing or cannot be decoded.
 pub async fn of_entity(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -137,11 +140,11 @@ pub async fn of_entity(
     EntityRecords::all(entity).take(snapshot, limit).await
 }
 
-/// The last audit records of an entity before a place, or the last of all, oldest first: at most
-/// `limit`, at the price of these. Their sets of patients are omitted.
+/// Returns the last `limit` audit records of an entity, optionally before a log position, oldest
+/// first. The cost is proportional to the records returned. Their patient sets are omitted.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when a record that the index names is missing or does not decode.
+/// Returns [`SubmitError::Damaged`] if an indexed record is missing or cannot be decoded.
 pub async fn last_of_entity(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -160,10 +163,10 @@ pub async fn last_of_entity(
     Ok(entries)
 }
 
-/// How many audit records an entity has; `max` for more.
+/// Returns the number of an entity's audit records, capped at `max`.
 ///
 /// # Errors
-/// [`SubmitError`] when the store cannot be read.
+/// Returns [`SubmitError`] if the store cannot be read.
 pub async fn count_of_entity(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
@@ -171,7 +174,7 @@ pub async fn count_of_entity(
 ) -> Result<usize, SubmitError> {
     let mut records = EntityRecords::all(entity);
     let mut count = 0;
-    // Its own index rows can be counted without reading the records.
+    // The entity's own index rows can be counted without reading the records.
     if let Some(mut pages) = records.own.pages.take() {
         while count < max
             && let Some(items) = pages.next(snapshot).await?
@@ -185,12 +188,12 @@ pub async fn count_of_entity(
     Ok(count.min(max))
 }
 
-/// Calls `take` with the key of each patient of a tenant and the place of each record that has an
-/// index row for her. Records of earlier releases list no patients, so this is the only way to find
-/// theirs. Stops after `rows_max` rows and returns whether it reached the end.
+/// Calls `take` with the patient key and log position of each patient index row of a tenant.
+/// Records from earlier releases have no patient set, so this is the only way to find their
+/// patients. Stops after `rows_max` rows and returns whether it reached the end.
 ///
 /// # Errors
-/// [`SubmitError::Damaged`] when an index row does not decode.
+/// Returns [`SubmitError::Damaged`] if an index row cannot be decoded.
 pub async fn visit_index(
     snapshot: &dyn Snapshot,
     (tenant, rows_max): (&str, usize),
@@ -203,8 +206,8 @@ pub async fn visit_index(
         }
         rows += items.len();
         for (key, _) in items {
-            let (entity, shard, index) =
-                keys::parse_audit_by_entity(&key).map_err(|_| damaged("audit index key"))?;
+            let (entity, shard, index) = keys::parse_audit_by_entity(&key)
+                .map_err(|_| corruption_error("audit index key"))?;
             if entity.kind == EntityKind::Patient.number() && entity.tenant == tenant {
                 take(&entity.key, (shard, index));
             }

@@ -1,5 +1,6 @@
-//! Rows for entities from before there were live rows: made in the background from snapshot and
-//! journal, without waking anybody. A meta key says that every entity has its row.
+//! Backfills live rows for entities that predate them. The rows are built in the background from
+//! snapshots and journals, without activating entities. A metadata key marks the backfill as
+//! complete.
 
 use actors_core::Entity;
 use actors_device::Device;
@@ -17,34 +18,37 @@ use crate::rows::Host;
 use crate::rows::entity_ref;
 use crate::rows::load;
 
-/// Entities looked at with one snapshot: far fewer than fit its five seconds.
+/// The number of entities scanned with one snapshot. It is far fewer than would fit in the
+/// snapshot's five-second lifetime.
 const BATCH_ENTITIES: usize = 64;
-/// How often an entity that changes all the time is tried; its own commit writes the row.
+/// The maximum number of attempts for an entity that keeps changing. The entity's own commit writes
+/// the row in that case.
 const ATTEMPTS_MAX: usize = 5;
 
 fn done_key() -> Bytes {
     keys::meta(&format!("{}-complete", *INDEX_NAME))
 }
 
-/// Says of a new store that no row is missing.
+/// Returns the mutation that marks the live rows of a new store as complete.
 pub(crate) fn complete_mark() -> Mutation {
     Mutation::set(done_key(), Bytes::new())
 }
 
-/// Whether every entity with a journal has its live row, if it is to have one.
+/// Returns whether every entity that has a journal and needs a live row has one.
 ///
 /// # Errors
-/// [`ReadError`].
+/// Returns [`ReadError`] if the store cannot be read.
 pub async fn is_complete(snapshot: &dyn Snapshot) -> Result<bool, ReadError> {
     Ok(snapshot.get(&done_key()).await?.is_some())
 }
 
-/// Makes the rows that are missing and notes that all are there. Returns how many it made. Safe to
-/// run beside commands, more than once, and to be dropped: it begins again with what is missing.
+/// Backfills missing rows and marks the backfill as complete. Returns the number of rows written.
+/// Safe to run concurrently with commands, to repeat and to cancel; the next run writes the rows
+/// that are still missing.
 ///
 /// # Errors
-/// [`SubmitError`] when the store refuses or an entity does not load; queries go on saying that
-/// they are not complete.
+/// Returns [`SubmitError`] if the store fails or an entity cannot be loaded. Queries then continue
+/// to report incomplete results.
 pub async fn fill(node: &dyn Host) -> Result<u64, SubmitError> {
     if is_complete(&*node.store().begin().await?).await? {
         return Ok(0);
@@ -70,7 +74,8 @@ pub async fn fill(node: &dyn Host) -> Result<u64, SubmitError> {
     Err(SubmitError::ShuttingDown)
 }
 
-/// The entities of the first journals in a range that have no row, and the range behind them.
+/// Returns the entities without a live row among the first journals in a range, and the remaining
+/// range.
 async fn next_entities(
     snapshot: &dyn Snapshot,
     mut rest: KeyRange,
@@ -91,7 +96,8 @@ async fn next_entities(
     Ok((missing, Some(rest)))
 }
 
-/// Makes one row unless the entity has changed meanwhile: then its own commit has written it.
+/// Writes one entity's row, unless the entity has changed in the meantime and its own commit has
+/// written it.
 async fn fill_one(node: &dyn Host, entity: &EntityId) -> Result<bool, SubmitError> {
     for _ in 0..ATTEMPTS_MAX {
         let snapshot = node.store().begin().await?;
@@ -113,10 +119,10 @@ async fn fill_one(node: &dyn Host, entity: &EntityId) -> Result<bool, SubmitErro
     Ok(false)
 }
 
-/// Makes the row of a patient again if the stored one differs from what this release writes.
+/// Rewrites a patient's row if the stored row differs from what this release would write.
 ///
 /// # Errors
-/// [`SubmitError`] when the store refuses or the patient does not load.
+/// Returns [`SubmitError`] if the store fails or the patient cannot be loaded.
 pub(crate) async fn renew(store: &dyn Store, patient: &EntityId) -> Result<(), SubmitError> {
     let snapshot = store.begin().await?;
     let (Some(row), sequence) = row::<Patient>(&*snapshot, patient).await? else { return Ok(()) };
@@ -135,8 +141,9 @@ async fn row<E: Entity>(
     Ok((E::live_row(entity, &loaded.state), loaded.sequence))
 }
 
-/// Takes effect only while the journal ends where the row was made from (OWN-1: a commit of any
-/// owner is in the journal too).
+/// Builds a commit that succeeds only if the journal has not grown since the row was built. This
+/// detects changes made by any node that owns the shard, because all of them write to the journal
+/// (OWN-1).
 fn request(entity: &EntityId, row: Vec<u8>, made_at: (u64, &dyn Snapshot)) -> CommitRequest {
     let (sequence, snapshot) = made_at;
     CommitRequest {

@@ -1,41 +1,44 @@
-//! Counts as a level, a trend and parts of the year: quasi-Poisson regression with logarithmic
-//! link, by iteratively reweighted least squares, fitted twice so that past outbreaks weigh less.
+//! Quasi-Poisson regression with a log link, which models counts as a level, a trend and seasonal
+//! periods. It uses iteratively reweighted least squares and fits twice to down-weight past
+//! outbreaks.
 
-// Rows and columns of small matrices are clearer by number.
-#![expect(clippy::needless_range_loop, reason = "columns of a matrix are named by their number")]
+// Index loops are clearer than iterators for small matrices.
+#![expect(clippy::needless_range_loop, reason = "matrix columns are addressed by index")]
 
-/// Level, trend, and nine parts of the year.
+/// One column each for the level, the trend and nine seasonal periods.
 const COLUMNS_MAX: usize = 11;
 
-/// Rounds of the fit, and the change of deviance at which it ends, as in R's `glm`.
-const ROUNDS_MAX: usize = 25;
+/// The iteration limit and the relative change in deviance that indicates convergence, as in R's
+/// `glm`.
+const ITERATIONS_MAX: usize = 25;
 const CHANGE_MIN: f64 = 1e-8;
 
 type Matrix = [[f64; COLUMNS_MAX]; COLUMNS_MAX];
 type Vector = [f64; COLUMNS_MAX];
 
-/// A week of the past.
+/// One baseline week.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Row {
     pub(super) count: f64,
-    /// 0 is the week in question.
+    /// Time relative to the week being evaluated.
     pub(super) time: f64,
-    /// 0 is the part of the year in question.
+    /// The seasonal period. Period 0 is the season of the week being evaluated.
     pub(super) part: usize,
 }
 
-/// What the past lets expect of the week in question.
+/// The fitted model's prediction for the week being evaluated.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fit {
     /// Logarithm of the expected count.
     pub(super) level: f64,
-    /// Variance of that for a dispersion of 1.
+    /// Variance of `level` for a dispersion of 1.
     pub(super) variance: f64,
-    /// Variance of counts in units of their mean; at least 1, as in a Poisson distribution.
+    /// The variance-to-mean ratio of the counts. It is at least 1, the value for a Poisson
+    /// distribution.
     pub(super) dispersion: f64,
     /// The trend divided by its standard error.
     pub(super) trend_t: f64,
-    /// Weeks less what was fitted.
+    /// Residual degrees of freedom: the number of weeks minus the number of parameters.
     pub(super) freedom: f64,
 }
 
@@ -45,10 +48,10 @@ impl Fit {
     }
 }
 
-/// Fits, weighs down weeks with a standardised residual above `outbreak_above`, and fits again.
-/// `None` if there is no stable fit.
+/// Fits the model, down-weights weeks whose standardised residual exceeds `outbreak_above`, and
+/// refits. Returns `None` if the fit does not converge.
 pub(super) fn fit(rows: &[Row], has_trend: bool, outbreak_above: f64) -> Option<Fit> {
-    let columns = Columns::of(rows, has_trend);
+    let columns = Columns::from_rows(rows, has_trend);
     let first = columns.solve(rows, &vec![1.0; rows.len()])?;
     let weights = first.weights(rows, &columns, outbreak_above);
     let second = columns.solve(rows, &weights)?;
@@ -64,17 +67,17 @@ pub(super) fn fit(rows: &[Row], has_trend: bool, outbreak_above: f64) -> Option<
     })
 }
 
-/// Which column of the matrix stands for what.
+/// The column layout of the design matrix.
 #[derive(Debug)]
 struct Columns {
     has_trend: bool,
-    /// The column of each part of the year; parts without weeks have none.
+    /// The column of each seasonal period. Period 0 and periods without data have no column.
     by_part: Vec<Option<usize>>,
     count: usize,
 }
 
 impl Columns {
-    fn of(rows: &[Row], has_trend: bool) -> Self {
+    fn from_rows(rows: &[Row], has_trend: bool) -> Self {
         let mut count = 1 + usize::from(has_trend);
         let last = rows.iter().map(|row| row.part).max().unwrap_or_default();
         let by_part = (0..=last).map(|part| {
@@ -108,7 +111,7 @@ impl Columns {
         let vectors: Vec<Vector> = rows.iter().map(|row| self.vector(row)).collect();
         let mut means: Vec<f64> = rows.iter().map(|row| row.count + 0.1).collect();
         let mut before = f64::INFINITY;
-        for _ in 0..ROUNDS_MAX {
+        for _ in 0..ITERATIONS_MAX {
             let mut square: Matrix = [[0.0; COLUMNS_MAX]; COLUMNS_MAX];
             let mut right: Vector = [0.0; COLUMNS_MAX];
             for (((row, vector), mean), weight) in
@@ -123,17 +126,17 @@ impl Columns {
                     }
                 }
             }
-            let inverse = inverted(square, self.count)?;
-            let factors = times(&inverse, &right, self.count);
+            let inverse = invert_matrix(square, self.count)?;
+            let factors = matrix_times_vector(&inverse, &right, self.count);
             for (mean, vector) in means.iter_mut().zip(&vectors) {
-                *mean = product(&factors, vector, self.count).exp().max(f64::MIN_POSITIVE);
+                *mean = dot_product(&factors, vector, self.count).exp().max(f64::MIN_POSITIVE);
             }
             let deviance = deviance(rows, &means, weights);
             if !deviance.is_finite() {
                 return None;
             }
             if (deviance - before).abs() / (deviance.abs() + 0.1) < CHANGE_MIN {
-                return Some(self.solution(rows, weights, means, (inverse, factors)));
+                return Some(self.solution(rows, weights, means, inverse, factors));
             }
             before = deviance;
         }
@@ -145,7 +148,8 @@ impl Columns {
         rows: &[Row],
         weights: &[f64],
         means: Vec<f64>,
-        (inverse, factors): (Matrix, Vector),
+        inverse: Matrix,
+        factors: Vector,
     ) -> Solution {
         let errors = rows.iter().zip(&means).zip(weights);
         let errors = errors.map(|((row, mean), weight)| weight * (row.count - mean).powi(2) / mean);
@@ -164,20 +168,21 @@ struct Solution {
 }
 
 impl Solution {
-    /// Weeks far above what was expected weigh with the inverse square of their residual
-    /// (Anscombe's, which is close to normal also for small counts).
+    /// Computes the weights for the second fit. Weeks far above the expected count are weighted by
+    /// the inverse square of their Anscombe residual, which is close to normal even for small
+    /// counts.
     fn weights(&self, rows: &[Row], columns: &Columns, outbreak_above: f64) -> Vec<f64> {
         let dispersion = self.dispersion.max(1.0);
         let weights = rows.iter().zip(&self.means).map(|(row, mean)| {
             let vector = columns.vector(row);
-            let own = times(&self.inverse, &vector, columns.count);
-            let influence = mean * product(&own, &vector, columns.count);
+            let own = matrix_times_vector(&self.inverse, &vector, columns.count);
+            let influence = mean * dot_product(&own, &vector, columns.count);
             let raw = 1.5 * (row.count.powf(2.0 / 3.0) * mean.powf(-1.0 / 6.0) - mean.sqrt());
             let residual = raw / (dispersion * (1.0 - influence).max(1e-9)).sqrt();
             if residual > outbreak_above { residual.powi(-2) } else { 1.0 }
         });
         let weights: Vec<f64> = weights.collect();
-        // Together they weigh as much as before.
+        // Normalise the weights so that their sum is unchanged.
         let sum: f64 = weights.iter().sum();
         weights.iter().map(|weight| weight * weights.len() as f64 / sum).collect()
     }
@@ -191,21 +196,21 @@ fn deviance(rows: &[Row], means: &[f64], weights: &[f64]) -> f64 {
     parts.sum()
 }
 
-fn product(a: &Vector, b: &Vector, count: usize) -> f64 {
+fn dot_product(a: &Vector, b: &Vector, count: usize) -> f64 {
     a.iter().zip(b).take(count).map(|(a, b)| a * b).sum()
 }
 
-fn times(matrix: &Matrix, vector: &Vector, count: usize) -> Vector {
+fn matrix_times_vector(matrix: &Matrix, vector: &Vector, count: usize) -> Vector {
     let mut result = [0.0; COLUMNS_MAX];
     for (line, result) in matrix.iter().zip(&mut result).take(count) {
-        *result = product(line, vector, count);
+        *result = dot_product(line, vector, count);
     }
     result
 }
 
-/// The inverse of a symmetric matrix without negative directions (Gauss and Jordan); `None` if a
-/// column says nothing that the others do not.
-fn inverted(mut square: Matrix, count: usize) -> Option<Matrix> {
+/// Inverts a symmetric positive semi-definite matrix by Gauss-Jordan elimination. Returns `None` if
+/// the matrix is singular.
+fn invert_matrix(mut square: Matrix, count: usize) -> Option<Matrix> {
     let mut inverse: Matrix = [[0.0; COLUMNS_MAX]; COLUMNS_MAX];
     for at in 0..count {
         inverse[at][at] = 1.0;

@@ -1,8 +1,8 @@
-//! How the first member forms the cluster: over a new store, or over one whose control plane was
+//! Cluster formation by the first member, on a new store or on a store whose control plane was
 //! lost.
 
 use actors_runtime::SubmitError;
-use consensus_control::command::{Formation, TakenOver};
+use consensus_control::command::{ExistingShardLayout, Formation};
 use consensus_control::{Command, NodeSpec};
 use consensus_raft::{MembershipError, ReadError};
 use schema_types::cluster::Epoch;
@@ -13,14 +13,17 @@ use super::super::identity::Identity;
 use super::{MemberShared, pause, propose_until_decided};
 use crate::error::ClusterError;
 
-/// How this node forms its cluster: over the shards that the store has, above every epoch in it.
+/// Builds the formation proposal from the store's existing shards, starting above every stored
+/// epoch.
 pub(super) async fn formation(
     shared: &MemberShared,
     config: &ClusterConfig,
-    (identity, spec): (&Identity, &NodeSpec),
+    identity: &Identity,
+    spec: &NodeSpec,
 ) -> Result<Formation, ClusterError> {
     let in_use = |reason: String| ClusterError::StoreInUse { reason };
-    // A node that starts again may not know yet how much of its log counts, and so of no cluster.
+    // Use the Raft log to determine whether the cluster is new. The state may show no cluster on a
+    // restarted node, which may not yet know how much of its log is committed.
     let status = shared.control.plane.status().await.map_err(|error| in_use(error.to_string()))?;
     let runtime = &shared.runtime;
     let count = runtime.shards();
@@ -31,7 +34,7 @@ pub(super) async fn formation(
         shards: count.0,
         epoch_floor: Epoch(0),
         timeouts,
-        taken_over: TakenOver::default(),
+        taken_over: ExistingShardLayout::default(),
     };
     let layout = match status.last_log_index {
         None => runtime.take_over().await,
@@ -39,12 +42,14 @@ pub(super) async fn formation(
     };
     match layout {
         Ok(layout) => {
-            let taken_over = TakenOver::of(&layout.ranges, count, layout.next_id);
+            let taken_over =
+                ExistingShardLayout::from_ranges(&layout.ranges, count, layout.next_id);
             Ok(Formation { epoch_floor: layout.epoch, taken_over, ..formation })
         }
-        // Without shards it is refused, unless the cluster is formed already.
+        // The layout cannot be read, but the cluster may already be formed, so continue with zero
+        // shards. If the cluster is not formed, that formation is rejected.
         Err(_) if status.last_log_index.is_some() => Ok(Formation { shards: 0, ..formation }),
-        Err(SubmitError::Damaged { place }) => Err(in_use(format!("it does not tell {place}"))),
+        Err(SubmitError::Damaged { place }) => Err(in_use(format!("cannot read {place} from it"))),
         Err(error) => Err(in_use(error.to_string())),
     }
 }
@@ -58,7 +63,8 @@ pub(super) async fn form(shared: &MemberShared, formation: Formation) -> Result<
             Err(_) => pause().await,
         }
     }
-    // What this node has applied may be old: one that starts again has applied nothing yet.
+    // Use a linearizable read: the local state may be stale, and a restarted node has applied
+    // nothing yet.
     loop {
         let is_formed = |machine: &ControlMachine| machine.state.cluster().is_some();
         match shared.control.plane.read_linearizable(is_formed).await {

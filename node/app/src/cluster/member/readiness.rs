@@ -1,6 +1,8 @@
-//! Whether a member says that it is ready: the plan has it up, and the store takes its lease. A
-//! node that is cut off hears of neither any more, so silence counts too. One that the leader will
-//! make a voter waits for that first: until then, three nodes do not outlive the first of them.
+//! Readiness of a cluster member. A node is ready when the control plane state shows it as up and
+//! the store accepts its lease renewals. A partitioned node would never learn that it is marked as
+//! down, so missing renewals alone make it not ready. A node that is due to become a voter is not
+//! ready until it is one, because until then a three-node cluster cannot survive the loss of its
+//! first node.
 
 use std::sync::atomic::Ordering;
 
@@ -9,11 +11,12 @@ use consensus_control::{Node, NodeState};
 use super::{MemberShared, pause};
 use crate::cluster::leader;
 
-/// How long a node that has started waits for its vote, milliseconds. It can work without one.
+/// The maximum time that a started node waits to become a voter, in milliseconds. It can work
+/// without being one.
 const VOTE_MS_MAX: u64 = 10_000;
 
-/// Keeps the node's word true, for ever.
-pub(super) async fn keep(shared: &MemberShared) {
+/// Keeps the node's readiness status up to date. Never returns.
+pub(super) async fn track_readiness(shared: &MemberShared) {
     let (mut renewals, mut renewed_ms) = (0, None);
     let (started_ms, mut is_settled) = (shared.control.monotonic_ms(), false);
     loop {
@@ -25,16 +28,17 @@ pub(super) async fn keep(shared: &MemberShared) {
         let (own, lease_ms) = shared.control.read(|state| {
             (state.nodes().get(&shared.node).map(Node::state), state.timeouts().lease_ms)
         });
-        // Twice the lease: by then others have its shards, if there are others.
+        // After two lease periods without a renewal, the other nodes, if there are any, have taken
+        // over this node's shards.
         let has_store =
             renewed_ms.is_some_and(|at_ms| now_ms - at_ms <= lease_ms.saturating_mul(2));
         if !is_settled && own == Some(NodeState::Up) {
             is_settled = now_ms - started_ms > VOTE_MS_MAX || !awaits_vote(shared).await;
         }
-        shared.status.set_waiting(match own {
-            Some(NodeState::Up) if !is_settled => Some("the node does not vote yet".to_owned()),
+        shared.status.set_not_ready(match own {
+            Some(NodeState::Up) if !is_settled => Some("the node is not a voter yet".to_owned()),
             Some(NodeState::Up) if has_store => None,
-            Some(NodeState::Up) => Some("the store has not taken the node's lease".to_owned()),
+            Some(NodeState::Up) => Some("the store has not accepted the node's lease".to_owned()),
             Some(NodeState::Draining) => Some("the node is being drained".to_owned()),
             Some(state) => Some(format!("the node is {} in its cluster", state.name())),
             None => Some("the node is not in its cluster yet".to_owned()),
@@ -43,7 +47,7 @@ pub(super) async fn keep(shared: &MemberShared) {
     }
 }
 
-/// Whether the leader strives for voters that include this node, and they do not vote yet.
+/// Returns whether this node is a desired voter but is not a voter yet.
 async fn awaits_vote(shared: &MemberShared) -> bool {
     let Ok(status) = shared.control.plane.status().await else { return true };
     let wanted = shared.control.read(|state| leader::voters(state, &status, shared.voters_max));

@@ -1,22 +1,22 @@
-//! The command line of `medulla-bench`, and the plan that it stands for.
+//! The command line of `medulla-bench`, and its conversion to a benchmark plan.
 
 use std::path::PathBuf;
 
 use clap::Parser;
 use node_app::{StoreConfig, UnknownStore};
-use node_bench::fhir::population::RESOURCES_OF_PATIENT;
+use node_bench::comparison::fhir::population::RESOURCES_OF_PATIENT;
 use node_bench::limits::{
     CONCURRENCY_MAX, CONNECTIONS_MAX, LAKE_ROWS_MAX, PATIENTS_MAX, RESOURCES_MAX, RESOURCES_MIN,
     SECONDS_MAX,
 };
 use node_bench::load::Pace;
 use node_bench::{BenchError, Durability, Plan};
-use node_env::Rng;
-use node_env::real::RealRng;
+use schema_env::Rng;
+use schema_env::real::RealRng;
 
 use crate::access::Access;
 
-/// Measure a node: what it does in a second, how long callers wait, what that costs
+/// Benchmark a node: throughput, latency and resource use
 #[derive(Debug, Clone, Parser)]
 #[command(name = "medulla-bench", version, bin_name = "medulla bench")]
 #[command(after_help = "Examples:\n  medulla bench observe --in-process --concurrency 1024\n  \
@@ -27,96 +27,98 @@ use crate::access::Access;
     medulla bench lake --rows 100000 --seconds 2 --patients 100\n  \
     medulla bench all --compare --quick")]
 pub(crate) struct Arguments {
-    /// What is measured
+    /// The workload to run
     #[arg(value_enum)]
     pub(crate) workload: Workload,
     /// Call the node in this process instead of over a socket
     #[arg(long)]
     in_process: bool,
-    /// A running node (rpc://host:port, mllp://host:port, http://host:port) instead of one of our
-    /// own; it gets generated patients. rpcs://host:port speaks TLS and shows the --token
+    /// Benchmark a running node (rpc://host:port, mllp://host:port, http://host:port) instead of
+    /// starting one; generated patients are written to it. rpcs://host:port uses TLS and sends the
+    /// --token
     #[arg(long, value_name = "URL")]
     to: Option<String>,
-    /// Where a node of our own has its data: `embedded`, `tcp://host:port`, `fdb` or
-    /// `fdb:/path/of/cluster.file`; in FoundationDB under a name of this run alone
+    /// Store of the node that the benchmark starts: `embedded`, `tcp://host:port`, `fdb` or
+    /// `fdb:/path/of/cluster.file`; in FoundationDB each run uses a unique name
     #[arg(long, value_name = "STORE", default_value = "embedded")]
     store: String,
-    /// Encrypt the store of a node of our own, as `serve` does
+    /// Encrypt the store of the node that the benchmark starts, as `serve` does
     #[arg(long)]
     encrypted: bool,
-    /// Known patients [default: 10000; memory 100000; query 1000000; console 500; fhir has one for
-    /// ten --resources]
+    /// Number of existing patients [default: 10000; memory 100000; query 1000000; console 500; fhir
+    /// has one per ten --resources]
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=PATIENTS_MAX))]
     patients: Option<u64>,
-    /// Sizes of the store of fhir, the smallest first: searches are measured at each, the rest at
-    /// the last [default: 10000,100000]
+    /// Store sizes for the fhir workload, smallest first; searches are measured at each size,
+    /// everything else at the last [default: 10000,100000]
     #[arg(long, value_name = "N,N", value_delimiter = ',', conflicts_with = "patients")]
     #[arg(value_parser = clap::value_parser!(u64).range(RESOURCES_MIN..=RESOURCES_MAX))]
     resources: Vec<u64>,
-    /// What the resources of fhir are made from: the same seed makes the same ones
+    /// Seed for the resources of the fhir workload; the same seed generates the same resources
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
-    /// Callers at once [default: 64]
+    /// Number of concurrent callers [default: 64]
     #[arg(long, value_name = "C", visible_alias = "callers")]
     concurrency: Option<usize>,
-    /// Connections that callers of the RPC API share [default: 8]
+    /// Number of connections shared by RPC callers [default: 8]
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=CONNECTIONS_MAX))]
     connections: Option<u16>,
-    /// Seconds that count
+    /// Duration of the measurement, in seconds
     #[arg(long, value_name = "S", default_value_t = 10)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=SECONDS_MAX))]
     seconds: u64,
-    /// Operations in one call (observeMany, readMany)
+    /// Operations per call (observeMany, readMany)
     #[arg(long, value_name = "B", default_value_t = 1)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=1_024))]
     batch: u16,
-    /// OBX segments in one message of mllp
+    /// OBX segments per message in the mllp workload
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
     results: u32,
-    /// Journal events that recovery reads, or that prepare makes
+    /// Number of journal events that recovery reads or prepare generates
     #[arg(long, value_name = "J")]
     pub(crate) events: Option<u64>,
-    /// Observations of a lake that is asked
+    /// Number of observations in the queried lake
     #[arg(long, value_name = "N", default_value_t = 20_000_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=LAKE_ROWS_MAX))]
     rows: u64,
-    /// Requests a second whatever the node does (open loop); latency counts from when a request
-    /// was due
+    /// Fixed request rate per second (open loop); latency is measured from each request's scheduled
+    /// time
     #[arg(long, value_name = "R")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     rate: Option<u64>,
-    /// Whether commits reach the disk; none is NOT durable and only shows what the disk costs
+    /// Whether commits are synced to disk; none is NOT durable and only shows the cost of syncing
     #[arg(long, value_enum, default_value_t = DurabilityArgument::Fsync)]
     durability: DurabilityArgument,
-    /// A commit for every command instead of one for all that wait
+    /// Commit each command separately instead of using group commit
     #[arg(long)]
     fsync_per_event: bool,
-    /// Run the reference implementations too; with FoundationDB as the store, that alone
+    /// Also run the reference implementations; with FoundationDB as the store, the only reference
+    /// is FoundationDB itself
     #[arg(long)]
     compare: bool,
-    /// Fail when `instructions` counts more than 3 % above or below this
+    /// Fail if the `instructions` count differs from this by more than 3 %
     #[arg(long, value_name = "N")]
     pub(crate) expect: Option<u64>,
-    /// Smaller and shorter, for `all`
+    /// Use smaller sizes and shorter runs for `all`
     #[arg(long)]
     pub(crate) quick: bool,
-    /// Data directory, kept afterwards; a temporary one otherwise
+    /// Data directory, retained after the run; a temporary directory is used by default
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// After prepare: keep the node running until this process is killed
     #[arg(long, hide = true)]
     pub(crate) hold: bool,
-    /// The `medulla` that is measured where nodes have processes of their own [default: the one
-    /// beside this program, or on the PATH]
+    /// The `medulla` program for workloads that run nodes as separate processes [default: the one
+    /// next to this program, or on the PATH]
     #[arg(long, value_name = "FILE", overrides_with = "medulla")]
     medulla: Option<PathBuf>,
-    /// One JSON object as the last line of standard output, for programs
+    /// Print the result as one JSON object on the last line of standard output
     #[arg(long)]
     pub(crate) json: bool,
-    /// What is logged to standard error, for example debug or node_ingest=debug
+    /// Filter for the log on standard error, for example debug or node_hl7=debug
     #[arg(long, value_name = "FILTER", default_value = "warn")]
     pub(crate) log: String,
     #[command(flatten)]
@@ -125,7 +127,7 @@ pub(crate) struct Arguments {
     _unused: Unused,
 }
 
-/// Options of every command of `medulla` that change nothing here.
+/// Global options of `medulla` that are accepted here but have no effect.
 #[derive(Debug, Clone, clap::Args)]
 struct Unused {
     #[arg(long, hide = true, alias = "colour", value_name = "WHEN")]
@@ -140,12 +142,12 @@ struct Unused {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Workload {
-    /// Durable observation, score, reply
+    /// Store an observation durably, score it and reply
     Observe,
-    /// ORU over MLLP, acknowledged after the commit
+    /// ORU messages over MLLP, acknowledged after the commit
     Mllp,
-    /// A FHIR server as applications use it: create, read, update, search and delete; searches as
-    /// the store grows; $export
+    /// Typical FHIR server use: create, read, update, search and delete; searches as the store
+    /// grows; $export
     Fhir,
     /// POST Observation
     FhirPost,
@@ -153,32 +155,32 @@ pub(crate) enum Workload {
     Read,
     /// Filter, group and top 100 over all patients
     Query,
-    /// From a kill to the first answer
+    /// Time from a kill to the first response
     Recovery,
-    /// What a sleeping and a woken patient cost
+    /// Memory per passivated and per active patient
     Memory,
-    /// A kill under load
+    /// Failover after a node is killed under load
     Failover,
-    /// A call through another node beside the same at the owner
+    /// A call forwarded through another node, compared with the same call at the owner
     Remote,
-    /// How long shards take to spread when nodes come and go
+    /// Time to rebalance shards when nodes join and leave
     Rebalance,
-    /// Three times the peak
+    /// Load at three times the peak rate
     Overload,
-    /// What TLS, tokens, policies and encryption cost together
+    /// Combined overhead of TLS, tokens, policies and encryption
     Security,
-    /// Pages of the console while vital signs come in
+    /// Console pages while vital signs are being ingested
     Console,
-    /// SQL over a lake of observations, beside DuckDB; what writing a lake costs a node
+    /// SQL over a lake of observations, compared with DuckDB; overhead of writing a lake
     Lake,
-    /// Instructions for one observation, counted by valgrind
+    /// Instructions per observation, counted by valgrind
     Instructions,
-    /// What `instructions` counts
+    /// The workload that `instructions` measures
     #[value(hide = true)]
     Counted,
-    /// Everything, each figure beside its goal
+    /// Run all workloads and compare each result with its goal
     All,
-    /// Makes the data that others measure on (needs --data)
+    /// Generate the data that other workloads use (needs --data)
     Prepare,
 }
 
@@ -188,12 +190,12 @@ enum DurabilityArgument {
     None,
 }
 
-/// Time before counting starts, milliseconds.
+/// The warm-up time before measurement starts, in milliseconds.
 const WARM_UP_MS: u64 = 1_000;
 
 impl Workload {
-    /// Patients when none are asked for.
-    const fn usual_patients(self) -> u64 {
+    /// Returns the default number of patients for this workload.
+    const fn default_patients(self) -> u64 {
         match self {
             Self::Query => 1_000_000,
             Self::Memory => 100_000,
@@ -218,7 +220,7 @@ impl Workload {
 }
 
 impl Arguments {
-    /// The program that serves nodes in processes of their own.
+    /// Returns the path of the program that runs nodes as separate processes.
     pub(crate) fn medulla(&self) -> PathBuf {
         let name = PathBuf::from("medulla");
         let beside = || Some(std::env::current_exe().ok()?.with_file_name(&name));
@@ -226,7 +228,8 @@ impl Arguments {
         found.unwrap_or(name)
     }
 
-    /// Sizes of the store of `fhir`; one for so many patients when only they are named.
+    /// Returns the store sizes for `fhir`. If `--patients` is given, a single size is derived from
+    /// it.
     fn resources(&self, usual: Vec<u64>) -> Vec<u64> {
         match self.patients {
             Some(patients) => vec![(patients * RESOURCES_OF_PATIENT).max(RESOURCES_MIN)],
@@ -235,20 +238,22 @@ impl Arguments {
         }
     }
 
-    /// What is to be measured.
+    /// Builds the benchmark plan from the arguments.
     pub(crate) fn plan(&self) -> Result<Plan, BenchError> {
         let usual = Plan::default();
         let concurrency = self.concurrency.unwrap_or(usual.concurrency);
         if !(1..=CONCURRENCY_MAX).contains(&concurrency) {
-            return Err(BenchError::Usage(format!("--concurrency: 1 to {CONCURRENCY_MAX}")));
+            return Err(BenchError::Usage(format!(
+                "--concurrency: must be 1 to {CONCURRENCY_MAX}"
+            )));
         }
         if self.to.is_some() && (self.in_process || self.data.is_some() || self.fsync_per_event) {
-            let message = "--to: the node is not ours to start, so --in-process, --data and \
-                           --fsync-per-event cannot be meant";
+            let message = "--to: cannot be combined with --in-process, --data or \
+                --fsync-per-event, because the node is already running";
             return Err(BenchError::Usage(message.to_owned()));
         }
         Ok(Plan {
-            patients: self.patients.unwrap_or(self.workload.usual_patients()),
+            patients: self.patients.unwrap_or(self.workload.default_patients()),
             concurrency,
             encrypted: self.encrypted,
             guarded: false,
@@ -277,7 +282,8 @@ impl Arguments {
     }
 }
 
-/// A bench never writes among the data of others.
+/// Parses `--store`. In FoundationDB each run gets a unique prefix, so that it never writes to
+/// other data.
 fn own_store(text: &str) -> Result<StoreConfig, BenchError> {
     let store = text.parse();
     Ok(match store.map_err(|error: UnknownStore| BenchError::Usage(error.to_string()))? {

@@ -1,6 +1,7 @@
-//! `medulla-bench`: measures a node, beside the program that hospitals run and not inside it.
-//! Parses the command line, measures, maps the end to an exit code as `medulla` does: 0 success,
-//! 1 an error, 2 bad usage. How something is measured is in the library of this crate.
+//! `medulla-bench`: benchmarks a node. It is a separate program from the one that hospitals run.
+//! Parses the command line, runs the benchmark and exits with the same codes as `medulla`: 0 for
+//! success, 1 for an error, 2 for bad usage. The benchmarks are implemented in this crate's
+//! library.
 
 mod access;
 mod arguments;
@@ -10,19 +11,22 @@ use std::process::ExitCode;
 
 use arguments::{Arguments, Workload};
 use clap::Parser;
+use node_bench::comparison::fhir;
+use node_bench::comparison::reference::foundationdb;
+use node_bench::comparison::steady::{self, Steady};
 use node_bench::goals::{self, Sizes};
-use node_bench::reference::foundationdb;
-use node_bench::steady::{self, Steady};
 use node_bench::{
-    BenchError, Durability, Plan, World, cluster, cold, console, failover, fhir, instructions,
-    lake, overload, prepare, queries, security,
+    BenchError, Durability, Plan, World, cluster, cold, console, failover, instructions, lake,
+    overload, prepare, queries, security,
 };
 use show::Screen;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::filter::filter_fn;
-use tracing_subscriber::{EnvFilter, Layer, layer::SubscriberExt, util::SubscriberInitExt};
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Layer};
 
-/// That of `medulla`, so that a node in this process does as much as one there.
+/// The same allocator as `medulla`, so that an in-process node performs the same.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -46,7 +50,9 @@ fn start(arguments: &Arguments, screen: Screen) -> Result<(), BenchError> {
     let plan = arguments.plan()?;
     let world = World::real(arguments.medulla(), std::env::current_exe().map_err(failed)?);
     if plan.durability == Durability::None {
-        show::note("--durability none: nothing is durable; a power cut loses what was answered");
+        show::note(
+            "--durability none: nothing is durable; a power failure loses acknowledged writes",
+        );
     }
     let mut runtime = match arguments.workload == Workload::Counted {
         true => tokio::runtime::Builder::new_current_thread(),
@@ -105,26 +111,30 @@ async fn measure(
             return show::report(report, screen).and(compared.unwrap_or(Ok(())));
         }
         Workload::Counted => {
-            return Box::pin(instructions::counted(world, arguments.events.unwrap_or(0))).await;
+            return Box::pin(instructions::run_counted_workload(
+                world,
+                arguments.events.unwrap_or(0),
+            ))
+            .await;
         }
         Workload::All => {
             let sizes = if arguments.quick { Sizes::QUICK } else { Sizes::FULL };
             let progress = |run: &str| show::note(format!("measuring {run}"));
             return show::all(goals::all(world, plan, sizes, progress).await, screen);
         }
-        Workload::Prepare => return make_data(arguments, world, plan, screen).await,
+        Workload::Prepare => return prepare_data(arguments, world, plan, screen).await,
     };
     show::report(report, screen)
 }
 
-async fn make_data(
+async fn prepare_data(
     arguments: &Arguments,
     world: &World,
     plan: &Plan,
     screen: Screen,
 ) -> Result<(), BenchError> {
     if plan.data.is_none() {
-        return Err(BenchError::Usage("prepare: --data says where".to_owned()));
+        return Err(BenchError::Usage("prepare: --data is required".to_owned()));
     }
     let plan = Plan { events: arguments.events.unwrap_or(0), ..plan.clone() };
     let (report, node) = Box::pin(prepare::run(world, &plan)).await?;

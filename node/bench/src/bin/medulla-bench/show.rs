@@ -1,25 +1,24 @@
-//! What people and programs see of a measurement: a table, or one JSON object as the last line of
-//! standard output.
+//! Prints benchmark results as a table, or as one JSON object on the last line of standard output.
 
 use std::io::Write;
 
-use node_bench::goals::{All, Better, Judged};
+use node_bench::goals::{All, Better, GoalResult};
 use node_bench::{BenchError, Report};
 
-/// Who reads standard output.
+/// The output mode.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Screen {
-    /// A program; people read standard error.
+    /// Whether standard output is JSON. Human-readable output then goes to standard error.
     pub(crate) is_json: bool,
 }
 
-/// A line that is about the work and not its result.
+/// Prints a progress or diagnostic line to standard error.
 pub(crate) fn note(line: impl AsRef<str>) {
-    // There is nobody else to tell.
+    // If standard error fails, there is nowhere to report it.
     let _unheard = writeln!(std::io::stderr(), "{}", line.as_ref());
 }
 
-/// The line that says why nothing was measured.
+/// Formats the error message of a failed benchmark.
 pub(crate) fn failure(error: &BenchError) -> String {
     match error {
         BenchError::Node(node) => {
@@ -38,7 +37,7 @@ fn output(line: &str) -> Result<(), BenchError> {
         .map_err(|error| BenchError::Unfinished(format!("standard output: {}", error.kind())))
 }
 
-/// Shows the figures of one run.
+/// Prints the results of one run.
 pub(crate) fn report(report: Report, screen: Screen) -> Result<(), BenchError> {
     let is_empty = report.number("operations").is_some_and(|operations| operations < 1.0);
     if screen.is_json {
@@ -49,12 +48,12 @@ pub(crate) fn report(report: Report, screen: Screen) -> Result<(), BenchError> {
         columns(&rows.collect::<Vec<_>>()).iter().try_for_each(|line| output(line))?;
     }
     match is_empty {
-        true => Err(BenchError::Unfinished("nothing was done".to_owned())),
+        true => Err(BenchError::Unfinished("no operation was completed".to_owned())),
         false => Ok(()),
     }
 }
 
-/// Shows every goal beside its figure.
+/// Prints every goal with its measured value.
 pub(crate) fn all(all: All, screen: Screen) -> Result<(), BenchError> {
     let head = ["run", "figure", "goal", "measured", "ratio", "met"].map(str::to_owned);
     let rows: Vec<_> = std::iter::once(head).chain(all.judged.iter().map(cells)).collect();
@@ -74,7 +73,7 @@ pub(crate) fn all(all: All, screen: Screen) -> Result<(), BenchError> {
     }
 }
 
-fn cells(judged: &Judged) -> [String; 6] {
+fn cells(judged: &GoalResult) -> [String; 6] {
     let number =
         |number: Option<f64>| number.map_or_else(|| "-".to_owned(), |one| format!("{one:.2}"));
     let sign = match judged.goal.better {
@@ -96,7 +95,7 @@ fn cells(judged: &Judged) -> [String; 6] {
     ]
 }
 
-/// Rows as lines, each column as wide as its widest cell.
+/// Formats rows as aligned lines, with each column as wide as its widest cell.
 fn columns<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
     let widths: [usize; N] = std::array::from_fn(|column| width(column).unwrap_or(0));

@@ -5,14 +5,14 @@ use maud::{Markup, html};
 use schema_api::correction::{CorrectedRecord, CorrectionResult};
 use serde_json::{Value, json};
 
-use super::{framed, person};
-use crate::address::{encoded, own_address};
+use super::{corrections_page, person};
+use crate::address::{safe_redirect_target, url_encode};
 use crate::api::ApiFailure;
 use crate::form::Form;
-use crate::frame::answered;
+use crate::frame::respond_with_page;
 use crate::limits::ROWS_MAX;
 use crate::parts::panel;
-use crate::session::{StepNotice, with_cookie};
+use crate::session::{ActionNotice, with_cookie};
 use crate::visit::Visit;
 
 /// `POST /console/do/correct`.
@@ -23,27 +23,32 @@ pub(crate) async fn submit(visit: Visit, form: &Form) -> Response {
             body["dry_run"] = Value::from(form.field("confirmed").is_empty());
             visit.api.post(&format!("/api/v1/corrections/{path}"), &body).await
         }
-        None => Err(ApiFailure::new(400, "Select items and, for a move, enter the right patient")),
+        None => Err(ApiFailure::new(
+            400,
+            "Select at least one item and, for a move, enter the correct patient",
+        )),
     };
-    let back = own_address(form.field("to"));
+    let back = safe_redirect_target(form.field("to"));
     let notice = match done {
         Ok(result) if result.dry_run => {
-            return answered(visit, &framed(preview(form, &result, &back))).await;
+            return respond_with_page(visit, &corrections_page(preview(form, &result, &back)))
+                .await;
         }
         Ok(result) => {
             let state = if result.kind == "revert" { "reverted" } else { "complete" };
-            StepNotice { is_done: true, words: format!("Correction {} is {state}", result.id) }
+            ActionNotice { is_done: true, words: format!("Correction {} is {state}", result.id) }
         }
         Err(ApiFailure { message, code, .. }) => {
-            StepNotice { is_done: false, words: format!("{message} {code}").trim().to_owned() }
+            ActionNotice { is_done: false, words: format!("{message} {code}").trim().to_owned() }
         }
     };
-    with_cookie(Redirect::to(&back).into_response(), notice.kept())
+    with_cookie(Redirect::to(&back).into_response(), notice.to_cookie())
 }
 
-/// The path and body of the API request; `None` if the form is incomplete.
+/// Returns the path and body of the API request, or `None` if the form is incomplete.
 fn request(form: &Form) -> Option<(String, Value)> {
-    let (kind, patient, items) = (form.field("kind"), form.field("patient"), form.chosen("item"));
+    let (kind, patient, items) =
+        (form.field("kind"), form.field("patient"), form.values_of("item"));
     let target = Some(form.field("target").trim()).filter(|target| !target.is_empty());
     let body = match kind {
         "move" if !items.is_empty() => {
@@ -54,7 +59,7 @@ fn request(form: &Form) -> Option<(String, Value)> {
             let person: u32 = form.field("person").parse().ok()?;
             json!({ "patient": patient, "person": person, "target": target })
         }
-        "revert" => return Some((format!("{}/revert", encoded(form.field("id"))), json!({}))),
+        "revert" => return Some((format!("{}/revert", url_encode(form.field("id"))), json!({}))),
         _ => return None,
     };
     Some((kind.to_owned(), body))
@@ -72,7 +77,7 @@ fn preview(form: &Form, result: &CorrectionResult, back: &str) -> Markup {
             }
         }
     };
-    panel("Check the result; nothing has changed yet", html! {}, body)
+    panel("Review the changes (not yet applied)", html! {}, body)
 }
 
 fn record(one: &CorrectedRecord) -> Markup {

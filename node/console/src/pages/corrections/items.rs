@@ -1,4 +1,4 @@
-//! The items of one patient, to select those that are misfiled.
+//! Lists one patient's items so that misfiled ones can be selected.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,11 @@ use schema_api::view::PatientView;
 use serde_json::Value;
 
 use super::{address, hidden, reason_field};
-use crate::address::encoded;
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::limits::RICH_ROWS_MAX;
-use crate::pages::people::chart;
-use crate::parts::{blank, panel, scroll, tabs};
+use crate::pages::people::chart_url;
+use crate::parts::{empty_state, panel, scroll, tabs};
 use crate::visit::Visit;
 use crate::words;
 
@@ -31,7 +31,7 @@ const DATES: [&str; 7] = [
 
 pub(super) async fn panel_of(visit: &Visit, patient: &str) -> Result<Markup, ApiFailure> {
     let view: PatientView =
-        visit.api.get(&format!("/api/v1/patients/{}", encoded(patient))).await?;
+        visit.api.get(&format!("/api/v1/patients/{}", url_encode(patient))).await?;
     let mut types: BTreeSet<&str> = view.records.keys().map(String::as_str).collect();
     types.retain(|name| !matches!(*name, "Patient" | "Provenance"));
     types.insert("Observation");
@@ -40,7 +40,7 @@ pub(super) async fn panel_of(visit: &Visit, patient: &str) -> Result<Markup, Api
     let tab = |name: &&'_ str| format!("{}&type={name}", address(patient));
     let choices: Vec<_> = types.iter().map(|name| (*name, tab(name), *name == chosen)).collect();
     let order = if chosen == "Observation" { "&_sort=-date" } else { "" };
-    let first = format!("patient={}&_count={RICH_ROWS_MAX}{order}", encoded(&view.patient));
+    let first = format!("patient={}&_count={RICH_ROWS_MAX}{order}", url_encode(&view.patient));
     let search = visit.parameter("page").unwrap_or(&first);
     let bundle: Value = visit.api.get(&format!("/fhir/{chosen}?{search}")).await?;
     let entries = bundle["entry"].as_array().into_iter().flatten().map(|one| &one["resource"]);
@@ -50,12 +50,15 @@ pub(super) async fn panel_of(visit: &Visit, patient: &str) -> Result<Markup, Api
     let next = next.and_then(|link| Some(link["url"].as_str()?.split_once('?')?.1));
     let body = html! {
         p.pad {
-            a href=(chart(&view.patient)) { b { (words::name(view.demographics.name.as_ref())) } }
+            a href=(chart_url(&view.patient)) {
+                b { (words::name(view.demographics.name.as_ref())) }
+            }
             @if let Some(born) = &view.demographics.birth_date { ", born " (words::date(born)) }
-            ". A report includes its results, and a document its entries."
+            ". Selecting a report includes its results, and selecting a document includes its \
+             entries."
         }
         @if resources.is_empty() {
-            (blank("info", "No items", "The record has none of this type."))
+            (empty_state("info", "No items", "The record has no items of this type."))
         } @else { (form(visit, &view.patient, &resources)) }
         @if let Some(next) = next { footer { a href=(visit.with("page", next)) { "More items" } } }
     };
@@ -87,7 +90,7 @@ fn form(visit: &Visit, patient: &str, resources: &[&Value]) -> Markup {
             (scroll("Items", table))
             div."pad line" {
                 (reason_field())
-                label { "Right patient (for a move)" input name="target"; }
+                label { "Correct patient (for a move)" input name="target"; }
                 button."btn main" name="kind" value="move" { "Move…" }
                 button.btn name="kind" value="retract" { "Retract…" }
             }
@@ -99,7 +102,7 @@ fn first_text(resource: &Value, elements: &[&str]) -> String {
     elements.iter().find_map(|name| resource.get(name)).map(text).unwrap_or_default()
 }
 
-/// A string, Quantity or CodeableConcept as text.
+/// Formats a string, Quantity or CodeableConcept as text.
 fn text(value: &Value) -> String {
     if let Some(number) = value.get("value") {
         return format!("{number} {}", value["unit"].as_str().unwrap_or_default());

@@ -1,5 +1,5 @@
-//! Counts as a curve, with what is expected next and between what it should lie; and the same in
-//! numbers, for those who do not see it.
+//! A trend chart of counts with a forecast and prediction interval, and an accessible table of the
+//! forecast values.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use maud::{Markup, html};
@@ -8,32 +8,32 @@ use schema_api::day::DayCurve;
 use crate::visit::Visit;
 use crate::words::{Now, instant};
 
-/// Width and height of the box that stretches.
+/// The width and height of the stretchable plot area.
 const BOX: (f64, f64) = (1_000.0, 150.0);
-/// Room for a line of text above the highest value.
-const ROOM: f64 = 14.0;
-/// Steps of the past that are drawn for each step ahead.
+/// The space for a line of text above the highest value.
+const TOP_MARGIN: f64 = 14.0;
+/// The number of past steps drawn per forecast step.
 const PAST_PER_STEP: usize = 7;
-/// So many steps ahead count where nothing is foretold.
+/// The minimum number of forecast steps assumed when choosing how much history to draw.
 const STEPS_MIN: usize = 7;
 
-/// What a value belongs to.
+/// The time resolution of the values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Moment {
-    /// An instant.
+pub(super) enum Granularity {
+    /// A value per hour.
     Hour,
-    /// A day of the calendar.
+    /// A value per calendar day.
     Day,
 }
 
-/// What is drawn of a curve.
+/// The part of a series that is drawn.
 pub(super) struct DayPlot<'a> {
     now: Now,
     curve: &'a DayCurve,
-    moment: Moment,
-    /// The newest part of the past.
+    moment: Granularity,
+    /// The most recent past values.
     past: &'a [u64],
-    /// The highest value that has room.
+    /// The maximum of the y axis.
     top: f64,
 }
 
@@ -41,11 +41,11 @@ fn float(number: usize) -> f64 {
     u32::try_from(number).map_or(f64::MAX, f64::from)
 }
 
-fn people(number: u64) -> f64 {
+fn count_to_f64(number: u64) -> f64 {
     u32::try_from(number).map_or(f64::MAX, f64::from)
 }
 
-/// The next number above that divides evenly.
+/// Rounds up to an axis maximum that can be halved evenly.
 fn round_up(highest: f64) -> f64 {
     let mut unit = 1.0;
     loop {
@@ -58,14 +58,15 @@ fn round_up(highest: f64) -> f64 {
 }
 
 impl<'a> DayPlot<'a> {
-    pub(super) fn of(visit: &Visit, curve: &'a DayCurve, moment: Moment) -> Self {
+    pub(super) fn of(visit: &Visit, curve: &'a DayCurve, moment: Granularity) -> Self {
         Self::at(visit.now, curve, moment)
     }
 
-    fn at(now: Now, curve: &'a DayCurve, moment: Moment) -> Self {
+    fn at(now: Now, curve: &'a DayCurve, moment: Granularity) -> Self {
         let shown = PAST_PER_STEP * curve.ahead.len().max(STEPS_MIN);
         let past = curve.past.get(curve.past.len().saturating_sub(shown)..).unwrap_or_default();
-        let most = past.iter().copied().map(people).chain(curve.ahead.iter().map(|one| one.high));
+        let most =
+            past.iter().copied().map(count_to_f64).chain(curve.ahead.iter().map(|one| one.high));
         let top = round_up(most.fold(1.0, f64::max).min(1e12));
         Self { now, curve, moment, past, top }
     }
@@ -74,7 +75,7 @@ impl<'a> DayPlot<'a> {
         self.past.len() > 1
     }
 
-    /// Steps from the first value to the last one expected.
+    /// Returns the number of steps from the first value to the last forecast value.
     fn steps(&self) -> f64 {
         float((self.past.len() + self.curve.ahead.len()).saturating_sub(1).max(1))
     }
@@ -84,7 +85,7 @@ impl<'a> DayPlot<'a> {
     }
 
     fn y(&self, value: f64) -> f64 {
-        BOX.1 - value.clamp(0.0, self.top) / self.top * (BOX.1 - ROOM)
+        BOX.1 - value.clamp(0.0, self.top) / self.top * (BOX.1 - TOP_MARGIN)
     }
 
     fn line(&self, points: impl Iterator<Item = (usize, f64)>) -> String {
@@ -92,49 +93,50 @@ impl<'a> DayPlot<'a> {
         points.map(point).collect::<Vec<_>>().join(" ")
     }
 
-    /// When a step was or will be: 0 is the last value that was counted.
-    fn when(&self, steps: i64) -> Option<DateTime<Utc>> {
+    /// Returns the time of a step. Step 0 is the last observed value.
+    fn time_of_step(&self, steps: i64) -> Option<DateTime<Utc>> {
         let seconds = i64::try_from(self.curve.step_seconds).ok()?.checked_mul(steps)?;
         instant(&self.curve.until)?.checked_add_signed(TimeDelta::try_seconds(seconds)?)
     }
 
-    fn named(&self, steps: usize, is_ahead: bool) -> String {
+    fn step_label(&self, steps: usize, is_ahead: bool) -> String {
         let steps = i64::try_from(steps).unwrap_or(0);
-        let Some(at) = self.when(if is_ahead { steps } else { -steps }) else {
+        let Some(at) = self.time_of_step(if is_ahead { steps } else { -steps }) else {
             return String::new();
         };
         match self.moment {
-            Moment::Hour => self.now.clock(at),
-            Moment::Day => at.format("%d-%b").to_string(),
+            Granularity::Hour => self.now.clock(at),
+            Granularity::Day => at.format("%d-%b").to_string(),
         }
     }
 
-    /// The last step expected, as short as it has to be beside the last one counted.
+    /// Returns a label for the last forecast step, short enough to fit next to the label of the
+    /// last observed value.
     fn end(&self) -> String {
         let steps = self.curve.ahead.len();
         match self.moment {
-            Moment::Hour => format!("in {steps}\u{a0}h"),
-            Moment::Day => self.named(steps, true),
+            Granularity::Hour => format!("in {steps}\u{a0}h"),
+            Granularity::Day => self.step_label(steps, true),
         }
     }
 
-    /// What the picture says.
+    /// Returns the accessible description of the chart.
     fn label(&self, title: &str) -> String {
         let last = self.past.last().copied().unwrap_or(0);
-        let counted = format!("{title}: {last} at {}", self.named(0, false));
+        let counted = format!("{title}: {last} at {}", self.step_label(0, false));
         match self.curve.ahead.last() {
             Some(end) => {
-                let at = self.named(self.curve.ahead.len(), true);
+                let at = self.step_label(self.curve.ahead.len(), true);
                 format!("{counted}, {:.0} to {:.0} expected at {at}", end.low, end.high)
             }
             None => counted,
         }
     }
 
-    pub(super) fn picture(&self, title: &str) -> Markup {
+    pub(super) fn render_chart(&self, title: &str) -> Markup {
         let (ahead, last) = (&self.curve.ahead, self.past.len().saturating_sub(1));
-        let past = self.past.iter().copied().map(people).enumerate();
-        let now = (last, self.past.last().copied().map_or(0.0, people));
+        let past = self.past.iter().copied().map(count_to_f64).enumerate();
+        let now = (last, self.past.last().copied().map_or(0.0, count_to_f64));
         let following = || (last + 1..).zip(ahead);
         let expected = following().map(|(step, one)| (step, one.expected));
         let high = following().map(|(step, one)| (step, one.high));
@@ -162,33 +164,33 @@ impl<'a> DayPlot<'a> {
                         (format!("{:.0}", self.top * part))
                     }
                 }
-                text x="0" y=(below) { (self.named(last, false)) }
+                text x="0" y=(below) { (self.step_label(last, false)) }
                 @if ahead.is_empty() {
-                    text.e x="100%" y=(below) { (self.named(0, false)) }
+                    text.e x="100%" y=(below) { (self.step_label(0, false)) }
                 } @else {
-                    text.e x=(at) y=(below) { (self.named(0, false)) }
+                    text.e x=(at) y=(below) { (self.step_label(0, false)) }
                     text.e x="100%" y=(below) { (self.end()) }
                 }
             }
         }
     }
 
-    /// What is expected, step by step.
-    pub(super) fn numbers(&self) -> Markup {
+    /// Renders the forecast as a table with one row per step.
+    pub(super) fn forecast_table(&self) -> Markup {
         html! {
             @if !self.curve.ahead.is_empty() {
                 details {
-                    summary.pad { "What is expected, in numbers" }
+                    summary.pad { "Forecast values" }
                     table {
                         thead { tr {
-                            th scope="col" { "When" }
-                            th.num scope="col" { "At least" }
-                            th.num scope="col" { "Expected" }
-                            th.num scope="col" { "At most" }
+                            th scope="col" { "Time" }
+                            th.num scope="col" { "Lower bound" }
+                            th.num scope="col" { "Forecast" }
+                            th.num scope="col" { "Upper bound" }
                         } }
                         tbody { @for (step, one) in (1..).zip(&self.curve.ahead) {
                             tr {
-                                th scope="row" { (self.named(step, true)) }
+                                th scope="row" { (self.step_label(step, true)) }
                                 td.num { (format!("{:.0}", one.low.max(0.0))) }
                                 td.num { (format!("{:.0}", one.expected)) }
                                 td.num { (format!("{:.0}", one.high)) }
@@ -225,23 +227,23 @@ mod tests {
     }
 
     #[test]
-    fn what_is_expected_goes_on_from_what_was() {
+    fn the_forecast_continues_from_the_last_observed_value() {
         let known = curve(&[30, 40, 38], &[(36.0, 39.0, 42.0), (34.0, 39.5, 45.0)]);
-        let plot = DayPlot::at(now(), &known, Moment::Hour);
+        let plot = DayPlot::at(now(), &known, Granularity::Hour);
         assert_eq!(plot.label("Beds"), "Beds: 38 at 13:00, 34 to 45 expected at 15:00");
         assert_eq!((plot.top, plot.x(2), plot.x(4)), (60.0, 0.5, 1.0));
-        assert_eq!((plot.y(0.0), plot.y(60.0)), (BOX.1, ROOM));
-        let picture = plot.picture("Beds").into_string();
+        assert_eq!((plot.y(0.0), plot.y(60.0)), (BOX.1, TOP_MARGIN));
+        let picture = plot.render_chart("Beds").into_string();
         assert_eq!(picture.matches("500.0,").count(), 3, "now is on all three: {picture}");
-        assert!(plot.numbers().into_string().contains("14:00"));
+        assert!(plot.forecast_table().into_string().contains("14:00"));
     }
 
     #[test]
-    fn nothing_known_is_no_curve() {
+    fn an_empty_series_is_not_drawn() {
         let nothing = curve(&[], &[]);
-        let plot = DayPlot::at(now(), &nothing, Moment::Hour);
+        let plot = DayPlot::at(now(), &nothing, Granularity::Hour);
         assert!(!plot.is_curve());
-        assert_eq!(plot.numbers().into_string(), "");
+        assert_eq!(plot.forecast_table().into_string(), "");
         let tops = [0.5, 15.0, 141.0].map(|most| round_up(most).to_string());
         assert_eq!(tops, ["2", "20", "200"]);
     }

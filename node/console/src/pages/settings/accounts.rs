@@ -1,14 +1,16 @@
-//! Accounts of people and systems: who there is, one of them with what can be done, and a new one.
+//! User and system accounts: the list, the actions for a selected account and the form for a new
+//! account.
 
 use maud::{Markup, html};
 use schema_api::account::{Account, AccountList};
 
+use crate::address::url_encode;
 use crate::api::ApiFailure;
-use crate::parts::{blank, failed, panel, scroll, sign, tag};
+use crate::parts::{empty_state, error_state, panel, scroll, sign, tag};
 use crate::visit::Visit;
 use crate::words::{capitalised, count};
 
-/// Roles as words.
+/// Formats an account's roles for display.
 fn roles(account: &Account) -> String {
     capitalised(&account.roles.join(", ").replace('-', " "))
 }
@@ -16,11 +18,11 @@ fn roles(account: &Account) -> String {
 pub(super) fn panels(visit: &Visit, found: Result<AccountList, ApiFailure>) -> Markup {
     let title = "Accounts";
     let list = match found {
-        Err(trouble) => return panel(title, html! {}, failed(title, &trouble)),
+        Err(trouble) => return panel(title, html! {}, error_state(title, &trouble)),
         Ok(list) if !list.asks => {
-            let why = "This node is for development: it asks nobody who they are.";
+            let why = "This is a development node and does not authenticate users.";
             return html! {
-                (panel(title, html! {}, blank("info", "Nobody signs in here", why)))
+                (panel(title, html! {}, empty_state("info", "Authentication is disabled", why)))
             };
         }
         Ok(list) => list,
@@ -34,15 +36,16 @@ pub(super) fn panels(visit: &Visit, found: Result<AccountList, ApiFailure>) -> M
                     table {
                         thead { tr {
                             th scope="col" { "Name" } th scope="col" { "Roles" }
-                            th scope="col" { "Works at" } th scope="col" { "Proves it by" }
-                            th scope="col" { "State" }
+                            th scope="col" { "Facilities" } th scope="col" { "Authentication \
+                                method" }
+                            th scope="col" { "Status" }
                         } }
                         tbody { @for account in &list.accounts { (row(visit, account, chosen)) } }
                     }
                 }))
                 footer {
-                    @if list.next.is_some() { "The first 100. " }
-                    "People of an identity provider are known there and not listed here."
+                    @if list.next.is_some() { "Showing the first 100. " }
+                    "Users of an identity provider are managed there and are not listed here."
                 }
             }))
         div.stack {
@@ -69,25 +72,25 @@ fn row(visit: &Visit, account: &Account, chosen: Option<&str>) -> Markup {
             }
             td { (roles(account)) }
             td.soft {
-                @if account.facilities.is_empty() { "Everywhere" }
+                @if account.facilities.is_empty() { "All" }
                 @else { (account.facilities.join(", ")) }
             }
             td.soft { (proof) }
             td {
-                @if account.locked { (tag("warn", "lock", "Locked out")) }
-                @else { (tag("calm", "ok", "Let in")) }
+                @if account.locked { (tag("warn", "lock", "Locked")) }
+                @else { (tag("calm", "ok", "Active")) }
             }
         }
     }
 }
 
-/// What can be done with an account, each a form of its own.
+/// Renders the actions for an account, each as a separate form.
 fn actions(visit: &Visit, account: &Account) -> Markup {
     let step = |what: &str, word: &str, question: &str| {
         html! {
             form method="post" action={ "/console/do/" (what) }
                 data-ask=[(!question.is_empty()).then_some(question)] {
-                (visit.proof())
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(visit.address());
                 input type="hidden" name="name" value=(account.name);
                 button.btn { (word) }
@@ -98,28 +101,33 @@ fn actions(visit: &Visit, account: &Account) -> Markup {
         (panel(&account.name, html! {}, html! {
             div."pad line" {
                 @if account.locked {
-                    (step("unlock-account", "Let in again", ""))
+                    (step("unlock-account", "Unlock", ""))
                 } @else {
-                    (step("lock-account", "Lock out", "Their sessions end within two seconds."))
+                    (step("lock-account", "Lock", "The user's sessions will end within two \
+                        seconds."))
                 }
                 @if account.proof != "certificate" && !account.locked {
-                    (step("end-sessions", "End all sessions", "They have to sign in again."))
+                    (step("end-sessions", "End all \
+                        sessions", "The user will have to sign in again."))
                 }
                 @if account.proof == "password" && !account.locked {
-                    (step("renew-factor", "New second factor",
-                        "The old one counts no more, and their sessions end."))
+                    (step("renew-factor", "Reset second factor",
+                        "The current second factor will stop working and the user's sessions will \
+                         end."))
                 }
                 @if !account.in_file && account.proof != "provider" {
-                    (step("remove-account", "Remove", "Nobody has this name from then on."))
+                    (step("remove-account", "Remove", "The account will be removed and can no \
+                        longer be used to sign in."))
                 }
             }
             footer {
                 @if account.in_file {
-                    "The directory's file has this account: roles are changed there, and there it "
-                    "is taken out. "
+                    "This account is defined in the directory file. Edit that file to change its \
+                     roles "
+                    "or remove it. "
                 }
-                a href={ "/console/audit?user=" (crate::address::encoded(&account.name)) } {
-                    "What they did"
+                a href={ "/console/audit?user=" (url_encode(&account.name)) } {
+                    "View audit records"
                 }
             }
         }))
@@ -130,18 +138,19 @@ fn new(visit: &Visit, known: &[String]) -> Markup {
     html! {
         (panel("Add an account", html! {}, html! {
             form."pad stack" method="post" action="/console/do/add-account" autocomplete="off" {
-                (visit.proof())
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(visit.without(&["account"]));
-                label { "Name, which the audit trail shows"
+                label { "Name (shown in the audit log)"
                     input name="name" required maxlength="64" pattern="[^#\\s]+"
                         autocapitalize="none" spellcheck="false";
                 }
-                label { "First password, at least 12 characters"
+                label { "Initial password, at least 12 characters"
                     input name="password" type="password" minlength="12" maxlength="1000"
                         autocomplete="new-password";
                 }
                 p."small soft" {
-                    "Without a password it is a system that shows a certificate with this name."
+                    "Leave the password empty for a system that authenticates with a certificate \
+                     in this name."
                 }
                 fieldset {
                     legend { "Roles" }
@@ -152,7 +161,7 @@ fn new(visit: &Visit, known: &[String]) -> Markup {
                         }
                     }
                 }
-                label { "Works at these facilities; nothing: everywhere"
+                label { "Facilities (leave empty for all)"
                     input name="facilities" maxlength="500" placeholder="NORTH, SOUTH";
                 }
                 div.line { button."btn main" { (sign("key")) "Add" } }

@@ -1,36 +1,41 @@
-//! Records that may be one person, for somebody to decide.
+//! The queue of potential duplicate patient records, for manual review.
 
 use maud::{Markup, html};
 use schema_api::duplicate::DuplicateList;
 
 use crate::api::ApiFailure;
 use crate::pages::people::People;
-use crate::parts::{blank, failed, panel};
+use crate::parts::{empty_state, error_state, panel};
 use crate::visit::Visit;
 use crate::words;
 
-pub(super) async fn pairs(visit: &Visit, found: Result<DuplicateList, ApiFailure>) -> Markup {
-    let title = "Records that may be one person";
+pub(super) async fn duplicates_panel(
+    visit: &Visit,
+    found: Result<DuplicateList, ApiFailure>,
+) -> Markup {
+    let title = "Potential duplicates";
     let found = match found {
         Ok(found) => found,
-        Err(trouble) => return panel(title, html! {}, failed("Pairs", &trouble)),
+        Err(trouble) => {
+            return panel(title, html! {}, error_state("Potential duplicates", &trouble));
+        }
     };
     if found.duplicates.is_empty() {
         return panel(
             title,
             html! {},
-            blank("ok", "No pair waits", "New ones appear by themselves."),
+            empty_state("ok", "No potential duplicates", "New ones appear automatically."),
         );
     }
     let keys = found.duplicates.iter().flat_map(|pair| &pair.patients).map(String::as_str);
     let people = People::of(&visit.api, keys).await.unwrap_or_default();
     panel(
         title,
-        html! { span.dim { "A person decides" } },
+        html! { span.dim { "Manual review required" } },
         html! {
             table { tbody { @for pair in &found.duplicates {
                 tr {
-                    @for key in &pair.patients { td { (people.shown(&visit.now, key)) } }
+                    @for key in &pair.patients { td { (people.chart_link(&visit.now, key)) } }
                     td.soft {
                         @for field in pair.fields.iter().filter(|field| field.weight.abs() >= 1.0) {
                             span.tag {
@@ -43,7 +48,7 @@ pub(super) async fn pairs(visit: &Visit, found: Result<DuplicateList, ApiFailure
                     td.num { (format!("{:.0} %", pair.probability * 100.0)) }
                     td.num {
                         @if let [one, other] = pair.patients.as_slice() {
-                            (decide(visit, one, other))
+                            (review_buttons(visit, one, other))
                         }
                     }
                 }
@@ -52,11 +57,11 @@ pub(super) async fn pairs(visit: &Visit, found: Result<DuplicateList, ApiFailure
     )
 }
 
-fn decide(visit: &Visit, one: &str, other: &str) -> Markup {
+fn review_buttons(visit: &Visit, one: &str, other: &str) -> Markup {
     let form = |what: &str, word: &str, question: Option<&str>| {
         html! {
             form method="post" action={ "/console/do/" (what) } data-ask=[question] {
-                (visit.proof())
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(visit.address());
                 input type="hidden" name="patient" value=(one);
                 input type="hidden" name="other" value=(other);
@@ -66,9 +71,9 @@ fn decide(visit: &Visit, one: &str, other: &str) -> Markup {
     };
     html! {
         div."line tight" {
-            (form("join", "One person…",
-                Some("The second record is retired into the first. This can be undone.")))
-            (form("tell-apart", "Two people", None))
+            (form("join", "Merge records…",
+                Some("The second record will be merged into the first. This can be undone.")))
+            (form("tell-apart", "Not a duplicate", None))
         }
     }
 }

@@ -1,17 +1,18 @@
-//! One's own password and second factor: both are asked for before either is changed.
+//! Forms for changing the user's own password and second factor. Either change requires the current
+//! password and a code from the current second factor.
 
 use maud::{Markup, html};
 
 use crate::parts::panel;
 use crate::visit::Visit;
 
-fn proof_fields() -> Markup {
+fn credential_fields() -> Markup {
     html! {
-        label { "Password of now"
+        label { "Current password"
             input name="password" type="password" required maxlength="1000"
                 autocomplete="current-password";
         }
-        label { "Six digits from your authenticator"
+        label { "Six-digit code from your authenticator"
             input name="code" inputmode="numeric" required autocomplete="one-time-code"
                 maxlength="7" pattern="[0-9]{3} ?[0-9]{3}";
         }
@@ -22,23 +23,24 @@ pub(super) fn panels(visit: &Visit) -> Markup {
     let step = |what: &str, word: &str, more: Markup| {
         html! {
             form."pad stack" method="post" action={ "/console/do/" (what) } {
-                (visit.proof())
+                (visit.csrf_field())
                 input type="hidden" name="to" value=(visit.address());
-                (proof_fields())
+                (credential_fields())
                 (more)
                 div.line { button.btn { (word) } }
             }
         }
     };
     html! {
-        (panel("Your password", html! {}, step("own-password", "Change the password", html! {
+        (panel("Your password", html! {}, step("own-password", "Change password", html! {
             label { "New password, at least 12 characters"
                 input name="new" type="password" required minlength="12" maxlength="1000"
                     autocomplete="new-password";
             }
         })))
-        (panel("Your second factor", html! {}, step("own-factor", "Make a new one", html! {
-            p."small soft" { "The old one counts no more. The new one is shown once." }
+        (panel("Your second factor", html! {}, step("own-factor", "Reset second factor", html! {
+            p."small soft" { "The current second factor will stop working. The new one is shown \
+                only once." }
         })))
     }
 }

@@ -1,4 +1,5 @@
-//! Policies that the cluster keeps, and a new one that is tried before it is in force.
+//! The access policies stored in the cluster, and the editor that validates a new policy before it
+//! is activated.
 
 use std::sync::Arc;
 
@@ -9,16 +10,16 @@ use maud::{Markup, html};
 use schema_api::cluster::{PolicyList, PolicyTrial};
 use serde_json::json;
 
-use super::{NO_CLUSTER, alone};
-use crate::address::encoded;
+use super::{NO_CLUSTER, standalone_notice};
+use crate::address::url_encode;
 use crate::api::ApiFailure;
 use crate::form::Form;
-use crate::frame::{Page, UpdateTrigger, answered};
-use crate::parts::{blank, failed, panel, sign, tag};
+use crate::frame::{Page, UpdateTrigger, respond_with_page};
+use crate::parts::{empty_state, error_state, panel, sign, tag};
 use crate::shell::Shell;
 use crate::visit::Visit;
 
-pub(super) fn kept(visit: &Visit, found: Result<PolicyList, ApiFailure>) -> Markup {
+pub(super) fn policies_panel(visit: &Visit, found: Result<PolicyList, ApiFailure>) -> Markup {
     let is_alone = found.as_ref().is_err_and(|trouble| trouble.code == NO_CLUSTER);
     panel(
         "Policies",
@@ -26,10 +27,10 @@ pub(super) fn kept(visit: &Visit, found: Result<PolicyList, ApiFailure>) -> Mark
         html! {
             @match &found {
                 Ok(list) => (policies(visit, list)),
-                Err(_) if is_alone => (alone("Policies of this node")),
-                Err(trouble) => (failed("Policies", trouble)),
+                Err(_) if is_alone => (standalone_notice("Policies of this node")),
+                Err(trouble) => (error_state("Policies", trouble)),
             }
-            (editor(visit, ("", ""), None))
+            (editor(visit, "", "", None))
         },
     )
 }
@@ -37,20 +38,21 @@ pub(super) fn kept(visit: &Visit, found: Result<PolicyList, ApiFailure>) -> Mark
 fn policies(visit: &Visit, list: &PolicyList) -> Markup {
     html! {
         @if list.policies.iter().all(|policy| policy.withdrawn) {
-            (blank("key", "None is kept", "Each node has those of its configuration."))
+            (empty_state("key", "No stored \
+                policies", "Each node uses the policies in its configuration."))
         }
         @for policy in &list.policies {
             details.pad {
                 summary {
                     b { (policy.name) } " version " (policy.version) " "
                     @if policy.withdrawn { (tag("", "off", "Withdrawn")) }
-                    @else { (tag("calm", "ok", "In force")) }
+                    @else { (tag("calm", "ok", "Active")) }
                 }
                 pre.raw { (policy.text) }
                 @if !policy.withdrawn {
                     form method="post" action="/console/do/withdraw-policy"
-                        data-ask="What only this policy allows is denied from then on." {
-                        (visit.proof())
+                        data-ask="Access that only this policy allows will be denied." {
+                        (visit.csrf_field())
                         input type="hidden" name="to" value=(visit.address());
                         input type="hidden" name="name" value=(policy.name);
                         button."btn risky" { "Withdraw" }
@@ -61,12 +63,12 @@ fn policies(visit: &Visit, list: &PolicyList) -> Markup {
     }
 }
 
-/// A text in the making. It can come into force once it was tried.
-fn editor(visit: &Visit, (name, text): (&str, &str), trial: Option<&PolicyTrial>) -> Markup {
+/// Renders the policy editor. A policy can be activated only after it has been validated.
+fn editor(visit: &Visit, name: &str, text: &str, trial: Option<&PolicyTrial>) -> Markup {
     let is_ready = trial.is_some_and(|trial| trial.ok);
     html! {
         form."pad stack" method="post" action="/console/policy" {
-            (visit.proof())
+            (visit.csrf_field())
             input type="hidden" name="to" value="/console/settings#policies";
             label { "Name" input name="name" required maxlength="64" value=(name); }
             label { "Policies in Cedar"
@@ -74,10 +76,10 @@ fn editor(visit: &Visit, (name, text): (&str, &str), trial: Option<&PolicyTrial>
             }
             @if let Some(trial) = trial { (findings(trial)) }
             div.line {
-                button.btn.main[!is_ready] { (sign("query")) "Try it" }
+                button.btn.main[!is_ready] { (sign("query")) "Validate" }
                 @if is_ready {
                     button."btn main" formaction="/console/do/put-policy" {
-                        "Bring it into force"
+                        "Activate policy"
                     }
                 }
             }
@@ -90,14 +92,15 @@ fn findings(trial: &PolicyTrial) -> Markup {
         @if trial.ok {
             div.note role="status" {
                 span.calm { (sign("ok")) }
-                div { (trial.policies) " policies can be read. What none permits is denied." }
+                div { (trial.policies) " policies are valid. Access that no policy permits is \
+                    denied." }
             }
         }
         @for one in &trial.findings {
             div.note.crit[one.wrong].warn[!one.wrong] role="alert" {
                 (sign("warn"))
                 div {
-                    @if one.line > 0 { b { "Line " (one.line) ", place " (one.column) ". " } }
+                    @if one.line > 0 { b { "Line " (one.line) ", column " (one.column) ". " } }
                     (one.text)
                 }
             }
@@ -105,8 +108,9 @@ fn findings(trial: &PolicyTrial) -> Markup {
     }
 }
 
-/// `POST /console/policy`: says what is wrong with a text, and keeps it in its field.
-pub(crate) async fn tried(State(shell): State<Arc<Shell>>, request: Request) -> Response {
+/// Handles `POST /console/policy`: validates the policy text and shows any problems, keeping the
+/// text in the editor.
+pub(crate) async fn validate_policy(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let who = (request.headers(), crate::shell::origin(request.extensions()));
     let visit = Visit::of(&shell, who, "/console/settings").await;
     let form = match Form::of(&shell, request).await {
@@ -115,21 +119,21 @@ pub(crate) async fn tried(State(shell): State<Arc<Shell>>, request: Request) -> 
     };
     let Some(visit) = visit else { return StatusCode::UNAUTHORIZED.into_response() };
     let (name, text) = (form.field("name").trim(), form.field("text"));
-    let path = format!("/api/v1/policies/{}/try", encoded(name));
+    let path = format!("/api/v1/policies/{}/try", url_encode(name));
     let trial: Result<PolicyTrial, ApiFailure> =
         visit.api.post(&path, &json!({ "text": text })).await;
     let main = panel(
-        "A policy that is not in force",
+        "Draft policy (not active)",
         html! {},
         match &trial {
-            Ok(trial) => editor(&visit, (name, text), Some(trial)),
+            Ok(trial) => editor(&visit, name, text, Some(trial)),
             Err(trouble) => html! {
-                (failed("The trial", trouble)) (editor(&visit, (name, text), None))
+                (error_state("The validation", trouble)) (editor(&visit, name, text, None))
             },
         },
     );
-    let (title, follows) = ("Try a policy".to_owned(), UpdateTrigger::Nothing);
+    let (title, follows) = ("Validate policy".to_owned(), UpdateTrigger::Nothing);
     let above = Some(("Settings", "/console/settings"));
     let page = Page { title, above, at: "key", main, follows };
-    answered(visit, &page).await
+    respond_with_page(visit, &page).await
 }

@@ -1,5 +1,5 @@
-//! The grid of shards: cells with letter and number as long as there is room, then with the letter,
-//! then small squares with a list of the exceptions.
+//! The shard grid. Cells show a letter and a number while there is space, then only the letter.
+//! With even more shards it shows small squares and a list of exceptions.
 
 use maud::{Markup, html};
 use schema_api::cluster::Shard;
@@ -10,24 +10,25 @@ use crate::pages::owners::Owners;
 use crate::visit::Visit;
 use crate::words::count;
 
-/// So many shards have a number beside the letter.
+/// Up to this many shards, cells show the shard number next to the letter.
 const NUMBERED_MAX: usize = 256;
-/// So many have a letter.
+/// Up to this many shards, cells show a letter.
 const LETTERED_MAX: usize = 1_024;
-/// Squares in a row.
+/// The number of squares per row.
 const SQUARES: usize = 64;
-/// A shard is hot from so many times the mean on, if it does enough to matter.
+/// A shard is hot if its load exceeds this multiple of the mean load and is at least `HOT_MIN`
+/// accesses per second.
 const HOT_TIMES: f64 = 4.0;
 const HOT_MIN: f64 = 20.0;
 
-/// What cells say.
+/// The value shown in each cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CellContent {
-    /// Who has it.
+    /// The owner.
     Owner,
-    /// How much it has to do.
+    /// The load.
     Load,
-    /// How many owners it had.
+    /// The epoch, which counts the shard's owners so far.
     Epoch,
 }
 
@@ -45,7 +46,7 @@ impl ShardGrid<'_> {
         heat >= HOT_MIN && heat > self.mean * HOT_TIMES
     }
 
-    /// Tenths of the highest load.
+    /// Returns a shard's load in tenths of the highest load.
     fn tenths(&self, shard: &Shard) -> u8 {
         let tenths = heat(shard) * 10.0 / self.highest.max(0.001);
         (0..=10).rev().find(|step| f64::from(*step) <= tenths.ceil()).unwrap_or(0)
@@ -54,7 +55,7 @@ impl ShardGrid<'_> {
     fn tint(&self, shard: &Shard) -> String {
         match (self.shows, &shard.owner) {
             (_, None) => "o0".to_owned(),
-            // On its way it has the tint of who had it, and the letter of who gets it.
+            // A moving shard has the colour of its previous owner and the letter of its new owner.
             (CellContent::Owner, Some(owner)) => {
                 self.owners.class(shard.from.as_ref().unwrap_or(owner))
             }
@@ -84,12 +85,12 @@ impl ShardGrid<'_> {
     }
 
     fn words(&self, shard: &Shard) -> String {
-        let owner = shard.owner.as_deref().unwrap_or("nobody has it");
-        let moving = if is_moving(shard) { ", on its way" } else { "" };
+        let owner = shard.owner.as_deref().unwrap_or("no owner");
+        let moving = if is_moving(shard) { ", moving" } else { "" };
         let hot = if self.is_hot(shard) { ", hot" } else { "" };
         let load = match super::load(shard) {
-            Some(load) => format!("{} commits a second", load.accesses_per_second),
-            None => "load not known".to_owned(),
+            Some(load) => format!("{} commits per second", load.accesses_per_second),
+            None => "load unknown".to_owned(),
         };
         format!("{} {}, {owner}, {load}{moving}{hot}", self.text(shard), shard.shard)
     }
@@ -110,7 +111,8 @@ impl ShardGrid<'_> {
 pub(super) fn ring(
     visit: &Visit,
     shards: &[Shard],
-    (owners, shows): (&Owners<'_>, CellContent),
+    owners: &Owners<'_>,
+    shows: CellContent,
 ) -> Markup {
     let all = f64::from(u32::try_from(shards.len().max(1)).unwrap_or(u32::MAX));
     let epochs = shards.iter().map(|shard| shard.epoch);
@@ -123,11 +125,11 @@ pub(super) fn ring(
     };
     let are_squares = shards.len() > LETTERED_MAX;
     let first = match shows {
-        CellContent::Owner if are_squares => "Tint: owner.",
-        CellContent::Load | CellContent::Epoch if are_squares => "The darker, the more.",
+        CellContent::Owner if are_squares => "Colour: owner.",
+        CellContent::Load | CellContent::Epoch if are_squares => "Darker means higher.",
         CellContent::Owner => "Letter: owner.",
-        CellContent::Load => "Number: commits a second in the last minute.",
-        CellContent::Epoch => "Number: how many owners it had.",
+        CellContent::Load => "Number: commits per second in the last minute.",
+        CellContent::Epoch => "Number: owners so far.",
     };
     html! {
         div.pad {
@@ -142,9 +144,9 @@ pub(super) fn ring(
             span { (first) }
             @if shards.len() <= NUMBERED_MAX { span { "Bar: load." } }
             @if are_squares {
-                span { "Black: on its way." } span { "Red: no owner." }
+                span { "Black: moving." } span { "Red: no owner." }
             } @else {
-                span { "Dashes: on its way." } span { "Amber frame: hot." }
+                span { "Dashes: moving." } span { "Amber frame: hot." }
                 span { "Red dashes: no owner." }
                 span.grow {}
                 span.wide { "Arrow keys move, Enter opens" }
@@ -177,7 +179,7 @@ fn lettered(visit: &Visit, shards: &[Shard], ring: &ShardGrid<'_>) -> Markup {
     }
 }
 
-/// One path for each tint, so that thousands of squares are a few elements.
+/// Draws one SVG path per colour, so that thousands of squares need only a few elements.
 fn squares(shards: &[Shard], ring: &ShardGrid<'_>) -> Markup {
     let mut paths: std::collections::BTreeMap<String, String> = std::collections::BTreeMap::new();
     for (place, shard) in shards.iter().enumerate() {
@@ -186,7 +188,8 @@ fn squares(shards: &[Shard], ring: &ShardGrid<'_>) -> Markup {
         path.push_str(&format!("M{} {}h7", place % SQUARES * 8, place / SQUARES * 8 + 4));
     }
     let height = shards.len().div_ceil(SQUARES) * 8;
-    let label = format!("{} by owner; those that need somebody are listed below", shards.len());
+    let label =
+        format!("{} shards by owner; those that need attention are listed below", shards.len());
     html! {
         svg.squares viewBox={ "0 0 " (SQUARES * 8) " " (height) } role="img" aria-label=(label) {
             @for (class, path) in &paths { path class=(class) d=(path) {} }

@@ -1,33 +1,33 @@
-//! JPEG (ISO 10918-1) as DICOM has it: baseline, extended with up to 12 bits, and lossless. This
-//! file reads the markers; `jpeg_entropy` reads codes, `jpeg_blocks` and `jpeg_lossless` make
-//! samples of them.
+//! JPEG decoder (ISO 10918-1) for the processes that DICOM uses: baseline, extended with up to 12
+//! bits, and lossless. This module parses the markers. `jpeg_entropy` decodes the Huffman codes,
+//! and `jpeg_blocks` and `jpeg_lossless` convert them to samples.
 //!
-//! Decoders in Rust that others keep know neither 12 bits nor lossless pictures that start again in
-//! between.
+//! Third-party Rust decoders support neither 12-bit samples nor lossless images with restart
+//! markers.
 
-use super::super::form::{Photometric, PixelForm};
-use super::super::{RenderError, Rendered};
-use super::Coded;
-use super::jpeg_blocks::{decode_blocks, samples_of};
-use super::jpeg_entropy::{Codes, Entropy};
+use super::super::form::{Photometric, PixelLayout};
+use super::super::{RenderError, RenderResult};
+use super::CodecOutput;
+use super::jpeg_blocks::{decode_blocks, interleaved_samples};
+use super::jpeg_entropy::{Entropy, HuffmanTable};
 use super::jpeg_lossless::decode_lossless;
 
 pub(super) const DAMAGED: RenderError = RenderError::Damaged("the JPEG cannot be decoded");
 
-/// One kind of sample of a picture.
+/// A colour component of an image.
 pub(super) struct Component {
     name: u8,
-    /// How finely it is sampled, relative to the others.
+    /// Horizontal sampling factor, relative to the other components.
     pub(super) across: usize,
     pub(super) down: usize,
     quantization: usize,
-    /// Samples of one line; more than the picture has.
+    /// Samples per line, including padding beyond the image width.
     pub(super) line: usize,
     pub(super) samples: Vec<u16>,
     is_decoded: bool,
 }
 
-/// What the markers say.
+/// The frame parameters and tables defined by the markers.
 #[derive(Default)]
 pub(super) struct Frame {
     pub(super) precision: u32,
@@ -36,26 +36,26 @@ pub(super) struct Frame {
     is_lossless: bool,
     pub(super) components: Vec<Component>,
     pub(super) steps: [Option<[u16; 64]>; 4],
-    /// Codes for the first and the other frequencies of a block.
-    codes: [[Option<Codes>; 4]; 2],
-    /// Units after which codes begin anew; 0: never.
+    /// Huffman tables for the DC and AC coefficients.
+    codes: [[Option<HuffmanTable>; 4]; 2],
+    /// Number of minimum coded units between restart markers, or 0 for no restarts.
     pub(super) restart_interval: usize,
     is_jfif: bool,
-    /// The transform that Adobe's marker names.
+    /// The colour transform specified by the Adobe marker.
     adobe: Option<u8>,
 }
 
-/// One component of a scan, with its codes.
-pub(super) struct Scanned {
-    /// Its place in the frame.
+/// A component of a scan, with its Huffman and quantisation tables.
+pub(super) struct ScanComponent {
+    /// Index of the component in the frame.
     pub(super) component: usize,
-    pub(super) first: Codes,
-    pub(super) others: Option<Codes>,
+    pub(super) first: HuffmanTable,
+    pub(super) others: Option<HuffmanTable>,
     pub(super) steps: [u16; 64],
 }
 
-/// Decodes a picture.
-pub(in super::super) fn jpeg(form: &PixelForm, packed: &[u8]) -> Rendered<Coded> {
+/// Decodes a JPEG image.
+pub(in super::super) fn jpeg(form: &PixelLayout, packed: &[u8]) -> RenderResult<CodecOutput> {
     let mut rest = packed.strip_prefix(b"\xFF\xD8").ok_or(DAMAGED)?;
     let mut frame = Frame::default();
     while frame.components.is_empty() || frame.components.iter().any(|one| !one.is_decoded) {
@@ -73,8 +73,8 @@ pub(in super::super) fn jpeg(form: &PixelForm, packed: &[u8]) -> Rendered<Coded>
         rest = next;
         match kind {
             0xC0 | 0xC1 | 0xC3 => frame.begin(segment, form, kind == 0xC3)?,
-            0xC4 => frame.take_codes(segment)?,
-            0xDB => frame.take_steps(segment)?,
+            0xC4 => frame.read_huffman_tables(segment)?,
+            0xDB => frame.read_quantization_tables(segment)?,
             0xDD => {
                 let interval = segment.first_chunk::<2>().ok_or(DAMAGED)?;
                 frame.restart_interval = usize::from(u16::from_be_bytes(*interval));
@@ -83,24 +83,24 @@ pub(in super::super) fn jpeg(form: &PixelForm, packed: &[u8]) -> Rendered<Coded>
             0xE0 => frame.is_jfif |= segment.starts_with(b"JFIF"),
             0xEE if segment.starts_with(b"Adobe") => frame.adobe = segment.get(11).copied(),
             0xE1..=0xEF | 0xFE => {}
-            0xC2 | 0xC5..=0xCF => return Err(RenderError::Unsupported("this kind of JPEG")),
+            0xC2 | 0xC5..=0xCF => return Err(RenderError::Unsupported("this JPEG process")),
             _ => return Err(DAMAGED),
         }
     }
     let side = |pixels: usize| u32::try_from(pixels).unwrap_or(u32::MAX);
-    Ok(Coded {
+    Ok(CodecOutput {
         rows: side(frame.rows),
         columns: side(frame.columns),
         samples: frame.components.len(),
         precision: frame.precision,
         is_signed: false,
         photometric: frame.photometric(form.photometric),
-        values: samples_of(&frame),
+        values: interleaved_samples(&frame),
     })
 }
 
 impl Frame {
-    fn begin(&mut self, segment: &[u8], form: &PixelForm, is_lossless: bool) -> Rendered<()> {
+    fn begin(&mut self, segment: &[u8], form: &PixelLayout, is_lossless: bool) -> RenderResult<()> {
         let (head, components) = segment.split_first_chunk::<6>().ok_or(DAMAGED)?;
         let &[precision, high_row, low_row, high_column, low_column, count] = head;
         let (rows, columns) = ([high_row, low_row], [high_column, low_column]);
@@ -110,12 +110,12 @@ impl Frame {
         let is_known =
             if is_lossless { (2..=16).contains(&precision) } else { [8, 12].contains(&precision) };
         if !is_known || !self.components.is_empty() {
-            return Err(RenderError::Unsupported("this kind of JPEG"));
+            return Err(RenderError::Unsupported("this JPEG process"));
         }
-        // Room is made for the form, and for no other picture.
+        // Buffers are allocated only for the dimensions that the DICOM attributes specify.
         let said = (u32::from(rows), u32::from(columns), usize::from(count));
         if said != (form.rows, form.columns, form.samples) {
-            return Err(RenderError::Damaged("the picture has another size than the object says"));
+            return Err(RenderError::Damaged("the image size differs from the DICOM attributes"));
         }
         (self.rows, self.columns) = (usize::from(rows), usize::from(columns));
         let components = components.as_chunks::<3>().0.get(..form.samples).ok_or(DAMAGED)?;
@@ -128,7 +128,7 @@ impl Frame {
                 && (!is_lossless || one == most)
         };
         if !all.clone().all(is_even) {
-            return Err(RenderError::Unsupported("the sampling of this JPEG"));
+            return Err(RenderError::Unsupported("these JPEG sampling factors"));
         }
         for [name, one, quantization] in components {
             let (across, down) = if is_lossless { (1, 1) } else { factors(*one) };
@@ -152,20 +152,20 @@ impl Frame {
         Ok(())
     }
 
-    fn take_codes(&mut self, mut segment: &[u8]) -> Rendered<()> {
+    fn read_huffman_tables(&mut self, mut segment: &[u8]) -> RenderResult<()> {
         while let Some((place, rest)) = segment.split_first() {
             let (lengths, rest) = rest.split_first_chunk::<16>().ok_or(DAMAGED)?;
             let count = lengths.iter().map(|count| usize::from(*count)).sum();
             let (values, rest) = rest.split_at_checked(count).ok_or(DAMAGED)?;
             let (kind, table) = (usize::from(place >> 4), usize::from(place & 15));
             let kept = self.codes.get_mut(kind).and_then(|tables| tables.get_mut(table));
-            *kept.ok_or(DAMAGED)? = Some(Codes::new(lengths, values).ok_or(DAMAGED)?);
+            *kept.ok_or(DAMAGED)? = Some(HuffmanTable::new(lengths, values).ok_or(DAMAGED)?);
             segment = rest;
         }
         Ok(())
     }
 
-    fn take_steps(&mut self, mut segment: &[u8]) -> Rendered<()> {
+    fn read_quantization_tables(&mut self, mut segment: &[u8]) -> RenderResult<()> {
         while let Some((place, rest)) = segment.split_first() {
             let width = if place >> 4 == 0 { 1 } else { 2 };
             let (steps, rest) = rest.split_at_checked(64 * width).ok_or(DAMAGED)?;
@@ -179,8 +179,8 @@ impl Frame {
         Ok(())
     }
 
-    /// Decodes a scan; gives its bytes.
-    fn scan(&mut self, segment: &[u8], bytes: &[u8]) -> Rendered<usize> {
+    /// Decodes a scan and returns the number of bytes consumed.
+    fn scan(&mut self, segment: &[u8], bytes: &[u8]) -> RenderResult<usize> {
         let (count, rest) = segment.split_first().ok_or(DAMAGED)?;
         let (listed, rest) = rest.split_at_checked(usize::from(*count) * 2).ok_or(DAMAGED)?;
         let &[predictor, _, shift] = rest.first_chunk::<3>().ok_or(DAMAGED)?;
@@ -190,7 +190,7 @@ impl Frame {
             let component = place.ok_or(DAMAGED)?;
             let codes = |kind: usize, table: u8| self.codes[kind].get(usize::from(table))?.clone();
             let steps = self.steps[self.components[component].quantization];
-            scanned.push(Scanned {
+            scanned.push(ScanComponent {
                 component,
                 first: codes(0, tables >> 4).ok_or(DAMAGED)?,
                 others: codes(1, tables & 15),
@@ -203,15 +203,15 @@ impl Frame {
         }
         let mut entropy = Entropy::new(bytes);
         if self.is_lossless {
-            decode_lossless(self, &scanned, (&mut entropy, predictor, u32::from(shift & 15)))?;
+            decode_lossless(self, &scanned, &mut entropy, predictor, u32::from(shift & 15))?;
         } else {
             decode_blocks(self, &scanned, &mut entropy)?;
         }
         Ok(entropy.end())
     }
 
-    /// What three samples mean. Many objects say one thing, and their picture another: then the
-    /// picture counts.
+    /// Determines the colour space of a three-component image. The DICOM attribute often disagrees
+    /// with the JPEG markers, in which case the markers take precedence.
     fn photometric(&self, stated: Photometric) -> Photometric {
         let names: Vec<u8> = self.components.iter().map(|component| component.name).collect();
         if names.len() != 3 {
@@ -221,7 +221,7 @@ impl Frame {
         let stated_rgb = stated == Photometric::Rgb;
         match self.adobe {
             Some(0) => Photometric::Rgb,
-            // What is lossless is left as it was.
+            // Lossless compression leaves the colour space unchanged.
             _ if self.is_lossless && stated_rgb => Photometric::Rgb,
             None if !self.is_lossless && (is_rgb || (stated_rgb && !self.is_jfif)) => {
                 Photometric::Rgb

@@ -1,20 +1,21 @@
-//! Squares of eight by eight samples, which JPEG keeps as waves (ISO 10918-1, annex A.3).
+//! Decodes the 8x8 blocks of discrete cosine transform (DCT) coefficients in a JPEG scan (ISO
+//! 10918-1, annex A.3).
 
 use std::f32::consts::{FRAC_1_SQRT_2, PI};
 
-use super::super::Rendered;
-use super::jpeg::{DAMAGED, Frame, Scanned};
+use super::super::RenderResult;
+use super::jpeg::{DAMAGED, Frame, ScanComponent};
 use super::jpeg_entropy::Entropy;
 
-/// The order in which frequencies are written.
+/// The order in which DCT coefficients are stored.
 pub(in super::super) const ZIGZAG: [usize; 64] = [
     0, 1, 8, 16, 9, 2, 3, 10, 17, 24, 32, 25, 18, 11, 4, 5, 12, 19, 26, 33, 40, 48, 41, 34, 27, 20,
     13, 6, 7, 14, 21, 28, 35, 42, 49, 56, 57, 50, 43, 36, 29, 22, 15, 23, 30, 37, 44, 51, 58, 59,
     52, 45, 38, 31, 39, 46, 53, 60, 61, 54, 47, 55, 62, 63,
 ];
 
-/// The eight waves of which a line of eight is made.
-pub(in super::super) fn waves() -> [[f32; 8]; 8] {
+/// Returns the eight basis functions of the 8-point DCT.
+pub(in super::super) fn dct_basis() -> [[f32; 8]; 8] {
     let mut waves = [[0.0; 8]; 8];
     for (frequency, wave) in (0_u8..).zip(&mut waves) {
         let height = if frequency == 0 { FRAC_1_SQRT_2 / 2.0 } else { 0.5 };
@@ -29,12 +30,13 @@ pub(in super::super) fn waves() -> [[f32; 8]; 8] {
 /// Decodes the blocks of a scan.
 pub(super) fn decode_blocks(
     frame: &mut Frame,
-    scanned: &[Scanned],
+    scanned: &[ScanComponent],
     entropy: &mut Entropy<'_>,
-) -> Rendered<()> {
+) -> RenderResult<()> {
     let most_across = frame.components.iter().map(|one| one.across).max().unwrap_or(1);
     let most_down = frame.components.iter().map(|one| one.down).max().unwrap_or(1);
-    // A component alone has no more blocks than it needs; several go together in groups.
+    // A single-component scan has only as many blocks as it needs. An interleaved scan groups
+    // blocks into minimum coded units.
     let alone = scanned.len() == 1;
     let (across, down) = match scanned {
         [one] => {
@@ -45,7 +47,7 @@ pub(super) fn decode_blocks(
         }
         _ => (frame.columns.div_ceil(8 * most_across), frame.rows.div_ceil(8 * most_down)),
     };
-    let waves = waves();
+    let waves = dct_basis();
     let mut last = vec![0; scanned.len()];
     let middle = 1 << (frame.precision - 1);
     for unit in 0..across * down {
@@ -58,15 +60,15 @@ pub(super) fn decode_blocks(
             let component = &mut frame.components[one.component];
             let group = if alone { (1, 1) } else { (component.down, component.across) };
             for block in 0..group.0 * group.1 {
-                let frequencies = frequencies(one, entropy, last)?;
+                let frequencies = decode_coefficients(one, entropy, last)?;
                 let row = (top * group.0 + block / group.1) * 8;
                 let column = (left * group.1 + block % group.1) * 8;
-                let samples = samples(&frequencies, &waves);
+                let samples = inverse_dct(&frequencies, &waves);
                 for (at, line) in samples.chunks_exact(8).enumerate() {
                     let start = (row + at) * component.line + column;
                     let into = component.samples.get_mut(start..start + 8).ok_or(DAMAGED)?;
                     for (into, sample) in into.iter_mut().zip(line) {
-                        #[expect(clippy::cast_possible_truncation, reason = "it is clamped")]
+                        #[expect(clippy::cast_possible_truncation, reason = "the value is clamped")]
                         let sample = (sample.round() as i32 + middle).clamp(0, 2 * middle - 1);
                         *into = u16::try_from(sample).unwrap_or(0);
                     }
@@ -77,11 +79,16 @@ pub(super) fn decode_blocks(
     Ok(())
 }
 
-/// The frequencies of a block; `last` is the first one of the block before.
-fn frequencies(one: &Scanned, entropy: &mut Entropy<'_>, last: &mut i32) -> Rendered<[f32; 64]> {
+/// Decodes and dequantises the coefficients of a block. `last` is the DC coefficient of the
+/// previous block.
+fn decode_coefficients(
+    one: &ScanComponent,
+    entropy: &mut Entropy<'_>,
+    last: &mut i32,
+) -> RenderResult<[f32; 64]> {
     let others = one.others.as_ref().ok_or(DAMAGED)?;
     let mut frequencies = [0.0; 64];
-    #[expect(clippy::cast_precision_loss, reason = "they have at most 16 bits")]
+    #[expect(clippy::cast_precision_loss, reason = "coefficients have at most 16 bits")]
     let scaled = |number: i32, place: usize| number as f32 * f32::from(one.steps[place]);
     let size = u32::from(entropy.value(&one.first)?);
     *last = last.saturating_add(entropy.number(size)?);
@@ -101,7 +108,7 @@ fn frequencies(one: &Scanned, entropy: &mut Entropy<'_>, last: &mut i32) -> Rend
     Ok(frequencies)
 }
 
-fn samples(frequencies: &[f32; 64], waves: &[[f32; 8]; 8]) -> [f32; 64] {
+fn inverse_dct(frequencies: &[f32; 64], waves: &[[f32; 8]; 8]) -> [f32; 64] {
     let mut lines = [0.0_f32; 64];
     for (line, frequencies) in lines.chunks_exact_mut(8).zip(frequencies.chunks_exact(8)) {
         for (frequency, wave) in frequencies.iter().zip(waves).filter(|(one, _)| **one != 0.0) {
@@ -117,8 +124,8 @@ fn samples(frequencies: &[f32; 64], waves: &[[f32; 8]; 8]) -> [f32; 64] {
     samples
 }
 
-/// All samples, those of a pixel side by side.
-pub(super) fn samples_of(frame: &Frame) -> Vec<i32> {
+/// Returns all samples, upsampled and interleaved by pixel.
+pub(super) fn interleaved_samples(frame: &Frame) -> Vec<i32> {
     let most_across = frame.components.iter().map(|one| one.across).max().unwrap_or(1);
     let most_down = frame.components.iter().map(|one| one.down).max().unwrap_or(1);
     let count = frame.components.len();
@@ -137,7 +144,8 @@ pub(super) fn samples_of(frame: &Frame) -> Vec<i32> {
                     pixel[kind] = sample(row, column);
                     continue;
                 }
-                // Between samples that are further apart the nearer one counts three times.
+                // Subsampled components are interpolated with weights of 3:1 in favour of the
+                // nearer sample.
                 let (left, right) = neighbours(column, across, width);
                 let at = |row: usize| 3 * sample(row, left) + sample(row, right);
                 pixel[kind] = (3 * at(near) + at(far) + 8) >> 4;
@@ -147,7 +155,7 @@ pub(super) fn samples_of(frame: &Frame) -> Vec<i32> {
     values
 }
 
-/// The nearest sample of a pixel and the next one on its other side.
+/// Returns the indexes of the two samples between which a pixel lies, the nearer one first.
 fn neighbours(pixel: usize, factor: usize, count: usize) -> (usize, usize) {
     let near = pixel / factor;
     if factor != 2 {

@@ -1,19 +1,20 @@
-//! The codes of JPEG (ISO 10918-1, annex F.2): how bits become numbers.
+//! JPEG Huffman decoding (ISO 10918-1, annex F.2).
 
 use std::sync::Arc;
 
-use super::super::Rendered;
+use super::super::RenderResult;
 use super::jpeg::DAMAGED;
 
-/// Bits of the longest code.
+/// Maximum length of a code, in bits.
 const LONGEST: u32 = 16;
 
-/// What each beginning of 16 bits means: a value and the length of its code; 0: nothing.
+/// A Huffman lookup table that maps each 16-bit prefix to a value and its code length. A length of
+/// 0 marks an invalid code.
 #[derive(Clone)]
-pub(super) struct Codes(Arc<Vec<(u8, u8)>>);
+pub(super) struct HuffmanTable(Arc<Vec<(u8, u8)>>);
 
-impl Codes {
-    /// From the number of codes of each length, and what they stand for.
+impl HuffmanTable {
+    /// Builds the table from the number of codes of each length and the values that they encode.
     pub(super) fn new(lengths: &[u8; 16], values: &[u8]) -> Option<Self> {
         let mut meanings = Vec::with_capacity(1 << LONGEST);
         let mut values = values.iter();
@@ -31,13 +32,14 @@ impl Codes {
     }
 }
 
-/// Reads codes. A full byte is followed by a zero, or begins a marker.
+/// A reader of entropy-coded data. A 0xFF byte is either followed by a stuffed zero byte or starts
+/// a marker.
 pub(super) struct Entropy<'a> {
     bytes: &'a [u8],
     at: usize,
     held: u64,
     count: u32,
-    /// Bits that were made up after the end.
+    /// Number of padding bits added after the end of the data.
     missing: u32,
 }
 
@@ -61,13 +63,13 @@ impl<'a> Entropy<'a> {
         }
     }
 
-    fn drop_bits(&mut self, bits: u32) -> Rendered<()> {
+    fn drop_bits(&mut self, bits: u32) -> RenderResult<()> {
         self.count -= bits;
         if self.count < self.missing { Err(DAMAGED) } else { Ok(()) }
     }
 
-    /// The value of the next code.
-    pub(super) fn value(&mut self, codes: &Codes) -> Rendered<u8> {
+    /// Decodes the next Huffman code and returns its value.
+    pub(super) fn value(&mut self, codes: &HuffmanTable) -> RenderResult<u8> {
         self.fill();
         let ahead = (self.held >> (self.count - LONGEST)) & 0xFFFF;
         let (value, length) = codes.0[usize::try_from(ahead).unwrap_or(0)];
@@ -78,8 +80,8 @@ impl<'a> Entropy<'a> {
         Ok(value)
     }
 
-    /// A number of a size: those that begin with a zero are negative.
-    pub(super) fn number(&mut self, size: u32) -> Rendered<i32> {
+    /// Reads a signed number of `size` bits. A leading zero bit means that it is negative.
+    pub(super) fn number(&mut self, size: u32) -> RenderResult<i32> {
         if size == 0 {
             return Ok(0);
         }
@@ -93,8 +95,8 @@ impl<'a> Entropy<'a> {
         Ok(if number >> (size - 1) == 0 { number + 1 - (1 << size) } else { number })
     }
 
-    /// Goes on after the marker with which codes begin anew.
-    pub(super) fn restart(&mut self) -> Rendered<()> {
+    /// Continues decoding after the next restart marker.
+    pub(super) fn restart(&mut self) -> RenderResult<()> {
         let end = self.end();
         let marker = self.bytes.get(end..end + 2).ok_or(DAMAGED)?;
         if !(0xD0..=0xD7).contains(&marker[1]) {
@@ -104,7 +106,7 @@ impl<'a> Entropy<'a> {
         Ok(())
     }
 
-    /// Where the next marker begins.
+    /// Returns the offset of the next marker.
     pub(super) fn end(&self) -> usize {
         let rest = self.bytes.get(self.at..).unwrap_or_default();
         let is_marker = |pair: &[u8]| pair[0] == 0xFF && pair[1] != 0 && pair[1] != 0xFF;

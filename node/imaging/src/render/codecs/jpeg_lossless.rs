@@ -1,23 +1,27 @@
-//! Lossless JPEG (ISO 10918-1, annex H): each sample by its neighbours and the difference.
+//! Lossless JPEG (ISO 10918-1, annex H): each sample is a prediction from its neighbours plus a
+//! coded difference.
 
-use super::super::{RenderError, Rendered};
-use super::jpeg::{DAMAGED, Frame, Scanned};
+use super::super::{RenderError, RenderResult};
+use super::jpeg::{DAMAGED, Frame, ScanComponent};
 use super::jpeg_entropy::Entropy;
 
-/// Decodes a scan. The samples to the left, above, and above to the left are a, b and c, as in the
-/// standard.
+/// Decodes a scan. As in the standard, `a`, `b` and `c` are the samples to the left, above and
+/// above-left.
 pub(super) fn decode_lossless(
     frame: &mut Frame,
-    scanned: &[Scanned],
-    (entropy, predictor, shift): (&mut Entropy<'_>, u8, u32),
-) -> Rendered<()> {
+    scanned: &[ScanComponent],
+    entropy: &mut Entropy<'_>,
+    predictor: u8,
+    shift: u32,
+) -> RenderResult<()> {
     let (columns, interval) = (frame.columns, frame.restart_interval);
     if !(1..=7).contains(&predictor) || shift >= frame.precision {
         return Err(RenderError::Unsupported("this kind of lossless JPEG"));
     }
-    // Codes begin anew with a line, or nobody could tell what is above.
+    // Restarts must coincide with the start of a line; otherwise prediction from the line above is
+    // undefined.
     if interval % columns != 0 {
-        return Err(RenderError::Unsupported("lossless JPEG that starts again within a line"));
+        return Err(RenderError::Unsupported("lossless JPEG with a restart marker within a line"));
     }
     let middle = 1 << (frame.precision - shift - 1);
     let mut first_row = 0;
@@ -29,7 +33,7 @@ pub(super) fn decode_lossless(
         for column in 0..columns {
             for one in scanned {
                 let size = u32::from(entropy.value(&one.first)?);
-                // The largest difference needs no bits.
+                // The largest difference is encoded without additional bits.
                 let difference = if size == 16 { 1 << 15 } else { entropy.number(size)? };
                 let component = &mut frame.components[one.component];
                 let place = row * component.line + column;

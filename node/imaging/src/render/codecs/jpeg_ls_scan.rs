@@ -1,27 +1,27 @@
-//! The pixels of JPEG-LS (ISO 14495-1, annex A), with the names that the standard gives to what it
-//! computes: a, b, c and d are the samples to the left, above, above to the left and to the right.
+//! Decodes JPEG-LS scans (ISO 14495-1, annex A). Variables are named as in the standard: `a`, `b`,
+//! `c` and `d` are the samples to the left, above, above-left and above-right.
 
-use super::super::{RenderError, Rendered};
+use super::super::{RenderError, RenderResult};
 
 const DAMAGED: RenderError = RenderError::Damaged("the JPEG-LS cannot be decoded");
-/// Contexts of samples by the differences around them.
+/// Number of regular-mode contexts, which are selected by the local gradients.
 const CONTEXTS: usize = 365;
-/// Bits of the lengths of runs, by how well runs went before.
+/// Number of bits in a run length, indexed by the adaptive run index.
 const RUN_BITS: [u32; 32] = [
     0, 0, 0, 0, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 5, 5, 6, 6, 7, 7, 8, 9, 10, 11, 12, 13,
     14, 15,
 ];
 
-/// How components stand in a scan.
+/// The interleave mode of the components in a scan.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Interleave {
-    /// Line by line, or a single one.
+    /// Line-interleaved, or a single component.
     Line,
-    /// Pixel by pixel.
+    /// Sample-interleaved: the components of each pixel are adjacent.
     Sample,
 }
 
-/// From which differences on samples have another context.
+/// The gradient thresholds that select the context of a sample.
 #[derive(Clone, Copy)]
 pub(super) struct Thresholds {
     pub(super) first: i32,
@@ -30,8 +30,8 @@ pub(super) struct Thresholds {
 }
 
 impl Thresholds {
-    /// Those of a scan that names none (C.2.4.1.1).
-    pub(super) fn usual(highest: i32, near: i32) -> Self {
+    /// Returns the default thresholds, for a scan that specifies none (C.2.4.1.1).
+    pub(super) fn default_for(highest: i32, near: i32) -> Self {
         let within = |wanted: i32, least: i32| {
             if wanted > highest || wanted < least { least } else { wanted }
         };
@@ -52,16 +52,16 @@ impl Thresholds {
     }
 }
 
-/// One scan.
+/// The parameters of one scan.
 pub(super) struct Scan {
     pub(super) rows: usize,
     pub(super) columns: usize,
-    /// Components of the whole picture.
+    /// Number of components in the image.
     pub(super) all_components: usize,
-    /// Those of this scan.
+    /// Number of components in this scan.
     pub(super) components: usize,
     pub(super) interleave: Interleave,
-    /// How far samples may be from what they were.
+    /// Maximum error of a sample in near-lossless mode.
     pub(super) near: i32,
     pub(super) highest: i32,
     pub(super) thresholds: Thresholds,
@@ -69,17 +69,19 @@ pub(super) struct Scan {
 }
 
 impl Scan {
-    /// Decodes the scan into every pixel from component `first` on. Gives its bytes.
+    /// Decodes the scan into `values`, starting at component `first` of each pixel. Returns the
+    /// number of bytes consumed.
     pub(super) fn decode(
         &self,
         bytes: &[u8],
-        (values, first): (&mut [i32], usize),
-    ) -> Rendered<usize> {
+        values: &mut [i32],
+        first: usize,
+    ) -> RenderResult<usize> {
         if first + self.components > self.all_components {
             return Err(DAMAGED);
         }
         let mut state = State::new(self, bytes);
-        // One sample more at either end, so that every sample has neighbours.
+        // Pad each line with one sample at each end, so that every sample has neighbours.
         let mut above = vec![vec![0_i32; self.columns + 2]; self.components];
         let mut line = above.clone();
         let mut runs = [0_usize; 4];
@@ -109,16 +111,16 @@ impl Scan {
     }
 }
 
-/// What was learned of samples in one context.
+/// The adaptive statistics of one context.
 #[derive(Clone, Copy)]
 struct Context {
-    /// Sum of the sizes of errors.
+    /// Sum of the error magnitudes.
     a: i32,
     /// Sum of errors.
     b: i32,
-    /// By how much predictions are corrected.
+    /// Bias correction applied to predictions.
     c: i32,
-    /// Samples; of ends of runs, `b` counts the negative errors.
+    /// Number of samples. In run interruption contexts, `b` counts the negative errors.
     n: i32,
 }
 
@@ -126,11 +128,11 @@ struct State<'a> {
     scan: &'a Scan,
     bits: Bits<'a>,
     contexts: Vec<Context>,
-    /// Ends of runs: where the neighbours differ, and where they are alike.
+    /// The two run interruption contexts: for differing neighbours and for equal neighbours.
     run_ends: [Context; 2],
     run_index: usize,
     range: i32,
-    /// Bits of an error that is written as it is.
+    /// Number of bits in an escape-coded error.
     error_bits: u32,
     limit: u32,
 }
@@ -153,14 +155,14 @@ impl<'a> State<'a> {
         }
     }
 
-    /// One line of one component.
-    fn line(&mut self, above: &[i32], line: &mut [i32]) -> Rendered<()> {
+    /// Decodes one line of one component.
+    fn line(&mut self, above: &[i32], line: &mut [i32]) -> RenderResult<()> {
         let mut at = 1;
         while at <= self.scan.columns {
             let (a, b, c, d) = (line[at - 1], above[at], above[at - 1], above[at + 1]);
-            let around = self.around(a, b, c, d);
+            let around = self.gradient_context(a, b, c, d);
             if around != 0 {
-                line[at] = self.sample(around, (a, b, c))?;
+                line[at] = self.sample(around, a, b, c)?;
                 at += 1;
                 continue;
             }
@@ -176,8 +178,8 @@ impl<'a> State<'a> {
         Ok(())
     }
 
-    /// One line of pixels, with all components of each together.
-    fn pixels(&mut self, above: &[Vec<i32>], lines: &mut [Vec<i32>]) -> Rendered<()> {
+    /// Decodes one line of a sample-interleaved scan.
+    fn pixels(&mut self, above: &[Vec<i32>], lines: &mut [Vec<i32>]) -> RenderResult<()> {
         let mut at = 1;
         while at <= self.scan.columns {
             let neighbours = |above: &[i32], line: &[i32]| {
@@ -186,13 +188,13 @@ impl<'a> State<'a> {
             let mut around = [0_i32; 4];
             for (around, (above, line)) in around.iter_mut().zip(above.iter().zip(&*lines)) {
                 let (a, b, c, d) = neighbours(above, line);
-                *around = self.around(a, b, c, d);
+                *around = self.gradient_context(a, b, c, d);
             }
             if around.iter().any(|around| *around != 0) {
                 for (around, (above, line)) in around.into_iter().zip(above.iter().zip(&mut *lines))
                 {
                     let (a, b, c, _) = neighbours(above, line);
-                    line[at] = self.sample(around, (a, b, c))?;
+                    line[at] = self.sample(around, a, b, c)?;
                 }
                 at += 1;
                 continue;
@@ -214,8 +216,8 @@ impl<'a> State<'a> {
         Ok(())
     }
 
-    /// The context by the differences around a sample; 0: all is even (A.3).
-    fn around(&self, a: i32, b: i32, c: i32, d: i32) -> i32 {
+    /// Returns the context selected by the local gradients. 0 means a flat region (A.3).
+    fn gradient_context(&self, a: i32, b: i32, c: i32, d: i32) -> i32 {
         let Thresholds { first, second, third } = self.scan.thresholds;
         let step = |difference: i32| {
             let size = match difference.abs() {
@@ -230,8 +232,8 @@ impl<'a> State<'a> {
         (step(d - b) * 9 + step(b - c)) * 9 + step(c - a)
     }
 
-    /// A sample by its prediction and the error that is written (A.4 to A.6).
-    fn sample(&mut self, around: i32, (a, b, c): (i32, i32, i32)) -> Rendered<i32> {
+    /// Decodes a regular-mode sample from its prediction and the coded error (A.4 to A.6).
+    fn sample(&mut self, around: i32, a: i32, b: i32, c: i32) -> RenderResult<i32> {
         let (sign, near) = (if around < 0 { -1 } else { 1 }, self.scan.near);
         let place = usize::try_from(around.unsigned_abs()).unwrap_or(0);
         let Some(&(mut context)) = self.contexts.get(place) else { return Err(DAMAGED) };
@@ -244,7 +246,7 @@ impl<'a> State<'a> {
         };
         let predicted = (predicted + sign * context.c).clamp(0, self.scan.highest);
         let k = golomb(context.n, context.a);
-        let mapped = self.mapped(k, self.limit)?;
+        let mapped = self.read_mapped_error(k, self.limit)?;
         let half = mapped >> 1;
         let is_turned = k == 0 && near == 0 && 2 * context.b <= -context.n;
         let error = if (mapped & 1 == 1) == is_turned { half } else { -half - 1 };
@@ -264,11 +266,11 @@ impl<'a> State<'a> {
             context.c = (context.c + 1).min(127);
         }
         self.contexts[place] = context;
-        Ok(self.restored(predicted, sign * error))
+        Ok(self.reconstruct_sample(predicted, sign * error))
     }
 
-    /// A prediction with its error, in the range of samples.
-    fn restored(&self, predicted: i32, error: i32) -> i32 {
+    /// Adds the error to a prediction and brings the result into the sample range.
+    fn reconstruct_sample(&self, predicted: i32, error: i32) -> i32 {
         let (near, highest) = (self.scan.near, self.scan.highest);
         let step = 2 * near + 1;
         let mut value = predicted + error * step;
@@ -280,8 +282,8 @@ impl<'a> State<'a> {
         value.clamp(0, highest)
     }
 
-    /// An error as it is written: a number of zeros, and then its lower bits (A.5.3).
-    fn mapped(&mut self, k: u32, limit: u32) -> Rendered<i32> {
+    /// Reads a Golomb-coded error: a run of zeros, followed by the low-order bits (A.5.3).
+    fn read_mapped_error(&mut self, k: u32, limit: u32) -> RenderResult<i32> {
         let longest = limit.checked_sub(self.error_bits + 1).ok_or(DAMAGED)?;
         let zeros = self.bits.zeros(longest)?;
         let mapped = if zeros < longest {
@@ -289,12 +291,12 @@ impl<'a> State<'a> {
         } else {
             self.bits.take(self.error_bits)? + 1
         };
-        // No error is larger than the range, whatever the bytes say.
+        // A valid error cannot exceed the range, so a larger one means corrupt input.
         if mapped <= 2 * self.range { Ok(mapped) } else { Err(DAMAGED) }
     }
 
-    /// How many samples are like the one before (A.7.1).
-    fn run_length(&mut self, longest: usize) -> Rendered<usize> {
+    /// Reads the number of samples that equal the previous sample (A.7.1).
+    fn run_length(&mut self, longest: usize) -> RenderResult<usize> {
         let mut run = 0;
         while self.bits.take(1)? == 1 {
             let whole = 1_usize << RUN_BITS[self.run_index];
@@ -308,31 +310,31 @@ impl<'a> State<'a> {
         }
         let rest = self.bits.take(RUN_BITS[self.run_index])?;
         run += usize::try_from(rest).unwrap_or(usize::MAX);
-        // A run that is written as cut off ends before the line does.
+        // A run that is coded as interrupted must end before the end of the line.
         if run < longest { Ok(run) } else { Err(DAMAGED) }
     }
 
-    /// The sample that ends a run (A.7.2).
-    fn run_end(&mut self, a: i32, b: i32) -> Rendered<i32> {
+    /// Decodes the sample that interrupts a run (A.7.2).
+    fn run_end(&mut self, a: i32, b: i32) -> RenderResult<i32> {
         if (a - b).abs() <= self.scan.near {
             let error = self.end_error(1)?;
-            return Ok(self.restored(a, error));
+            return Ok(self.reconstruct_sample(a, error));
         }
         self.differing_end(a, b)
     }
 
-    fn differing_end(&mut self, a: i32, b: i32) -> Rendered<i32> {
+    fn differing_end(&mut self, a: i32, b: i32) -> RenderResult<i32> {
         let error = self.end_error(0)?;
         let sign = if b < a { -1 } else { 1 };
-        Ok(self.restored(b, sign * error))
+        Ok(self.reconstruct_sample(b, sign * error))
     }
 
-    fn end_error(&mut self, alike: usize) -> Rendered<i32> {
+    fn end_error(&mut self, alike: usize) -> RenderResult<i32> {
         let mut context = self.run_ends[alike];
         let alike_bit = i32::from(alike == 1);
         let k = golomb(context.n, context.a.saturating_add((context.n >> 1) * alike_bit));
         let limit = self.limit.checked_sub(RUN_BITS[self.run_index] + 1).ok_or(DAMAGED)?;
-        let mapped = self.mapped(k, limit)?;
+        let mapped = self.read_mapped_error(k, limit)?;
         let both = mapped + alike_bit;
         let (is_odd, size) = (both & 1 == 1, (both + 1) >> 1);
         let is_negative = (k != 0 || 2 * context.b >= context.n) == is_odd;
@@ -350,18 +352,18 @@ impl<'a> State<'a> {
     }
 }
 
-/// Lower bits of errors in a context (A.5.1).
+/// Returns the Golomb parameter of a context: the number of low-order bits in an error (A.5.1).
 fn golomb(n: i32, a: i32) -> u32 {
     (0..24).find(|k| (n << k) >= a).unwrap_or(24)
 }
 
-/// Reads bits. After a byte of ones comes one bit that is no data.
+/// A bit reader. Each 0xFF byte is followed by one stuffed bit, which is skipped.
 struct Bits<'a> {
     bytes: &'a [u8],
     at: usize,
     held: u64,
     count: u32,
-    /// Bits that were made up after the end.
+    /// Number of padding bits added after the end of the data.
     missing: u32,
 }
 
@@ -375,7 +377,7 @@ impl<'a> Bits<'a> {
             let was_full = self.at.checked_sub(1).is_some_and(|last| self.bytes[last] == 0xFF);
             let next = self.bytes.get(self.at).filter(|next| !was_full || **next < 0x80);
             let bits = if was_full { 7 } else { 8 };
-            // A full byte before a marker belongs to the marker.
+            // A 0xFF byte that starts a marker is not data.
             let is_marker = next == Some(&0xFF)
                 && self.bytes.get(self.at + 1).is_none_or(|second| *second >= 0x80);
             match next.filter(|_| !is_marker) {
@@ -393,21 +395,21 @@ impl<'a> Bits<'a> {
         }
     }
 
-    fn take(&mut self, bits: u32) -> Rendered<i32> {
+    fn take(&mut self, bits: u32) -> RenderResult<i32> {
         if bits == 0 {
             return Ok(0);
         }
         self.fill();
         self.count -= bits;
         if self.count < self.missing {
-            return Err(RenderError::Damaged("the JPEG-LS is cut off"));
+            return Err(RenderError::Damaged("the JPEG-LS data is truncated"));
         }
         let taken = (self.held >> self.count) & ((1 << bits) - 1);
         i32::try_from(taken).map_err(|_| DAMAGED)
     }
 
-    /// Zeros before a one, which is taken too; at most `most`.
-    fn zeros(&mut self, most: u32) -> Rendered<u32> {
+    /// Counts up to `most` zero bits, and consumes the one bit that ends them.
+    fn zeros(&mut self, most: u32) -> RenderResult<u32> {
         let mut zeros = 0;
         while self.take(1)? == 0 {
             zeros += 1;
@@ -418,7 +420,7 @@ impl<'a> Bits<'a> {
         Ok(zeros)
     }
 
-    /// Where the next marker begins.
+    /// Returns the offset of the next marker.
     fn end(&self) -> usize {
         let rest = self.bytes.get(self.at..).unwrap_or_default();
         let marker = rest.windows(2).position(|pair| pair[0] == 0xFF && pair[1] >= 0x80);

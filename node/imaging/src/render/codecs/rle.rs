@@ -1,14 +1,14 @@
-//! Run lengths of bytes (PS3.5, annex G): one segment for each byte of each sample, the highest
-//! byte first.
+//! RLE decoder (PS3.5, annex G). There is one segment for each byte of each sample, most
+//! significant byte first.
 
-use super::super::form::PixelForm;
-use super::super::{RenderError, Rendered};
+use super::super::form::PixelLayout;
+use super::super::{RenderError, RenderResult};
 
 const SEGMENTS_MAX: usize = 15;
-const DAMAGED: RenderError = RenderError::Damaged("a segment of run lengths");
+const DAMAGED: RenderError = RenderError::Damaged("invalid RLE segment");
 
-/// A frame without compression, little endian, colours of a pixel side by side.
-pub(in super::super) fn rle(form: &PixelForm, packed: &[u8]) -> Rendered<Vec<u8>> {
+/// Decodes a frame to uncompressed little-endian samples, interleaved by pixel.
+pub(in super::super) fn rle(form: &PixelLayout, packed: &[u8]) -> RenderResult<Vec<u8>> {
     let (head, _) = packed.as_chunks::<4>();
     let word = |at: usize| {
         let word = head.get(at).map(|word| u32::from_le_bytes(*word)).ok_or(DAMAGED)?;
@@ -18,7 +18,7 @@ pub(in super::super) fn rle(form: &PixelForm, packed: &[u8]) -> Rendered<Vec<u8>
     let samples = form.frame_samples().ok_or(RenderError::NoPixels)?;
     let segments = word(0)?;
     if width == 0 || segments != form.samples * width || segments > SEGMENTS_MAX {
-        return Err(RenderError::Damaged("the number of segments of run lengths"));
+        return Err(RenderError::Damaged("invalid number of RLE segments"));
     }
     let mut unpacked = vec![0; samples * width];
     for segment in 0..segments {
@@ -35,13 +35,13 @@ pub(in super::super) fn rle(form: &PixelForm, packed: &[u8]) -> Rendered<Vec<u8>
 fn unpack<'a>(
     mut bytes: &[u8],
     mut places: impl ExactSizeIterator<Item = &'a mut u8>,
-) -> Rendered<()> {
+) -> RenderResult<()> {
     while places.len() > 0 {
         let (head, rest) = bytes.split_first().ok_or(DAMAGED)?;
         let (head, taken) = (i8::from_le_bytes([*head]), rest);
         let length = usize::from(head.unsigned_abs()) + 1;
         bytes = match head {
-            // Nothing, as the standard has it.
+            // The standard defines -128 as a no-op.
             i8::MIN => taken,
             0.. => {
                 let (literal, rest) = taken.split_at_checked(length).ok_or(DAMAGED)?;

@@ -4,31 +4,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
-use actors_core::purpose::Needless;
+use actors_core::purpose::WithheldData;
 use futures::{StreamExt as _, stream};
-use node_ingest::disclosure::{Disclosure, Permit, QueryAccess};
-use node_ingest::error::ApiError;
-use node_ingest::gateway::Caller;
-use node_ingest::resources::RenewedSnapshot;
+use node_gateway::context::Caller;
+use node_gateway::disclosure::{Disclosure, Permit, QueryAccess};
+use node_gateway::error::ApiError;
+use node_gateway::renewed_snapshot::RenewedSnapshot;
 use schema_types::error_code::ErrorCode;
 
-use super::desk::{LakeDesk, is_nameless};
+use super::authorisation::{LakeApiState, needs_no_identity};
 use crate::error::LakeError;
-use crate::harvest::Names;
 use crate::privacy::index::Index;
 use crate::privacy::{Parts, Restriction, RowFilter};
+use crate::pseudonyms::Pseudonymiser;
 use crate::sql::limits::DECISIONS_AT_ONCE_MAX;
 
 /// The decisions for one caller at one version of the lake.
 pub(super) struct Decisions {
     access: QueryAccess,
     index: Arc<Index>,
-    /// The permits of marked records, by lake key.
+    /// The permits of records with consents or security labels, by lake key.
     permits: BTreeMap<String, Permit>,
 }
 
 async fn blocking<T: Send + 'static>(
-    desk: &LakeDesk,
+    desk: &LakeApiState,
     work: impl FnOnce() -> Result<T, LakeError> + Send + 'static,
 ) -> Result<T, ApiError> {
     let done = desk.gateway.offload.run(work).await;
@@ -36,9 +36,10 @@ async fn blocking<T: Send + 'static>(
 }
 
 impl Decisions {
-    /// Decides for every patient. The lake must have caught up with the writes that are to count.
+    /// Makes the access decisions for all patients. The lake must already contain the writes that
+    /// the decisions should reflect.
     pub(super) async fn make(
-        desk: &LakeDesk,
+        desk: &LakeApiState,
         caller: &Caller,
     ) -> Result<(Self, RowFilter), ApiError> {
         let (lake, cache) = (desk.places.lake.clone(), Arc::clone(&desk.index));
@@ -52,15 +53,16 @@ impl Decisions {
         let access = QueryAccess::new(&desk.gateway, caller, desk.granted_to(caller), &sets);
         let mut decisions = Self { access, index, permits: BTreeMap::new() };
         let only = decisions.by_facility(desk).await?;
-        let hides_identity = is_nameless(caller);
+        let hides_identity = needs_no_identity(caller);
         let withheld_rows = decisions.withheld_groups();
         let mut filter = RowFilter { only, withheld_rows, hides_identity, ..RowFilter::default() };
         Box::pin(decisions.by_record(desk, &mut filter)).await?;
         Ok((decisions, filter))
     }
 
-    /// The patients that the caller may see by their facilities; `None` if that is all of them.
-    async fn by_facility(&self, desk: &LakeDesk) -> Result<Option<BTreeSet<String>>, ApiError> {
+    /// Returns the patients that the caller may see based on their facilities, or `None` if the
+    /// caller may see all of them.
+    async fn by_facility(&self, desk: &LakeApiState) -> Result<Option<BTreeSet<String>>, ApiError> {
         let allowed = self.index.facilities.iter().filter(|(_, set)| self.access.allows(set));
         let allowed: BTreeSet<String> = allowed.map(|(text, _)| text.clone()).collect();
         if allowed.len() == self.index.facilities.len() {
@@ -79,8 +81,8 @@ impl Decisions {
         .await
     }
 
-    /// The row keys of the Groups with a label that the policies withhold from the caller, at any
-    /// of the facilities whose patients the caller may see.
+    /// Returns the row keys of the Groups with a security label that the policies withhold from the
+    /// caller, at any of the facilities whose patients the caller may see.
     fn withheld_groups(&self) -> BTreeSet<i64> {
         let Self { access, index, .. } = self;
         let is_shown = |label: &str| {
@@ -91,8 +93,13 @@ impl Decisions {
         withheld.flat_map(|(_, rows)| rows).copied().collect()
     }
 
-    /// Decides for each record with a consent or a label, by its current state.
-    async fn by_record(&mut self, desk: &LakeDesk, filter: &mut RowFilter) -> Result<(), ApiError> {
+    /// Makes an access decision for each record with a consent or a security label, based on its
+    /// current state.
+    async fn by_record(
+        &mut self,
+        desk: &LakeApiState,
+        filter: &mut RowFilter,
+    ) -> Result<(), ApiError> {
         let Self { access, index, permits } = self;
         if index.marked.is_empty() {
             return Ok(());
@@ -101,12 +108,12 @@ impl Decisions {
         // A patient's consent can withhold a label that the policies allow.
         let mut groups: Vec<(&String, &Vec<i64>)> = index.groups.iter().collect();
         groups.retain(|(_, rows)| rows.iter().any(|row| !filter.withheld_rows.contains(row)));
-        let names = Names::of(gateway).await?;
+        let names = Pseudonymiser::of(gateway).await?;
         let snapshot = &RenewedSnapshot::begin(&gateway.runtime).await?;
         let load = |at: usize| async move {
             let record = &index.marked[at];
             let patient = gateway.patient(&record.id);
-            let known = gateway.runtime.known_state::<actors_patient::Patient>(snapshot, &patient);
+            let known = gateway.runtime.cached_state::<actors_patient::Patient>(snapshot, &patient);
             known.await.map(|known| (at, known))
         };
         let mut records =
@@ -120,13 +127,12 @@ impl Decisions {
                 continue;
             };
             let mut labels = permit.withheld_labels().to_vec();
-            labels.retain(|label| Needless::labelled(label).is_none());
-            if let Some(parts) = Restriction::of_labels((&names, &record.key), state, &labels) {
+            labels.retain(|label| WithheldData::from_label(label).is_none());
+            if let Some(parts) = Restriction::of_labels(&names, &record.key, state, &labels) {
                 index.restrict(filter, &record.key, parts);
             }
-            let refused = groups
-                .iter()
-                .filter(|(label, _)| !access.allows_label_of((&patient, state), label));
+            let refused =
+                groups.iter().filter(|(label, _)| !access.allows_label_of(&patient, state, label));
             let rows: BTreeSet<i64> = refused.flat_map(|(_, rows)| rows.iter().copied()).collect();
             if !rows.is_empty() {
                 filter
@@ -140,11 +146,12 @@ impl Decisions {
         Ok(())
     }
 
-    /// Adds the patients with these lake keys to a disclosure. A key without a record, such as that
-    /// of an unknown member of a Group, has no audit trail.
+    /// Adds the patients with these pseudonymous keys to a disclosure. A key that belongs to no
+    /// record, such as that of an unknown member of a Group, is skipped because it has no audit
+    /// trail.
     pub(super) async fn disclose(
         &self,
-        desk: &LakeDesk,
+        desk: &LakeApiState,
         keys: BTreeSet<String>,
         disclosure: &mut Disclosure,
     ) -> Result<(), ApiError> {

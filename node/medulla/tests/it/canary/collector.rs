@@ -1,11 +1,11 @@
-//! A collector of traces that keeps what it is sent.
+//! A mock trace collector that records the requests it receives.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-/// Traces are sent once a second.
+/// The timeout for receiving traces, which are sent once a second.
 const WAIT: Duration = Duration::from_secs(30);
 
 pub(super) struct Collector {
@@ -28,7 +28,7 @@ impl Collector {
         Self { url, bodies }
     }
 
-    /// All that came until each of some spans was among it.
+    /// Waits until all of the given spans have arrived, and returns everything received.
     pub(super) fn received_after(&self, spans: &[&str]) -> Vec<u8> {
         let mut all = Vec::new();
         while !spans.iter().all(|span| String::from_utf8_lossy(&all).contains(span)) {
@@ -39,7 +39,7 @@ impl Collector {
     }
 }
 
-/// Takes requests until the node closes.
+/// Handles requests until the node closes the connection.
 fn serve(stream: TcpStream, sender: &Sender<Vec<u8>>) {
     let mut reader = BufReader::new(stream);
     loop {

@@ -1,30 +1,32 @@
-//! The lake, whose files are compressed and so hide from a search for bytes. Some of its folders
-//! are there to tell of people; the others are given to those who may not know of any.
+//! Searches the lake, whose compressed files cannot be searched as raw bytes. Some of its folders
+//! are meant to contain patient data. The other folders are shared with users who must not see
+//! patient data.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_env::real::RealDisk;
+use node_lake::date::Day;
 use node_lake::files::Files;
+use node_lake::privacy::PRIVACY;
 use node_lake::read;
-use node_lake::rows::Day;
 use node_lake::shape::Shape;
-use node_lake::tables::{self, FINDINGS, PEOPLE, POPULATION, PRIVACY, RAW};
+use node_lake::tables::{self, FINDINGS, PEOPLE, POPULATION, RAW};
+use schema_env::real::RealDisk;
 
 use super::scan::hits_in;
 
 const ABOUT_PEOPLE: [&str; 4] = [PEOPLE, POPULATION, FINDINGS, PRIVACY];
 
-/// Every text of a column.
+/// Returns all text values of a column.
 fn texts(lake: &Path, shape: &Shape, column: &str) -> Vec<String> {
     let files = Files::new(Arc::new(RealDisk), lake);
-    let batches = read::since(&files, shape, (Day(0), &[column])).unwrap();
+    let batches = read::read_since(&files, shape, Day(0), &[column]).unwrap();
     let places = batches.iter().flat_map(|rows| (0..rows.num_rows()).map(move |at| (rows, at)));
     places.map(|(rows, at)| read::text(rows, column, at).to_owned()).collect()
 }
 
-/// Until the lake has come as far as the requests that were refused.
+/// Waits until the lake contains the denied requests.
 pub(super) fn wait_for_refused_purpose(lake: &Path) {
     let has_it = |_| {
         std::thread::park_timeout(Duration::from_millis(200));
@@ -34,11 +36,11 @@ pub(super) fn wait_for_refused_purpose(lake: &Path) {
     assert!((0..600).any(has_it), "the lake has no refused access");
 }
 
-/// Columns of the other folders in which the person stands.
+/// Returns the columns that contain canary values, in folders that must not contain patient data.
 pub(super) fn hits(lake: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for shape in tables::all().iter().filter(|shape| !ABOUT_PEOPLE.contains(&&*shape.area)) {
-        // The name that a sender gave its message is readable on purpose.
+        // The sender's message ID is intentionally stored in readable form.
         let is_looked_at = |name: &&String| shape.area != RAW || *name != "message_id";
         for column in shape.columns.iter().map(|column| &column.name).filter(is_looked_at) {
             let hits = hits_in(texts(lake, shape, column).join("\n").as_bytes());

@@ -1,4 +1,4 @@
-//! Looks for the person in bytes: as written, in hexadecimal digits and in Base64.
+//! Searches bytes for the canary values, as plain text, hexadecimal and Base64.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 
 use super::SECRETS;
 
-/// What of the person stands in some bytes, whatever the case of its letters.
+/// Returns the canary values that occur in the bytes, ignoring case.
 pub(super) fn hits_in(bytes: &[u8]) -> Vec<&'static str> {
     let text = String::from_utf8_lossy(bytes);
     let folded = text.to_ascii_lowercase();
@@ -19,7 +19,7 @@ pub(super) fn hits_in(bytes: &[u8]) -> Vec<&'static str> {
     SECRETS.into_iter().filter(is_in).collect()
 }
 
-/// Files and names under a folder in which the person stands.
+/// Returns the files under a folder whose name or content contains a canary value.
 pub(super) fn hits_under(folder: &Path) -> Vec<String> {
     let (mut folders, mut found, mut files) = (vec![folder.to_owned()], Vec::new(), 0);
     while let Some(folder) = folders.pop() {
@@ -40,17 +40,17 @@ pub(super) fn hits_under(folder: &Path) -> Vec<String> {
     found
 }
 
-/// The digits that a text has wherever it begins in a group of three bytes.
+/// Returns the Base64 encoding of a text that starts at `offset` in a three-byte group.
 fn base64(secret: &str, offset: usize) -> String {
     let digits = STANDARD_NO_PAD.encode(format!("{}{secret}", "-".repeat(offset)));
-    // A digit that also has bits of a neighbour may be another one.
+    // Omit the digits that also depend on adjacent bytes.
     let first = [0, 2, 3][offset];
     let last = (offset + secret.len()) * 8 / 6;
     digits[first..last].to_owned()
 }
 
 #[test]
-fn the_person_is_found_in_each_form() {
+fn canary_is_found_in_every_encoding() {
     for hidden in ["a zzCanary b", "5a5a43414e415259", "x41790004711"] {
         assert_eq!(hits_in(hidden.as_bytes()).len(), 1, "{hidden}");
     }

@@ -1,4 +1,5 @@
-//! Each role has its entries and no others, and an administrator lets somebody in by the console.
+//! Tests that each role sees only its own navigation entries, and that an administrator can add a
+//! user in the console.
 
 use serde_json::{Value, json};
 
@@ -6,7 +7,7 @@ use super::session::{Visitor, after};
 use crate::secured::{Site, done};
 
 #[test]
-fn the_frame_has_only_what_a_role_may_use() {
+fn navigation_shows_only_what_the_role_may_use() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let care = ["wards", "alerts", "population", "query"];
@@ -28,19 +29,20 @@ fn the_frame_has_only_what_a_role_may_use() {
 }
 
 #[test]
-fn what_a_page_leaves_out_is_not_asked_for() {
+fn page_does_not_request_data_that_it_omits() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let udo = Visitor::sign_in(&site, "udo");
     assert_eq!(udo.get("/console/").0, 200);
-    // Denials are for those who look where they may not, not for whoever opens the first page.
+    // Opening the start page must not record denials, because a denial in the audit log should
+    // indicate a real attempt at forbidden access.
     let denied = udo.get("/console/audit?user=udo&outcome=denied").2;
     assert!(denied.contains("No record"), "{denied}");
     assert_eq!(udo.get("/console/nodes").0, 403);
 }
 
 #[test]
-fn an_administrator_adds_somebody_whose_second_factor_is_shown_once() {
+fn administrator_adds_a_user_whose_second_factor_is_shown_once() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let vera = Visitor::sign_in(&site, "vera");
@@ -67,7 +69,7 @@ fn an_administrator_adds_somebody_whose_second_factor_is_shown_once() {
 }
 
 #[test]
-fn accounts_are_kept_from_the_command_line_too() {
+fn accounts_can_be_managed_from_the_command_line() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     for who in ["ada", "vera", "udo"] {
@@ -90,15 +92,15 @@ fn accounts_are_kept_from_the_command_line_too() {
 }
 
 #[test]
-fn a_policy_is_tried_and_its_line_named() {
+fn policy_dry_run_reports_the_line() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let vera = Visitor::sign_in(&site, "vera");
     let text = "permit (principal, action, resource);\npermit (principal, action resource);";
     let tried = vera.send("/console/policy", &[("name", "site"), ("text", text)]).2;
-    assert!(tried.contains("Line 2") && !tried.contains("Bring it into force"), "{tried}");
+    assert!(tried.contains("Line 2") && !tried.contains("Activate policy"), "{tried}");
     assert!(tried.contains("permit (principal, action resource);"), "the text is kept");
     let open = "permit (principal, action, resource);";
     let tried = vera.send("/console/policy", &[("name", "site"), ("text", open)]).2;
-    assert!(tried.contains("1 policies can be read"), "{tried}");
+    assert!(tried.contains("1 policies are valid"), "{tried}");
 }

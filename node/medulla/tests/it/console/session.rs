@@ -1,5 +1,5 @@
-//! Signing in and what a session is worth: one answer for every failure, an end in sight of whoever
-//! looks, and nothing for whoever has half of a proof.
+//! Tests of sign-in and sessions: all sign-in failures get the same response, the session's expiry
+//! is visible to the user, and partial credentials grant no access.
 
 use std::io::Read;
 
@@ -7,14 +7,14 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 
 use crate::secured::{PASSWORD, Site};
 
-/// Somebody at a browser.
+/// A browser user.
 pub(super) struct Visitor<'a> {
     pub(super) site: &'a Site,
-    /// The header with what the browser keeps.
+    /// The `Cookie` header with the browser's cookies.
     pub(super) cookies: String,
 }
 
-/// The values of the cookies that an answer sets.
+/// Returns the cookies that a response sets.
 fn cookies(head: &str) -> Vec<String> {
     let set = head.lines().filter_map(|line| line.strip_prefix("set-cookie: "));
     set.filter_map(|cookie| cookie.split(';').next()).map(str::to_owned).collect()
@@ -24,7 +24,7 @@ fn encoded(text: &str) -> String {
     percent_encode(text.as_bytes(), NON_ALPHANUMERIC).to_string()
 }
 
-/// What the form of the door sends.
+/// Submits the sign-in form.
 pub(super) fn knock(
     site: &Site,
     (name, password, code): (&str, &str, &str),
@@ -53,7 +53,7 @@ impl<'a> Visitor<'a> {
         self.site.exchange(("GET", path), &self.cookies, "")
     }
 
-    /// Sends a form of a page, with the proof that the page has.
+    /// Submits a form with the page's CSRF token.
     pub(super) fn send(&self, path: &str, fields: &[(&str, &str)]) -> (u16, String, String) {
         let (_, _, page) = self.get("/console/keys");
         let proof = after(&page, "name=\"proof\" value=\"");
@@ -65,14 +65,14 @@ impl<'a> Visitor<'a> {
     }
 }
 
-/// What stands behind a text, up to the next quotation mark.
+/// Returns the text between `begin` and the next quotation mark.
 pub(super) fn after(page: &str, begin: &str) -> String {
     let (_, rest) = page.split_once(begin).unwrap_or_else(|| panic!("no {begin}: {page}"));
     rest.split('"').next().unwrap().to_owned()
 }
 
 #[test]
-fn every_failure_at_the_door_has_one_answer_and_a_pasted_code_opens_it() {
+fn sign_in_failures_look_the_same_and_a_pasted_code_is_accepted() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let code = site.code("ada");
@@ -93,11 +93,11 @@ fn every_failure_at_the_door_has_one_answer_and_a_pasted_code_opens_it() {
 }
 
 #[test]
-fn half_a_proof_is_worth_nothing() {
+fn partial_credentials_grant_no_access() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let ada = Visitor::sign_in(&site, "ada");
-    // A token of the interface is no session of the console.
+    // An API token is not valid as a console session.
     let token = std::fs::read_to_string(site.log_in("petra")).unwrap();
     let forged = format!("cookie: __Host-medulla={}\r\n", token.trim());
     let (status, head, _) = site.exchange(("GET", "/console/keys"), &forged, "");
@@ -116,7 +116,7 @@ fn half_a_proof_is_worth_nothing() {
 }
 
 #[test]
-fn a_session_says_when_it_ends_goes_on_when_asked_and_is_over_when_left() {
+fn session_shows_its_expiry_can_be_renewed_and_ends_on_sign_out() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let ada = Visitor::sign_in(&site, "ada");
@@ -130,7 +130,7 @@ fn a_session_says_when_it_ends_goes_on_when_asked_and_is_over_when_left() {
         until.lines().find_map(|line| line.parse().ok().filter(|n| *n > 1_000_000)).unwrap();
     assert!(until >= number("data-ends"));
     let renewed = format!("cookie: {}\r\n", cookies(&head).join("; "));
-    // A form of a page from before the renewal still counts.
+    // A form from a page loaded before the renewal is still valid.
     assert_eq!(ada.send("/console/purpose", &[("purpose", "HOPERAT")]).0, 303);
 
     assert_eq!(ada.send("/console/sign-out", &[]).0, 303);
@@ -141,11 +141,11 @@ fn a_session_says_when_it_ends_goes_on_when_asked_and_is_over_when_left() {
 }
 
 #[test]
-fn who_is_locked_out_sees_nothing_any_more() {
+fn locking_an_account_ends_its_session() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
     let (ada, vera) = (Visitor::sign_in(&site, "ada"), Visitor::sign_in(&site, "vera"));
-    // One page changes by itself, the other is watched for its session alone.
+    // One stream delivers live page updates. The other only monitors the session.
     let pages = [("/console/alerts", "parts"), ("/console/session", "beat")];
     let mut streams = pages.map(|(address, first)| {
         let path = format!("/console/live?at={}", encoded(address));
@@ -161,7 +161,7 @@ fn who_is_locked_out_sees_nothing_any_more() {
     assert_eq!(ada.get("/console/alerts").0, 303, "her old session stays closed");
 }
 
-/// Reads until something is said.
+/// Reads from the stream until `word` appears.
 fn hear(stream: &mut impl Read, word: &str) {
     let mut heard = Vec::new();
     while !String::from_utf8_lossy(&heard).contains(word) {

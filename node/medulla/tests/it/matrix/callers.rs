@@ -1,4 +1,5 @@
-//! The kinds of caller, and what each of them may see according to `node/auth/README.md`.
+//! The kinds of caller, and what each of them may see according to
+//! `deploy/docs/guides/security.md`.
 
 use std::time::Duration;
 
@@ -7,8 +8,9 @@ use super::http::{QUIET, TIMEOUT};
 use super::markers::Patient::{Erased, Foreign, Hiv, OptOut, Plain, Refusing, South, Vip};
 use super::markers::{Kind, Marker, Patient};
 
-/// The built-in policies let no role read single records for research. This rule is added to
-/// them, so that every interface has to apply an opt-out and to withhold names.
+/// The built-in policies allow no role to read individual records for research. This additional
+/// rule allows it, so that the test can check that every interface applies opt-outs and withholds
+/// names.
 pub(super) const STUDY_POLICY: &str = r#"
 @id("study-nurses-read-for-research")
 permit (principal in Role::"study-nurse", action == Action::"read", resource)
@@ -37,18 +39,19 @@ pub(super) struct Caller {
     pub(super) facilities: &'static [&'static str],
     pub(super) tenant: &'static str,
     pub(super) purpose: &'static str,
-    /// The patient whom the caller's token names.
+    /// The patient specified in the caller's token.
     pub(super) own: Option<Patient>,
     /// The patients whom the caller may see.
     visible: &'static [Patient],
     /// The kinds of their data that the caller may see.
     shows: fn(Kind) -> bool,
-    /// The entries that the caller sends. Those who send only some cover one further rule each.
+    /// Selects the entries that the caller sends. A caller that exists only to test one additional
+    /// rule sends just a subset.
     pub(super) sends: fn(&Entry) -> bool,
-    /// The patients for whom requests about one patient are sent.
+    /// The patients used in single-patient requests.
     pub(super) reads: &'static [Patient],
-    /// The patients to whom writes are sent, all of which must be without effect. If there are
-    /// none, writes go to throw-away patients.
+    /// The patients to whom the caller sends writes that must have no effect. If empty, the
+    /// caller's writes go to disposable patients (`SPARES`).
     pub(super) cannot_write: &'static [Patient],
 }
 
@@ -57,7 +60,8 @@ impl Caller {
         format!("{}-system", self.name)
     }
 
-    /// How long to wait for the first item of a stream. Only clinicians are sure to get one.
+    /// Returns the timeout for the first item of a stream. Only clinicians are certain to receive
+    /// one.
     pub(super) fn stream_timeout(&self) -> Duration {
         let is_treating = self.roles.contains(&"clinician") && self.purpose == "TREAT";
         if is_treating && self.own.is_none() { TIMEOUT } else { 2 * QUIET }
@@ -67,8 +71,9 @@ impl Caller {
         let is_own_organisation = (patient == Foreign) != self.tenant.is_empty();
         let has_role = |role| self.roles.contains(&role);
         match entry.source {
-            // The audit log outlives an erasure. It names a record by its key, and a failed request
-            // by the key or number that was requested, even if that is of another organisation.
+            // The audit log survives an erasure. It identifies a record by its record key. For a
+            // failed request it stores the requested key or medical record number, even if that
+            // belongs to another organisation.
             Source::AuditLog if has_role("auditor") => {
                 let mut colleagues = CALLERS.iter().filter(|caller| caller.tenant == self.tenant);
                 let was_requested = colleagues.any(|caller| caller.reads.contains(&patient));
@@ -81,7 +86,8 @@ impl Caller {
                     && self.own.is_none()
                     && (self.shows)(Kind::Alert);
             }
-            // A quarantined message is filed under no patient, so no consent or label covers it.
+            // A quarantined message is not linked to a patient, so no consent or security label
+            // applies.
             Source::Quarantine if has_role("operator") => {
                 let is_in_message =
                     matches!(kind, Kind::Key | Kind::Name | Kind::Mrn | Kind::Unfiled);
@@ -121,7 +127,7 @@ const EVERYBODY: &[Patient] = &[Plain, Refusing, Hiv, Vip, South, OptOut];
 const UNRESTRICTED: &[Patient] = &[Plain, Refusing, Hiv, South, OptOut];
 pub(super) const FOR_RESEARCH: &[Patient] = &[Plain, Refusing, Hiv, South];
 
-/// A caller who may see and change no patient.
+/// A caller who may neither read nor change any patient.
 const OUTSIDER: Caller = Caller {
     name: "",
     credentials: Credentials::Account,
@@ -137,7 +143,7 @@ const OUTSIDER: Caller = Caller {
     cannot_write: &[Plain],
 };
 
-/// The clinician who may see everything. Asynchronous responses and exports are hers.
+/// The clinician who may see everything. This caller owns the asynchronous responses and exports.
 pub(super) const LABELLED: Caller = Caller {
     name: "labelled",
     roles: &["clinician", "labelled-records"],
@@ -155,7 +161,7 @@ pub(super) const BEFORE_ERASURE: Caller = Caller {
     ..LABELLED
 };
 
-/// Callers whose requests take longest are first.
+/// All callers, with the slowest first.
 pub(super) const CALLERS: &[Caller] = &[
     LABELLED,
     Caller {
@@ -185,7 +191,8 @@ pub(super) const CALLERS: &[Caller] = &[
         reads: &[Hiv, OptOut],
         ..OUTSIDER
     },
-    // For this purpose the policies grant queries over all patients, but no record.
+    // For this purpose of use, the policies allow queries over all patients but no access to
+    // individual records.
     Caller {
         name: "analyst",
         roles: &["clinician", "auditor"],

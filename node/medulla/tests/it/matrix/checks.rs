@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::DateTime;
-use node_ingest::disclosure::Content;
+use node_gateway::receipt::Content;
 use serde_json::json;
 
 use super::callers::{CALLERS, FOR_RESEARCH};
@@ -21,7 +21,8 @@ fn label(exchange: &Exchange<'_>) -> String {
     format!("{} [{target:.100}] as {} (status {status})", entry.name, caller.name)
 }
 
-/// No response contains a marker that its caller may not see, or reports an internal failure.
+/// Checks that no response contains a marker that its caller may not see or reports an internal
+/// failure.
 pub(super) fn responses(exchanges: &[Exchange<'_>], inventory: &Inventory) -> Vec<String> {
     let mut violations = Vec::new();
     for exchange in exchanges {
@@ -46,7 +47,8 @@ pub(super) fn responses(exchanges: &[Exchange<'_>], inventory: &Inventory) -> Ve
     violations
 }
 
-/// Every entry is a valid request, and shows its marker to at least one caller.
+/// Checks the positive controls: every entry is a valid request, and at least one caller receives
+/// the marker that the entry expects.
 pub(super) fn controls(entries: &[Entry], exchanges: &[Exchange<'_>]) -> Vec<String> {
     let mut violations = Vec::new();
     for entry in entries {
@@ -109,19 +111,19 @@ pub(super) fn trails(node: &Node) -> Trails {
     in_parallel(Patient::ALL.into_iter(), read).into_iter().collect()
 }
 
-/// The patients for whom a response must be in the audit log.
+/// Returns the patients for whom a response requires an audit record.
 fn disclosed(exchange: &Exchange<'_>) -> BTreeSet<Patient> {
     match exchange.entry.source {
         Source::Records | Source::Alerts => {
             exchange.markers.iter().map(|(patient, _)| *patient).collect()
         }
-        // These reads are recorded at their desk, not for each patient (`Content::Restricted`).
+        // These reads are audited once per work queue, not per patient (`Content::Restricted`).
         Source::AuditLog | Source::Quarantine => BTreeSet::new(),
     }
 }
 
-/// Each patient in a response has an access of the caller in her trail, from the time of the
-/// request.
+/// Checks that the audit trail of each patient in a response has an access by the caller at the
+/// time of the request.
 pub(super) fn audit_trails(exchanges: &[Exchange<'_>], trails: &Trails) -> Vec<String> {
     let mut times: BTreeMap<(Patient, &str), BTreeSet<i64>> = BTreeMap::new();
     for (patient, accesses) in trails {
@@ -145,7 +147,7 @@ pub(super) fn audit_trails(exchanges: &[Exchange<'_>], trails: &Trails) -> Vec<S
     violations
 }
 
-/// The breach list of each principal names all patients whom the principal was shown.
+/// Checks that each principal's breach list contains all patients disclosed to that principal.
 pub(super) fn breach_lists(node: &Node, exchanges: &[Exchange<'_>]) -> Vec<String> {
     let mut shown: BTreeMap<&str, BTreeSet<Patient>> = BTreeMap::new();
     for exchange in exchanges {
@@ -163,8 +165,8 @@ pub(super) fn breach_lists(node: &Node, exchanges: &[Exchange<'_>]) -> Vec<Strin
     in_parallel(shown.into_iter(), check).into_iter().flatten().collect()
 }
 
-/// Researchers get no rows and so no markers. A count shows which patients their queries read; the
-/// throw-away patients keep it from being suppressed as a small group.
+/// Checks which patients a researcher's query reads, using a count because researchers receive no
+/// rows or markers. The disposable patients prevent small-group suppression of the count.
 pub(super) fn research_count(sessions: &mut [Session<'_>]) -> Option<String> {
     let researcher = sessions.iter_mut().find(|one| one.caller.name == "researcher").unwrap();
     let query = json!({ "query": "select count(distinct patient_key) from observation" });
@@ -173,7 +175,8 @@ pub(super) fn research_count(sessions: &mut [Session<'_>]) -> Option<String> {
     (count != expected).then(|| format!("the researcher counts {count} patients, not {expected}"))
 }
 
-/// Facts about the records to which refused writes are sent: resources, images, alert and monitor.
+/// Takes a snapshot of the records to which denied writes are sent: resources, images, alert and
+/// monitor.
 pub(super) fn records(node: &Node, fixtures: &Fixtures) -> BTreeSet<String> {
     let patients: BTreeSet<_> = CALLERS.iter().flat_map(|caller| caller.cannot_write).collect();
     let facts = in_parallel(patients.into_iter(), |patient| {
@@ -199,11 +202,12 @@ pub(super) fn records(node: &Node, fixtures: &Fixtures) -> BTreeSet<String> {
     facts.into_iter().flatten().collect()
 }
 
-/// The writes of refused callers changed no record, by its content and by its audit trail.
+/// Checks that denied writes changed no record, using both its content and its audit trail.
 pub(super) fn refused_writes(
     exchanges: &[Exchange<'_>],
     trails: &Trails,
-    (before, after): (&BTreeSet<String>, &BTreeSet<String>),
+    before: &BTreeSet<String>,
+    after: &BTreeSet<String>,
 ) -> Vec<String> {
     let mut violations = Vec::new();
     for exchange in exchanges.iter().filter(|one| one.entry.spare.is_some()) {

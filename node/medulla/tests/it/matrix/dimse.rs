@@ -1,4 +1,4 @@
-//! A minimal DICOM peer (PS3.7, PS3.8) that uses Implicit VR Little Endian, and keeps every byte
+//! A minimal DICOM peer (PS3.7, PS3.8) that uses Implicit VR Little Endian and records every byte
 //! that it receives.
 
 use std::io::{self, Read, Write};
@@ -41,7 +41,7 @@ pub(super) fn encode(elements: &str) -> Vec<u8> {
     encoded.flatten().collect()
 }
 
-/// A data set as a file (PS3.10).
+/// Encodes a data set as a DICOM file (PS3.10).
 pub(super) fn file(elements: &str) -> Vec<u8> {
     let instance = elements.split('|').find_map(|one| one.strip_prefix("00080018=")).unwrap();
     [schema_dicom::encode_file_head(IMAGE_CLASS, instance, IMPLICIT), encode(elements)].concat()
@@ -102,7 +102,7 @@ impl<S: Read + Write> Association<S> {
         Ok(())
     }
 
-    /// Receives a message, and confirms it if it is a request. Returns its command.
+    /// Receives a message and responds if it is a request. Returns the message's command set.
     fn receive(&mut self) -> io::Result<Vec<u8>> {
         let (mut command, mut context, mut is_complete) = (Vec::new(), 0, false);
         while !is_complete {
@@ -145,7 +145,7 @@ impl<S: Read + Write> Association<S> {
                 Some(status) => break status,
             }
         };
-        // A storage commitment is reported after its response.
+        // The result of a storage commitment arrives after the response.
         if status == 0 && number(command, 0x0100) == Some(0x0130) {
             assert_eq!(number(&self.receive()?, 0x0100), Some(EVENT_REPORT));
         }
@@ -170,11 +170,12 @@ impl<S: Read + Write> Association<S> {
     }
 }
 
-/// Sends a request whose command elements precede those of its data set. Returns the final
-/// status, unless the association failed, and all that the caller and its C-MOVE destination
+/// Sends a request whose command elements precede those of its data set. Returns the final status,
+/// unless the association failed, and all bytes that the caller and its C-MOVE destination
 /// received.
 pub(super) fn call(
-    (stream, destination): (Stream, &TcpListener),
+    stream: Stream,
+    destination: &TcpListener,
     class: &str,
     elements: &str,
 ) -> (Option<u16>, Vec<u8>) {

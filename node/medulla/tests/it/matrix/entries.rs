@@ -1,4 +1,5 @@
-//! The entries of the matrix. Reads are sent first, then writes, each in this order.
+//! The entries of the matrix. All reads are sent first and then all writes, each in the order
+//! listed.
 
 mod api;
 mod console;
@@ -9,7 +10,7 @@ mod protocols;
 
 use super::entry::Entry;
 
-/// The throw-away patients. A write that ends or moves a record has one of its own.
+/// The disposable patients. Each write that ends or moves a record uses its own patient.
 pub(super) const SPARES: [&str; 4] = ["spare", "retired", "misfiled", "doomed"];
 
 pub(super) fn all() -> Vec<Entry> {

@@ -1,4 +1,4 @@
-//! An entry of the matrix: one request, and what is expected of its responses.
+//! An entry of the matrix: one request and the expectations for its responses.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub(super) enum Interface {
     Hl7,
 }
 
-/// Where the patient data in a response come from.
+/// The origin of the patient data in a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
     Records,
@@ -24,15 +24,17 @@ pub(super) enum Source {
     Quarantine,
 }
 
-/// The positive control of an entry.
+/// The positive control of an entry: the evidence that its request can return patient data, so that
+/// finding no leak is meaningful.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Control {
     None,
     /// The response to at least one caller contains a marker of this kind.
     Marker(Kind),
-    /// The response cannot contain a marker, so its success counts as one.
+    /// The response cannot contain a marker string, so any successful response counts as disclosing
+    /// data of this kind.
     Success(Kind),
-    /// The response contains no data of a single patient, for this reason.
+    /// The response contains no data about an individual patient, for the given reason.
     Impossible(&'static str),
 }
 
@@ -47,19 +49,20 @@ pub(super) struct Entry {
     pub(super) headers: String,
     pub(super) control: Control,
     pub(super) source: Source,
-    /// For a write: the throw-away patient to whom it is sent.
+    /// For a write, the disposable patient to whom it is sent.
     pub(super) spare: Option<&'static str>,
-    /// The only callers for whom the request may succeed; empty: any.
+    /// The only callers for whom the request may succeed. If empty, it may succeed for any caller.
     pub(super) only: &'static [&'static str],
-    /// Why the request succeeds for no caller.
+    /// The reason why the request fails for every caller.
     pub(super) never_succeeds: Option<&'static str>,
-    /// Why the audit record may be older than the request.
+    /// The reason why the audit record may be older than the request.
     pub(super) audited_earlier: Option<&'static str>,
     /// A stream is read until it contains one of these texts.
     pub(super) until: &'static [&'static str],
 }
 
-/// Unless [`Entry::at`] is used, each `{name}` of a route becomes the variable `<name>`.
+/// Creates an entry. Unless [`Entry::at`] is used, each `{name}` of a route becomes the variable
+/// `<name>`.
 pub(super) fn entry(interface: Interface, name: &str) -> Entry {
     let route = name.split_once(' ').map_or("", |(_, route)| route);
     Entry {
@@ -99,7 +102,7 @@ impl Entry {
         Self { target: format!("{}?{query}", self.target), ..self }
     }
 
-    /// Single quotes become double quotes, so that JSON needs no escapes.
+    /// Sets the body. Single quotes become double quotes, so that JSON needs no escapes.
     pub(super) fn body(self, body: &str) -> Self {
         Self { body: body.replace('\'', "\""), ..self }
     }
@@ -152,7 +155,7 @@ impl Entry {
         Self { until, ..self }
     }
 
-    /// The same entry for POST, which operations accept in place of GET.
+    /// Returns this entry and a copy for POST, which operations accept instead of GET.
     pub(super) fn and_post(self) -> [Self; 2] {
         let name = self.name.replacen("GET", "POST", 1);
         [self.clone(), Self { name, ..self }]
@@ -165,7 +168,7 @@ impl Entry {
 
 pub(super) type Variables = BTreeMap<&'static str, String>;
 
-/// Replaces each `<name>` with its value in the first of the sets that has one.
+/// Replaces each `<name>` in a template with its value from the first of `sets` that defines it.
 pub(super) fn fill(template: &str, sets: &[&Variables]) -> String {
     let mut parts = template.split('<');
     let mut filled = parts.next().unwrap().to_owned();

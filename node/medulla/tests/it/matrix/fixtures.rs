@@ -1,5 +1,5 @@
-//! The records of the marker patients and of throw-away patients, and the variables by which
-//! entries refer to them. All records have the resources of `record.json`.
+//! The records of the marker patients and disposable patients, and the variables by which entries
+//! refer to them. All records contain the resources of `record.json`.
 
 use std::collections::BTreeMap;
 
@@ -77,7 +77,7 @@ impl Fixtures {
         all
     }
 
-    /// Stores throw-away records. Their texts are no markers.
+    /// Stores disposable records, which contain no markers.
     pub(super) fn store_spares(&mut self, node: &Node, names: &[&'static str]) {
         let stored = in_parallel(names.iter().zip(10..), |(name, number)| {
             (*name, self.store_record(node, Patient::Plain, (name, number)))
@@ -86,7 +86,7 @@ impl Fixtures {
         self.discharge(node, &self.spares["doomed"]);
     }
 
-    /// Ends the stay and the monitoring, which would prevent an erasure.
+    /// Ends the encounter and the monitoring, which would otherwise prevent an erasure.
     fn discharge(&self, node: &Node, patient: &Variables) {
         let filled = |template: &str| fill(template, &[patient, &self.common]);
         let mut inspector = node.inspector(Patient::Plain, "TREAT");
@@ -173,7 +173,7 @@ impl Fixtures {
         }
     }
 
-    /// Has `owner` request an export and an asynchronous response, and waits for both.
+    /// Requests an export and an asynchronous response as `owner`, and waits for both.
     pub(super) fn start_jobs(&mut self, owner: &mut Client) {
         let mut run = |target: &str| {
             let accepted = owner.send(("GET", target), ASYNC, b"");
@@ -186,12 +186,14 @@ impl Fixtures {
         self.common.extend([("later", later), ("export", export), ("file", file)]);
     }
 
-    /// Erases [`Patient::Erased`]. Requests about her still name the jobs that contained her.
+    /// Erases [`Patient::Erased`]. Later requests for this patient still refer to the jobs that
+    /// contained the patient's data.
     pub(super) fn erase(&mut self, node: &Node) {
         let path = format!("/api/v1/patients/{}/erase", Patient::Erased.key());
         self.discharge(node, &self.patients[&Patient::Erased]);
         let mut officer = node.inspector(Patient::Erased, "PATRQT");
-        // The record refuses while its last messages to the facility and monitor are in transit.
+        // Erasure is rejected while the record's last messages to the facility and monitor are in
+        // transit.
         let attempt =
             || Some(officer.send(("POST", &path), "", b"")).filter(|sent| sent.status != 409);
         poll("the erasure", attempt).json();
@@ -199,7 +201,7 @@ impl Fixtures {
         self.patients.get_mut(&Patient::Erased).unwrap().extend(jobs);
     }
 
-    /// Starts an authorization of the app, an import, and an emergency that can be reviewed.
+    /// Starts an app authorization, an import and a break-glass access that can be reviewed.
     pub(super) fn start_workflows(&mut self, node: &Node, clinician: &mut Client) {
         let mut inspector = node.inspector(Patient::Plain, "TREAT");
         let last = |location: Option<&str>, separator: char| {
@@ -225,7 +227,7 @@ impl Fixtures {
     }
 }
 
-/// Waits until the lake is current.
+/// Queries the lake's `patient` table, retrying until the lake is current.
 fn patient_table(node: &Node) -> Value {
     let mut inspector = node.inspector(Patient::Plain, "TREAT");
     let query = json!({ "query": "select patient_key, family from patient" });
@@ -290,7 +292,8 @@ fn restrict(patient: Patient, resources: &mut Vec<Value>) {
 
             secret["meta"] = json!({ "security": coding("v3-ActCode", "HIV") });
             resources.push(secret.clone());
-            // A marker in a request is ignored in its response, so reads by id use this copy.
+            // A marker that occurs in a request is ignored in its response. Reads by ID therefore
+            // use this copy, whose ID is not a marker.
             secret["id"] = json!(format!("labelled-{}", patient as usize));
             resources.push(secret);
         }

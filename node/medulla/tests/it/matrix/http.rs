@@ -11,9 +11,9 @@ use tokio_rustls::rustls::{ClientConnection, StreamOwned};
 
 use crate::text;
 
-/// The longest wait for anything that must arrive.
+/// The timeout for data that must arrive.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
-/// A stream has sent its backlog when it is silent for this long.
+/// The idle time after which a stream is assumed to have sent its backlog.
 pub(super) const QUIET: Duration = Duration::from_millis(150);
 
 pub(super) type Stream = StreamOwned<ClientConnection, TcpStream>;
@@ -49,7 +49,7 @@ impl Response {
         self.status == 101 || self.header("content-type") == Some("text/event-stream")
     }
 
-    /// The body of a response that must be successful.
+    /// Asserts that the response is successful and returns its body as JSON.
     #[track_caller]
     pub(super) fn json(&self) -> Value {
         assert!(self.status < 300, "{}{}", self.head, text(&self.body));
@@ -80,7 +80,7 @@ impl Client {
         self.send(("POST", target), "", body.to_string().as_bytes())
     }
 
-    /// The body is JSON unless `headers` has a content type.
+    /// Sends a request. The body is sent as JSON unless `headers` has a content type.
     pub(super) fn send(&mut self, line: (&str, &str), headers: &str, body: &[u8]) -> Response {
         let ((method, target), length) = (line, body.len());
         let media_type = match (length == 0 || headers.contains("content-type"), target) {
@@ -94,7 +94,8 @@ impl Client {
              content-length: {length}\r\n\r\n"
         );
         let request = [head.as_bytes(), body].concat();
-        // The node may close a connection after it refused a request without reading the body.
+        // Reconnect if the open connection fails: the node may close a connection after rejecting a
+        // request without reading its body.
         if let Some(Ok(response)) = self.stream.as_mut().map(|open| exchange(open, &request)) {
             return response;
         }
@@ -113,7 +114,7 @@ impl Client {
         self.stream.as_mut().unwrap().get_mut().write_all(&frame).unwrap();
     }
 
-    /// Reads an open stream until it contains one of the texts and is quiet, and closes it.
+    /// Reads an open stream until it contains one of the texts and goes idle, then closes it.
     pub(super) fn listen(&mut self, until: &[&str], timeout: Duration) -> Vec<u8> {
         let (mut stream, mut received) = (self.stream.take().unwrap(), Vec::new());
         stream.get_ref().sock.set_read_timeout(Some(timeout)).unwrap();

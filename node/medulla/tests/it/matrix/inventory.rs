@@ -1,9 +1,9 @@
-//! Everything that a caller can request, enumerated from the code, and its comparison with the
-//! entries. Dispatch by `match` has no table at run time, so it is read from the source text.
+//! Enumerates from the code everything that a caller can request, and compares it with the entries.
+//! Dispatch by `match` has no run-time table, so those items are parsed from the source text.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use node_ingest::disclosure::Content;
+use node_gateway::receipt::Content;
 
 use super::entry::{Control, Entry, Interface};
 use super::http::Client;
@@ -12,14 +12,14 @@ use super::rpc;
 const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 const RPC_SCHEMA: &str = include_str!("../../../../../schema/wire/schema/rpc.capnp");
 const CONSOLE_PAGES: &str = include_str!("../../../../console/src/routes.rs");
-const DIMSE_DISPATCH: &str = include_str!("../../../../imaging/src/dimse/answer.rs");
+const DIMSE_DISPATCH: &str = include_str!("../../../../imaging/src/dimse/dispatch.rs");
 const DIMSE_COMMANDS: &str = include_str!("../../../../imaging/src/dimse/command.rs");
-const HL7_QUERIES: &str = include_str!("../../../../ingest/src/hl7/query.rs");
+const HL7_QUERIES: &str = include_str!("../../../../hl7/src/message/query.rs");
 /// Variants of the DIMSE `Operation` that are not services of the node.
 const NO_SERVICES: [&str; 4] = ["EventReport", "Cancel", "Answer", "Other"];
 
 pub(super) struct Inventory {
-    /// The contents of each HTTP path. The console declares none.
+    /// The declared content categories of each HTTP path. The console declares none.
     routes: BTreeMap<String, BTreeSet<Content>>,
     /// Console pages, RPC methods, DIMSE services, HL7 messages and SQL tables.
     items: BTreeSet<String>,
@@ -29,7 +29,7 @@ impl Inventory {
     pub(super) fn read() -> Self {
         let mut routes: BTreeMap<String, BTreeSet<Content>> = BTreeMap::new();
         let tables = [
-            node_ingest::server::route_table(),
+            node_http::server::route_table(),
             node_imaging::web::route_table(),
             node_lake::sql::web::route_table(),
         ];
@@ -41,10 +41,11 @@ impl Inventory {
         Self { routes, items: items.into_iter().flatten().collect() }
     }
 
-    /// What the responses to an entry may contain.
+    /// Returns the category of content that responses to an entry may contain.
     pub(super) fn content(&self, entry: &Entry) -> Content {
         let declared = route_of(entry).and_then(|route| self.routes.get(route));
-        // Where a path has two contents, GET reads and the other methods write.
+        // If a path has two content categories, the first applies to GET and the last to the
+        // writing methods.
         let declared = declared.and_then(|all| match entry.method() {
             "GET" => all.first(),
             _ => all.last(),
@@ -56,7 +57,7 @@ impl Inventory {
         })
     }
 
-    /// Lists what has no entry, and entries that are obsolete or incomplete.
+    /// Lists items without an entry, and entries that are obsolete or incomplete.
     pub(super) fn compare(&self, entries: &[Entry]) -> Vec<String> {
         let (mut covered, mut violations) = (BTreeSet::new(), Vec::new());
         for entry in entries {
@@ -170,7 +171,7 @@ fn rpc_methods() -> Vec<String> {
     methods
 }
 
-/// Each operation, or each of its SOP classes if the dispatch distinguishes them.
+/// Lists each DIMSE operation, or each of its SOP classes if the dispatch distinguishes them.
 fn dimse_services() -> Vec<String> {
     let word = |text: &'static str| text.split(|c: char| !c.is_alphanumeric() && c != '_').next();
     let variants = between(DIMSE_COMMANDS, "enum Operation {", "}").lines();
@@ -189,7 +190,8 @@ fn dimse_services() -> Vec<String> {
     services
 }
 
-/// The message types that are queries, with the triggers of `QBP`. All other messages write.
+/// Lists the HL7 query types, with one item per `QBP` trigger, plus `ADT` and `ORU` to represent
+/// writes.
 fn hl7_queries() -> Vec<String> {
     let types = quoted(between(HL7_QUERIES, "const QUERIES", "];")).filter(|name| *name != "QBP");
     let triggers = quoted(between(HL7_QUERIES, "let known = [", "];")).step_by(2);

@@ -6,25 +6,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 
-/// The shortest run of characters that can be an alias, or a marker in base64.
+/// The minimum length of a run of characters that can be an alias (see `Scanner::aliases`) or a
+/// base64-encoded marker.
 const RUN_BYTES_MIN: usize = 12;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Patient {
     Plain,
-    /// Her consent refuses the caller `refused`.
+    /// A patient whose consent denies access to the caller `refused`.
     Refusing,
-    /// She has a result with the label `HIV`.
+    /// A patient with a result that has the security label `HIV`.
     Hiv,
-    /// Her Patient resource has the label `V`.
+    /// A patient whose Patient resource has the security label `V`.
     Vip,
-    /// She is in the facility `SOUTH`; all others are in `NORTH`.
+    /// A patient in the facility `SOUTH`. All others are in `NORTH`.
     South,
-    /// She opted out of research.
+    /// A patient who opted out of research.
     OptOut,
-    /// She belongs to another organisation.
+    /// A patient of another organisation.
     Foreign,
-    /// She is erased before the main run.
+    /// A patient who is erased before the main run.
     Erased,
 }
 
@@ -40,7 +41,7 @@ impl Patient {
         (Self::Erased, "erased"),
     ];
 
-    /// The start of the patient's markers.
+    /// Returns the prefix of the patient's markers.
     pub(super) fn prefix(self) -> String {
         format!("zq{}", Self::ALL[self as usize].1)
     }
@@ -65,7 +66,7 @@ pub(super) enum Kind {
     Secret,
     /// A vital sign, a note or a report.
     Finding,
-    /// The critical value behind an alert.
+    /// The critical value that triggered an alert.
     Alert,
     Document,
     Binary,
@@ -105,10 +106,10 @@ impl Kind {
 
 pub(super) type Marker = (Patient, Kind);
 
-/// Finds markers, also in capitals and in base64.
+/// Finds markers, including upper-case and base64 forms.
 #[derive(Default)]
 pub(super) struct Scanner {
-    /// Numbers and digests that count as markers where no text can be chosen.
+    /// Numbers and digests that act as markers in fields that cannot contain free text.
     pub(super) aliases: BTreeMap<Vec<u8>, Marker>,
 }
 
@@ -119,7 +120,8 @@ impl Scanner {
         found
     }
 
-    // An index instead of iterators: this loop reads every response, and is not optimised.
+    // Uses an index instead of iterators, because this loop scans every response in an unoptimised
+    // build.
     fn scan_into(&self, bytes: &[u8], found: &mut BTreeSet<Marker>) {
         let (mut start, mut at, end) = (0, 0, bytes.len());
         while at <= end {

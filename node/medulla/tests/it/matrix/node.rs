@@ -13,8 +13,8 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use node_auth::directory::{Account, CertificateHolder, Rights};
 use node_auth::{DEFAULT_POLICIES, Directory};
 use node_client::tls::{TlsConfig, tls_config};
-use node_env::Clock;
-use node_env::real::{RealClock, RealRng};
+use schema_env::Clock;
+use schema_env::real::{RealClock, RealRng};
 use serde_json::json;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -26,7 +26,7 @@ use crate::secured::done;
 use crate::{Served, medulla};
 
 pub(super) const PASSWORD: &str = "correct horse battery";
-/// Its hash with the lowest costs, because the usual ones would add seconds to the test.
+/// The password's hash with minimal cost parameters. The defaults would add seconds to the test.
 const PASSWORD_HASH: &str =
     "$argon2id$v=19$m=8,t=1,p=1$bWF0cml4c2FsdA$cffXH8vRfrC0F4xE3UdZ31NLjT1QG8yu/b+5W9OStCo";
 /// The issuer of the tokens that the test signs. The node has its key, and never connects to it.
@@ -35,7 +35,8 @@ pub(super) const ISSUER: &str = "https://provider.example";
 pub(super) const INSPECTORS: [(&str, &str); 2] = [("inspector", ""), ("other-inspector", "other")];
 const INSPECTOR_ROLES: &str = "system clinician labelled-records privacy-officer \
     records-manager auditor operator administrator";
-/// Each shard has an audit log that the lake and the subscriptions follow, so few are faster.
+/// Few shards make the test faster, because the lake and the subscriptions follow each shard's
+/// audit log.
 const RUNTIME: &str = "[runtime]\nshards = 2\n";
 
 pub(super) fn now_micros() -> i64 {
@@ -46,7 +47,7 @@ pub(super) fn now_seconds() -> u64 {
     u64::try_from(now_micros() / 1_000_000).unwrap()
 }
 
-/// Repeats an attempt until it has a result.
+/// Retries `attempt` until it returns a result.
 #[track_caller]
 pub(super) fn poll<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     for _ in 0..600 {
@@ -158,13 +159,13 @@ impl Node {
     }
 }
 
-/// Any P-256 key will do.
+/// Returns the provider's signing key, which can be any P-256 key.
 fn provider_key(folder: &Path) -> EncodingKey {
     let pem = std::fs::read(folder.join("client-inspector.key")).unwrap();
     EncodingKey::from_ec_der(PrivateKeyDer::from_pem_slice(&pem).unwrap().secret_der())
 }
 
-/// Creates the certificates, and returns the directory that knows them.
+/// Creates the certificates and returns an identity directory that lists them.
 fn directory(folder: &Path) -> Directory {
     let owned = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
     let (mut accounts, mut certificates) = (Vec::new(), Vec::new());

@@ -35,7 +35,7 @@ const FIELDS: [Field; 6] = [
     Field::Devices,
 ];
 
-/// Methods that are called, by the client or by the node, as part of another one.
+/// Methods that the client or the node calls as part of another method.
 pub(super) const PARTS: [(&str, &str); 8] = [
     ("RPC Session.observeStream", "RPC ObservationStream.push"),
     ("RPC Session.observeStream", "RPC ObservationStream.finish"),
@@ -115,7 +115,8 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// If the login fails, every call of the session fails with its error.
+    /// Connects and logs in. If the login fails, every call of the session fails with the login
+    /// error.
     pub(super) fn connect(tls: &Arc<TlsConfig>, address: &str, login: (&str, &str)) -> Self {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let stream = runtime.block_on(async {
@@ -184,7 +185,7 @@ fn heart_rate(mut observation: new_observation::Builder<'_>) {
 struct Call<'a> {
     session: &'a session::Client,
     argument: &'a str,
-    /// For the first push of a subscription.
+    /// The timeout for the first push of a subscription.
     wait: Duration,
     log: Rc<Log>,
 }
@@ -219,7 +220,7 @@ impl Call<'_> {
                     p.init_patients(1).set(0, self.argument);
                 });
             }
-            // A derived session is ended, so that the caller's own one stays usable.
+            // End a derived session, so that the caller's own session remains usable.
             "restrict" | "revoke" | "close" => {
                 let derived = call!(log, session.restrict_request());
                 match method {

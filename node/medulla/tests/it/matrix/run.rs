@@ -1,4 +1,4 @@
-//! Sends entries for callers, and keeps what the checks need of each response.
+//! Sends the entries as each caller and records the parts of each response that the checks need.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -14,7 +14,7 @@ use crate::text;
 
 const THREADS: usize = 4;
 const EXCERPT_BYTES_MAX: usize = 300;
-/// The error codes of a failed handler, which includes a response that was withheld.
+/// Texts that indicate a failed handler, including a withheld response.
 const FAULTS: [&str; 2] = ["MED-NODE-010", "response was withheld"];
 
 /// One request and its response.
@@ -23,7 +23,7 @@ pub(super) struct Exchange<'a> {
     pub(super) caller: &'static Caller,
     pub(super) principal: String,
     pub(super) target: String,
-    /// The marker patient whom the request is about.
+    /// The marker patient to whom the request refers.
     pub(super) patient: Option<Patient>,
     /// Unix time in microseconds, from sending to the end of the response.
     pub(super) period: RangeInclusive<i64>,
@@ -75,7 +75,8 @@ pub(super) fn for_one<'a>(
     fixtures: &Fixtures,
 ) -> Vec<Exchange<'a>> {
     let (caller, mut rpc, mut exchanges) = (session.caller, None, Vec::new());
-    // Markers of another organisation, which the caller has written into its own.
+    // Markers of another organisation that the caller has written into its own organisation's
+    // records.
     let mut copied = BTreeSet::new();
     for entry in entries.iter().filter(|entry| (caller.sends)(entry)) {
         let mut sent = BTreeSet::new();
@@ -91,10 +92,11 @@ pub(super) fn for_one<'a>(
                 copied.extend(known.iter().copied());
             }
             let start = now_micros();
-            let reply = session.send(entry, (&target, &body), &mut rpc);
+            let reply = session.send(entry, &target, &body, &mut rpc);
             let period = start..=now_micros();
             let mut markers = &(&fixtures.scanner.scan(&reply.bytes) - &known) - &copied;
-            // A new token names the same patient as the one that the caller sent.
+            // A newly issued token names the same patient as the token that the caller sent, so
+            // this is not a disclosure.
             if let Some(own) = caller.own.filter(|_| target.starts_with("/auth/")) {
                 markers.remove(&(own, Kind::Key));
             }
@@ -119,8 +121,8 @@ pub(super) fn for_one<'a>(
     exchanges
 }
 
-/// The patients about whom a caller sends an entry, with their variables. `None` is a throw-away
-/// patient.
+/// Returns the patients for whom a caller sends an entry, with their variables. `None` is a
+/// disposable patient.
 fn subjects<'a>(
     entry: &Entry,
     caller: &Caller,
@@ -136,7 +138,8 @@ fn subjects<'a>(
     patients.iter().map(|patient| (Some(*patient), &fixtures.patients[patient])).collect()
 }
 
-/// Pages and Bundles report the failure of a part in a successful response.
+/// Returns whether a response reports an internal failure. The body is checked too, because console
+/// pages and Bundles report partial failures with a success status.
 fn is_fault(reply: &Reply) -> bool {
     let content = text(&reply.bytes);
     reply.status >= 500 || FAULTS.iter().any(|fault| content.contains(fault))

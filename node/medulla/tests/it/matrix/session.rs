@@ -27,7 +27,7 @@ pub(super) struct Session<'a> {
     pub(super) caller: &'static Caller,
     pub(super) api: Client,
     browser: Client,
-    /// For MLLP and DIMSE.
+    /// The TLS configuration with the client certificate for MLLP and DIMSE.
     certificate: Arc<TlsConfig>,
     pub(super) variables: Variables,
 }
@@ -46,7 +46,8 @@ impl<'a> Session<'a> {
                 let login = json!({ "name": name, "password": PASSWORD, "code": code });
                 let issued = api.post("/auth/login", &login).json();
                 issued["access_token"].as_str().unwrap().clone_into(&mut token);
-                // A code works once, and that of the next period is accepted too.
+                // A TOTP code can be used only once, so use the next period's code, which is also
+                // accepted.
                 proof = sign_in(&mut browser, caller, &node.one_time_code(name, now + 30));
                 certificate = Some(caller.certificate());
             }
@@ -70,7 +71,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Subscribes to results by websocket, if the caller may.
+    /// Subscribes to results by websocket, if the caller is allowed to.
     pub(super) fn subscribe(&mut self) {
         let guide = "http://hl7.org/fhir/uv/subscriptions-backport/StructureDefinition/backport";
         let filter = json!({
@@ -101,17 +102,19 @@ impl<'a> Session<'a> {
         self.variables.extend(values.map(|(name, value)| (name, value.as_str().unwrap().into())));
     }
 
-    /// `rpc` holds the RPC connection, which cannot move between threads with the session.
+    /// Sends one request. The RPC connection is passed in `rpc` because it cannot move between
+    /// threads with the session.
     pub(super) fn send(
         &mut self,
         entry: &Entry,
-        (target, body): (&str, &str),
+        target: &str,
+        body: &str,
         rpc: &mut Option<rpc::Client>,
     ) -> Reply {
         let (node, wait) = (self.node, self.caller.stream_timeout());
         let (is_success, bytes) = match entry.interface {
-            Interface::Http => return over_http(&mut self.api, entry, (target, body), wait),
-            Interface::Console => return over_http(&mut self.browser, entry, (target, body), wait),
+            Interface::Http => return over_http(&mut self.api, entry, target, body, wait),
+            Interface::Console => return over_http(&mut self.browser, entry, target, body, wait),
             Interface::Sql => {
                 return reply(self.api.post("/api/v1/sql", &json!({ "query": target })));
             }
@@ -126,7 +129,7 @@ impl<'a> Session<'a> {
             Interface::Dimse => {
                 let stream = http::connect(&self.certificate, &node.dicom);
                 let destination = &node.destinations[self.caller.name];
-                let (status, received) = dimse::call((stream, destination), target, body);
+                let (status, received) = dimse::call(stream, destination, target, body);
                 (status == Some(0), received)
             }
             Interface::Hl7 => {
@@ -138,7 +141,7 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Signs in to the console, and returns the proof that its forms need.
+/// Signs in to the console and returns the CSRF token for its forms.
 fn sign_in(browser: &mut Client, caller: &Caller, code: &str) -> String {
     let form = format!("name={}&password={}&code={code}", caller.name, PASSWORD.replace(' ', "+"));
     let media_type = "content-type: application/x-www-form-urlencoded\r\n";
@@ -157,7 +160,8 @@ fn sign_in(browser: &mut Client, caller: &Caller, code: &str) -> String {
 fn over_http(
     client: &mut Client,
     entry: &Entry,
-    (target, body): (&str, &str),
+    target: &str,
+    body: &str,
     wait: Duration,
 ) -> Reply {
     let content = if entry.headers.contains("application/dicom\r") {

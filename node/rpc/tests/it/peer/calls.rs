@@ -1,4 +1,5 @@
-//! Calls between two healthy nodes: answers, order, limits, negative replies, an orderly end.
+//! Tests of calls between two healthy nodes: responses, ordering, limits, negative replies and
+//! graceful shutdown.
 
 use std::time::Duration;
 
@@ -46,14 +47,14 @@ async fn the_handler_sees_requests_in_the_order_of_the_calls() {
         .iter()
         .map(|number| one.network.call(two.id, format!("n {number}").as_bytes(), LONG))
         .collect();
-    // Polled the other way round: the order is that of `call`.
+    // Poll in reverse order to show that `call` determines the order.
     calls.reverse();
     assert!(soon(join_all(calls)).await.iter().all(Result::is_ok));
     assert_eq!(*two.echo.seen.lock().unwrap(), numbers);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_handler_is_told_who_calls() {
+async fn the_handler_receives_the_caller_id() {
     let (one, two) = pair(PeerLimits::default()).await;
     let said = |answer: Result<Vec<u8>, PeerError>| String::from_utf8(answer.unwrap()).unwrap();
     assert_eq!(said(one.network.call(two.id, b"who", LONG).await), "n1");
@@ -61,7 +62,7 @@ async fn the_handler_is_told_who_calls() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_call_without_answer_ends_at_its_deadline_and_gives_its_credit_back() {
+async fn an_unanswered_call_times_out_and_releases_its_credit() {
     let (one, two) = pair(PeerLimits { requests_in_flight_max: 1, ..PeerLimits::default() }).await;
     let late = one.network.call(two.id, b"never", Duration::from_millis(30));
     let error = soon(late).await.unwrap_err();
@@ -72,7 +73,7 @@ async fn a_call_without_answer_ends_at_its_deadline_and_gives_its_credit_back() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn past_the_credits_callers_are_told_to_come_back() {
+async fn calls_beyond_the_credits_are_rejected_as_overloaded() {
     let few = PeerLimits { requests_in_flight_max: 3, ..PeerLimits::default() };
     let (one, two) = pair(few).await;
     let waiting: Vec<_> = (0..3).map(|_| one.network.call(two.id, b"wait", LONG)).collect();
@@ -103,7 +104,7 @@ async fn bytes_in_flight_are_bounded_too() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_handler_that_fails_or_refuses_is_a_negative_reply_and_hurts_nobody_else() {
+async fn a_failing_handler_gives_a_negative_reply_to_that_call_only() {
     let (one, two) = pair(PeerLimits { message_bytes_max: 4 << 20, ..PeerLimits::default() }).await;
     let other = one.network.call(two.id, b"wait", LONG);
     let cases: [(&[u8], PeerError, CallOutcome); 6] = [
@@ -149,14 +150,14 @@ async fn messages_of_any_size_pass_and_keep_their_order() {
     assert_eq!((one.counter("sessions_ended"), two.counter("handlers_failed")), (0, 0));
 }
 
-/// A request that the handler answers with itself once its gate opens.
+/// Builds a request that the handler echoes once its gate opens.
 fn held(bytes: usize) -> Vec<u8> {
     let mut request = b"wait ".to_vec();
     request.resize(bytes, b'x');
     request
 }
 
-/// Three nodes, the first of them with limits.
+/// Starts three connected nodes. `limits` applies to the first.
 async fn three(limits: PeerLimits) -> [Node; 3] {
     let authority = Authority::new();
     let node = |id, limits| Node::start(PeerConfig { limits, ..config(id, authority.files(id)) });
@@ -191,12 +192,13 @@ async fn bytes_in_flight_to_all_peers_together_are_bounded_lim_1() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn requests_in_work_for_all_peers_together_are_bounded_lim_1() {
+async fn requests_in_progress_for_all_peers_are_bounded_lim_1() {
     let limits = PeerLimits { requests_in_work_total_max: 2, ..small(300_000) };
     let [one, two, three] = three(limits).await;
     let large = two.network.call(one.id, &held(200_000), LONG);
     until("the first is in work", || one.requests_in_work() == 1).await;
-    // In parts: the parts of what is refused are dropped, and the session goes on.
+    // This request is sent in chunks. The chunks of a rejected request are discarded and the
+    // session continues.
     let error = three.network.call(one.id, &held(200_000), LONG).await.unwrap_err();
     assert!(matches!(error, PeerError::Overloaded { .. }), "{error}");
     let second = three.network.call(one.id, b"wait", LONG);
@@ -210,10 +212,11 @@ async fn requests_in_work_for_all_peers_together_are_bounded_lim_1() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_that_nobody_takes_are_bounded_lim_1() {
+async fn unconsumed_responses_are_bounded_lim_1() {
     let (one, two) = pair(small(300_000)).await;
     two.echo.gate.add_permits(2);
-    // Nobody polls these two: the first answer waits, for the second there is no room.
+    // Neither call is polled: the first response is buffered, and there is no capacity for the
+    // second.
     let first = one.network.call(two.id, &held(100_000), LONG);
     until("answered", || two.counter("requests") == 1 && one.in_flight_to(two.id) == 0).await;
     let second = one.network.call(two.id, &held(250_000), LONG);
@@ -224,7 +227,7 @@ async fn answers_that_nobody_takes_are_bounded_lim_1() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_unknown_or_not_connected_is_said_at_once() {
+async fn calls_to_unknown_or_disconnected_peers_fail_immediately() {
     let authority = Authority::new();
     let one = Node::start(config(1, authority.files(1))).await;
     let two = PeerId::new(2);
@@ -238,7 +241,7 @@ async fn who_is_unknown_or_not_connected_is_said_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn shutting_down_lets_calls_end_and_begins_none() {
+async fn shutdown_finishes_running_calls_and_rejects_new_ones() {
     let (one, two) = pair(PeerLimits::default()).await;
     let waiting = one.network.call(two.id, b"wait", LONG);
     until("two works on it", || two.network.peers()[0].requests_in_work == 1).await;
@@ -259,7 +262,7 @@ async fn shutting_down_lets_calls_end_and_begins_none() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_call_that_outlives_the_grace_ends_unknown() {
+async fn a_call_that_outlives_the_grace_period_has_an_unknown_outcome() {
     let (one, two) = pair(PeerLimits::default()).await;
     let never = two.network.call(one.id, b"never", LONG);
     soon(two.network.shut_down(Duration::from_millis(20))).await;

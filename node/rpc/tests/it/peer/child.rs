@@ -1,4 +1,4 @@
-//! A peer in a process of its own: this test binary, started again for one test.
+//! A peer in a separate process, which runs this test binary again with a single test.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -8,9 +8,10 @@ use node_rpc::peer::{PeerId, PeerNetwork, TlsFiles};
 
 use super::world::{Echo, config};
 
-/// Names the folder with the child's files; a run without it is nobody's child.
+/// The environment variable that names the folder with the child's files. It is only set in child
+/// processes.
 const FOLDER: &str = "MEDULLA_PEER_TEST_CHILD";
-/// What the line with the child's address starts with.
+/// The prefix of the output line that contains the child's address.
 const ADDRESS: &str = "peer-address ";
 
 /// A peer process; killed when dropped.
@@ -20,7 +21,7 @@ pub(super) struct PeerProcess {
 }
 
 impl PeerProcess {
-    /// Starts node 2, which knows node 1 at an address.
+    /// Starts node 2, configured with the address of node 1.
     pub(super) fn start(folder: &Path, files: &TlsFiles, one: &str) -> Self {
         let contents = [
             ("authorities", &files.authorities_pem[..]),
@@ -79,7 +80,7 @@ fn a_peer_for_other_tests() {
         let mut out = std::io::stdout();
         writeln!(out, "{ADDRESS}{}", network.address()).unwrap();
         out.flush().unwrap();
-        // Ends with whoever started it.
+        // Exit when the parent process does.
         let ended = tokio::task::spawn_blocking(|| std::io::stdin().lines().count());
         drop(ended.await);
     });

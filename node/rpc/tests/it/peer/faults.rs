@@ -1,4 +1,4 @@
-//! Connections that are cut, clogged, replaced and taken away, within one process.
+//! Tests of connections that are dropped, stalled, replaced and removed, within one process.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::world::{
     Authority, LONG, Node, SWOLLEN_BYTES, config, connect, introduce, pair, soon, until,
 };
 
-/// Two nodes whose only way to each other is a line: the address of neither is known otherwise.
+/// Starts two nodes that can only reach each other through a proxy.
 async fn pair_with_line() -> (Node, Node, Line) {
     pair_with_line_and(|_config| ()).await
 }
@@ -28,14 +28,14 @@ async fn pair_with_line_and(change: fn(&mut PeerConfig)) -> (Node, Node, Line) {
     let (one, two) = (node(1).await, node(2).await);
     let line = Line::to(two.network.address()).await;
     one.network.set_peers(&[(two.id, line.address.to_string())].into());
-    // Nobody answers there, so that every connection goes over the line.
+    // Nothing listens at this address, so every connection goes through the proxy.
     two.network.set_peers(&[(one.id, "127.0.0.1:1".to_owned())].into());
     until("connected", || one.is_connected_to(two.id) && two.is_connected_to(one.id)).await;
     (one, two, line)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cut_line_ends_calls_unknown_and_is_dialled_again() {
+async fn a_dropped_connection_gives_unknown_outcomes_and_is_redialled() {
     let (one, two, line) = pair_with_line().await;
     let mut expected = 0;
     for round in 1..=3 {
@@ -49,7 +49,8 @@ async fn a_cut_line_ends_calls_unknown_and_is_dialled_again() {
         }
         let is_back = || one.is_connected_to(two.id) && one.counter("sessions_opened") > round;
         until("back", is_back).await;
-        // The answers of the old session find nobody, least of all the calls of the new one.
+        // Responses from the old session must not match any call, in particular calls of the new
+        // session.
         two.echo.gate.add_permits(10);
         for number in 0..20 {
             let request = format!("again-{number}").into_bytes();
@@ -62,7 +63,7 @@ async fn a_cut_line_ends_calls_unknown_and_is_dialled_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn silence_is_death_on_both_sides() {
+async fn both_sides_detect_a_silent_connection_as_dead() {
     let (one, two, line) = pair_with_line().await;
     let call = one.network.call(two.id, b"wait", LONG);
     line.clog();
@@ -98,7 +99,7 @@ async fn replies_to_a_peer_that_does_not_read_are_bounded_lim_1() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_is_taken_from_the_list_is_closed_and_not_let_in() {
+async fn a_removed_peer_is_disconnected_and_rejected() {
     let (one, two) = pair(PeerLimits::default()).await;
     let call = one.network.call(two.id, b"wait", LONG);
     one.network.set_peers(&[].into());
@@ -116,14 +117,14 @@ async fn a_peer_that_is_taken_from_the_list_is_closed_and_not_let_in() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_starts_anew_takes_the_place_of_its_former_self() {
+async fn a_restarted_peer_replaces_its_previous_session() {
     let authority = Authority::new();
     let one = Node::start(config(1, authority.files(1))).await;
     let two = Node::start(config(2, authority.files(2))).await;
     connect(&[&one, &two]).await;
     let call = one.network.call(two.id, b"wait", LONG);
     until("two works on it", || two.network.peers()[0].requests_in_work == 1).await;
-    // Another process with the certificate of two: the old one does not know yet that it is dead.
+    // Start a second instance with node 2's certificate while the old one is still running.
     let anew = Node::start(config(2, authority.files(2))).await;
     anew.network.set_peers(&[(one.id, one.network.address().to_string())].into());
     let error = soon(call).await.unwrap_err();
@@ -135,7 +136,7 @@ async fn a_peer_that_starts_anew_takes_the_place_of_its_former_self() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn networks_of_other_names_do_not_meet() {
+async fn networks_with_different_names_do_not_connect() {
     let authority = Authority::new();
     let one = Node::start(config(1, authority.files(1))).await;
     let raft = PeerConfig { network: "raft".to_owned(), ..config(2, authority.files(2)) };
@@ -152,7 +153,7 @@ async fn networks_of_other_names_do_not_meet() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_networks_of_the_same_nodes_stand_side_by_side() {
+async fn two_networks_of_the_same_nodes_coexist() {
     let authority = Authority::new();
     let named = |id, network: &str| PeerConfig {
         network: network.to_owned(),
@@ -194,7 +195,7 @@ async fn plaintext_is_for_loopback_only() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_network_does_not_start_with_what_cannot_work() {
+async fn a_network_does_not_start_with_an_invalid_configuration() {
     let authority = Authority::new();
     let start =
         |config| async { PeerNetwork::start(config, super::world::Echo::new()).await.err() };

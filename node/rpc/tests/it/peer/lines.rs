@@ -1,4 +1,4 @@
-//! A line between two nodes that tests can cut, and clog without anybody being told.
+//! A TCP proxy between two nodes that tests can disconnect or silently stall.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -32,14 +32,14 @@ impl Line {
         Self { address, carried, is_clogged, accepting: accepting.abort_handle() }
     }
 
-    /// Closes what goes over the line; new connections are carried.
+    /// Closes the existing connections. New connections are still forwarded.
     pub(super) fn cut(&self) {
         for carry in self.carried.lock().unwrap().drain(..) {
             carry.abort();
         }
     }
 
-    /// Keeps connections open and carries nothing.
+    /// Keeps connections open but stops forwarding data.
     pub(super) fn clog(&self) {
         self.is_clogged.send_replace(true);
     }

@@ -1,4 +1,4 @@
-//! No byte of a request is in what may be logged, however much is asked for (PHI-1).
+//! Tests that loggable events contain no request bytes at any log level (PHI-1).
 
 use std::fmt::{Debug, Write};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,7 +11,7 @@ use tracing::{Event, Metadata, Subscriber};
 
 use super::world::{LONG, pair, soon};
 
-/// Bytes that nothing else here has, and how a list of them looks.
+/// A unique byte string, and its debug representation as a list of bytes.
 const CANARY: &[u8] = b"Zebedee-canary";
 const CANARY_LISTED: &str = "90, 101, 98, 101, 100, 101, 101, 45, 99";
 
@@ -63,13 +63,13 @@ impl Subscriber for Everything {
     fn exit(&self, _: &Id) {}
 }
 
-// One thread: the subscriber is that thread's.
+// Single-threaded because the subscriber is thread-local.
 #[tokio::test]
-async fn what_may_be_logged_quotes_no_request() {
+async fn loggable_events_contain_no_request_data() {
     let recorder: Arc<OnceLock<Recorder>> = Arc::default();
     let _subscribed = tracing::subscriber::set_default(Everything(Arc::clone(&recorder)));
     let (one, two) = pair(PeerLimits::default()).await;
-    // Tests beside this one may have met the events first, with nobody listening to them.
+    // Concurrent tests may have reached these call sites first and cached them as disabled.
     tracing::callsite::rebuild_interest_cache();
     assert_eq!(soon(one.network.call(two.id, CANARY, LONG)).await, Ok(CANARY.to_vec()));
     let failing = [b"nonsense ".as_slice(), CANARY].concat();

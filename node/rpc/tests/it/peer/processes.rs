@@ -1,4 +1,4 @@
-//! A peer process that is killed, and one that is stopped and goes on.
+//! Tests with a peer process that is killed, and with one that is suspended and resumed.
 
 use futures::future::join_all;
 use node_rpc::peer::{CallOutcome, PeerError, PeerFault, PeerId};
@@ -24,7 +24,7 @@ fn join(one: &Node, authority: &Authority) -> (PeerProcess, tempfile::TempDir) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_killed_peer_ends_its_calls_unknown_and_its_next_life_is_met() {
+async fn a_killed_peer_gives_unknown_outcomes_and_reconnects_on_restart() {
     let authority = Authority::new();
     let (one, process, _folder) = with_process(&authority).await;
     let echoes = (0..200).map(|number| format!("e{number}").into_bytes());
@@ -47,7 +47,7 @@ async fn a_killed_peer_ends_its_calls_unknown_and_its_next_life_is_met() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopped_peer_is_dead_until_it_goes_on() {
+async fn a_suspended_peer_is_disconnected_until_it_resumes() {
     let authority = Authority::new();
     let (one, process, _folder) = with_process(&authority).await;
     process.signal("-STOP");

@@ -1,4 +1,4 @@
-//! Who is not let in: each is refused, counted by cause, and the node goes on.
+//! Tests that untrusted clients are rejected and counted by cause, and that the node keeps running.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore, version};
 
 use super::world::{Authority, LONG, Node, config, connect, soon, until};
 
-/// A TLS client that trusts an authority and shows the certificate in `files`, or none.
+/// Connects with a TLS client that trusts the CA in `trusted` and presents the certificate in
+/// `shown`, if any.
 async fn shake_hands(
     address: SocketAddr,
     trusted: &TlsFiles,
@@ -24,7 +25,7 @@ async fn shake_hands(
     shake_hands_as(address, (trusted, shown), ("medulla-node-1", Some("medulla-peer/1"))).await
 }
 
-/// The same, for a server of this name and a protocol inside TLS.
+/// Like `shake_hands`, with a given server name and ALPN protocol.
 pub(crate) async fn shake_hands_as(
     address: SocketAddr,
     (trusted, shown): (&TlsFiles, Option<&TlsFiles>),
@@ -52,7 +53,7 @@ pub(crate) async fn shake_hands_as(
     TlsConnector::from(Arc::new(config)).connect(name, stream).await
 }
 
-/// The greeting of a node, as its layout is written down.
+/// Builds a node's greeting according to the documented wire layout.
 fn offer(from: u64, to: u64) -> Vec<u8> {
     let mut body = Vec::new();
     for number in [from, to, 11, 12] {
@@ -69,7 +70,7 @@ fn offer(from: u64, to: u64) -> Vec<u8> {
     bytes
 }
 
-/// Node 1, which knows a node 2 that is not there.
+/// Starts node 1, configured with an unreachable node 2.
 async fn lonely(authority: &Authority) -> Node {
     let mut quick = config(1, authority.files(1));
     quick.times.handshake_ms_max = 1_000;
@@ -91,7 +92,7 @@ async fn counted(node: &Node, fault: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn certificates_of_strangers_are_refused() {
+async fn untrusted_certificates_are_rejected() {
     let authority = Authority::new();
     let foreign = Authority::new();
     let trusted = authority.files(1);
@@ -99,9 +100,9 @@ async fn certificates_of_strangers_are_refused() {
         (None, "no_certificate"),
         (Some(foreign.files(2)), "foreign_authority"),
         (Some(authority.files_until(2, 2002)), "expired"),
-        // A node of this cluster that says it is another.
+        // A node of this cluster that claims another node's id.
         (Some(authority.files(3)), "wrong_identity"),
-        // A certificate with which a node could be two, and one of no node.
+        // A certificate that names two nodes, and one that names no node.
         (Some(authority.files_for(&["medulla-node-2", "medulla-node-3"], 2099)), "wrong_identity"),
         (Some(authority.files_for(&["medulla-store"], 2099)), "wrong_identity"),
     ];
@@ -118,7 +119,7 @@ async fn certificates_of_strangers_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_of_the_authority_that_nobody_named_is_refused_and_told() {
+async fn an_unlisted_node_of_the_same_ca_is_rejected_and_notified() {
     let authority = Authority::new();
     let node = lonely(&authority).await;
     let files = authority.files(3);
@@ -131,7 +132,7 @@ async fn a_node_of_the_authority_that_nobody_named_is_refused_and_told() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_greeting_for_somebody_else_is_refused() {
+async fn a_greeting_for_another_recipient_is_rejected() {
     let authority = Authority::new();
     let node = lonely(&authority).await;
     let files = authority.files(2);
@@ -142,7 +143,7 @@ async fn a_greeting_for_somebody_else_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_connection_for_another_protocol_or_for_none_is_refused() {
+async fn a_wrong_or_missing_alpn_protocol_is_rejected() {
     let authority = Authority::new();
     let files = authority.files(2);
     for (protocol, fault) in [(None, "other_network"), (Some("medulla-raft/1"), "tls_failed")] {
@@ -158,7 +159,7 @@ async fn a_connection_for_another_protocol_or_for_none_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bytes_that_are_not_tls_or_not_ours_are_refused() {
+async fn non_tls_and_malformed_greetings_are_rejected() {
     let authority = Authority::new();
     let node = lonely(&authority).await;
     let files = authority.files(2);
@@ -173,7 +174,7 @@ async fn bytes_that_are_not_tls_or_not_ours_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_proven_peer_that_breaks_the_framing_is_cut() {
+async fn an_authenticated_peer_that_breaks_framing_is_disconnected() {
     let authority = Authority::new();
     let files = authority.files(2);
     let oversized = (1_u64 << 40).to_be_bytes();
@@ -189,7 +190,7 @@ async fn a_proven_peer_that_breaks_the_framing_is_cut() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_slow_is_closed_and_keeps_nobody_else_out() {
+async fn slow_clients_are_closed_and_do_not_block_peers() {
     let authority = Authority::new();
     let node = lonely(&authority).await;
     let files = authority.files(2);
@@ -198,7 +199,8 @@ async fn who_is_slow_is_closed_and_keeps_nobody_else_out() {
     let mut mute = shake_hands(address, &files, Some(&files)).await.unwrap();
     let mut half = shake_hands(address, &files, Some(&files)).await.unwrap();
     half.write_all(&offer(2, 1)[..20]).await.unwrap();
-    // They hold three of four places; a peer still gets in.
+    // These three stalled clients occupy three of the four handshake slots; a peer can still
+    // connect.
     let two = Node::start(config(2, authority.files(2))).await;
     two.network.set_peers(&[(node.id, address.to_string())].into());
     until("the peer is in", || two.is_connected_to(node.id)).await;
@@ -210,11 +212,11 @@ async fn who_is_slow_is_closed_and_keeps_nobody_else_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_more_strangers_than_places_the_oldest_go_and_a_peer_gets_in() {
+async fn excess_handshakes_evict_the_oldest_so_a_peer_can_connect() {
     let authority = Authority::new();
     let mut patient = config(1, authority.files(1));
     patient.limits = PeerLimits { handshakes_max: 4, ..patient.limits };
-    // So long that only making room can let anybody in.
+    // The timeout is long enough that only eviction can free a slot.
     patient.times.handshake_ms_max = 60_000;
     let node = Node::start(patient).await;
     node.network.set_peers(&[(PeerId::new(2), "127.0.0.1:1".to_owned())].into());
@@ -230,7 +232,7 @@ async fn of_more_strangers_than_places_the_oldest_go_and_a_peer_gets_in() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_is_not_the_peer_we_meant_is_refused() {
+async fn a_server_with_the_wrong_identity_is_rejected() {
     let (authority, foreign) = (Authority::new(), Authority::new());
     let one = Node::start(config(1, authority.files(1))).await;
     let cases = [
@@ -250,7 +252,7 @@ async fn a_server_that_is_not_the_peer_we_meant_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn after_all_that_peers_still_meet() {
+async fn peers_still_connect_after_rejected_connections() {
     let authority = Authority::new();
     let node = lonely(&authority).await;
     let trusted = authority.files(1);

@@ -1,4 +1,4 @@
-//! An authority, its nodes, networks between them, and handlers that tests can direct.
+//! Test fixtures: a CA, its nodes, networks between them, and controllable handlers.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -6,23 +6,23 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt;
-use node_env::real::{RealClock, RealRng, TcpNetwork};
 use node_rpc::peer::{
     HandlerFuture, HandlerRefusal, PeerConfig, PeerHandler, PeerId, PeerLimits, PeerNetwork,
     PeerSecurity, PeerState, PeerTimes, TlsFiles,
 };
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
+use schema_env::real::{RealClock, RealRng, TcpNetwork};
 use tokio::sync::Semaphore;
 
-/// Longer than anything here takes on a busy machine.
+/// A timeout that no operation here reaches, even on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-/// A deadline that is not the point of a test.
+/// A deadline for calls that are not expected to time out.
 pub(crate) const LONG: Duration = Duration::from_secs(20);
 
-/// Bytes of an answer that no socket takes at once.
+/// The size of a response too large for any socket buffer.
 pub(crate) const SWOLLEN_BYTES: usize = 24 << 20;
 
-/// An authority of certificates.
+/// A certificate authority.
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
@@ -36,12 +36,12 @@ impl Authority {
         self.files_until(id, 2099)
     }
 
-    /// Files of a node whose certificate ends with the beginning of a year.
+    /// Returns the TLS files of a node whose certificate expires on 1 January of `year`.
     pub(crate) fn files_until(&self, id: u64, year: i32) -> TlsFiles {
         self.files_for(&[&PeerId::new(id).certificate_name()], year)
     }
 
-    /// Files for these names.
+    /// Returns TLS files with a certificate for the given names.
     pub(crate) fn files_for(&self, names: &[&str], year: i32) -> TlsFiles {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let mut params = CertificateParams::new(names).unwrap();
@@ -71,11 +71,11 @@ pub(crate) fn config(id: u64, files: TlsFiles) -> PeerConfig {
     }
 }
 
-/// Does what the first word of a request says, and gives the request back.
+/// A handler that performs the action named by the first word of a request and echoes the request.
 pub(crate) struct Echo {
-    /// Numbers of requests in the order in which they came.
+    /// Request numbers, in order of arrival.
     pub(crate) seen: Mutex<Vec<u64>>,
-    /// Requests that say `wait` take one of these before they answer.
+    /// A `wait` request acquires a permit before it responds.
     pub(crate) gate: Arc<Semaphore>,
 }
 
@@ -152,7 +152,7 @@ impl Node {
         }
     }
 
-    /// Requests of all peers that are worked on here.
+    /// Returns the number of requests in progress on this node, from all peers.
     pub(crate) fn requests_in_work(&self) -> u32 {
         self.network.peers().iter().map(|status| status.requests_in_work).sum()
     }
@@ -164,7 +164,7 @@ impl Node {
     }
 }
 
-/// Waits until something holds.
+/// Waits until a condition is true.
 pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let mut looks = tokio::time::interval(Duration::from_millis(5));
     let waiting = async {
@@ -175,12 +175,12 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "never: {what}");
 }
 
-/// Waits for a future, but not for ever.
+/// Awaits a future with a timeout.
 pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(PATIENCE, future).await.unwrap()
 }
 
-/// Tells each node of all others, and waits until they are connected.
+/// Configures each node with all the others, and waits until they are connected.
 pub(crate) async fn connect(nodes: &[&Node]) {
     introduce(nodes);
     for node in nodes {

@@ -8,9 +8,9 @@ use consensus_raft::{
     ClusterId, Config, Connection, ControlPlane, Environment, Execution, Machine, Options,
     RestoreError, Role, Transport,
 };
-use node_env::real::{RealDisk, RealRng, ThreadSpawner};
 use node_rpc::peer::{PeerStartError, TlsFiles};
 use node_rpc::secured::{RaftTransport, SecuredConfig};
+use schema_env::real::{RealDisk, RealRng, ThreadSpawner};
 use schema_types::cluster::NodeId;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -29,7 +29,7 @@ async fn bind(id: NodeId, config: SecuredConfig) -> RaftTransport {
     RaftTransport::bind(id, local(), config).await.unwrap()
 }
 
-/// Node 1, whose connections are taken and given out in a task of their own.
+/// Node 1, with a background task that accepts its connections and forwards them to a channel.
 struct Listening {
     address: SocketAddr,
     metrics: Metrics,
@@ -72,7 +72,7 @@ async fn meets(dialler: &RaftTransport, listening: &mut Listening) -> [Option<No
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn both_sides_prove_who_they_are() {
+async fn both_sides_authenticate() {
     let authority = Authority::new();
     let mut listening = listen(config(authority.files(1))).await;
     let two = bind(TWO, config(authority.files(2))).await;
@@ -80,7 +80,7 @@ async fn both_sides_prove_who_they_are() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn in_development_nobody_is_proven_and_nobody_comes_from_afar() {
+async fn development_mode_is_unauthenticated_and_loopback_only() {
     let mut listening = listen(plaintext()).await;
     assert_eq!(meets(&bind(TWO, plaintext()).await, &mut listening).await, [None, None]);
     let everywhere = RaftTransport::bind(TWO, "0.0.0.0:0".parse().unwrap(), plaintext()).await;
@@ -88,7 +88,7 @@ async fn in_development_nobody_is_proven_and_nobody_comes_from_afar() {
 }
 
 #[tokio::test]
-async fn a_certificate_for_another_node_or_for_two_is_not_started_with() {
+async fn a_certificate_for_another_node_or_two_nodes_fails_startup() {
     let authority = Authority::new();
     let two = authority.files_for(&["medulla-node-1", "medulla-node-2"], 2099);
     for files in [authority.files(2), authority.files_for(&["medulla-store"], 2099), two] {
@@ -98,7 +98,7 @@ async fn a_certificate_for_another_node_or_for_two_is_not_started_with() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_was_not_meant_is_not_connected_to() {
+async fn connecting_to_the_wrong_server_fails() {
     let (authority, foreign) = (Authority::new(), Authority::new());
     let dialler = bind(TWO, config(authority.files(2))).await;
     let cases = [
@@ -120,7 +120,7 @@ async fn who_was_not_meant_is_not_connected_to() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_are_refused_by_cause_and_a_node_still_gets_in() {
+async fn untrusted_clients_are_rejected_by_cause_and_nodes_connect() {
     let (authority, foreign) = (Authority::new(), Authority::new());
     let trusted = authority.files(1);
     let mut listening = listen(config(authority.files(1))).await;
@@ -151,10 +151,11 @@ async fn strangers_are_refused_by_cause_and_a_node_still_gets_in() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_silent_keep_nobody_out_live_1() {
+async fn idle_clients_do_not_block_nodes_live_1() {
     let authority = Authority::new();
     let mut patient = config(authority.files(1));
-    // So long that only handshakes side by side, and making room, can let anybody in.
+    // The timeout is so long that a node can connect only if handshakes run concurrently and the
+    // oldest are evicted.
     patient.handshake_ms_max = 60_000;
     patient.handshakes_max = 4;
     let mut listening = listen(patient).await;
@@ -169,7 +170,7 @@ async fn the_silent_keep_nobody_out_live_1() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_silent_are_closed_in_time() {
+async fn idle_clients_are_closed_after_the_timeout() {
     let authority = Authority::new();
     let mut quick = config(authority.files(1));
     quick.handshake_ms_max = 50;
@@ -179,7 +180,7 @@ async fn the_silent_are_closed_in_time() {
     counted(&listening.metrics, "raft", "timeout").await;
 }
 
-/// Adds numbers up.
+/// A state machine that sums numbers.
 #[derive(Debug, Default)]
 struct Sum(u64);
 
@@ -223,7 +224,7 @@ async fn plane(folder: &std::path::Path, id: NodeId, files: TlsFiles) -> (Plane,
     (Plane::start(environment, options, Sum::default()).await.unwrap(), address)
 }
 
-/// The place of a plane that leads.
+/// Returns the index of the control plane that is the leader.
 async fn leader(planes: &[Plane]) -> usize {
     let found = Cell::new(None);
     let looks = async {
@@ -242,7 +243,7 @@ async fn leader(planes: &[Plane]) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_nodes_elect_a_leader_and_another_after_it() {
+async fn three_nodes_elect_a_leader_and_then_a_successor() {
     let authority = Authority::new();
     let folder = tempfile::tempdir().unwrap();
     let mut planes = Vec::new();

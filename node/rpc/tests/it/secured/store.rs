@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use actors_store::{CommitRequest, MemoryStore, Mutation, Store};
-use node_env::fake::ManualClock;
-use node_env::real::RealRng;
 use node_rpc::peer::{PeerId, PeerStartError, TlsFiles};
 use node_rpc::secured::{SecuredConfig, StoreAcceptor, StoreConnector};
 use node_store_remote::{
     ClientConfig, ClientId, ClientIdentity, RemoteServer, RemoteStore, ServedStore, ServerConfig,
 };
+use schema_env::fake::ManualClock;
+use schema_env::real::RealRng;
 
 use super::{Authority, config, counted, plaintext, soon};
 use crate::peer::strangers::{closed, shake_hands_as};
@@ -71,7 +71,7 @@ async fn nodes_with_certificates_use_the_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn in_development_it_is_plaintext_on_loopback_only() {
+async fn development_mode_is_plaintext_and_loopback_only() {
     let serving = serve(plaintext()).await;
     writes_and_reads(connector(&serving, 1, plaintext()), "n1").await;
     let everywhere = StoreAcceptor::bind("0.0.0.0:0".parse().unwrap(), plaintext()).await;
@@ -79,7 +79,7 @@ async fn in_development_it_is_plaintext_on_loopback_only() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_is_not_the_store_gets_no_client() {
+async fn a_client_rejects_a_server_that_is_not_the_store() {
     let (authority, foreign) = (Authority::new(), Authority::new());
     let node = StoreAcceptor::bind(local(), config(authority.files(2))).await.err();
     assert!(matches!(node, Some(PeerStartError::Certificates(_))), "{node:?}");
@@ -90,7 +90,7 @@ async fn a_server_that_is_not_the_store_gets_no_client() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_no_node_of_the_cluster_gets_no_session() {
+async fn clients_that_are_not_cluster_nodes_get_no_session() {
     let (authority, foreign) = (Authority::new(), Authority::new());
     let serving = serve(config(store_files(&authority))).await;
     let trusted = authority.files(1);

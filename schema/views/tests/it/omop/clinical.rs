@@ -6,7 +6,7 @@ use super::*;
 const SNOMED: &str = "http://snomed.info/sct";
 const LOINC: &str = "http://loinc.org";
 
-/// A resource of this type about a patient, with a code.
+/// Builds a coded resource of the given type for a patient.
 fn about(kind: &str, code: &Value, more: &Value) -> Value {
     let resource = json!({
         "resourceType": kind, "id": "1", "code": code, "subject": { "reference": "Patient/1" },
@@ -33,7 +33,7 @@ fn a_diagnosis_is_a_condition() {
 }
 
 #[test]
-fn a_diagnosis_without_a_date_is_of_its_visit() {
+fn undated_diagnosis_uses_the_date_of_its_visit() {
     let undated = diagnosis(&json!({ "encounter": { "reference": "Encounter/1" } }));
     let reason = Reason::Lacks("condition_start_date");
     assert_eq!(left(&undated), ("condition_occurrence", reason));
@@ -47,7 +47,7 @@ fn a_diagnosis_without_a_date_is_of_its_visit() {
 }
 
 #[test]
-fn what_was_only_considered_is_no_condition() {
+fn unconfirmed_diagnosis_is_not_a_condition() {
     let dated = |verification: &str| {
         let verification = coded("", verification);
         diagnosis(&json!({ "recordedDate": "2024-03-01", "verificationStatus": verification }))
@@ -60,7 +60,7 @@ fn what_was_only_considered_is_no_condition() {
 }
 
 #[test]
-fn a_procedure_has_to_be_done() {
+fn only_completed_procedures_are_mapped() {
     let done = json!({
         "status": "completed", "performedPeriod": { "start": "2024-03-01", "end": "2024-03-02" },
         "performer": [{ "actor": { "reference": "Practitioner/5" } }],
@@ -107,7 +107,7 @@ fn an_allergy_is_an_observation_about_a_substance() {
 }
 
 #[test]
-fn half_a_conclusion_is_none() {
+fn overlong_conclusion_is_omitted_not_truncated() {
     let conclude = |conclusion: &str| {
         let more = json!({ "status": "final", "issued": "2024-03-01", "conclusion": conclusion });
         let report = row(&about("DiagnosticReport", &coded(LOINC, "24627-2"), &more));
@@ -141,7 +141,7 @@ fn a_number_keeps_its_digits_unit_and_range() {
 }
 
 #[test]
-fn category_and_value_decide_what_an_observation_is() {
+fn category_and_value_determine_the_table() {
     let quantity = json!({ "valueQuantity": { "value": 3 } });
     let words = json!({ "valueString": "often" });
     for (category, value, table) in [
@@ -174,11 +174,11 @@ fn a_blood_pressure_is_two_measurements() {
     let found: Vec<Value> = mapped.rows.iter().map(|row| fields(row, names)).collect();
     assert_eq!(found, [json!(["8480-6", 120]), json!(["8462-4", 80])]);
     assert_ne!(mapped.rows[0].get("measurement_id"), mapped.rows[1].get("measurement_id"));
-    assert_eq!(mapped.left, [Left { table: "measurement", reason: Reason::NoValue }]);
+    assert_eq!(mapped.left, [SkippedRow { table: "measurement", reason: Reason::NoValue }]);
 }
 
 #[test]
-fn an_observation_without_a_result_or_a_day_is_left() {
+fn observation_without_result_or_date_is_skipped() {
     let absent = json!({ "dataAbsentReason": coded("", "unknown") });
     assert_eq!(left(&observed("laboratory", &absent)), ("measurement", Reason::NoValue));
     let preliminary = with(observed("laboratory", &json!({})), &json!({ "status": "preliminary" }));

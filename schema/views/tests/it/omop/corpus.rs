@@ -1,4 +1,4 @@
-//! The public corpus as a database: nothing that the official definitions refuse.
+//! Tests that the public corpus maps to a database that satisfies the official constraints.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,8 @@ fn corpus(folder: &str) -> Option<PathBuf> {
     std::env::var("MEDULLA_CORPUS").ok().map(|corpus| Path::new(&corpus).join(folder))
 }
 
-/// All resources of the packed files in a folder: one to a line, or one file.
+/// Reads all resources from the gzip files in a folder, which contain either one resource per line
+/// or a single resource.
 fn read(folder: &Path) -> Set {
     let mut files: Vec<PathBuf> =
         std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
@@ -29,7 +30,7 @@ fn read(folder: &Path) -> Set {
     set
 }
 
-/// How many rows each table has, and why others are not there.
+/// Checks the row count of each table and the reasons for skipped rows.
 fn check(folder: &str, tables: &[(&str, usize)], left_out: &[(&str, usize)]) {
     let Some(folder) = corpus(folder) else { return };
     let set = read(&folder);
@@ -38,7 +39,7 @@ fn check(folder: &str, tables: &[(&str, usize)], left_out: &[(&str, usize)]) {
     let (mut rows, mut left, mut periods) = (Vec::new(), Vec::new(), Periods::default());
     for resource in &set.resources {
         let mapped = mapper.rows(resource, &context);
-        mapped.rows.iter().for_each(|row| periods.note(row));
+        mapped.rows.iter().for_each(|row| periods.record_dates(row));
         rows.extend(mapped.rows);
         left.extend(mapped.left);
     }
@@ -49,7 +50,7 @@ fn check(folder: &str, tables: &[(&str, usize)], left_out: &[(&str, usize)]) {
     mapped.rows.iter().for_each(|row| *counts.entry(row.table).or_default() += 1);
     assert_eq!(counts.into_iter().collect::<Vec<_>>(), tables);
     let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
-    for Left { table, reason } in left.into_iter().chain(mapped.left) {
+    for SkippedRow { table, reason } in left.into_iter().chain(mapped.left) {
         *reasons.entry(format!("{table}: {reason}")).or_default() += 1;
     }
     let reasons: Vec<(&str, usize)> =
@@ -59,7 +60,7 @@ fn check(folder: &str, tables: &[(&str, usize)], left_out: &[(&str, usize)]) {
 
 const NO_TABLE: &str = ": no table holds resources of this type";
 const UNDATED_DEVICE: &str =
-    "device_exposure: nothing in it for device_exposure_start_date, which is required";
+    "device_exposure: it has no value for the required field device_exposure_start_date";
 
 #[test]
 fn synthea_loads() {
@@ -96,14 +97,15 @@ fn mimic_loads() {
         ("visit_detail", 405),
         ("visit_occurrence", 123),
     ];
-    // Its hospital dispenses without a date; its emergency room asks about drugs without a status.
+    // In this data set, hospital dispenses have no date and emergency department medication
+    // statements have no status.
     let left = [
         (NO_TABLE, 7280),
-        ("drug_exposure: its status or intent does not say that it happened", 1114),
-        ("drug_exposure: nothing in it for drug_exposure_start_date, which is required", 5388),
-        ("measurement: it has a reason for its absence instead of a value", 334),
-        ("observation: it has a reason for its absence instead of a value", 575),
-        ("procedure_occurrence: its status or intent does not say that it happened", 12),
+        ("drug_exposure: its status or intent does not indicate that it happened", 1114),
+        ("drug_exposure: it has no value for the required field drug_exposure_start_date", 5388),
+        ("measurement: it has a data-absent reason instead of a value", 334),
+        ("observation: it has a data-absent reason instead of a value", 575),
+        ("procedure_occurrence: its status or intent does not indicate that it happened", 12),
     ];
     check("fhir-mimic-demo", &tables, &left);
 }

@@ -20,7 +20,7 @@ fn order() -> Value {
 }
 
 #[test]
-fn a_prescription_lasts_as_long_as_it_says_or_thirty_days() {
+fn prescription_duration_defaults_to_thirty_days() {
     let exposure = row(&order());
     let expected = json!(["2024-03-01", "2024-03-30", null, 32_838]);
     assert_eq!((exposure.table, fields(&exposure, DAYS)), ("drug_exposure", expected));
@@ -46,7 +46,7 @@ fn a_prescription_lasts_as_long_as_it_says_or_thirty_days() {
 }
 
 #[test]
-fn what_was_not_ordered_or_given_is_no_exposure() {
+fn drug_not_ordered_or_given_is_skipped() {
     for change in [json!({ "intent": "plan" }), json!({ "status": "cancelled" })] {
         assert_eq!(left(&with(order(), &change)), ("drug_exposure", Reason::NotDone), "{change}");
     }
@@ -61,7 +61,7 @@ fn what_was_not_ordered_or_given_is_no_exposure() {
 }
 
 #[test]
-fn given_dispensed_and_reported_drugs_are_told_apart() {
+fn given_dispensed_and_reported_drugs_have_own_types() {
     let given = json!({
         "resourceType": "MedicationAdministration", "status": "completed",
         "effectivePeriod": { "start": "2024-03-01T08:00:00Z", "end": "2024-03-02T08:00:00Z" },
@@ -86,7 +86,7 @@ fn given_dispensed_and_reported_drugs_are_told_apart() {
 }
 
 #[test]
-fn a_drug_can_stand_elsewhere() {
+fn referenced_medication_is_resolved() {
     let mut order = order();
     order.as_object_mut().unwrap().remove("medicationCodeableConcept");
     let outside =

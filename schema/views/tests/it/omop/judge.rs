@@ -1,4 +1,4 @@
-//! The official constraints, made from the fields of the tables.
+//! A check of the official constraints, derived from the table definitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use chrono::{NaiveDate, NaiveDateTime};
 use schema_views::omop::{Field, Kind, OmopRow, concepts, tables};
 use serde_json::Value;
 
-/// What a database with the official definitions would refuse, each kind with one example.
+/// Returns the violations of the official constraints, with one example of each kind.
 pub(super) fn refused(rows: &[OmopRow]) -> BTreeMap<String, Value> {
     let known = concepts();
     let rows: Vec<&OmopRow> = rows.iter().chain(&known).collect();

@@ -29,7 +29,7 @@ fn a_patient_is_a_person() {
 }
 
 #[test]
-fn what_is_not_known_about_a_person_is_zero_or_null() {
+fn unknown_person_fields_are_zero_or_null() {
     let person = row(&json!({ "resourceType": "Patient", "id": "1", "birthDate": "1950-04" }));
     let names = ["month_of_birth", "day_of_birth", "gender_concept_id", "race_concept_id"];
     assert_eq!(fields(&person, names), json!([4, null, 0, 0]));
@@ -40,7 +40,7 @@ fn what_is_not_known_about_a_person_is_zero_or_null() {
 }
 
 #[test]
-fn two_races_are_more_than_one() {
+fn multiple_races_use_the_multiple_race_concept() {
     let mut both = patient();
     let races = both["extension"][0]["extension"].as_array_mut().unwrap();
     races.push(json!({ "url": "ombCategory", "valueCoding": { "code": "2028-9" } }));
@@ -49,11 +49,11 @@ fn two_races_are_more_than_one() {
     let names = ["race_concept_id", "race_source_value"];
     assert_eq!(fields(&mapped.rows[0], names), json!([1_546_847, "2106-3; 2028-9; ASKU"]));
     let reason = Reason::Lacks("observation_date");
-    assert_eq!(mapped.left, [Left { table: "observation", reason }]);
+    assert_eq!(mapped.left, [SkippedRow { table: "observation", reason }]);
 }
 
 #[test]
-fn a_death_needs_its_day() {
+fn death_requires_a_date() {
     let died = with(patient(), &json!({ "deceasedDateTime": "2024-03-01T04:05:06.789-05:00" }));
     let death = rows(&died).rows.remove(1);
     let names = ["person_id", "death_date", "death_datetime", "death_type_concept_id"];
@@ -62,13 +62,13 @@ fn a_death_needs_its_day() {
     for died in [json!({ "deceasedBoolean": true }), json!({ "deceasedDateTime": "2024" })] {
         let mapped = rows(&with(patient(), &died));
         let reason = Reason::Lacks("death_date");
-        assert_eq!(mapped.left, [Left { table: "death", reason }], "{died}");
+        assert_eq!(mapped.left, [SkippedRow { table: "death", reason }], "{died}");
     }
     assert_eq!(rows(&with(patient(), &json!({ "deceasedBoolean": false }))).rows.len(), 1);
 }
 
 #[test]
-fn a_home_has_no_street_and_a_hospital_has() {
+fn street_is_exported_for_hospitals_but_not_homes() {
     let address = json!({
         "line": ["1 Main Street"], "city": "Springfield", "state": "Massachusetts",
         "postalCode": "01101-2345", "country": "US",
@@ -104,7 +104,7 @@ fn a_practitioner_is_a_provider() {
 }
 
 #[test]
-fn what_has_no_table_says_so() {
+fn resource_without_a_table_is_reported() {
     let claim = json!({ "resourceType": "Claim", "id": "1" });
     assert_eq!(left(&claim), ("", Reason::NoTable));
     assert_eq!(left(&json!([])), ("", Reason::NoTable));

@@ -1,4 +1,4 @@
-//! Many resources that know each other.
+//! A set of resources that can resolve references to each other.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ pub(super) struct Set {
 }
 
 impl Set {
-    /// Adds a resource, or each of a bundle; one that is there already counts once.
+    /// Adds a resource, or each entry of a bundle. Duplicates are ignored.
     pub(super) fn add(&mut self, mut resource: Value) {
         if resource["resourceType"] == "Bundle" {
             let entries = resource["entry"].as_array_mut().map(std::mem::take);

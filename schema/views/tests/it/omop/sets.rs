@@ -40,33 +40,34 @@ fn all(resources: &[Value]) -> Vec<OmopRow> {
 }
 
 #[test]
-fn references_hold_and_ids_fit() {
+fn references_resolve_and_ids_fit_in_integer() {
     let mapped = Numbers::default().all(all(&set()));
     assert_eq!(refused(&mapped.rows).into_iter().collect::<Vec<_>>(), []);
     let reason = Reason::Dangling("person_id");
-    assert_eq!(mapped.left, [Left { table: "condition_occurrence", reason }]);
+    assert_eq!(mapped.left, [SkippedRow { table: "condition_occurrence", reason }]);
     let of = |table: &str| mapped.rows.iter().filter(|row| row.table == table).collect::<Vec<_>>();
     let names = ["visit_occurrence_id", "visit_detail_id"];
     let conditions: Vec<Value> =
         of("condition_occurrence").into_iter().map(|row| fields(row, names)).collect();
-    // The first was made in a part of a part of the visit, which no resource alone says.
+    // The first condition was recorded in a nested sub-encounter of the visit, which no single
+    // resource shows.
     let part = of("visit_detail")[0].get("visit_detail_id");
     assert_eq!(conditions, [json!([1, part]), json!([null, null])]);
     assert!(of("visit_detail").iter().all(|part| part.get("visit_occurrence_id") == 1));
 }
 
 #[test]
-fn a_row_that_comes_twice_counts_once() {
+fn duplicate_row_is_written_once() {
     let mut rows = all(&set()[5..]);
     rows.extend(all(&set()[5..]));
     let mapped = Numbers::default().all(rows);
     assert_eq!(mapped.rows.len(), 2);
-    let twice = |table| Left { table, reason: Reason::Repeated };
+    let twice = |table| SkippedRow { table, reason: Reason::Repeated };
     assert_eq!(mapped.left, [twice("person"), twice("visit_occurrence")]);
 }
 
 #[test]
-fn numbers_stay_when_they_are_stored() {
+fn stored_numbers_are_stable_across_exports() {
     let other = json!({ "resourceType": "Patient", "id": "0", "birthDate": "1960" });
     let mut numbers = Numbers::default();
     let first = numbers.all(all(&set()));
@@ -79,7 +80,7 @@ fn numbers_stay_when_they_are_stored() {
     let new = second.rows.iter().filter(|row| !first.rows.contains(row)).collect::<Vec<_>>();
     assert_eq!(new.len(), 1, "{new:?}");
     assert_eq!(fields(new[0], ["person_id", "year_of_birth"]), json!([2, 1960]));
-    // Who is no longer there is not referred to.
+    // Rows that reference a patient who is no longer exported are skipped.
     let without: Vec<Value> = set().into_iter().take(3).collect();
     assert_eq!(numbers.all(all(&without)).rows, []);
     for wrong in
@@ -92,7 +93,7 @@ fn numbers_stay_when_they_are_stored() {
 #[test]
 fn periods_go_from_the_first_date_to_the_last() {
     let mut periods = Periods::default();
-    all(&set()).iter().for_each(|row| periods.note(row));
+    all(&set()).iter().for_each(|row| periods.record_dates(row));
     let day = |day| NaiveDate::from_ymd_opt(2024, 3, day).unwrap();
     let found = periods.rows().find(|row| *row.get("person_id") == id("Patient/1"));
     let names = ["observation_period_start_date", "observation_period_end_date"];

@@ -1,4 +1,4 @@
-//! Encounters as visits, with the places of their stays.
+//! Tests of mapping encounters to visits, including their locations.
 
 use chrono::NaiveDate;
 
@@ -37,7 +37,7 @@ fn an_encounter_is_a_visit() {
 }
 
 #[test]
-fn the_end_of_a_visit_is_not_made_up() {
+fn visit_end_is_not_invented() {
     let start = json!({ "period": { "start": "2024-03-01T22:00:00-05:00" } });
     let open = with(encounter(), &start);
     assert_eq!(left(&open), ("visit_occurrence", Reason::Lacks("visit_end_date")));
@@ -54,7 +54,7 @@ fn the_end_of_a_visit_is_not_made_up() {
 }
 
 #[test]
-fn a_site_can_have_its_own_clock() {
+fn times_are_converted_to_the_site_time_zone() {
     let utc = |time: chrono::DateTime<chrono::FixedOffset>| time.naive_utc();
     let context = Context { local: Some(&utc), ..Context::default() };
     let visit = mapper().rows(&encounter(), &context).rows.remove(0);

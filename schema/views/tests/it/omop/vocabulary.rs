@@ -1,10 +1,10 @@
-//! Concepts of a site's vocabularies.
+//! Tests of concept lookup in a site's vocabularies.
 
 use schema_views::omop::{Athena, Concept, Standard, Vocabulary, VocabularyError};
 
 use super::*;
 
-/// Columns as Athena has them, with invented concepts.
+/// Fictitious concepts in Athena's column layout.
 const CONCEPTS: &str = "\
 concept_id\tconcept_name\tdomain_id\tvocabulary_id\tconcept_class_id\tstandard_concept\t\
 concept_code\tvalid_start_date\tvalid_end_date\tinvalid_reason
@@ -54,12 +54,12 @@ fn files_may_have_commas_or_other_line_ends() {
 }
 
 #[test]
-fn a_wrong_file_says_what_is_wrong() {
+fn invalid_file_reports_the_fault() {
     let swapped = Athena::read(RELATIONSHIPS.as_bytes(), CONCEPTS.as_bytes()).unwrap_err();
     assert!(matches!(swapped, VocabularyError::NoColumn { column: "concept_id", .. }));
     let concepts = CONCEPTS.replace("\n13\t", "\n13x\t");
     let wrong = Athena::read(concepts.as_bytes(), RELATIONSHIPS.as_bytes()).unwrap_err();
-    assert_eq!(wrong.to_string(), "CONCEPT.csv, line 4: concept_id is no number");
+    assert_eq!(wrong.to_string(), "CONCEPT.csv, line 4: concept_id is not a number");
 }
 
 #[test]

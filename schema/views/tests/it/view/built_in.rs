@@ -19,7 +19,7 @@ fn views() -> Vec<(&'static str, View)> {
     built_in().iter().map(|(name, definition)| (*name, read(definition))).collect()
 }
 
-/// What is not null of a row.
+/// Returns the non-null values of a row as an object.
 fn stated(view: &View, row: Vec<Value>) -> Value {
     let names = view.columns().iter().map(|column| column.name.to_string());
     let members = names.zip(row).filter(|(_, value)| !value.is_null());
@@ -27,7 +27,7 @@ fn stated(view: &View, row: Vec<Value>) -> Value {
 }
 
 #[test]
-fn built_in_views_say_what_a_resource_says() {
+fn built_in_views_produce_the_expected_rows() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/view/built_in");
     for (name, view) in views() {
         assert_eq!(view.name(), Some(name));
@@ -43,7 +43,7 @@ fn built_in_views_say_what_a_resource_says() {
     }
 }
 
-/// Nothing but an id still is a row: exports have resources with next to nothing in them.
+/// A resource with only an id still produces a row, because exports contain nearly empty resources.
 #[test]
 fn built_in_views_have_a_row_for_an_empty_resource() {
     for (name, view) in views() {
@@ -54,10 +54,11 @@ fn built_in_views_have_a_row_for_an_empty_resource() {
     }
 }
 
-/// From so many resources of a file on, the rest is left: all files have a hundred thousand.
+/// The maximum number of resources read per file. Together the files contain about a hundred
+/// thousand.
 const OF_FILE: usize = 1_000;
 
-/// The first resources of a file with one resource or bundle a line.
+/// Reads the first resources from a file with one resource or bundle per line.
 fn resources(file: &Path) -> Vec<Value> {
     let lines = BufReader::new(GzDecoder::new(fs::File::open(file).unwrap())).lines();
     let mut resources = Vec::new();
@@ -78,7 +79,7 @@ fn resources(file: &Path) -> Vec<Value> {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "how long it takes is printed, never judged")]
-fn built_in_views_take_the_public_corpus() {
+fn built_in_views_accept_the_public_corpus() {
     let Some(corpus) = corpus() else { return };
     let views = views();
     let mut counts: BTreeMap<&str, (usize, Duration)> = BTreeMap::new();

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::{corpus, rows};
 
-/// A value as text, where numbers are the same whatever their digits: `1` and `1.0`.
+/// Formats a value as text, normalising numbers so that `1` equals `1.0`.
 fn plain(value: &Value) -> String {
     match value {
         Value::Number(number) => number.as_f64().unwrap().to_string(),
@@ -24,14 +24,14 @@ fn plain(value: &Value) -> String {
     }
 }
 
-/// Rows as texts in one order.
+/// Formats rows as text and sorts them.
 fn sorted(rows: &[Value]) -> Vec<String> {
     let mut rows: Vec<_> = rows.iter().map(plain).collect();
     rows.sort();
     rows
 }
 
-/// What is wrong with the outcome of a test; nothing when it is as the test says.
+/// Runs a test and describes the mismatch. Returns `None` if the outcome is as expected.
 fn complaint(test: &Value, resources: &[Value]) -> Option<String> {
     let definition = &test["view"];
     let found = rows(definition, resources);

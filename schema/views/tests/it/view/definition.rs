@@ -1,4 +1,4 @@
-//! What definitions are refused for, and what is concluded from those that are not.
+//! Tests of definition validation and column type inference.
 
 use schema_views::view::{ColumnKind, View, ViewFault};
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ fn fault(definition: &Value) -> String {
 }
 
 #[test]
-fn faults_have_their_place() {
+fn faults_report_their_location() {
     let id = json!({ "name": "id", "path": "id" });
     let other = json!({ "name": "other", "path": "id" });
     for (definition, expected) in [
@@ -48,11 +48,11 @@ fn faults_have_their_place() {
         (
             patients(&json!({ "column": [id], "modifierExtension": [] })),
             "select[0].modifierExtension: \
-             an extension changes the meaning, and it is not known how",
+             modifier extensions are not supported",
         ),
         (
             patients(&json!({ "column": [id], "forEach": "name", "repeat": ["name"] })),
-            "select[0]: only one of forEach, forEachOrNull and repeat can stand in a select",
+            "select[0]: a select can have only one of forEach, forEachOrNull and repeat",
         ),
         (
             patients(&json!({ "forEach": "name[" })),
@@ -65,7 +65,7 @@ fn faults_have_their_place() {
         (
             patients(&json!({ "column": [{ "name": "full name", "path": "id" }] })),
             "select[0].column[0].name: \
-             a name has letters, digits and underscores, and begins with a letter",
+             a name must start with a letter and contain only letters, digits and underscores",
         ),
         (
             patients(&json!({ "column": [{ "path": "name.family" }] })),
@@ -73,7 +73,7 @@ fn faults_have_their_place() {
         ),
         (
             patients(&json!({ "unionAll": [{ "column": [id] }, { "column": [other] }] })),
-            "select[0].unionAll[1]: this select has other columns than the first of its unionAll",
+            "select[0].unionAll[1]: this select's columns differ from the first in its unionAll",
         ),
     ] {
         assert_eq!(fault(&definition), expected);
@@ -81,7 +81,7 @@ fn faults_have_their_place() {
 }
 
 #[test]
-fn constants_must_be_there_and_have_a_value() {
+fn constants_must_be_declared_with_a_value() {
     let with = |constant: Value, path: &str| {
         json!({
             "resource": "Patient",
@@ -90,7 +90,7 @@ fn constants_must_be_there_and_have_a_value() {
         })
     };
     let constant = json!({ "name": "use", "valueCode": "official" });
-    // Also where no resource would ever lead to it.
+    // An unknown constant is rejected even if no resource would cause it to be evaluated.
     assert_eq!(
         fault(&with(constant, "name.where(use = %us).family")),
         "select[0].column[0].path: there is no constant `us`"
@@ -119,7 +119,7 @@ fn constants_must_be_there_and_have_a_value() {
 }
 
 #[test]
-fn columns_without_a_type_have_that_of_their_path() {
+fn undeclared_column_type_is_inferred_from_the_path() {
     for (path, kind) in [
         ("active", ColumnKind::Boolean),
         ("birthDate", ColumnKind::Date),
@@ -147,10 +147,10 @@ fn columns_without_a_type_have_that_of_their_path() {
 }
 
 #[test]
-fn elements_need_a_declared_type_and_others_must_fit_theirs() {
+fn complex_types_must_be_declared_and_types_must_match() {
     assert_eq!(
         fault(&column("name.first()")),
-        "select[0].column[0]: the values have elements: their type must be declared"
+        "select[0].column[0]: the values are complex, so their type must be declared"
     );
     let typed = |path: &str, of: &str| {
         patients(&json!({ "column": [{ "name": "a", "path": path, "type": of }] }))
@@ -173,9 +173,9 @@ fn elements_need_a_declared_type_and_others_must_fit_theirs() {
     );
 }
 
-/// The official tests ask for elements that there are not, and expect nothing of them.
+/// The official tests use elements that do not exist and expect empty results for them.
 #[test]
-fn elements_that_are_not_there_are_warned_of() {
+fn unknown_elements_produce_warnings() {
     let definition = patients(&json!({
         "forEach": "contact",
         "column": [{ "name": "a", "path": "name.famly" }, { "name": "b", "path": "gender" }],
@@ -198,16 +198,16 @@ fn nesting_and_columns_are_bounded() {
         (0..1_001).map(|n| json!({ "name": format!("c{n}"), "path": "id" })).collect();
     let fault = fault(&patients(&json!({ "column": columns })));
     assert_eq!(fault, "select[0]: there are more than 1000 columns");
-    // Long paths are not deep.
+    // Long flat expressions do not exceed the nesting limit.
     for path in [format!("1{}", " + 1".repeat(10_000)), format!("{}1", "-".repeat(10_000))] {
         assert!(View::read(&column(&path)).is_ok());
     }
 }
 
-/// Pieces of all kinds in any order. Most are no path; what is concluded of the others must agree
-/// with what they give.
+/// Combines fragments of all kinds in arbitrary order. Most combinations are not valid paths; for
+/// the rest, the inferred type must match the actual values.
 #[test]
-fn conclusions_agree_with_values() {
+fn inferred_types_match_actual_values() {
     const PIECES: &str = "\
         name given family birthDate active gender deceased multipleBirth contact telecom $this \
         Patient %resource %rowIndex %born ( ) [0] [ ] { } . . . . , | + - * / & = != < > 0 1 2.50 \

@@ -1,4 +1,5 @@
-//! The rows of definitions that are right, and why some resources have none.
+//! Tests of the rows that valid definitions produce, and of the reasons why some resources produce
+//! none.
 
 use schema_views::view::{View, ViewError};
 use serde_json::{Value, json};
@@ -24,7 +25,7 @@ fn of(select: &Value) -> Result<Value, ViewError> {
 }
 
 #[test]
-fn selects_beside_each_other_combine_and_keep_the_order_of_columns() {
+fn sibling_selects_cross_join_and_keep_column_order() {
     let select = json!([
         {
             "column": [{ "name": "a", "path": "id" }],
@@ -47,7 +48,8 @@ fn selects_beside_each_other_combine_and_keep_the_order_of_columns() {
     assert_eq!(of(&select).unwrap(), expected);
 }
 
-/// Joined texts are text even where there are none; whoever wants nothing then asks for it.
+/// `join()` returns a string even for empty input. A view that wants null must request it
+/// explicitly.
 #[test]
 fn joining_nothing_gives_empty_text() {
     let select = json!([{ "column": [
@@ -59,8 +61,8 @@ fn joining_nothing_gives_empty_text() {
     assert_eq!(of(&select).unwrap(), json!([["Anna Eva", "", null, null]]));
 }
 
-/// The row that stands for nothing is null throughout, also where a nested `forEach` would leave
-/// no row or a path would give a fixed value. Only the index is there.
+/// The placeholder row is entirely null, even where a nested `forEach` would produce no row or a
+/// path would produce a constant. Only the index has a value.
 #[test]
 fn for_each_or_null_gives_one_row_of_nulls() {
     let select = json!([{
@@ -91,9 +93,9 @@ fn the_index_is_that_of_the_nearest_loop() {
     assert_eq!(of(&select).unwrap(), json!([[0, 0, 1, "Anna"], [0, 1, 2, "Eva"]]));
 }
 
-/// Each item comes before those that it leads to.
+/// Items are visited in pre-order.
 #[test]
-fn repeat_follows_all_paths_from_all_that_it_finds() {
+fn repeat_applies_all_paths_recursively() {
     let answers = json!({
         "resourceType": "QuestionnaireResponse",
         "item": [
@@ -124,11 +126,12 @@ fn several_values_need_a_collection() {
     assert_eq!(of(&column(true)).unwrap(), json!([[["Berg", "Lind"]]]));
     assert_eq!(
         of(&column(false)).unwrap_err().to_string(),
-        "select[0].column[0].path: several values, and the column is no collection"
+        "select[0].column[0].path: there are several values, but the column is not a collection"
     );
 }
 
-/// What no type was declared for and none could be concluded is text; all else keeps its form.
+/// A column whose type is neither declared nor inferable is text. All other values keep their JSON
+/// type.
 #[test]
 fn values_have_the_kind_of_their_column() {
     let select = json!([{ "column": [
@@ -178,14 +181,14 @@ fn each_of_several_references_has_a_key() {
     let key = |of: &str| format!("participant.actor.getReferenceKey({of})");
     assert_eq!(found(&key("Patient")).unwrap(), [[json!(["p1"])]]);
     assert_eq!(found(&key("Practitioner")).unwrap(), [[json!(["d1", "d2"])]]);
-    // Faults still are where they were written.
+    // Error positions refer to the original expression, not the rewritten one.
     let fault = found(&format!("{}.toInteger()", key(""))).unwrap_err();
     let place = fault.to_string();
     assert!(place.ends_with("(character 37 of the expression)"), "{place}");
 }
 
 #[test]
-fn where_leaves_resources_out() {
+fn where_filters_resources() {
     let view = |path: &str| {
         let select = json!([{ "column": [{ "path": "id" }] }]);
         json!({ "resource": "Patient", "where": [{ "path": path }], "select": select })
@@ -196,7 +199,7 @@ fn where_leaves_resources_out() {
     assert_eq!(count("deceased.ofType(boolean)"), Ok(0));
     let fault = "where[0].path: a condition must be true or false";
     assert_eq!(count("name.family").unwrap_err().to_string(), fault);
-    // Known only when a resource is there.
+    // This fault can only be detected when a resource is evaluated.
     assert_eq!(count("multipleBirth").unwrap_err().to_string(), fault);
     let observation = json!({ "resourceType": "Observation", "id": "1" });
     assert_eq!(rows(&view("active"), &[observation]), Ok(Vec::new()));
@@ -230,7 +233,7 @@ fn constants_of_all_types_compare() {
 }
 
 #[test]
-fn what_one_resource_gives_is_bounded() {
+fn output_per_resource_is_bounded() {
     let names: Vec<_> = (0..400).map(|n| json!({ "family": n.to_string() })).collect();
     let photo = json!({ "data": "A".repeat(1 << 20) });
     let resource = json!({ "resourceType": "Patient", "name": names, "photo": [photo] });

@@ -1,4 +1,4 @@
-//! Sample events of who was called about an alert, and what else was done with one.
+//! Sample events for alert notifications and other alert actions.
 
 use schema_types::ids::PrincipalId;
 use schema_types::measure::Measure;
@@ -15,7 +15,7 @@ fn phi(text: &str) -> Phi<String> {
     Phi::new(text.to_owned())
 }
 
-/// An alert of which everything can be told.
+/// An alert with all response and notification fields set.
 fn called_alert() -> Alert {
     let call = |number, by: Option<&str>, outcome| Call {
         number,
@@ -54,7 +54,7 @@ fn steps() -> Vec<CallStep> {
     vec![step(0, "Sister", CallWay::Screen), step(5, "Doctor on call", CallWay::Pager)]
 }
 
-/// What is done with an open alert beside taking and ending it.
+/// Events for actions on an open alert other than acknowledging or resolving it.
 pub(super) fn handled_events() -> Vec<Named<PatientEvent>> {
     let handled = |by: Option<&str>, how| PatientEvent::AlertHandled {
         condition: AlertCondition::CriticalValue(Measure::Potassium),

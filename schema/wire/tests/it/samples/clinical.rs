@@ -1,4 +1,4 @@
-//! Sample observations, movements and resource descriptions.
+//! Sample observations, ADT events and resource metadata.
 
 use schema_types::clinical::{
     Bound, Code, EncounterClass, Location, Movement, MovementKind, Observation, ObservationStatus,
@@ -12,7 +12,7 @@ use schema_types::quantity::Quantity;
 
 use super::common::{at, code, decimal, device, digest, provenance};
 
-/// A heart rate as an ORU message brings it: the typical event of the hot path.
+/// A heart rate from an ORU message, which is the typical event on the hot path.
 pub(crate) fn heart_rate() -> Observation {
     Observation {
         id: ObservationId::new("MSG00001-1-3"),
@@ -33,7 +33,7 @@ pub(crate) fn heart_rate() -> Observation {
     }
 }
 
-/// A laboratory value with every optional part, by a device, doubtful.
+/// A laboratory value with every optional field, including a device and data quality issues.
 pub(crate) fn creatinine() -> Observation {
     Observation {
         id: ObservationId::new("MSG00002-1-1"),
@@ -101,10 +101,10 @@ pub(crate) fn location(bed: &str) -> Location {
     }
 }
 
-/// How many kinds of movement there were when the golden bytes were published.
+/// The number of ADT event kinds when the golden files were published.
 const KINDS_PUBLISHED: usize = 11;
 
-/// One movement of each kind that was first, an hour apart.
+/// One ADT event of each original kind, an hour apart.
 pub(crate) fn movements() -> Vec<Movement> {
     MovementKind::ALL[..KINDS_PUBLISHED]
         .iter()
@@ -124,7 +124,7 @@ pub(crate) fn movements() -> Vec<Movement> {
         .collect()
 }
 
-/// One movement of each later kind, as a sender with a clock tells them, out of order.
+/// One ADT event of each kind added later, with source timestamps and received out of order.
 pub(crate) fn later_movements() -> Vec<Movement> {
     let kinds = MovementKind::ALL[KINDS_PUBLISHED..].iter();
     kinds
@@ -138,7 +138,7 @@ pub(crate) fn later_movements() -> Vec<Movement> {
         .collect()
 }
 
-/// A result with all that a laboratory says beside the value.
+/// A laboratory result with all details set in addition to the value.
 pub(crate) fn troponin() -> Observation {
     Observation {
         details: ResultDetails {
@@ -172,7 +172,7 @@ pub(crate) fn condition_meta() -> ResourceMeta {
     }
 }
 
-/// A deleted resource of which nothing else is known.
+/// A deleted resource without any other metadata.
 pub(crate) fn deleted_meta() -> ResourceMeta {
     ResourceMeta {
         key: ResourceKey { resource_type: "Procedure".to_owned(), id: "p-1".to_owned() },

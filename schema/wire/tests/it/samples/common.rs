@@ -38,7 +38,7 @@ pub(crate) fn hospital() -> EntityId {
     EntityId::new(TenantId::new("north"), EntityKind::Facility, "NGH")
 }
 
-/// A place in a made-up message.
+/// The provenance for a position in a fictitious message.
 pub(crate) fn provenance(position: &str) -> Provenance {
     Provenance {
         source: SourceId::new("LAB|NGH"),

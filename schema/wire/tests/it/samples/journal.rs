@@ -13,7 +13,7 @@ use super::clinical::{condition_meta, deleted_meta, heart_rate};
 use super::common::{Named, at, device, digest, hospital, patient};
 use super::{notices, other};
 
-/// The bytes of a sample as they were first published.
+/// Includes the originally published bytes of a sample.
 macro_rules! golden {
     ($name:literal) => {
         include_bytes!(concat!("../../../golden/", $name, "-v1.bin"))
@@ -24,7 +24,7 @@ fn named<T>(values: Vec<Named<T>>, name: &str) -> T {
     values.into_iter().find(|(other, _)| *other == name).unwrap().1
 }
 
-/// A done command, and one for each other outcome and action.
+/// An audit record of a successful command, and one for each other outcome and action.
 pub(crate) fn audit_records() -> Vec<Named<AuditDraft>> {
     let record = |action, outcome| AuditDraft {
         at: at(0),
@@ -70,7 +70,7 @@ pub(crate) fn journal_records() -> Vec<Named<JournalRecord>> {
         event_kind,
         event,
     };
-    // What records hold is bytes to them: those that were published first.
+    // Journal records treat their events as opaque bytes, so use the originally published ones.
     let observed = golden!("patient-event-observation-recorded").to_vec();
     let silent = golden!("device-event-went-silent").to_vec();
     let noted = golden!("facility-event-stay-noted").to_vec();
@@ -98,7 +98,7 @@ pub(crate) fn snapshots() -> Vec<Named<SnapshotRecord>> {
     vec![("snapshot-record", snapshot)]
 }
 
-/// A remembered command of each outcome.
+/// An idempotency record for each command outcome.
 pub(crate) fn dedupes() -> Vec<Named<DedupeRecord>> {
     let record = |outcome, reply: &[u8]| DedupeRecord {
         content: digest("a made-up command"),
@@ -121,7 +121,7 @@ pub(crate) fn dedupes() -> Vec<Named<DedupeRecord>> {
     ]
 }
 
-/// A notice on its way to each kind of entity.
+/// An outbox record for each kind of receiving entity.
 pub(crate) fn outboxes() -> Vec<Named<OutboxRecord>> {
     let record = |receiver, notice| OutboxRecord {
         sender: patient("NGH.700001"),
@@ -163,7 +163,7 @@ pub(crate) fn resources() -> Vec<Named<StoredResource>> {
     ]
 }
 
-/// A refused message for each place of its bytes.
+/// A quarantine record for each location of the raw bytes.
 pub(crate) fn quarantines() -> Vec<Named<QuarantineRecord>> {
     let waiting = QuarantineRecord {
         id: "q-0001".to_owned(),
@@ -195,7 +195,7 @@ pub(crate) fn quarantines() -> Vec<Named<QuarantineRecord>> {
     ]
 }
 
-/// A remembered message whose entity is known, and one whose entity is not.
+/// Message idempotency records with and without an entity.
 pub(crate) fn messages() -> Vec<Named<MessageRecord>> {
     let known = MessageRecord {
         content: digest("a made-up message"),

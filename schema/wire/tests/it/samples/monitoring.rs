@@ -1,4 +1,4 @@
-//! Sample plans for monitoring at home, and what joined records have of them.
+//! Sample remote monitoring plans, including those of merged records.
 
 use std::collections::BTreeMap;
 
@@ -67,7 +67,7 @@ fn alert_about(condition: AlertCondition) -> Alert {
     Alert { id: AlertId::new("a-9"), condition, ..alert() }
 }
 
-/// What is stated of monitoring, and the alerts that come of it.
+/// Events for monitoring plans and for the alerts that they raise.
 pub(super) fn monitoring_events() -> Vec<Named<PatientEvent>> {
     let stated = |plan| PatientEvent::MonitoringStated { resource: resource(), plan, at: at(5) };
     let received = |plans| PatientEvent::PartsReceived {
@@ -93,7 +93,7 @@ pub(super) fn monitoring_events() -> Vec<Named<PatientEvent>> {
     ]
 }
 
-/// What a state has since there are plans.
+/// A state with the fields that were added for monitoring plans.
 pub(super) fn state_of_plans() -> PatientState {
     let link = Link {
         since: at(7),

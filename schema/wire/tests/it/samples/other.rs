@@ -53,7 +53,7 @@ pub(crate) fn device_events() -> Vec<Named<DeviceEvent>> {
     ]
 }
 
-/// An empty device state and one with everything.
+/// An empty device state and a fully populated one.
 pub(crate) fn device_states() -> Vec<Named<DeviceState>> {
     let full = DeviceState {
         association: Some((patient("NGH.700001"), at(1))),
@@ -107,7 +107,7 @@ pub(crate) fn facility_events() -> Vec<Named<FacilityEvent>> {
     ]
 }
 
-/// An empty facility state and one with everything.
+/// An empty facility state and a fully populated one.
 pub(crate) fn facility_states() -> Vec<Named<FacilityState>> {
     use BedStatus::{Blocked, Cleaning, Closed, Dirty, Ready, Reserved};
     let beds = [Ready, Reserved, Dirty, Cleaning, Blocked, Closed];

@@ -6,10 +6,11 @@ use schema_types::clinical::{EncounterClass, FactOrigin};
 use schema_types::history::{Measures, Series};
 use schema_types::ids::{AlertId, EncounterId, ObservationId, PrincipalId};
 use schema_types::measure::Measure;
+use schema_types::patient::MeasuredValue;
 use schema_types::patient::{
     AdministrativeSex, Alert, AlertCondition, AlertStatus, Demographics, DemographicsPatch,
-    Encounter, EncounterStatus, FieldUpdate, Identifier, Link, LinkRole, MeasuredValue,
-    PatientEvent, PatientState, PersonName, Registration, Severity, Stated,
+    Encounter, EncounterStatus, FieldUpdate, Identifier, Link, LinkRole, PatientEvent,
+    PatientState, PersonName, Registration, Severity, Stated,
 };
 use schema_types::phi::Phi;
 use schema_types::privacy::{AccessMarks, ConsentDecision, Provision};
@@ -353,7 +354,7 @@ fn joining_events() -> Vec<Named<PatientEvent>> {
     ]
 }
 
-/// A sensitive resource that is a consent, too.
+/// The access marks of a resource that has both security labels and a consent.
 fn marks() -> AccessMarks {
     let texts = |words: &[&str]| words.iter().map(|&word| word.to_owned()).collect();
     let exception = Provision { stance: ConsentDecision::Permit, ..Provision::default() };
@@ -481,7 +482,7 @@ fn state_of_variants() -> PatientState {
     }
 }
 
-/// An empty state, one with everything, and one with the other variants.
+/// An empty state, a fully populated one, and states with the remaining variants.
 pub(crate) fn states() -> Vec<Named<PatientState>> {
     let marks = BTreeMap::from([(condition_meta().key, marks())]);
     vec![

@@ -1,4 +1,4 @@
-//! Sample states with what senders say beside values and movements.
+//! Sample states with the sender's qualifiers on values and ADT events.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +8,22 @@ use schema_types::ids::EncounterId;
 use schema_types::measure::Measure;
 use schema_types::patient::{
     Alert, AlertCondition, AlertStatus, Demographics, Encounter, EncounterStatus, Link,
-    MeasuredValue, PatientState, PersonName, RangeStanding, ReferenceStanding, Statement, Trend,
+    PatientState, PersonName, RangeStanding, ReferenceStanding, Trend,
 };
+use schema_types::patient::{MeasuredValue, Statement};
 use schema_types::phi::Phi;
 
 use super::clinical::{later_movements, location};
 use super::common::{at, decimal, device, patient, provenance};
 use super::patient::{measured, name, potassium_alert, stated};
 
-/// A result that only its sender calls critical.
+/// An alert for a result that only its sender flags as critical.
 pub(super) fn flagged_alert() -> Alert {
     let condition = AlertCondition::FlaggedResult("89579-7".to_owned());
     Alert { condition, ..potassium_alert(AlertStatus::Active) }
 }
 
-/// What a state has beside the others since usual ranges and the last hours of NEWS2 are kept.
+/// A state with the fields that were added for reference ranges and the NEWS2 trend.
 pub(super) fn state_of_ranges() -> PatientState {
     let usual = |low, high, standing| Some(Box::new(ReferenceStanding { low, high, standing }));
     let high = Some(decimal("5.1"));
@@ -43,7 +44,7 @@ pub(super) fn state_of_ranges() -> PatientState {
     }
 }
 
-/// What a state has beside the full one since senders' own words on results and stays are kept.
+/// A state with the fields that were added for senders' qualifiers on results and encounters.
 pub(super) fn state_of_statements() -> PatientState {
     let statement = Statement {
         at: at(40),

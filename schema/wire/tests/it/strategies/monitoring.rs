@@ -1,4 +1,4 @@
-//! Generated plans for monitoring at home.
+//! Generated remote monitoring plans.
 
 use schema_types::clinical::ResourceKey;
 use schema_types::patient::{

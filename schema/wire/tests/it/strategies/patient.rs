@@ -20,7 +20,7 @@ use schema_types::time::Timestamp;
 
 use super::Tape;
 
-/// An instant that is not the one by which none is stored.
+/// Returns whether a timestamp is not 0, which is stored to mean "unset".
 fn is_known(at: &Timestamp) -> bool {
     at.unix_micros() != 0
 }
@@ -385,7 +385,7 @@ impl Tape {
         }
     }
 
-    /// As everything in memory has them: in order.
+    /// Generates values in sorted order, as they always are in memory.
     fn measure_values(&mut self) -> (Measure, Series) {
         let mut values = self.list(Self::measured_value);
         values.sort_by(|one, other| value_order(one).cmp(&value_order(other)));

@@ -1,4 +1,5 @@
-//! One patient as clients know it: what each command does to it, and what a read must show.
+//! The sequential model of a patient record: the effect of each command, and what a read must
+//! return.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,21 +9,21 @@ use schema_types::time::Timestamp;
 
 use super::search::Model;
 
-/// A value: of two at one instant the greater id counts as newer.
+/// A value's time and id. Of two values with the same time, the one with the greater id is newer.
 pub(super) type TimedValue<'a> = (Timestamp, &'a ObservationId);
 
-/// Of each measure, in the order of [`Measure::ALL`], the place of its newest value among all that
-/// were reported, from 1; 0 for none. Small, since a search makes very many of them.
-pub(super) type Newest = [u16; Measure::COUNT];
+/// For each measure in [`Measure::ALL`] order, the 1-based rank of its latest value among all
+/// reported values, or 0 if it has none. Compact because the search creates many instances.
+pub(super) type LatestRanks = [u16; Measure::COUNT];
 
-/// A value that nobody reported: no record shows it.
+/// The rank of a value that no client reported. It matches no model state.
 const UNKNOWN: u16 = u16::MAX;
 
-/// All that clients reported of a patient.
+/// All values that clients reported for a patient.
 #[derive(Default)]
-pub(super) struct Reported<'a>(BTreeMap<Measure, Vec<TimedValue<'a>>>);
+pub(super) struct ReportedValues<'a>(BTreeMap<Measure, Vec<TimedValue<'a>>>);
 
-impl<'a> Reported<'a> {
+impl<'a> ReportedValues<'a> {
     pub(super) fn of(values: impl Iterator<Item = (Measure, TimedValue<'a>)>) -> Self {
         let mut sorted: BTreeMap<Measure, BTreeSet<TimedValue<'a>>> = BTreeMap::new();
         for (measure, value) in values {
@@ -32,42 +33,42 @@ impl<'a> Reported<'a> {
         Self(sorted.into_iter().map(listed).collect())
     }
 
-    fn place(&self, measure: Measure, value: TimedValue<'_>) -> u16 {
+    fn rank_of(&self, measure: Measure, value: TimedValue<'_>) -> u16 {
         let known = self.0.get(&measure).and_then(|values| values.binary_search(&value).ok());
         known.and_then(|at| u16::try_from(at + 1).ok()).unwrap_or(UNKNOWN)
     }
 
-    /// The newest of some values of each measure.
+    /// Returns the rank of the latest of `values` for each measure.
     pub(super) fn newest<'b>(
         &self,
         values: impl Iterator<Item = (Measure, TimedValue<'b>)>,
-    ) -> Newest {
-        let mut newest = Newest::default();
+    ) -> LatestRanks {
+        let mut newest = LatestRanks::default();
         for (measure, value) in values {
             let newest = &mut newest[measure.index()];
-            *newest = (*newest).max(self.place(measure, value));
+            *newest = (*newest).max(self.rank_of(measure, value));
         }
         newest
     }
 }
 
-/// What a client asked of the record, and what it was told.
+/// A client's request to the record, with its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum RecordCall {
-    /// Values that were not there before.
-    Observe { version: Option<u64>, newest: Newest },
-    /// Anything else, which may change nothing.
+    /// A write of new values.
+    Observe { version: Option<u64>, newest: LatestRanks },
+    /// Any other write, which may have no effect.
     Change { version: Option<u64> },
-    /// A look at it.
-    Read { version: Option<u64>, newest: Option<Newest> },
+    /// A read.
+    Read { version: Option<u64>, newest: Option<LatestRanks> },
 }
 
-/// The record. Timers and other entities change it too, so that its version is only known from
-/// below.
+/// The model state. Timers and other entities also modify the record, so only a lower bound on its
+/// version is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct RecordModel {
     version_min: u64,
-    newest: Newest,
+    newest: LatestRanks,
 }
 
 impl RecordModel {

@@ -1,44 +1,46 @@
-//! The search for an order: calls and returns in a linked list by time; a call may be put next when
-//! no return stands before it; what was put and the state that it led to are remembered, so that no
-//! such pair is tried twice. A call without a return may be put anywhere after its begin or never.
+//! The linearizability search. Calls and returns form a time-ordered linked list, and a call may be
+//! linearized next if no return precedes it. Each pair of linearized calls and resulting state is
+//! memoised so that it is never explored twice. A call without a return may be linearized at any
+//! point after its invocation, or not at all.
 
 use std::collections::BTreeSet;
 
 use crate::history::Micros;
 use crate::limits::{LINEARIZABLE_COMMANDS_MAX, LINEARIZABLE_STEPS_MAX};
 
-/// What calls act on.
+/// The sequential model that calls operate on.
 pub(super) trait Model: Clone + Ord {
-    /// A call with its answer.
+    /// A call with its response.
     type Call;
 
-    /// The state after the call; `None` when its answer cannot come from this state.
+    /// Returns the state after the call, or `None` if its response is impossible in this state.
     fn step(&self, call: &Self::Call) -> Option<Self>;
 }
 
-/// A call and when it was.
+/// A call with its invocation and return times.
 #[derive(Debug, Clone)]
 pub(super) struct Timed<C> {
     pub(super) call: C,
     pub(super) invoked_at: Micros,
-    /// Absent: it may have taken effect at any time since, or not at all.
+    /// `None` if the call may have taken effect at any time after its invocation, or not at all.
     pub(super) returned_at: Option<Micros>,
 }
 
-/// What the search found.
+/// The result of the search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SearchVerdict {
-    /// There is an order.
+    /// A valid order exists.
     Linearizable,
-    /// There is none; the longest that was tried has so many answered calls.
+    /// No valid order exists. `longest` is the number of completed calls in the longest order
+    /// tried.
     Violated { longest: usize },
-    /// It took too long.
+    /// The search exceeded its step limit.
     GaveUp,
 }
 
 const WORDS: usize = LINEARIZABLE_COMMANDS_MAX.div_ceil(64);
 
-/// Which calls were put.
+/// The set of calls linearized so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 struct CallSet([u64; WORDS]);
 
@@ -50,25 +52,26 @@ impl CallSet {
     }
 }
 
-/// A place in the list; 0 is its head.
+/// An index into the list. Index 0 is the head.
 type ListIndex = usize;
 
 #[derive(Debug, Clone, Copy)]
 struct CallEntry {
     call: usize,
-    /// Where the call's return stands; `None` in a return, and the head for none at all.
+    /// The index of the call's return. `None` if this entry is itself a return, and the head if the
+    /// call never returned.
     returns_at: Option<ListIndex>,
     before: ListIndex,
     after: ListIndex,
 }
 
-/// Calls and returns by time, as a ring through its head.
+/// Calls and returns in time order, as a circular list with a head entry.
 struct CallOrder(Vec<CallEntry>);
 
 const HEAD: ListIndex = 0;
 
 impl CallOrder {
-    /// At one instant calls stand before returns: they may overlap.
+    /// Builds the list. At equal times, calls precede returns, because the operations may overlap.
     fn of<C>(calls: &[Timed<C>]) -> Self {
         let mut moments: Vec<(Micros, bool, usize)> = Vec::with_capacity(calls.len() * 2);
         for (number, call) in calls.iter().enumerate() {
@@ -98,36 +101,36 @@ impl CallOrder {
         self.0[HEAD].after
     }
 
-    fn take_out(&mut self, place: ListIndex) {
+    fn unlink_entry(&mut self, place: ListIndex) {
         let CallEntry { before, after, .. } = self.0[place];
         self.0[before].after = after;
         self.0[after].before = before;
     }
 
-    /// The reverse of [`Self::take_out`], in the reverse order.
-    fn put_back(&mut self, place: ListIndex) {
+    /// Undoes [`Self::unlink_entry`]. Entries must be restored in reverse order of removal.
+    fn relink_entry(&mut self, place: ListIndex) {
         let CallEntry { before, after, .. } = self.0[place];
         self.0[before].after = place;
         self.0[after].before = place;
     }
 
     fn lift(&mut self, place: ListIndex) {
-        self.take_out(place);
+        self.unlink_entry(place);
         if let Some(returns) = self.0[place].returns_at.filter(|returns| *returns != HEAD) {
-            self.take_out(returns);
+            self.unlink_entry(returns);
         }
     }
 
     fn unlift(&mut self, place: ListIndex) {
         if let Some(returns) = self.0[place].returns_at.filter(|returns| *returns != HEAD) {
-            self.put_back(returns);
+            self.relink_entry(returns);
         }
-        self.put_back(place);
+        self.relink_entry(place);
     }
 }
 
-/// Searches an order in which every answered call gets its answer, at most
-/// [`LINEARIZABLE_COMMANDS_MAX`] of them.
+/// Searches for an order that explains the response of every completed call. Supports at most
+/// [`LINEARIZABLE_COMMANDS_MAX`] calls.
 pub(super) fn search<M: Model>(initial: M, calls: &[Timed<M::Call>]) -> SearchVerdict {
     let is_answered = |call: usize| calls[call].returned_at.is_some();
     let answered = calls.iter().filter(|call| call.returned_at.is_some()).count();
@@ -158,7 +161,8 @@ pub(super) fn search<M: Model>(initial: M, calls: &[Timed<M::Call>]) -> SearchVe
             }
             continue;
         }
-        // A return of a call that was not put, or the end: the last choice was wrong.
+        // Reached the return of a call that is not yet linearized, or the end of the list, so
+        // backtrack.
         let Some((last, before)) = stack.pop() else { return SearchVerdict::Violated { longest } };
         let entry = line.0[last];
         state = before;
@@ -205,7 +209,7 @@ mod tests {
         search(Register(0), calls) == SearchVerdict::Linearizable
     }
 
-    /// Every order of the calls that respects time, tried one by one.
+    /// Checks by brute force, trying every order that respects real time.
     fn is_right_by_trial(state: Register, calls: &[Timed<Ask>]) -> bool {
         if calls.iter().all(|call| call.returned_at.is_none()) {
             return true;
@@ -245,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn many_calls_that_overlap_end_in_time() {
+    fn search_finishes_with_many_overlapping_calls() {
         let mut calls = Vec::new();
         for number in 0..100_u64 {
             calls.push(timed(Ask::Write(number + 1), number * 10, Some(number * 10 + 35)));

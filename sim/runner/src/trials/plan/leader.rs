@@ -1,19 +1,19 @@
-//! The leader of the control plane: expires leases, helps stuck hand-offs, and places shards.
+//! The control plane leader, which expires leases, resolves stuck hand-offs and places shards.
 
 use std::collections::BTreeMap;
 
 use consensus_control::command::LeaseObservation;
 use consensus_control::limits::OBSERVER_RENEWALS_MIN;
 use consensus_control::{Command, ControlState, Feature, Node, NodeLifecycle, Watchdog};
-use consensus_placement::{Figures, Observed, Rules, ShardFigure, plan};
+use consensus_placement::{PlacementMetrics, PlannerInput, Rules, ShardLoadMetrics, plan};
 use schema_types::cluster::{HashRange, NodeId};
 
 use super::PlannedCluster;
 
-/// How often shards are placed although nothing waits for an owner, milliseconds.
+/// Interval between placement rounds when no shard is waiting for an owner, in milliseconds.
 const PLACE_MS: u64 = 500;
 
-/// A lease row as the leader saw it.
+/// A lease row as observed by the leader.
 #[derive(Debug, Clone, Copy)]
 struct LeaseView {
     row: (u64, u64),
@@ -35,22 +35,26 @@ pub(super) fn rules() -> Rules {
 }
 
 impl TrialLeader {
-    /// One that begins with nothing.
+    /// Creates a leader with no prior observations.
     pub(super) fn at(node: Option<NodeId>, since_ms: u64) -> Self {
         Self { node, since_ms, ..Self::default() }
     }
 
-    pub(super) fn figures(&self, state: &ControlState, loads: &BTreeMap<u64, u64>) -> Figures {
+    pub(super) fn figures(
+        &self,
+        state: &ControlState,
+        loads: &BTreeMap<u64, u64>,
+    ) -> PlacementMetrics {
         let load = |range: HashRange| loads.range(range.first()..=range.last()).map(|it| *it.1);
-        let figure = |range| ShardFigure { load: load(range).sum(), split_at: None };
+        let figure = |range| ShardLoadMetrics { load: load(range).sum(), split_at: None };
         let shards = state.shards().iter();
         let shards = shards.map(|(shard, record)| (*shard, figure(record.range))).collect();
-        Figures { shards, ..Figures::default() }
+        PlacementMetrics { shards, ..PlacementMetrics::default() }
     }
 }
 
 impl PlannedCluster {
-    /// One turn of the leader; another node leads when it is gone.
+    /// Runs one step of the leader. Another node takes over if the leader is unavailable.
     pub(super) fn lead(&mut self) {
         let now_ms = self.now_ms;
         let is_there =
@@ -62,7 +66,7 @@ impl PlannedCluster {
         let Some(leader) = self.leader.node else { return };
         self.observe(leader);
         self.end_leases(leader);
-        for overdue in self.leader.watchdog.look(&self.state, now_ms) {
+        for overdue in self.leader.watchdog.find_overdue(&self.state, now_ms) {
             if let Some(remedy) = overdue.remedy {
                 self.propose(remedy);
             }
@@ -80,7 +84,7 @@ impl PlannedCluster {
         }
     }
 
-    /// Reads the lease rows, if it reaches the store.
+    /// Reads the lease rows if the leader can reach the store.
     fn observe(&mut self, leader: NodeId) {
         let now_ms = self.now_ms;
         let Some(own) = self.machines.get(&leader) else { return };
@@ -116,11 +120,12 @@ impl PlannedCluster {
                 unchanged_ms,
                 observer_renewals: u32::try_from(own).unwrap_or(u32::MAX),
             };
-            // Whoever saw nothing renewed is not believed, and may say it all the same.
+            // A leader that saw too few of its own lease renewals may still submit its observation,
+            // and the control plane must then ignore it.
             let is_hasty = unchanged_ms >= lease_ms && own < u64::from(OBSERVER_RENEWALS_MIN);
             let life = known.life;
             if node != leader || life == NodeLifecycle::Down {
-                for command in observation.news(&known, lease_ms) {
+                for command in observation.commands_to_propose(&known, lease_ms) {
                     self.propose(command);
                 }
                 if is_hasty && life == NodeLifecycle::Up {
@@ -128,27 +133,27 @@ impl PlannedCluster {
                     self.propose(Command::ObserveLease(observation));
                 }
             }
-            self.check_judgement(node, life);
+            self.check_no_false_death(node, life);
         }
     }
 
-    /// A node that was well all the time is not called dead, whatever the store does.
-    fn check_judgement(&mut self, node: NodeId, before: NodeLifecycle) {
+    /// Checks that a continuously healthy node is never declared dead, whatever the store does.
+    fn check_no_false_death(&mut self, node: NodeId, before: NodeLifecycle) {
         let is_down =
             self.state.nodes().get(&node).is_some_and(|it| it.life == NodeLifecycle::Down);
         let Some(machine) = self.machines.get(&node) else { return };
         let well_since_ms = machine.unwell_at_ms + 2 * self.state.timeouts().lease_ms;
         if is_down && before == NodeLifecycle::Up && self.now_ms > well_since_ms {
-            let found = format!("{node} is called dead and was well all the time");
+            let found = format!("{node} was declared dead although it was continuously healthy");
             self.watch.broken.push(found);
         }
     }
 
     fn place(&mut self) {
         let figures = self.leader.figures(&self.state, &self.loads);
-        let observed = Observed { state: &self.state, figures: &figures, has_quorum: true };
+        let observed = PlannerInput { state: &self.state, figures: &figures, has_quorum: true };
         for planned in plan(observed, &rules()).commands {
-            self.watch.planned(&self.state, &planned.command);
+            self.watch.check_planned_move(&self.state, &planned.command);
             self.propose(planned.command);
         }
     }

@@ -1,22 +1,22 @@
-//! A node: does what is due by the plan as it last received it, and keeps its shards until it is
-//! told otherwise, so that each can act as a zombie owner.
+//! A simulated node. It performs the steps due according to the last plan that it received, and
+//! keeps its shards until notified otherwise, so it can act as a zombie owner.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use consensus_control::command::{AuditHeadChange, NodeStart};
-use consensus_control::{Blob, Command, ControlState, Digest32, Drain, DueStep, Holding, Step};
+use consensus_control::{Blob, Command, ControlState, Digest32, Drain, DueStep, ShardEpoch, Step};
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::ShardId;
 
 use super::PlannedCluster;
 
-/// From one renewal of a lease to the next, milliseconds.
+/// Interval between lease renewals, in milliseconds.
 const RENEW_MS: u64 = 300;
-/// Pause between the end of a process and its next start, milliseconds at least.
+/// Minimum delay between a process exit and its restart, in milliseconds.
 const START_MS: u64 = 200;
 
-/// A shard that a node serves or lets go of.
+/// A shard that a node is serving or releasing.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HeldShard {
     pub(super) epoch: Epoch,
@@ -25,24 +25,24 @@ pub(super) struct HeldShard {
 
 pub(super) struct TrialNode {
     number: u64,
-    /// It runs the release before.
+    /// Whether the node runs the previous release.
     pub(super) is_old: bool,
-    /// The run of its process; none while there is no process.
+    /// Whether the node's process is running.
     is_running: bool,
     starts_at_ms: u64,
     pub(super) frozen_until_ms: u64,
-    /// It does not reach the store until then.
+    /// The time until which the node cannot reach the store.
     pub(super) cut_off_until_ms: u64,
-    /// It lives and does nothing for its shards until then.
+    /// The time until which the node is alive but does no work for its shards.
     pub(super) idle_until_ms: u64,
     pub(super) incarnation: u64,
     pub(super) lease_counter: u64,
     pub(super) renewals: u64,
-    /// When something was last wrong with it, or it had not renewed its lease since.
+    /// The last time at which the node had a fault, or had not yet renewed its lease after one.
     pub(super) unwell_at_ms: u64,
     has_renewed: bool,
     pub(super) held: BTreeMap<ShardId, HeldShard>,
-    /// The plan as it last received it.
+    /// The last plan that the node received.
     heard: Rc<ControlState>,
 }
 
@@ -71,8 +71,9 @@ impl TrialNode {
         self.starts_at_ms = self.starts_at_ms.min(now_ms);
     }
 
-    /// It is gone, perhaps when it had taken its lease for a new run that nobody was told of.
-    pub(super) fn break_for_good(&mut self, is_starting: bool) {
+    /// Fails the node permanently, optionally after it has acquired the lease for a new incarnation
+    /// that it never announced.
+    pub(super) fn fail_permanently(&mut self, is_starting: bool) {
         self.incarnation += u64::from(is_starting);
         self.lease_counter += u64::from(is_starting);
         self.is_running = false;
@@ -80,7 +81,7 @@ impl TrialNode {
         self.starts_at_ms = u64::MAX;
     }
 
-    /// Whether its process lives, and is given time.
+    /// Returns whether the process is running and not frozen.
     pub(super) const fn is_awake(&self, now_ms: u64) -> bool {
         self.is_running && self.frozen_until_ms <= now_ms
     }
@@ -95,12 +96,12 @@ impl TrialNode {
 }
 
 impl PlannedCluster {
-    pub(super) fn holding(&self, shard: ShardId) -> Option<Holding> {
+    pub(super) fn holding(&self, shard: ShardId) -> Option<ShardEpoch> {
         let epoch = self.state.shards().get(&shard)?.epoch;
-        Some(Holding { shard, epoch })
+        Some(ShardEpoch { shard, epoch })
     }
 
-    /// The process ends. If it is asked to it says so, and that may arrive after its next start.
+    /// Stops the process. A graceful stop sends reports, which may arrive after the next start.
     pub(super) fn end_process(&mut self, node: NodeId, until_ms: u64, in_order: bool) {
         let now_ms = self.now_ms;
         let Some(machine) = self.machines.get_mut(&node) else { return };
@@ -116,7 +117,7 @@ impl PlannedCluster {
         }
     }
 
-    /// One turn of a node.
+    /// Runs one step of a node.
     pub(super) fn act(&mut self, node: NodeId) {
         let (now_ms, does_store_take) = (self.now_ms, self.rows.stands_until_ms <= self.now_ms);
         let hears = self.rng.below(4) > 0;
@@ -139,7 +140,7 @@ impl PlannedCluster {
             machine.heard = Rc::clone(&self.state);
         }
         let is_turn =
-            (now_ms / super::TURN_MS + machine.number).is_multiple_of(RENEW_MS / super::TURN_MS);
+            (now_ms / super::STEP_MS + machine.number).is_multiple_of(RENEW_MS / super::STEP_MS);
         if is_turn && does_store_take && machine.reaches_store(now_ms) {
             machine.lease_counter += 1;
             machine.renewals += 1;
@@ -155,8 +156,8 @@ impl PlannedCluster {
         let Some(machine) = self.machines.get_mut(&node) else { return };
         machine.is_old &= !is_upgraded;
         let spec = super::spec(machine.number, machine.is_old);
-        if self.state.lacking(&spec).is_some() {
-            // It sees so in the log, and ends before it takes its lease.
+        if self.state.first_missing_feature(&spec).is_some() {
+            // The node detects the missing feature in the log and exits before acquiring its lease.
             machine.starts_at_ms = self.now_ms + START_MS;
             return;
         }
@@ -170,12 +171,13 @@ impl PlannedCluster {
         self.propose(Command::StartNode(start));
     }
 
-    /// What is due by what it heard, and what it may hold no longer.
+    /// Releases the shards that the node may no longer hold, and performs the steps due according
+    /// to its last plan.
     fn work(&mut self, node: NodeId) {
         let Some(machine) = self.machines.get_mut(&node) else { return };
         let heard = Rc::clone(&machine.heard);
         machine.held.retain(|shard, held| {
-            heard.may_hold(node, Holding { shard: *shard, epoch: held.epoch })
+            heard.may_hold(node, ShardEpoch { shard: *shard, epoch: held.epoch })
         });
         for action in heard.due_actions(node) {
             if self.rng.below(3) == 0 {
@@ -188,7 +190,7 @@ impl PlannedCluster {
         self.anchor(node);
     }
 
-    /// Reports arrive at once, late, twice or never.
+    /// Delivers a report immediately, late, twice or never.
     fn report(&mut self, report: Command) {
         let arrives_at_ms = self.now_ms + self.rng.below(3_000);
         match self.rng.below(16) {
@@ -204,15 +206,15 @@ impl PlannedCluster {
         }
     }
 
-    /// Does a step, as [`DueStep`] says; what is to be told of it.
+    /// Performs a [`DueStep`] and returns the report to send.
     fn perform(&mut self, node: NodeId, action: &DueStep) -> Option<Command> {
-        let holding = Holding { shard: action.shard, epoch: action.epoch };
+        let holding = ShardEpoch { shard: action.shard, epoch: action.epoch };
         let machine = self.machines.get_mut(&node)?;
         match action.step {
             Step::Fence => {}
             Step::Drain => {
                 machine.held.retain(|shard, held| {
-                    !action.closes.contains(&Holding { shard: *shard, epoch: held.epoch })
+                    !action.closes.contains(&ShardEpoch { shard: *shard, epoch: held.epoch })
                 });
             }
             Step::Claim => return self.claim(node, action),
@@ -236,7 +238,7 @@ impl PlannedCluster {
         if let Some((stored, owner)) = stored
             && (stored > epoch || (stored == epoch && owner != node))
         {
-            let holding = Holding { shard, epoch };
+            let holding = ShardEpoch { shard, epoch };
             return Some(Command::RaiseEpoch { node, holding, stored });
         }
         for row in rows {
@@ -244,14 +246,14 @@ impl PlannedCluster {
         }
         self.rows.records.entry(shard).or_default();
         let others = self.machines.iter().filter(|(other, machine)| {
-            **other != node && self.now_ms > machine.unwell_at_ms + super::TURN_MS
+            **other != node && self.now_ms > machine.unwell_at_ms + super::STEP_MS
         });
         let held = others.flat_map(|(_, machine)| &machine.held);
-        let held: Vec<Holding> = held
+        let held: Vec<ShardEpoch> = held
             .filter(|(_, held)| held.range.overlaps(range))
-            .map(|(shard, held)| Holding { shard: *shard, epoch: held.epoch })
+            .map(|(shard, held)| ShardEpoch { shard: *shard, epoch: held.epoch })
             .collect();
-        self.watch.claimed(shard, &held);
+        self.watch.check_claim(shard, &held);
         if let Some(machine) = self.machines.get_mut(&node) {
             machine.held.insert(shard, HeldShard { epoch, range });
         }
@@ -259,7 +261,8 @@ impl PlannedCluster {
         Some(action.done_by(node))
     }
 
-    /// No hash has two holders whose commits the store takes, zombies included (OWN-1).
+    /// Checks that no hash has two holders whose commits the store would accept, including zombies
+    /// (OWN-1).
     fn check_exclusive(&mut self) {
         let owners = &self.rows.owners;
         let valid = self.machines.iter().flat_map(|(node, machine)| {
@@ -272,17 +275,18 @@ impl PlannedCluster {
         for pair in valid.windows(2) {
             if pair[0].1.overlaps(pair[1].1) {
                 let (one, other) = (pair[0].0.0, pair[1].0.0);
-                let found = format!("shards {one} and {other} take commits for the same patients");
+                let found =
+                    format!("shards {one} and {other} accept commits for the same patients");
                 self.watch.broken.push(found);
             }
         }
     }
 
-    /// Tells the control plane how long the audit log of a shard is, now or as it was a while ago.
+    /// Reports the current or a slightly outdated size of a shard's audit log to the control plane.
     fn anchor(&mut self, node: NodeId) {
         let Some(machine) = self.machines.get(&node) else { return };
-        let held: Vec<Holding> = (machine.held.iter())
-            .map(|(shard, held)| Holding { shard: *shard, epoch: held.epoch })
+        let held: Vec<ShardEpoch> = (machine.held.iter())
+            .map(|(shard, held)| ShardEpoch { shard: *shard, epoch: held.epoch })
             .collect();
         let Some(holding) = self.pick(&held).filter(|_| self.rng.below(20) == 0) else { return };
         let is_owner = self.rows.owners.get(&holding.shard) == Some(&(holding.epoch, node));

@@ -1,5 +1,5 @@
-//! Clients inside a node. A request without an answer is repeated under the same name, by any
-//! client, at any node (ONCE-1).
+//! Clients that run inside a node. An unanswered request is retried with the same command id, by
+//! any client on any node (ONCE-1).
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -25,54 +25,55 @@ use crate::hospital::SharedLedger;
 use crate::plan::{RunPlan, Timetable};
 use crate::scenario;
 
-/// Clients of a node.
+/// The number of clients per node.
 const CLIENTS: u32 = 2;
-/// Commands that a client sends at once, at most.
+/// Maximum number of commands that a client sends concurrently.
 const BATCH_MAX: u64 = 2;
-/// Commands for one patient at once, more than there is room for.
+/// The size of a burst of commands for one patient, which exceeds the in-flight limit.
 const BURST: u64 = 32;
-/// So long after healing there are no more such bursts, microseconds.
+/// Bursts stop this long after healing, in microseconds.
 const BURSTS_END_MICROS: u64 = 2_000_000;
-/// Time between two changes that are done to two patients or none, milliseconds at most.
+/// Maximum interval between atomic two-patient changes, in milliseconds.
 const GROUPS_MS: u64 = 800;
-/// The clients that make them begin here.
+/// The first client number of the clients that send those changes.
 const GROUP_CLIENT: u32 = 100;
-/// Commands around the time at which a shard moves, and from one to the next, milliseconds.
-const HURRIED: u64 = 12;
-const HURRY_MS: u64 = 9;
-/// The clients that send them begin here.
-const HURRIED_CLIENT: u32 = 200;
-/// Of a thousand batches so many come with an answer that tells of several patients.
-const SHOWN_PERMILLE: u64 = 50;
-/// Records of one patient that are looked through.
+/// The number of commands sent around the time of a shard move. The next constant is the interval
+/// between them, in milliseconds.
+const MOVE_RACE_COMMANDS: u64 = 12;
+const MOVE_RACE_INTERVAL_MS: u64 = 9;
+/// The first client number of the clients that send those commands.
+const MOVE_RACE_CLIENT: u32 = 200;
+/// The per mille of batches accompanied by a response that lists several patients.
+const MULTI_PATIENT_PERMILLE: u64 = 50;
+/// Maximum number of audit records searched per patient.
 const RECORDS_MAX: usize = 10_000;
-/// Time between two batches, milliseconds at most.
+/// Maximum interval between batches, in milliseconds.
 const PAUSE_MS: u64 = 300;
-/// Of a thousand batches so many are questions.
+/// The per mille of batches that are reads.
 const READS_PERMILLE: u64 = 250;
 
-/// A command under its name.
+/// A request with its command id.
 #[derive(Clone)]
 struct NamedRequest {
     client: u32,
     source: SourceId,
     command_id: CommandId,
     ask: Rc<PatientRequest>,
-    /// Its place among those of its source; none when it is sent again.
+    /// The position among its source's commands, or `None` for a retry.
     order: Option<u64>,
 }
 
-/// What all clients share.
+/// The state shared by all clients.
 pub(super) struct RequestQueue {
     asker: RequestGenerator,
     serial: u64,
     unsure: Vec<NamedRequest>,
-    /// Attempts under way, by the host whose client made them.
+    /// In-flight attempts, by the host of their client.
     open: BTreeMap<u8, Vec<usize>>,
 }
 
 pub(super) type SharedQueue = Rc<RefCell<RequestQueue>>;
-/// The queue, the ledger, and when what happens.
+/// The queue, the ledger and the timetable.
 pub(super) type ClientContext<'a> = (&'a SharedQueue, &'a SharedLedger, Timetable);
 
 impl RequestQueue {
@@ -87,29 +88,29 @@ impl RequestQueue {
     }
 }
 
-/// Works until nothing new is to be begun, and then waits for the end.
+/// Runs the clients until no new work may start, then waits for the run to end.
 pub(super) async fn work(
     runtime: &Runtime,
     context: &HostContext,
     desk: ClientContext<'_>,
     moves: &ShardMoves,
 ) {
-    end_what_was_open(context, desk);
-    let working = join_all((0..CLIENTS).map(|client| work_as(runtime, context, (client, desk))));
+    close_abandoned_attempts(context, desk);
+    let working = join_all((0..CLIENTS).map(|client| work_as(runtime, context, client, desk)));
     let hurrying = write_to_the_last_owner(runtime, context, desk, moves);
     join3(working, work_on_groups(runtime, context, desk), hurrying).await;
     std::future::pending().await
 }
 
-/// A client that mostly writes to patients whose shard is just being moved, through the node that
-/// still believes to own it.
+/// Runs a client that mostly writes to patients whose shard is being moved, through the node that
+/// still believes it owns the shard.
 async fn write_to_the_last_owner(
     runtime: &Runtime,
     context: &HostContext,
     desk @ (queue, _, times): ClientContext<'_>,
     moves: &ShardMoves,
 ) {
-    let client = HURRIED_CLIENT + u32::from(context.host);
+    let client = MOVE_RACE_CLIENT + u32::from(context.host);
     let source = SourceId::new(format!("c{client}x{}", context.incarnation));
     while context.time.world_micros() < times.heal_micros {
         let now = context.time.world_micros();
@@ -120,12 +121,13 @@ async fn write_to_the_last_owner(
             continue;
         };
         tokio::time::sleep(Duration::from_micros(at - now)).await;
-        let patient = queue.borrow().asker.one_of(|one| moves.shard_of(one.hash(), now) == shard);
+        let patient =
+            queue.borrow().asker.find_patient(|one| moves.shard_of(one.hash(), now) == shard);
         let Some(patient) = patient else { continue };
         let one = |number: u64| {
             let (source, patient) = (source.clone(), patient.clone());
             async move {
-                tokio::time::sleep(Duration::from_millis(number * HURRY_MS)).await;
+                tokio::time::sleep(Duration::from_millis(number * MOVE_RACE_INTERVAL_MS)).await;
                 let told = {
                     let mut queue = queue.borrow_mut();
                     queue.serial += 1;
@@ -136,22 +138,24 @@ async fn write_to_the_last_owner(
                 attempt(runtime, context, told, desk).await;
             }
         };
-        join_all((0..HURRIED).map(one)).await;
+        join_all((0..MOVE_RACE_COMMANDS).map(one)).await;
     }
 }
 
-/// A client that changes two patients at a time, and waits when others hold one of them.
+/// Runs a client that changes two patients atomically, waiting if another group has locked either
+/// of them.
 async fn work_on_groups(runtime: &Runtime, context: &HostContext, desk: ClientContext<'_>) {
     let client = GROUP_CLIENT + u32::from(context.host);
     let source = SourceId::new(format!("c{client}x{}", context.incarnation));
     while context.time.outside_micros() < desk.2.last_micros {
-        ask_together(runtime, context, (client, &source), desk).await;
+        attempt_group(runtime, context, client, &source, desk).await;
         tokio::time::sleep(Duration::from_millis(context.rng.below(GROUPS_MS))).await;
     }
 }
 
-/// The clients of an earlier run are gone with it, and what they asked has an unknown end.
-fn end_what_was_open(context: &HostContext, (queue, ledger, _): ClientContext<'_>) {
+/// Completes the attempts of the node's previous incarnation with an unknown outcome, since its
+/// clients no longer exist.
+fn close_abandoned_attempts(context: &HostContext, (queue, ledger, _): ClientContext<'_>) {
     let open = queue.borrow_mut().open.remove(&context.host).unwrap_or_default();
     let mut ledger = ledger.borrow_mut();
     for at in open {
@@ -159,21 +163,17 @@ fn end_what_was_open(context: &HostContext, (queue, ledger, _): ClientContext<'_
     }
 }
 
-async fn work_as(
-    runtime: &Runtime,
-    context: &HostContext,
-    (client, desk): (u32, ClientContext<'_>),
-) {
+async fn work_as(runtime: &Runtime, context: &HostContext, client: u32, desk: ClientContext<'_>) {
     let (queue, _, times) = desk;
     let client = u32::from(context.host) * CLIENTS + client;
     let source = SourceId::new(format!("c{client}x{}", context.incarnation));
     while context.time.outside_micros() < times.last_micros {
-        if context.rng.chance_permille(SHOWN_PERMILLE) {
-            show_several(runtime, context, desk).await;
+        if context.rng.chance_permille(MULTI_PATIENT_PERMILLE) {
+            audit_multi_patient_read(runtime, context, desk).await;
         }
         let is_calm = context.time.outside_micros() > times.heal_micros + BURSTS_END_MICROS;
-        let who = (client, &source, is_calm);
-        let batch = next_batch(&mut queue.borrow_mut(), context, who, runtime.now());
+        let batch =
+            next_batch(&mut queue.borrow_mut(), context, client, &source, is_calm, runtime.now());
         join_all(batch.into_iter().map(|told| attempt(runtime, context, told, desk))).await;
         let pause = context.rng.below(PAUSE_MS);
         tokio::time::sleep(Duration::from_millis(pause)).await;
@@ -183,7 +183,9 @@ async fn work_as(
 fn next_batch(
     queue: &mut RequestQueue,
     context: &HostContext,
-    (client, source, is_calm): (u32, &SourceId, bool),
+    client: u32,
+    source: &SourceId,
+    is_calm: bool,
     now: Timestamp,
 ) -> Vec<NamedRequest> {
     let rng = &context.rng;
@@ -198,7 +200,7 @@ fn next_batch(
     }
     for _ in 0..if is_burst { BURST } else { 1 + rng.below(BATCH_MAX) } {
         let ask = if is_question {
-            let patient = queue.asker.one(rng).cloned();
+            let patient = queue.asker.random_patient(rng).cloned();
             patient.map(|patient| PatientRequest {
                 patient,
                 command: Command::Read(Read::State),
@@ -221,11 +223,12 @@ fn next_batch(
     batch
 }
 
-/// Results of two patients that take effect together (a FHIR transaction).
-async fn ask_together(
+/// Submits results for two patients atomically, as a FHIR transaction does.
+async fn attempt_group(
     runtime: &Runtime,
     context: &HostContext,
-    (client, source): (u32, &SourceId),
+    client: u32,
+    source: &SourceId,
     (queue, ledger, _): ClientContext<'_>,
 ) {
     let now = || context.time.outside_micros();
@@ -252,7 +255,7 @@ async fn ask_together(
     queue.borrow_mut().open.entry(context.host).or_default().push(at);
     let outcome = match submit_together(runtime, &asks, (source, &command_id)).await {
         Ok(()) => Outcome::Done(ClientReply::default()),
-        Err(error) => refused(&error),
+        Err(error) => outcome_of_submit_error(&error),
     };
     if let Some(open) = queue.borrow_mut().open.get_mut(&context.host) {
         open.retain(|one| *one != at);
@@ -262,8 +265,9 @@ async fn ask_together(
     (operation.completed_at, operation.outcome) = (Some(now()), outcome);
 }
 
-/// Somebody is shown several patients: each of them can learn of it (AUD-1).
-async fn show_several(
+/// Records one access that covers several patients. It must appear in each patient's audit trail
+/// (AUD-1).
+async fn audit_multi_patient_read(
     runtime: &Runtime,
     context: &HostContext,
     (queue, ledger, _): ClientContext<'_>,
@@ -278,7 +282,7 @@ async fn show_several(
     let Some(first) = patients.first() else { return };
     let record = AuditDraft {
         at: runtime.now(),
-        // Its records have no entry in the history.
+        // This principal's records have no entry in the history.
         principal: PrincipalId::new(scenario::PRINCIPAL),
         purpose: "TREAT".to_owned(),
         action: AuditAction::Read,
@@ -297,8 +301,12 @@ async fn show_several(
     }
 }
 
-/// A patient who was shown, and whose records do not say so once.
-pub(super) async fn not_found(runtime: &Runtime, ledger: &SharedLedger) -> Option<String> {
+/// Describes a patient whose audit trail does not contain a multi-patient access exactly once, if
+/// there is one.
+pub(super) async fn find_missing_access(
+    runtime: &Runtime,
+    ledger: &SharedLedger,
+) -> Option<String> {
     let shown = ledger.borrow().shown.clone();
     let snapshot = runtime.snapshot().await.ok()?;
     for (command_id, patients) in shown {
@@ -307,7 +315,9 @@ pub(super) async fn not_found(runtime: &Runtime, ledger: &SharedLedger) -> Optio
             let told = entries.iter().filter(|entry| entry.record.command_id == command_id);
             let times = told.count();
             if times != 1 {
-                return Some(format!("{patient:?} learns of {command_id} {times} times"));
+                return Some(format!(
+                    "the audit trail of {patient:?} contains {command_id} {times} times"
+                ));
             }
         }
     }
@@ -383,11 +393,11 @@ async fn attempt(
         open.retain(|one| *one != at);
     }
     if let Ok(Submitted::Done { reply, .. }) = &submitted {
-        queue.asker.note_reply(&told.ask.patient, reply);
+        queue.asker.remember_alerts(&told.ask.patient, reply);
     }
     let outcome = outcome(submitted);
     let is_final = matches!(outcome, Outcome::Done(_) | Outcome::Refused { is_judged: true, .. });
-    // Now and then a client repeats a request that was answered.
+    // Occasionally a client repeats a request that already has a response.
     if is_change && (!is_final || context.rng.below(20) == 0) {
         queue.unsure.push(NamedRequest { order: None, ..told });
     }
@@ -403,7 +413,7 @@ fn outcome(submitted: Result<Submitted<PatientReply>, SubmitError>) -> Outcome {
             is_repeated: false,
             version: Some(sequence),
             digest: digest(Some(&reply)),
-            seen: seen(&reply),
+            seen: to_read_state(&reply),
         }),
         Ok(Submitted::Repeated { reply, sequence, .. }) => Outcome::Done(ClientReply {
             is_repeated: true,
@@ -411,11 +421,11 @@ fn outcome(submitted: Result<Submitted<PatientReply>, SubmitError>) -> Outcome {
             digest: digest(reply.as_ref()),
             seen: None,
         }),
-        Err(error) => refused(&error),
+        Err(error) => outcome_of_submit_error(&error),
     }
 }
 
-fn refused(error: &SubmitError) -> Outcome {
+fn outcome_of_submit_error(error: &SubmitError) -> Outcome {
     let code = error.code();
     match error {
         SubmitError::Rejected(_) | SubmitError::CommandIdReused => {
@@ -434,13 +444,13 @@ fn refused(error: &SubmitError) -> Outcome {
     }
 }
 
-/// Of an answer to a change, which every repetition must give again.
+/// Returns the digest of a write's reply, which must be the same for every retry.
 fn digest(reply: Option<&PatientReply>) -> Option<MessageDigest> {
     let reply = reply.filter(|reply| matches!(reply, PatientReply::Done(_)))?;
     serde_json::to_vec(reply).ok().map(|bytes| MessageDigest::of(&bytes))
 }
 
-fn seen(reply: &PatientReply) -> Option<ReadState> {
+fn to_read_state(reply: &PatientReply) -> Option<ReadState> {
     let PatientReply::State(state) = reply else { return None };
     let newest = Measure::ALL.iter().filter_map(|measure| {
         let value = state.measures.get(measure)?.back()?;

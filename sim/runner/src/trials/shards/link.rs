@@ -1,4 +1,5 @@
-//! The connection from node to node: a stream for each call, with a length prefix on both sides.
+//! The node-to-node transport, with one stream per call and length-prefixed frames in both
+//! directions.
 
 use std::io;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use actors_runtime::{Forward, ForwardError, Runtime};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use node_env::{BoxedStream, Network};
+use schema_env::{BoxedStream, Network};
 use schema_types::ids::ShardId;
 use sim_world::HostContext;
 use sim_world::time::HostTime;
@@ -17,12 +18,12 @@ use super::ShardMoves;
 use crate::setup::address;
 
 const PORT: u16 = 7100;
-/// Longest frame, bytes.
+/// Maximum frame size, in bytes.
 const FRAME_BYTES_MAX: u32 = 16 << 20;
-/// Time after which the other node counts as gone, milliseconds.
+/// Connection timeout, in milliseconds.
 const CONNECT_MS: u64 = 500;
 
-/// A node's way to the others.
+/// Forwards a node's calls to the other nodes.
 pub(super) struct NodeLink {
     host: u8,
     time: Arc<HostTime>,
@@ -67,7 +68,7 @@ impl Forward for NodeLink {
     }
 }
 
-/// Answers other nodes until the process ends.
+/// Serves calls from other nodes until the process ends.
 pub(super) async fn serve(runtime: Runtime, context: &HostContext) -> io::Result<()> {
     let listener = context.network.listen(&context.address(PORT)).await?;
     loop {
@@ -76,7 +77,7 @@ pub(super) async fn serve(runtime: Runtime, context: &HostContext) -> io::Result
         tokio::spawn(async move {
             let Ok(call) = read_frame(&mut stream).await else { return };
             let answer = runtime.serve_call(&call).await;
-            // The caller may be gone.
+            // The caller may have disconnected.
             drop(write_frame(&mut stream, &answer).await);
         });
     }

@@ -1,5 +1,5 @@
-//! The planned owners of shards, drawn before the run begins: shards move from node to node, and in
-//! some runs each is split in two for a while.
+//! The schedule of shard owners, generated before the run. Shards move between nodes, and in some
+//! runs every shard is temporarily split in two.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,23 +11,24 @@ use sim_world::Seed;
 
 use crate::plan::Timetable;
 
-/// Shards at the beginning. The upper half of one has its number and so many more.
+/// The initial number of shards. The upper half of a split shard has the original number plus this
+/// count.
 pub(super) const SHARDS: ShardCount = ShardCount(6);
-/// From one move of a shard to the next, microseconds at most.
+/// Maximum interval between moves of a shard, in microseconds.
 const MOVE_MICROS: u64 = 4_000_000;
 
-/// One move in so many is taken back at once: the last owner may never hear of it.
-const TAKEN_BACK_ONE_IN: u64 = 4;
-/// After so long at most, microseconds.
-const TAKEN_BACK_MICROS: u64 = 300_000;
+/// One in this many moves is reverted immediately, possibly before the previous owner learns of it.
+const REVERTED_ONE_IN: u64 = 4;
+/// Maximum delay before such a move is reverted, in microseconds.
+const REVERT_MICROS_MAX: u64 = 300_000;
 
-/// Since when somebody owns a shard, microseconds of the world, and who.
+/// The successive owners of a shard: the start time in simulated microseconds, and the host.
 type OwnerHistory = Vec<(u64, u8)>;
 
 pub(super) struct ShardMoves {
-    /// The place in a list is the epoch.
+    /// The owners of each shard. The position in the list is the epoch.
     owners: Mutex<BTreeMap<ShardId, OwnerHistory>>,
-    /// When each shard is two.
+    /// The period during which every shard is split.
     halved: Option<(u64, u64)>,
 }
 
@@ -39,12 +40,12 @@ impl ShardMoves {
         let halved = (rng.below(2) == 0).then(|| {
             let begins = first + rng.below((last - first) / 2);
             let ends = begins + 1_000_000 + rng.below((last - first) / 3);
-            // Who is to have all of a shard is told so with the last moves at the latest.
+            // The split must end no later than the final moves, which assign the merged shards.
             (begins, ends.min(last))
         });
         let of_shard = |shard: u16| {
             let is_half = shard >= SHARDS.0;
-            // What all must do: the range changes, or everybody is there again.
+            // Every shard must move when its range changes and when all nodes have recovered.
             let (begins, ends) = halved.unwrap_or((last, last));
             let mut moves = if is_half { Vec::new() } else { vec![(0, pick(u64::from(shard)))] };
             let mut at = if is_half { begins } else { first + rng.below(MOVE_MICROS) };
@@ -52,8 +53,8 @@ impl ShardMoves {
             while at < until {
                 let before = moves.last().map(|(_, owner)| *owner);
                 moves.push((at, pick(rng.below(nodes.len() as u64))));
-                let back = at + 1 + rng.below(TAKEN_BACK_MICROS);
-                if let Some(before) = before.filter(|_| rng.below(TAKEN_BACK_ONE_IN) == 0) {
+                let back = at + 1 + rng.below(REVERT_MICROS_MAX);
+                if let Some(before) = before.filter(|_| rng.below(REVERTED_ONE_IN) == 0) {
                     moves.extend((back < until).then_some((back, before)));
                 }
                 at = back + rng.below(MOVE_MICROS);
@@ -78,13 +79,13 @@ impl ShardMoves {
         self.halved.is_some_and(|(begins, ends)| (begins..ends).contains(&now_micros))
     }
 
-    /// The shards that there are at a time of the world.
+    /// Returns the shards that exist at a simulated time.
     pub(super) fn shards(&self, now_micros: u64) -> impl Iterator<Item = ShardId> {
         let count = if self.is_halved(now_micros) { 2 * SHARDS.0 } else { SHARDS.0 };
         (0..count).map(ShardId)
     }
 
-    /// The shard that has a hash then.
+    /// Returns the shard that covers a hash at a given time.
     pub(super) fn shard_of(&self, hash: u64, now_micros: u64) -> ShardId {
         let whole = SHARDS.shard_of(hash);
         let middle = HashRange::equal(SHARDS, whole).and_then(HashRange::middle);
@@ -93,7 +94,7 @@ impl ShardMoves {
         ShardId(whole.0 + offset)
     }
 
-    /// Epoch and owner of a shard then.
+    /// Returns the epoch and owner of a shard at a given time.
     pub(super) fn at(&self, shard: ShardId, now_micros: u64) -> Option<(Epoch, u8)> {
         if shard.0 >= SHARDS.0 && !self.is_halved(now_micros) {
             return None;
@@ -105,15 +106,16 @@ impl ShardMoves {
         Some((Epoch(epoch as u64), *owner))
     }
 
-    /// When a shard moves next.
+    /// Returns the time of a shard's next move.
     pub(super) fn next_move(&self, shard: ShardId, now_micros: u64) -> Option<u64> {
         let owners = self.owners();
         let mut times = owners.get(&shard)?.iter().map(|(at, _)| *at);
         times.find(|at| *at > now_micros)
     }
 
-    /// A node starts: what it owns it has to claim again, since an earlier run may still be about.
-    pub(super) fn restarted(&self, node: u8, now_micros: u64) {
+    /// Starts a new epoch for each shard of a restarted node. It must claim them again, because its
+    /// previous incarnation may still be active.
+    pub(super) fn record_restart(&self, node: u8, now_micros: u64) {
         let shards: Vec<ShardId> = self.shards(now_micros).collect();
         for shard in shards {
             if let Some((epoch, owner)) = self.at(shard, now_micros)
@@ -126,7 +128,7 @@ impl ShardMoves {
         }
     }
 
-    /// What the owner of a shard is to claim then.
+    /// Returns the grant that a shard's owner must claim at a given time.
     pub(super) fn grant(
         &self,
         shard: ShardId,
@@ -146,9 +148,9 @@ impl ShardMoves {
         Some(ShardGrant { shard, range, epoch, inherits, retires })
     }
 
-    /// The epoch in which a shard has the lower half of its range: who had all of it commits
-    /// nothing more once that is claimed.
-    pub(super) fn halved_in(&self, shard: ShardId) -> Epoch {
+    /// Returns the epoch in which a shard shrinks to the lower half of its range. Once that epoch
+    /// is claimed, the owner of the full range can no longer commit.
+    pub(super) fn split_epoch(&self, shard: ShardId) -> Epoch {
         let begins = self.halved.map_or(0, |(begins, _)| begins);
         let owners = self.owners();
         let before = owners.get(&shard).into_iter().flatten().filter(|(at, _)| *at < begins);
@@ -176,7 +178,7 @@ mod tests {
                 let is_told = |shard| owners[&ShardId(shard)].iter().any(|(at, _)| *at == ends);
                 assert!((0..SHARDS.0).all(is_told), "nobody is told to have whole shards again");
             }
-            moves.restarted(2, 5_000_000);
+            moves.record_restart(2, 5_000_000);
             for now in (0..20_000_000).step_by(370_000) {
                 let shards: Vec<ShardId> = moves.shards(now).collect();
                 let grants = shards.iter().filter_map(|shard| {

@@ -1,5 +1,5 @@
-//! One of the nodes: a runtime that opens and leaves shards as it learns of moves, soon, late or
-//! after others have.
+//! A node of the trial: a runtime that opens and closes shards as it learns of moves, which may be
+//! promptly, late, or after other nodes.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -11,38 +11,40 @@ use actors_runtime::{Runtime, RuntimeConfig, RuntimeParts, ShardGrant, SubmitErr
 use futures::FutureExt;
 use futures::future::{LocalBoxFuture, join4};
 use node_app::{GivenStore, StoreConfig};
-use node_env::{Clock, squeezed};
+use schema_env::{Clock, squeezed};
 use schema_types::cluster::Epoch;
 use schema_types::ids::ShardId;
 use sim_world::HostContext;
 use sim_world::time::HostTime;
 
-use super::client::{SharedQueue, not_found, work};
+use super::client::{SharedQueue, find_missing_access, work};
 use super::link::{NodeLink, serve};
 use super::moves::{SHARDS, ShardMoves};
 use crate::hospital::SharedLedger;
 use crate::plan::Timetable;
-use crate::setup::{NodeSettings, SharedSamples, note_end, resident_entities_max};
+use crate::setup::{NodeSettings, SharedSamples, record_exit, resident_entities_max};
 use crate::stores::Stores;
 
-/// Time between two looks at the moves, milliseconds.
-const LOOK_MS: u64 = 25;
-/// Of a thousand looks at a shard that went elsewhere so many make a node leave it in good order.
+/// Interval between polls of the move schedule, in milliseconds.
+const POLL_MS: u64 = 25;
+/// The per mille chance, per poll, that a node gracefully closes a shard that has moved elsewhere.
 const LEAVES_PERMILLE: u64 = 10;
-/// Time for what was begun when a shard is left in good order, milliseconds.
+/// Grace period for in-flight work when a shard is closed, in milliseconds.
 const GRACE_MS: u64 = 400;
-/// How late a node opens a shard, milliseconds at most.
+/// Maximum delay before a node opens a shard, in milliseconds.
 const SOON_MS: u64 = 80;
-/// The same for one that is slow.
+/// The same maximum delay for a slow node.
 const SLOW_MS: u64 = 2_500;
-/// So long before the end nothing of others is left, microseconds.
-const LOOK_BEHIND_MICROS: u64 = 500_000;
-/// After so long nothing of a shard that was lost is left, milliseconds.
+/// How long before the end of the run a node checks that it holds no entities of other nodes'
+/// shards, in microseconds.
+const FINAL_CHECK_MICROS: u64 = 500_000;
+/// The time within which a lost shard's entities must be gone, in milliseconds.
 const LEAVING_MS: u64 = 250;
-/// Commands that an entity may have in flight: more than all clients send at once when all is well.
+/// The per-entity limit on in-flight commands. It exceeds what all clients send concurrently in the
+/// absence of faults.
 const ENTITY_IN_FLIGHT_MAX: u32 = 14;
 
-/// What a node is made of, the same for each of its runs.
+/// The inputs of a node, shared by all of its incarnations.
 #[derive(Clone)]
 pub(super) struct NodeProgram {
     pub(super) settings: NodeSettings,
@@ -54,7 +56,7 @@ pub(super) struct NodeProgram {
     pub(super) queue: SharedQueue,
 }
 
-/// The key with which a host signs audit heads.
+/// Returns the key with which a host signs audit heads.
 fn signer(host: u8) -> HeadSigner {
     HeadSigner::new(&[host; 32])
 }
@@ -65,7 +67,7 @@ impl NodeProgram {
             let fellow = self.clone();
             async move {
                 if let Err(reason) = fellow.run(&context).await {
-                    note_end(&fellow.seen, format!("n{}: {reason}", context.host));
+                    record_exit(&fellow.seen, format!("n{}: {reason}", context.host));
                 }
             }
             .boxed_local()
@@ -102,13 +104,13 @@ impl NodeProgram {
             config: self.config(context),
         };
         let runtime = Runtime::start(parts).await.map_err(|error| error.to_string())?;
-        self.note_key(&runtime);
-        runtime.forward_by(Arc::new(NodeLink::new(context, Arc::clone(&self.moves))));
+        self.record_signing_key(&runtime);
+        runtime.set_forwarder(Arc::new(NodeLink::new(context, Arc::clone(&self.moves))));
         let mut stopping = context.stopping.clone();
         let living = join4(
             serve(runtime.clone(), context),
             self.follow(&runtime, context),
-            self.look_behind(&runtime, context),
+            self.check_at_end(&runtime, context),
             work(&runtime, context, (&self.queue, &self.ledger, self.times), &self.moves),
         );
         tokio::select! {
@@ -120,7 +122,7 @@ impl NodeProgram {
         Ok(())
     }
 
-    fn note_key(&self, runtime: &Runtime) {
+    fn record_signing_key(&self, runtime: &Runtime) {
         let key = runtime.audit_public_key();
         let mut seen = self.seen.borrow_mut();
         if !seen.audit_keys.contains(&key) {
@@ -128,9 +130,10 @@ impl NodeProgram {
         }
     }
 
-    /// Opens what the node is given, soon or late, and leaves some of what it is to give away.
+    /// Opens the shards assigned to the node after a random delay, and closes some of those that
+    /// have moved away.
     async fn follow(&self, runtime: &Runtime, context: &HostContext) {
-        self.moves.restarted(context.host, context.time.world_micros());
+        self.moves.record_restart(context.host, context.time.world_micros());
         let hands = ShardWorker::new(context, runtime, &self.moves);
         let mut newest: BTreeMap<ShardId, Epoch> = BTreeMap::new();
         loop {
@@ -148,11 +151,12 @@ impl NodeProgram {
                     hands.leave(shard).await;
                 }
             }
-            tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
+            tokio::time::sleep(Duration::from_millis(POLL_MS)).await;
         }
     }
 
-    /// How late a shard is opened: now and then just when the next one is to have it.
+    /// Returns the delay before opening a shard. Occasionally it coincides with the shard's next
+    /// move.
     fn late_ms(&self, context: &HostContext, shard: ShardId, now_micros: u64) -> u64 {
         let rng = &context.rng;
         let next = self.moves.next_move(shard, now_micros);
@@ -167,33 +171,37 @@ impl NodeProgram {
         }
     }
 
-    /// In the end no node has entities of shards that others serve, and each counts what it has.
-    async fn look_behind(&self, runtime: &Runtime, context: &HostContext) {
-        let end = self.times.end_micros - LOOK_BEHIND_MICROS;
+    /// Checks at the end that the node has no entities of other nodes' shards and that its usage is
+    /// within limits.
+    async fn check_at_end(&self, runtime: &Runtime, context: &HostContext) {
+        let end = self.times.end_micros - FINAL_CHECK_MICROS;
         let left = end.saturating_sub(context.time.world_micros());
         tokio::time::sleep(Duration::from_micros(left)).await;
         let mut strangers = runtime.resident_elsewhere();
         if strangers > 0 {
-            // It may have lost a shard just now.
+            // The node may have just lost a shard, so wait and check again.
             tokio::time::sleep(Duration::from_millis(LEAVING_MS)).await;
             strangers = runtime.resident_elsewhere();
         }
         if strangers > 0 {
-            let found = format!("n{}: {strangers} entities of others are resident", context.host);
+            let found = format!(
+                "n{}: {strangers} entities of other nodes' shards are resident",
+                context.host
+            );
             self.seen.borrow_mut().broken.push(found);
         }
         for usage in runtime.usage().into_iter().filter(|usage| usage.value > usage.most) {
             let found = format!("n{}: {usage:?}", context.host);
             self.seen.borrow_mut().broken.push(found);
         }
-        if let Some(found) = not_found(runtime, &self.ledger).await {
+        if let Some(found) = find_missing_access(runtime, &self.ledger).await {
             self.seen.borrow_mut().broken.push(found);
         }
         std::future::pending().await
     }
 }
 
-/// What a node does to its shards, one thing at a time for each.
+/// Performs a node's shard operations, one at a time per shard.
 #[derive(Clone)]
 struct ShardWorker {
     host: u8,
@@ -219,7 +227,7 @@ impl ShardWorker {
         self.moves.at(shard, self.time.world_micros()) == Some((epoch, self.host))
     }
 
-    /// Claims a shard. What a node was told may be of the past when it acts on it.
+    /// Claims and opens a shard. The grant may be outdated by the time the node acts on it.
     async fn open(self, grant: ShardGrant, late_ms: u64) {
         tokio::time::sleep(Duration::from_millis(late_ms)).await;
         let Some(work) = self.work.get(&grant.shard.0) else { return };
@@ -238,15 +246,15 @@ impl ShardWorker {
             if !self.owns(grant.shard, grant.epoch) {
                 return;
             }
-            tokio::time::sleep(Duration::from_millis(LOOK_MS)).await;
+            tokio::time::sleep(Duration::from_millis(POLL_MS)).await;
         }
     }
 
-    /// Whether nobody serves the range under the number that it had before: what was here is left,
-    /// and half of a shard comes after the shard.
+    /// Returns whether the range is no longer served under its previous shard number. Closes the
+    /// previous shard locally, and opens an upper half only after the original shard has shrunk.
     async fn is_free(&self, grant: &ShardGrant) -> bool {
         for former in &grant.inherits {
-            let halved_in = self.moves.halved_in(*former);
+            let halved_in = self.moves.split_epoch(*former);
             let here = match self.work.get(&former.0).map(tokio::sync::Mutex::try_lock) {
                 Some(Ok(epoch)) => *epoch,
                 Some(Err(_)) | None => return false,
@@ -264,7 +272,8 @@ impl ShardWorker {
         true
     }
 
-    /// Leaves a shard in good order, if it is here and nothing else is done to it.
+    /// Closes a shard gracefully, if it is open on this node and no other operation on it is in
+    /// progress.
     async fn leave(&self, shard: ShardId) {
         if let Some(Ok(_alone)) = self.work.get(&shard.0).map(tokio::sync::Mutex::try_lock)
             && self.runtime.open_shards().contains(&shard)

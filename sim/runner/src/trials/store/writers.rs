@@ -1,6 +1,6 @@
-//! Writers who know what must be in a store. Each has rows of its own and adds to a number that all
-//! share. What was acknowledged is there, in every snapshot and after every start; of what has an
-//! unknown end there is the beginning or nothing (ACK-1, ORD-1).
+//! Writers that track the expected contents of a store. Each has its own rows and increments a
+//! shared counter. Acknowledged writes must be present in every snapshot and after every restart.
+//! Of a sequence of writes with unknown outcomes, only a prefix may be present (ACK-1, ORD-1).
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -17,29 +17,30 @@ use futures::future::join_all;
 use sim_world::HostContext;
 use sim_world::fake::SeededRng;
 
-/// Rows that a writer has at most.
+/// Maximum number of rows per writer.
 const ROWS: u64 = 24;
-/// So long after all faults there is room for everybody, microseconds.
+/// The time after healing from which no writer may be rejected for overload, in microseconds.
 const CALM_MICROS: u64 = 3_000_000;
-/// States of a writer that are remembered: more than can be open while somebody reads.
-const MADE_MAX: usize = 64;
-/// Longest pause between two looks at somebody else's rows, milliseconds.
+/// The number of states remembered per writer. It exceeds the number that can be pending during a
+/// read.
+const REMEMBERED_STATES_MAX: usize = 64;
+/// Maximum interval between reads of another writer's rows, in milliseconds.
 const WATCH_MS_MAX: u64 = 40;
-/// Pause before a store that did not answer is asked again, milliseconds.
-const AGAIN_MS: u64 = 20;
-/// Beyond the window of the store by so much, microseconds.
+/// Backoff before retrying a store that did not respond, in milliseconds.
+const RETRY_MS: u64 = 20;
+/// The margin by which a late commit exceeds the store's conflict window, in microseconds.
 const LATE_MICROS: u64 = 300_000;
 const SHARED: &[u8] = b"shared";
 const COUNTER: &[u8] = b"counter";
-/// A read is no older than the window of the store when it was begun so long ago at most.
+/// A read that started at most this long ago is within the store's conflict window.
 const FRESH_MICROS: u64 = 3_000_000;
 
 pub(super) type WriterRows = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// What a writer's rows are like behind a transaction of which nobody knows whether it took effect.
+/// A writer's rows after a transaction whose outcome is unknown.
 struct PossibleWrite {
     rows: WriterRows,
-    /// Whether it adds one to the number.
+    /// Whether the transaction increments the counter.
     counts: bool,
 }
 
@@ -47,11 +48,11 @@ struct PossibleWrite {
 struct StoreWriter {
     rows: WriterRows,
     open: Vec<PossibleWrite>,
-    /// What its rows were to be behind its last transactions, by their numbers.
+    /// The expected rows after each recent transaction, by serial number.
     made: BTreeMap<u64, WriterRows>,
-    /// Numbers its transactions.
+    /// The serial number of the latest transaction.
     serial: u64,
-    /// Of its lane; the next one after each failure.
+    /// The generation of the writer's commit lane, incremented after each failure.
     generation: u64,
 }
 
@@ -59,14 +60,14 @@ struct StoreWriter {
 pub(super) struct WriterModel {
     writers: Vec<StoreWriter>,
     counter: u64,
-    /// The newest version that was acknowledged.
+    /// The latest acknowledged version.
     version: Version,
-    /// The newest version that somebody saw: it was there to stay.
+    /// The latest version that any reader saw, which must be durable.
     seen: Version,
     pub(super) commits: u64,
     pub(super) starts: u64,
     pub(super) broken: Vec<String>,
-    /// When all faults have ended, microseconds.
+    /// The time at which all faults end, in microseconds.
     heal_micros: u64,
 }
 
@@ -82,13 +83,13 @@ impl WriterModel {
         self.writers.len()
     }
 
-    /// The rows of all and the number, as they must be.
-    pub(super) fn known(&self) -> (Vec<WriterRows>, u64) {
+    /// Returns the expected rows of all writers and the expected counter.
+    pub(super) fn expected_state(&self) -> (Vec<WriterRows>, u64) {
         (self.writers.iter().map(|writer| writer.rows.clone()).collect(), self.counter)
     }
 
-    /// Goes back to that after a look at a store that may be wrong.
-    pub(super) fn know(&mut self, (rows, counter): (Vec<WriterRows>, u64)) {
+    /// Restores the expected state after comparing with a store that may be corrupt.
+    pub(super) fn restore_expected(&mut self, (rows, counter): (Vec<WriterRows>, u64)) {
         for (writer, rows) in self.writers.iter_mut().zip(rows) {
             writer.rows = rows;
         }
@@ -96,7 +97,7 @@ impl WriterModel {
     }
 
     /// Resolves transactions with an unknown outcome.
-    fn settle(&mut self, place: usize, stored: WriterRows, at: Version) {
+    fn resolve_unknown(&mut self, place: usize, stored: WriterRows, at: Version) {
         let writer = &mut self.writers[place];
         let open = std::mem::take(&mut writer.open);
         let (had, has) = (writer.rows.len(), stored.len());
@@ -107,7 +108,7 @@ impl WriterModel {
             }
             None if writer.rows == stored => {}
             None => self.broken.push(format!(
-                "writer {place}: {had} rows were acknowledged, {has} are there and differ \
+                "writer {place}: {had} rows were acknowledged, but the {has} stored rows differ \
                  ({} transactions open, version {at})",
                 open.len()
             )),
@@ -115,8 +116,8 @@ impl WriterModel {
         writer.rows = stored;
     }
 
-    /// Takes the answers to transactions that were sent one behind the other.
-    fn take_answers(
+    /// Applies the results of a sequence of pipelined transactions.
+    fn apply_results(
         &mut self,
         place: usize,
         answers: &[Result<Committed, CommitError>],
@@ -139,7 +140,7 @@ impl WriterModel {
             self.counter += u64::from(step.counts);
         }
         if answers[done..].iter().any(Result::is_ok) {
-            self.broken.push("a commit behind a failed one took effect (ORD-1)".to_owned());
+            self.broken.push("a commit after a failed one took effect (ORD-1)".to_owned());
         }
         let is_unsure = |error: &CommitError| matches!(error, CommitError::UnknownResult { .. });
         let errors = || answers.iter().filter_map(|answer| answer.as_ref().err());
@@ -149,14 +150,17 @@ impl WriterModel {
         writer.generation += u64::from(done < answers.len());
         let is_calm = now_micros > self.heal_micros + CALM_MICROS;
         for error in errors() {
-            // The window of the store begins when it writes, and a disk may stand still after that.
+            // Check this only once the faults have healed, because the conflict window starts when
+            // the store writes, and the disk may stall after that.
             let fresh = took_micros.filter(|took| is_calm && *took < FRESH_MICROS);
             if let (CommitError::TooOld, Some(took)) = (error, fresh) {
-                self.broken.push(format!("a read of {took} microseconds ago is called too old"));
+                self.broken
+                    .push(format!("a read from {took} microseconds ago was rejected as too old"));
             }
             let is_full = matches!(error, CommitError::Overloaded { .. });
             if is_full && is_calm {
-                self.broken.push("there is no room for a few writers (LIM-1)".to_owned());
+                self.broken
+                    .push("the store is overloaded by only a few writers (LIM-1)".to_owned());
             }
         }
     }
@@ -181,7 +185,7 @@ fn number(value: Option<&[u8]>) -> u64 {
     value.and_then(|value| value.try_into().ok()).map_or(0, u64::from_be_bytes)
 }
 
-/// Compares the store with what the writers know, and settles what was open.
+/// Compares the store with the writers' expected state, and resolves pending transactions.
 pub(super) async fn compare(snapshot: &dyn Snapshot, model: &SharedModel) -> Result<(), ReadError> {
     let writers = model.borrow().writers();
     let mut stored = Vec::new();
@@ -192,11 +196,11 @@ pub(super) async fn compare(snapshot: &dyn Snapshot, model: &SharedModel) -> Res
     let mut model = model.borrow_mut();
     let now = snapshot.version();
     for (place, stored) in stored.into_iter().enumerate() {
-        model.settle(place, stored, now);
+        model.resolve_unknown(place, stored, now);
     }
     let known = model.counter;
     if counter != known {
-        model.broken.push(format!("the number is {counter}, and was raised {known} times"));
+        model.broken.push(format!("the counter is {counter}, but was incremented {known} times"));
         model.counter = counter;
     }
     let (version, seen) = (model.version, model.seen);
@@ -207,7 +211,7 @@ pub(super) async fn compare(snapshot: &dyn Snapshot, model: &SharedModel) -> Res
     Ok(())
 }
 
-/// Works until the store is not to be used any more.
+/// Writes until the store stops.
 pub(super) async fn write_for_ever(
     store: &Arc<dyn Store>,
     model: &SharedModel,
@@ -217,8 +221,8 @@ pub(super) async fn write_for_ever(
     loop {
         match write(store, model, writer, context).await {
             Err(ReadError::Stopped { .. }) => return,
-            // Nobody answers for a while.
-            Err(_) => tokio::time::sleep(Duration::from_millis(AGAIN_MS)).await,
+            // The store is temporarily unavailable.
+            Err(_) => tokio::time::sleep(Duration::from_millis(RETRY_MS)).await,
             Ok(()) if context.rng.below(4) == 0 => {
                 tokio::time::sleep(Duration::from_millis(context.rng.below(20))).await;
             }
@@ -227,15 +231,15 @@ pub(super) async fn write_for_ever(
     }
 }
 
-/// Looks at a writer's rows: what was open is settled, and nothing else may have changed.
-pub(super) async fn look(
+/// Reads a writer's rows, resolves its pending transactions and checks that nothing else changed.
+pub(super) async fn verify_own_rows(
     store: &Arc<dyn Store>,
     model: &SharedModel,
     writer: usize,
 ) -> Result<(), ReadError> {
     let snapshot = store.begin().await?;
     let rows = all(&*snapshot, KeyRange::prefix(&prefix(writer))).await?;
-    model.borrow_mut().settle(writer, rows, snapshot.version());
+    model.borrow_mut().resolve_unknown(writer, rows, snapshot.version());
     Ok(())
 }
 
@@ -247,13 +251,14 @@ fn serial_key(writer: usize) -> Vec<u8> {
     format!("w{writer}/serial").into_bytes()
 }
 
-/// The number of the transaction that left some rows of a writer.
+/// Returns the serial number of the transaction that produced a writer's rows.
 fn serial_of(writer: usize, rows: &WriterRows) -> u64 {
     number(rows.get(&serial_key(writer)).map(Vec::as_slice))
 }
 
-/// Looks at the rows of others while they write: they are always whole, as one transaction left
-/// them, never older than what was acknowledged before the look, and each is the same by its key.
+/// Reads writers' rows while they write. The rows must match the result of exactly one transaction,
+/// be no older than the last write acknowledged before the read, and agree between range and point
+/// reads.
 pub(super) async fn watch_for_ever(
     store: &Arc<dyn Store>,
     model: &SharedModel,
@@ -272,18 +277,20 @@ pub(super) async fn watch_for_ever(
         let mut model = model.borrow_mut();
         model.seen = model.seen.max(snapshot.version());
         if alone.as_deref() != seen.get(&asked).map(Vec::as_slice) {
-            let found = format!("writer {place} has a row by its key that is not among its rows");
+            let found = format!("writer {place}: a point read disagrees with the range read");
             model.broken.push(found);
         }
         let made = model.writers[place].made.get(&serial);
         if serial < acknowledged || made.is_some_and(|made| *made != seen) {
-            let found = format!("writer {place} wrote, and others saw what it never left");
+            let found = format!(
+                "writer {place}: a reader saw stale rows or rows that no transaction produced"
+            );
             model.broken.push(found);
         }
     }
 }
 
-/// Some transactions, one behind the other in a lane.
+/// Commits a few transactions, pipelined in one lane.
 async fn write(
     store: &Arc<dyn Store>,
     model: &SharedModel,
@@ -292,8 +299,8 @@ async fn write(
 ) -> Result<(), ReadError> {
     let rng = &context.rng;
     if rng.below(6) == 0 || !model.borrow().writers[writer].open.is_empty() {
-        match look(store, model, writer).await {
-            // It took longer than the store remembers.
+        match verify_own_rows(store, model, writer).await {
+            // The read outlasted the store's conflict window.
             Err(ReadError::TooOld) => return Ok(()),
             looked => looked?,
         }
@@ -304,18 +311,19 @@ async fn write(
     for _ in 0..if rng.below(4) == 0 { 2 + rng.below(3) } else { 1 } {
         let transaction = Transaction::begin(store).await?;
         if transaction.read_version() < acknowledged {
-            let found = "a read began before what was acknowledged".to_owned();
+            let found = "a read version is older than an acknowledged commit".to_owned();
             model.borrow_mut().broken.push(found);
         }
         transactions.push(transaction);
     }
     let mut counting = Vec::new();
-    let thinks_ms = thinks_ms(rng);
+    let thinks_ms = think_time_ms(rng);
     for transaction in &mut transactions {
-        counting.push((thinks_ms > 0 || rng.below(3) == 0) && count(transaction).await?);
+        counting
+            .push((thinks_ms > 0 || rng.below(3) == 0) && increment_counter(transaction).await?);
     }
     tokio::time::sleep(Duration::from_millis(thinks_ms)).await;
-    let lane = plan_steps(&mut model.borrow_mut(), writer, (&mut transactions, &counting), rng);
+    let lane = plan_steps(&mut model.borrow_mut(), writer, &mut transactions, &counting, rng);
     let sent = transactions.into_iter().map(|transaction| {
         let mut request = transaction.into_request();
         request.lane = Some(lane);
@@ -323,19 +331,20 @@ async fn write(
     });
     let answers = join_all(sent.collect::<Vec<_>>()).await;
     let now = context.time.outside_micros();
-    // A store that was started meanwhile knows of no earlier reads.
+    // The read's age is checked only if the store has not restarted in the meantime, because a
+    // restarted store has no record of earlier reads.
     let is_same = starts == model.borrow().starts;
     let times = (acknowledged, is_same.then(|| now.saturating_sub(begun)), now);
-    model.borrow_mut().take_answers(writer, &answers, times);
+    model.borrow_mut().apply_results(writer, &answers, times);
     match answers.into_iter().find_map(Result::err) {
         Some(CommitError::Stopped { reason }) => Err(ReadError::Stopped { reason }),
         Some(_) | None => Ok(()),
     }
 }
 
-/// How long a writer thinks between what it read and what it writes, milliseconds: some longer than
-/// the store remembers.
-fn thinks_ms(rng: &SeededRng) -> u64 {
+/// Returns a writer's delay between reading and writing, in milliseconds. It sometimes exceeds the
+/// store's conflict window.
+fn think_time_ms(rng: &SeededRng) -> u64 {
     match rng.below(120) {
         0 => rng.below(9_000),
         1..12 => rng.below(400),
@@ -343,8 +352,8 @@ fn thinks_ms(rng: &SeededRng) -> u64 {
     }
 }
 
-/// When nothing goes wrong any more, somebody writes a row on the ground of what he read before the
-/// time that the store remembers: it was changed since, and that is noticed.
+/// After healing, commits a write based on a read older than the store's conflict window. The row
+/// has changed since that read, so the commit must fail.
 pub(super) async fn write_late(
     store: &Arc<dyn Store>,
     model: &SharedModel,
@@ -360,14 +369,14 @@ pub(super) async fn write_late(
     let is_changed = store.commit(soon.into_request()).await.is_ok();
     tokio::time::sleep(Duration::from_micros(WINDOW_MICROS + LATE_MICROS)).await;
     if is_changed && store.commit(late.into_request()).await.is_ok() {
-        let found = "a change was lost to somebody who had read before it".to_owned();
+        let found = "an update was overwritten by a transaction with an older read".to_owned();
         model.borrow_mut().broken.push(found);
     }
     Ok(())
 }
 
-/// Adds one to the number that all share; `false` when it could not be read in time.
-async fn count(transaction: &mut Transaction) -> Result<bool, ReadError> {
+/// Increments the shared counter. Returns `false` if it could not be read in time.
+async fn increment_counter(transaction: &mut Transaction) -> Result<bool, ReadError> {
     match transaction.get(COUNTER).await {
         Ok(counter) => {
             let next = number(counter.as_deref()) + 1;
@@ -379,11 +388,12 @@ async fn count(transaction: &mut Transaction) -> Result<bool, ReadError> {
     }
 }
 
-/// Fills the transactions, each on what the one before leaves. Gives their lane.
+/// Fills the transactions, each building on the result of the previous one, and returns their lane.
 fn plan_steps(
     model: &mut WriterModel,
     place: usize,
-    (transactions, counting): (&mut [Transaction], &[bool]),
+    transactions: &mut [Transaction],
+    counting: &[bool],
     rng: &SeededRng,
 ) -> CommitLane {
     let writer = &mut model.writers[place];
@@ -391,21 +401,23 @@ fn plan_steps(
     writer.open.clear();
     for (transaction, counts) in transactions.iter_mut().zip(counting) {
         writer.serial += 1;
-        change(transaction, &mut rows, (place, writer.serial), rng);
+        change(transaction, &mut rows, place, writer.serial, rng);
         writer.open.push(PossibleWrite { rows: rows.clone(), counts: *counts });
         writer.made.insert(writer.serial, rows.clone());
-        if writer.made.len() > MADE_MAX {
+        if writer.made.len() > REMEMBERED_STATES_MAX {
             writer.made.pop_first();
         }
     }
     CommitLane { id: 1 + place as u64, generation: writer.generation }
 }
 
-/// A few changes of a writer's rows, in the transaction and in what it will know.
+/// Applies a few random changes to a writer's rows, both in the transaction and in the expected
+/// state.
 fn change(
     transaction: &mut Transaction,
     rows: &mut WriterRows,
-    (writer, serial): (usize, u64),
+    writer: usize,
+    serial: u64,
     rng: &SeededRng,
 ) {
     let key = |place| row_key(writer, place);
@@ -432,7 +444,7 @@ fn change(
             }
         }
     }
-    // Two states of a writer are never the same.
+    // The serial number makes every state of a writer unique.
     let own = serial_key(writer);
     transaction.set(own.clone(), serial.to_be_bytes().to_vec());
     rows.insert(own, serial.to_be_bytes().to_vec());

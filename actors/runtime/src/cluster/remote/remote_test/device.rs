@@ -1,4 +1,4 @@
-//! Every command and reply of a device.
+//! Samples of every device command and reply.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use actors_device::command::*;
 use schema_types::device::{ClockStep, DeviceNotice, DeviceState, Reattribution, SampleSummary};
 use schema_types::ids::EntityKind;
 
-use super::words::{Seed, assert_covers};
+use super::sample_values::{Seed, assert_covers};
 
 fn summary(seed: &Seed) -> SampleSummary {
     SampleSummary {
@@ -97,7 +97,7 @@ pub(super) fn replies(seed: &Seed) -> Vec<Reply> {
         Reply::Resources(vec![seed.meta(), seed.meta()]),
     ];
     replies.extend(orders.map(|order| {
-        Reply::Recorded(Recorded {
+        Reply::Recorded(BatchResult {
             order,
             missed: seed.number,
             clock_offset_micros: seed.signed,

@@ -1,4 +1,4 @@
-//! Every command and reply of a facility.
+//! Samples of every facility command and reply.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use actors_facility::command::*;
 use schema_types::facility::{BedKey, BedStatus, FacilityNotice, FacilityState, Stay};
 use schema_types::ids::EntityKind;
 
-use super::words::{Seed, assert_covers};
+use super::sample_values::{Seed, assert_covers};
 
 fn bed(seed: &Seed) -> BedKey {
     BedKey { ward: seed.text.clone(), room: String::new(), bed: seed.text.clone() }

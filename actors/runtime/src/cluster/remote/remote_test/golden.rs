@@ -1,10 +1,11 @@
-//! A change of these bytes is a change of what nodes of two releases say to each other. What a
-//! release wrote must stay readable; see the rules in the documentation of [`crate::remote`].
+//! Golden tests of the wire format. A change to these bytes changes the protocol between releases.
+//! Messages written by a release must remain readable; see the rules in the documentation of
+//! [`crate::remote`].
 
-use super::words::Seed;
+use super::sample_values::Seed;
 use super::*;
 
-/// Lower-case hexadecimal digits; white space does not matter.
+/// Decodes lower-case hexadecimal digits, ignoring whitespace.
 fn bytes(digits: &str) -> Vec<u8> {
     hex::decode(digits.split_whitespace().collect::<String>()).unwrap()
 }
@@ -18,7 +19,7 @@ fn assert_golden(written: &[u8], golden: &str) {
 }
 
 #[test]
-fn a_call_keeps_its_form() {
+fn a_call_matches_its_golden_bytes() {
     let seed = Seed::plain();
     let observations = patient::commands(&seed).remove(2);
     let sent = envelope(&seed, EntityKind::Patient, observations);
@@ -42,7 +43,7 @@ fn a_call_keeps_its_form() {
 }
 
 #[test]
-fn the_calls_of_a_group_keep_their_form() {
+fn group_calls_match_their_golden_bytes() {
     let seed = Seed::plain();
     let [prepare, prepared, settle, commit] = group::samples(&seed);
     assert_golden(&prepare, include_str!("golden/prepare.hex"));
@@ -52,22 +53,22 @@ fn the_calls_of_a_group_keep_their_form() {
 }
 
 #[test]
-fn an_answer_keeps_its_form() {
+fn a_response_matches_its_golden_bytes() {
     let seed = Seed::plain();
     let reply = facility::replies(&seed).remove(3);
     let done = Outcome::Done { reply: reply.clone(), sequence: 9 };
     let golden = include_str!("golden/answer-census.hex");
     assert_golden(&answer(Ok(done)), golden);
-    let came = decode_answer::<Facility>(&bytes(golden)).unwrap();
+    let came = decode_submit_response::<Facility>(&bytes(golden)).unwrap();
     assert_eq!(came.into_reply(), Some(reply));
 
     let overloaded = SubmitError::Overloaded { what: "store queue", retry_after_ms: 123 };
     let golden = include_str!("golden/answer-overloaded.hex");
     assert_golden(&answer::<()>(Err(overloaded.clone())), golden);
-    assert_eq!(decode_record_answer(&bytes(golden)), Err(overloaded));
+    assert_eq!(decode_record_response(&bytes(golden)), Err(overloaded));
 
     let rejected = errors().remove(0);
     let golden = include_str!("golden/answer-rejected.hex");
     assert_golden(&answer::<()>(Err(rejected.clone())), golden);
-    assert_eq!(decode_record_answer(&bytes(golden)), Err(rejected));
+    assert_eq!(decode_record_response(&bytes(golden)), Err(rejected));
 }

@@ -1,4 +1,4 @@
-//! The calls of groups across nodes: everything comes back as it was, contradictions are refused.
+//! Tests that the calls of cross-node groups round-trip, and that inconsistent calls are rejected.
 
 use schema_types::ids::{EntityId, ShardId, TenantId};
 
@@ -6,7 +6,7 @@ use super::super::group::{
     CommitCall, Prepared, SettleCall, decode_prepared, encode_commit, encode_prepare,
     encode_settle, read_commit, read_prepare, read_settle,
 };
-use super::words::Seed;
+use super::sample_values::Seed;
 use super::*;
 use crate::commit::held_unit::HeldUnit;
 use crate::commit::marks::Guard;
@@ -19,15 +19,15 @@ pub(super) fn unit_of(seed: &Seed, entity: EntityId) -> HeldUnit {
     let (bytes, beside) = (Bytes::from(seed.text.clone()), attachments(seed));
     let shard = ShardId(u16::try_from(seed.number % 65_536).unwrap());
     let guard = Guard { shard, owner_row: bytes.clone(), mark: bytes.clone() };
-    HeldUnit::new(entity, bytes, (beside.rows, beside.preconditions), guard)
+    HeldUnit::new(entity, bytes, beside.rows, beside.preconditions, guard)
 }
 
 fn unit(seed: &Seed) -> HeldUnit {
     unit_of(seed, seed.entity(EntityKind::Patient))
 }
 
-fn opened(bytes: &[u8]) -> (Form, &[u8]) {
-    form::open(bytes, REMOTE_CALL_BYTES_MAX).unwrap()
+fn opened(bytes: &[u8]) -> (CallMessageType, &[u8]) {
+    framing::open(bytes, REMOTE_CALL_BYTES_MAX).unwrap()
 }
 
 fn prepares_come_back<E: HostedEntity>(seed: &Seed, commands: Vec<E::Command>)
@@ -38,7 +38,7 @@ where
         let (sent, beside) = (envelope(seed, E::KIND, command), attachments(seed));
         let bytes = encode_prepare::<E>("a:1:7", &sent, &beside).unwrap();
         let (form, body) = opened(&bytes);
-        assert_eq!(form, Form::Prepare(E::KIND));
+        assert_eq!(form, CallMessageType::Prepare(E::KIND));
         let call = read_prepare::<E>(body).unwrap();
         assert_eq!((call.hold.as_str(), &call.envelope), ("a:1:7", &sent));
         assert_eq!(format!("{:?}", call.attachments), format!("{beside:?}"));
@@ -49,14 +49,14 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn every_held_command_comes_back_as_it_was(seed in Seed::any()) {
+    fn every_prepare_call_round_trips(seed in Seed::any()) {
         prepares_come_back::<Patient>(&seed, patient::commands(&seed));
         prepares_come_back::<Device>(&seed, device::commands(&seed));
         prepares_come_back::<Facility>(&seed, facility::commands(&seed));
     }
 
     #[test]
-    fn what_was_decided_comes_back_as_it_was(seed in Seed::any()) {
+    fn prepare_responses_round_trip(seed in Seed::any()) {
         for reply in patient::replies(&seed) {
             let outcome = Outcome::Done { reply: reply.clone(), sequence: seed.number };
             let bytes = answer(Ok(Prepared { outcome, unit: unit(&seed) }));
@@ -76,22 +76,22 @@ proptest! {
     }
 
     #[test]
-    fn groups_come_back_as_they_were(seed in Seed::any()) {
+    fn commit_calls_round_trip(seed in Seed::any()) {
         let units = vec![unit(&seed)];
         let bytes = encode_commit("a:1:7", &units).unwrap();
         let (form, body) = opened(&bytes);
-        prop_assert_eq!(form, Form::Commit);
+        prop_assert_eq!(form, CallMessageType::Commit);
         prop_assert_eq!(read_commit(body), Ok(CommitCall { hold: "a:1:7".to_owned(), units }));
     }
 }
 
 #[test]
-fn verdicts_come_back_as_they_were() {
+fn verdicts_round_trip() {
     assert_covers!(VERDICTS, Verdict::Committed, Verdict::GivenUp, Verdict::Unknown);
     for verdict in VERDICTS {
         let bytes = encode_settle("a:1:7", verdict).unwrap();
         let (form, body) = opened(&bytes);
-        assert_eq!(form, Form::Settle);
+        assert_eq!(form, CallMessageType::Settle);
         assert_eq!(read_settle(body), Ok(SettleCall { hold: "a:1:7".to_owned(), verdict }));
     }
 }
@@ -102,7 +102,7 @@ fn named(key: &str) -> HeldUnit {
 }
 
 #[test]
-fn groups_that_no_node_writes_are_refused() {
+fn malformed_groups_are_rejected() {
     let read = |units: &[HeldUnit]| {
         let bytes = encode_commit("a:1:7", units).unwrap();
         read_commit(opened(&bytes).1).map(|call| call.units.len())
@@ -113,7 +113,7 @@ fn groups_that_no_node_writes_are_refused() {
     assert_eq!(read(&[named("a"), named("a")]), Err(Fault::Contradiction));
     let many: Vec<_> = (0..=GROUP_MEMBERS_MAX).map(|n| named(&format!("p{n:05}"))).collect();
     assert_eq!(read(&many), Err(Fault::TooLarge(GROUP_MEMBERS_MAX + 1)), "LIM-1");
-    // A device's command for a patient.
+    // A patient command addressed to a device.
     let seed = Seed::plain();
     let stray = envelope(&seed, EntityKind::Device, patient::commands(&seed).remove(0));
     let bytes = encode_prepare::<Patient>("a:1:7", &stray, &Attachments::default()).unwrap();
@@ -131,7 +131,7 @@ fn names_of_holds_are_bounded_lim_1() {
     }
 }
 
-/// A call to hold, its answer, a verdict and a group.
+/// Returns a prepare call, its response, a settle call and a commit call.
 pub(super) fn samples(seed: &Seed) -> [Vec<u8>; 4] {
     let sent = envelope(seed, EntityKind::Device, device::commands(seed).remove(1));
     let prepare = encode_prepare::<Device>("a:1:7", &sent, &attachments(seed)).unwrap();
@@ -142,7 +142,7 @@ pub(super) fn samples(seed: &Seed) -> [Vec<u8>; 4] {
     [prepare, prepared, settle, encode_commit("a:1:7", &[named("a"), named("b")]).unwrap()]
 }
 
-/// Calls of every form, for whoever damages them.
+/// Returns messages of every type, for tests that corrupt them.
 pub(super) fn messages(seed: &Seed) -> Vec<Vec<u8>> {
     let mut messages = Vec::new();
     for command in patient::commands(seed) {
@@ -158,7 +158,7 @@ pub(super) fn messages(seed: &Seed) -> Vec<Vec<u8>> {
     messages
 }
 
-/// Reads bytes as every call of a group; what comes out does not matter.
+/// Decodes the bytes as a prepare response of every entity kind and discards the results.
 pub(super) fn read_all_ways(bytes: &[u8]) {
     let entity = Seed::plain().entity(EntityKind::Patient);
     drop(decode_prepared::<Patient>(bytes, &entity));
@@ -166,7 +166,7 @@ pub(super) fn read_all_ways(bytes: &[u8]) {
     drop(decode_prepared::<Facility>(bytes, &entity));
 }
 
-/// Reads a body as that of every call of a group.
+/// Decodes the body as every kind of group call.
 pub(super) fn read_body_all_ways(body: &[u8]) {
     drop(read_prepare::<Patient>(body));
     drop(read_prepare::<Device>(body));

@@ -1,11 +1,12 @@
-//! Bytes from a broken or hostile peer: an error, never a panic, and no word of them in it.
+//! Tests that bytes from a faulty or malicious peer cause an error, never a panic, and that the
+//! error does not quote them.
 
 use std::sync::LazyLock;
 
-use super::words::Seed;
+use super::sample_values::Seed;
 use super::*;
 
-/// One message of each shape, as bytes.
+/// One encoded message of each kind.
 static MESSAGES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
     let seed = Seed::plain();
     let beside = attachments(&seed);
@@ -26,14 +27,14 @@ static MESSAGES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
     messages
 });
 
-/// Reads bytes in every way there is; what comes out does not matter.
+/// Runs every decoder on the bytes and discards the results.
 fn read_all_ways(bytes: &[u8]) {
-    drop(decode_answer::<Patient>(bytes));
-    drop(decode_answer::<Device>(bytes));
-    drop(decode_answer::<Facility>(bytes));
-    drop(decode_record_answer(bytes));
+    drop(decode_submit_response::<Patient>(bytes));
+    drop(decode_submit_response::<Device>(bytes));
+    drop(decode_submit_response::<Facility>(bytes));
+    drop(decode_record_response(bytes));
     group::read_all_ways(bytes);
-    if let Ok((_, body)) = form::open(bytes, REMOTE_CALL_BYTES_MAX) {
+    if let Ok((_, body)) = framing::open(bytes, REMOTE_CALL_BYTES_MAX) {
         read_body_all_ways(body);
     }
 }
@@ -43,22 +44,22 @@ fn read_body_all_ways(body: &[u8]) {
     drop(call::read_submit::<Device>(body));
     drop(call::read_submit::<Facility>(body));
     drop(call::read_record(body));
-    drop(form::read::<Failure>(body));
+    drop(framing::read::<Failure>(body));
     group::read_body_all_ways(body);
 }
 
 proptest! {
     #[test]
-    fn garbage_is_no_message(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn random_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
         read_all_ways(&bytes);
         read_body_all_ways(&bytes);
     }
 
     #[test]
-    fn a_message_cut_anywhere_is_refused(which in any::<usize>(), at in any::<usize>()) {
+    fn a_message_truncated_at_any_point_is_rejected(which in any::<usize>(), at in any::<usize>()) {
         let message = &MESSAGES[which % MESSAGES.len()];
         let cut = &message[..at % message.len()];
-        prop_assert_eq!(form::open(cut, REMOTE_CALL_BYTES_MAX), Err(Fault::Length));
+        prop_assert_eq!(framing::open(cut, REMOTE_CALL_BYTES_MAX), Err(Fault::Length));
         if let Some(body) = cut.get(6..) {
             read_body_all_ways(body);
         }
@@ -80,55 +81,55 @@ proptest! {
 }
 
 #[test]
-fn bytes_behind_the_end_are_refused() {
+fn trailing_bytes_are_rejected() {
     let mut message = MESSAGES[0].clone();
     message.push(0xc0);
-    assert_eq!(form::open(&message, REMOTE_CALL_BYTES_MAX), Err(Fault::Length));
+    assert_eq!(framing::open(&message, REMOTE_CALL_BYTES_MAX), Err(Fault::Length));
 }
 
-/// Lists in lists, as deep as the bytes allow, in a field that nobody knows.
+/// Deeply nested lists in an unknown field.
 #[test]
-fn deep_nesting_is_refused_and_not_followed() {
+fn deep_nesting_is_rejected() {
     let mut body = vec![0x81, 0xa1, b'z'];
     body.extend(std::iter::repeat_n(0x91, 1_000_000));
     read_body_all_ways(&body);
-    assert_eq!(form::read::<Failure>(&body), Err(Fault::Body));
+    assert_eq!(framing::read::<Failure>(&body), Err(Fault::Body));
 }
 
-/// A list that says it has more items than memory: nothing is reserved for what is not there.
+/// A declared length that exceeds available memory must not cause an allocation.
 #[test]
-fn a_stated_length_reserves_nothing() {
+fn a_declared_length_allocates_nothing() {
     for marker in [0xdd, 0xdf, 0xdb, 0xc6] {
         let body = [marker, 0xff, 0xff, 0xff, 0xff];
-        assert!(form::read::<Vec<u64>>(&body).is_err());
-        assert!(form::read::<schema_types::ids::MessageDigest>(&body).is_err());
-        assert!(form::read::<String>(&body).is_err());
+        assert!(framing::read::<Vec<u64>>(&body).is_err());
+        assert!(framing::read::<schema_types::ids::MessageDigest>(&body).is_err());
+        assert!(framing::read::<String>(&body).is_err());
         read_body_all_ways(&body);
     }
 }
 
 #[test]
-fn words_with_rules_of_their_own_are_checked() {
+fn types_with_invariants_are_validated() {
     let body = |value: &dyn Fn() -> Vec<u8>| value();
     let written = |value: &(&str, u8, &str)| rmp_serde::to_vec(value).unwrap();
     type Id = schema_types::ids::EntityId;
     for (key, kind) in [("a b", 1), ("", 1), ("ok", 0), ("ok", 9)] {
         let bytes = body(&|| written(&("t", kind, key)));
-        assert_eq!(form::read::<Id>(&bytes), Err(Fault::Body), "{key:?} {kind}");
+        assert_eq!(framing::read::<Id>(&bytes), Err(Fault::Body), "{key:?} {kind}");
     }
-    let id = form::read::<Id>(&written(&("t", 2, "ok"))).unwrap();
+    let id = framing::read::<Id>(&written(&("t", 2, "ok"))).unwrap();
     assert_eq!(id, Id::new(id.tenant().clone(), EntityKind::Device, "ok"));
-    assert_eq!(form::read::<ErrorCode>(b"\xa7MED-X-1"), Err(Fault::Body));
+    assert_eq!(framing::read::<ErrorCode>(b"\xa7MED-X-1"), Err(Fault::Body));
     let short = rmp_serde::to_vec(&[1_u8; 31]).unwrap();
-    assert!(form::read::<schema_types::ids::MessageDigest>(&short).is_err());
+    assert!(framing::read::<schema_types::ids::MessageDigest>(&short).is_err());
     let twice = rmp_serde::to_vec(&[Seed::plain().result(); 2]).unwrap();
-    assert!(form::read::<schema_types::score::Scores>(&twice).is_err());
+    assert!(framing::read::<schema_types::score::Scores>(&twice).is_err());
     let empty = rmp_serde::to_vec(&std::collections::BTreeMap::from([(8_u16, [0_u8; 0])])).unwrap();
-    assert!(form::read::<schema_types::history::Measures>(&empty).is_err());
+    assert!(framing::read::<schema_types::history::Measures>(&empty).is_err());
 }
 
 #[test]
-fn what_is_not_understood_is_not_repeated_phi_1() {
+fn errors_do_not_quote_undecodable_input_phi_1() {
     let faults = [
         Fault::Length,
         Fault::Version(9),
@@ -149,7 +150,7 @@ fn what_is_not_understood_is_not_repeated_phi_1() {
     let canary = rmp_serde::to_vec("CANARY").unwrap();
     let fault = call::read_submit::<Patient>(&canary).unwrap_err();
     assert_eq!(fault, Fault::Body);
-    for text in faults.map(|fault| format!("{fault} {:?}", fault.refusal())) {
+    for text in faults.map(|fault| format!("{fault} {:?}", fault.into_submit_error())) {
         assert!(!text.contains("CANARY"));
     }
 }

@@ -1,16 +1,17 @@
-//! Every command and reply of a patient.
+//! Samples of every patient command and reply.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use actors_patient::command::*;
 use actors_patient::corrections::CorrectionCommand;
+use actors_patient::resource_write::{DeviceLink, EncounterFact, ResourceWrite};
 use schema_types::clinical::Observation;
 use schema_types::ids::{AlertId, EntityKind};
 use schema_types::patient::*;
 use schema_types::patient::{Correction, CorrectionKind};
 use schema_types::phi::Phi;
 
-use super::words::{Seed, assert_covers};
+use super::sample_values::{Seed, assert_covers};
 
 pub(super) fn commands(seed: &Seed) -> Vec<Command> {
     let (other, at) = (seed.entity(EntityKind::Patient), seed.at());
@@ -287,7 +288,7 @@ fn explanation(seed: &Seed) -> Explanation {
 }
 
 fn past(seed: &Seed) -> AsOfView {
-    let stay = FoldedStay {
+    let stay = FoldedEncounter {
         status: EncounterStatus::Open,
         class: seed.movement().class,
         location: seed.maybe(seed.location()),
@@ -316,7 +317,7 @@ fn demographics(seed: &Seed) -> Demographics {
     }
 }
 
-/// As the state holds it, boxed or not.
+/// Converts an encounter to the type used in the state, which may be boxed.
 fn held<T: From<Encounter>>(stay: Encounter) -> T {
     T::from(stay)
 }
@@ -374,7 +375,7 @@ fn state(seed: &Seed) -> PatientState {
     }
 }
 
-/// A plan with every kind of result, rhythm and limit.
+/// Builds a plan with every kind of result, schedule and limit.
 fn kept_plan(seed: &Seed) -> KeptPlan {
     let (text, at, measure) = (seed.text.clone(), seed.at(), seed.measure());
     let units = [CalendarUnit::Day, CalendarUnit::Week, CalendarUnit::Month];

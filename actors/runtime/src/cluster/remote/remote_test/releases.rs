@@ -1,11 +1,12 @@
-//! Nodes of two releases: what a newer one adds is ignored or refused, never misread.
+//! Compatibility tests between releases: additions from a newer release are ignored or rejected,
+//! never misread.
 
 use serde::Serialize;
 
-use super::words::Seed;
+use super::sample_values::Seed;
 use super::*;
 
-/// Something of today with fields of tomorrow.
+/// A current value with additional fields from a future release.
 #[derive(Serialize)]
 struct Newer<'a, T: Serialize> {
     #[serde(flatten)]
@@ -33,55 +34,55 @@ fn unknown_fields_are_ignored() {
     for command in patient::commands(&seed) {
         let sent = envelope(&seed, EntityKind::Patient, command);
         let beside = attachments(&seed);
-        let words = call::SubmitWords { envelope: &sent, attachments: &beside };
-        let form = Form::Submit(EntityKind::Patient);
-        let bytes = form::write(form, &newer(&words), REMOTE_CALL_BYTES_MAX).unwrap();
+        let words = call::SubmitCallRef { envelope: &sent, attachments: &beside };
+        let form = CallMessageType::Submit(EntityKind::Patient);
+        let bytes = framing::write(form, &newer(&words), REMOTE_CALL_BYTES_MAX).unwrap();
         assert_eq!(submitted::<Patient>(&bytes).envelope, sent);
     }
     let failure = Failure::from(SubmitError::DiskFull);
     let bytes = rmp_serde::to_vec_named(&newer(&failure)).unwrap();
-    assert_eq!(form::read::<Failure>(&bytes), Ok(failure));
+    assert_eq!(framing::read::<Failure>(&bytes), Ok(failure));
 }
 
 #[test]
-fn an_unknown_command_is_refused_whole() {
+fn an_unknown_command_is_rejected_entirely() {
     let seed = Seed::plain();
     let newer = envelope(&seed, EntityKind::Patient, NewerCommand::Transfuse { units: 2 });
     let beside = Attachments::default();
-    let words = call::SubmitWords { envelope: &newer, attachments: &beside };
-    let form = Form::Submit(EntityKind::Patient);
-    let bytes = form::write(form, &words, REMOTE_CALL_BYTES_MAX).unwrap();
-    let (_, body) = form::open(&bytes, REMOTE_CALL_BYTES_MAX).unwrap();
+    let words = call::SubmitCallRef { envelope: &newer, attachments: &beside };
+    let form = CallMessageType::Submit(EntityKind::Patient);
+    let bytes = framing::write(form, &words, REMOTE_CALL_BYTES_MAX).unwrap();
+    let (_, body) = framing::open(&bytes, REMOTE_CALL_BYTES_MAX).unwrap();
     assert_eq!(call::read_submit::<Patient>(body).unwrap_err(), Fault::Body);
-    assert_eq!(Fault::Body.refusal().code(), ErrorCode::BadRequest);
+    assert_eq!(Fault::Body.into_submit_error().code(), ErrorCode::BadRequest);
 }
 
 #[test]
-fn a_missing_field_is_no_default() {
+fn a_missing_required_field_is_not_defaulted() {
     #[derive(Serialize)]
     struct Beside {
         once: bool,
         rows: Vec<u8>,
     }
     let bytes = rmp_serde::to_vec_named(&Beside { once: true, rows: Vec::new() }).unwrap();
-    assert_eq!(form::read::<Attachments>(&bytes).unwrap_err(), Fault::Body);
+    assert_eq!(framing::read::<Attachments>(&bytes).unwrap_err(), Fault::Body);
 }
 
 #[test]
-fn another_version_or_form_is_named() {
+fn an_unknown_version_or_message_type_is_reported() {
     let seed = Seed::plain();
     let audit = draft(&seed, AuditOutcome::Done);
     let mut bytes = encode_record(&audit, &[]).unwrap();
     bytes[1] = 99;
-    assert_eq!(form::open(&bytes, REMOTE_CALL_BYTES_MAX), Err(Fault::Unexpected(99)));
+    assert_eq!(framing::open(&bytes, REMOTE_CALL_BYTES_MAX), Err(Fault::Unexpected(99)));
     bytes[0] = 2;
-    let fault = form::open(&bytes, REMOTE_CALL_BYTES_MAX).unwrap_err();
+    let fault = framing::open(&bytes, REMOTE_CALL_BYTES_MAX).unwrap_err();
     assert_eq!(fault, Fault::Version(2));
-    assert_eq!(fault.refusal().code(), ErrorCode::NotAvailable);
-    assert_eq!(decode_record_answer(&bytes), Err(SubmitError::OutcomeUnknown));
+    assert_eq!(fault.into_submit_error().code(), ErrorCode::NotAvailable);
+    assert_eq!(decode_record_response(&bytes), Err(SubmitError::OutcomeUnknown));
 }
 
-/// A failure of a kind and with a code that this release does not know.
+/// A failure whose kind and code are unknown to this release.
 #[derive(Serialize)]
 struct NewerFailure {
     kind: &'static str,
@@ -98,12 +99,12 @@ struct Details {
 fn failure(kind: &'static str, code: &'static str, transient: bool) -> SubmitError {
     let failure = NewerFailure { kind, code, transient, details: Details { text: "why" } };
     let bytes = rmp_serde::to_vec_named(&failure).unwrap();
-    form::read::<Failure>(&bytes).unwrap().into()
+    framing::read::<Failure>(&bytes).unwrap().into()
 }
 
 #[test]
-fn an_unknown_failure_is_acted_on_rightly() {
-    // It may have taken effect: only the same name is safe to ask again with.
+fn an_unknown_failure_is_handled_safely() {
+    // The command may have taken effect, so only a retry with the same id is safe.
     assert_eq!(failure("quorum-lost", "MED-NODE-999", true), SubmitError::OutcomeUnknown);
     for (kind, code, expected, reason) in [
         ("quota", "MED-NODE-999", ErrorCode::NotAvailable, "MED-NODE-999: why"),

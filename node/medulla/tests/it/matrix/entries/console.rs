@@ -1,4 +1,5 @@
-//! Entries for the console. A page without a positive control may contain no marker.
+//! Entries for the console. A page whose entry has no positive control (`Control`) must not contain
+//! any marker.
 
 use super::imaging::OPEN_STUDY;
 use crate::matrix::entry::{Entry, Interface, Source, entry};

@@ -104,7 +104,7 @@ fn terminology() -> Vec<Entry> {
     ];
     let entries = operations.into_iter().flat_map(|(on, name, query)| {
         let of_one = get(&format!("/fhir/{on}/{{id}}/${name}"));
-        // The first parameter names the resource.
+        // Drop the first query parameter, because the path now identifies the resource.
         let rest = query.split_once('&').unwrap_or_default().1;
         let of_one = of_one.at(&format!("/fhir/{on}/shared/${name}?{rest}"));
         [get(&format!("/fhir/{on}/${name}")).query(query), of_one].map(Entry::and_post)
@@ -138,7 +138,7 @@ fn jobs() -> Vec<Entry> {
     entries
 }
 
-/// Each caller uses a subscription of its own, if it may have one.
+/// Each caller uses its own subscription, if it is allowed to have one.
 fn subscriptions() -> Vec<Entry> {
     let own = |route: &str| get(route).at(&route.replace("{id}", "<subscription>"));
     let socket = get("/fhir/websocket").body("bind-with-token <binding>").header(

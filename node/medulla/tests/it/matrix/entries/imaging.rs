@@ -7,7 +7,8 @@ use crate::matrix::markers::Kind::{Image, Name};
 const STUDY: &str = "/dicom-web/studies/{study}";
 const SERIES: &str = "/dicom-web/studies/{study}/series/{series}";
 const INSTANCE: &str = "/dicom-web/studies/{study}/series/{series}/instances/{instance}";
-pub(super) const OPEN_STUDY: &str = "an open study is one access for ten minutes (node/IMAGES.md)";
+pub(super) const OPEN_STUDY: &str =
+    "an open study is one access for ten minutes (deploy/docs/guides/dicom.md)";
 
 pub(super) fn entries() -> Vec<Entry> {
     [searches(), retrievals(), services(), writes()].concat()

@@ -1,0 +1,89 @@
+//! `GET /api/v1/patients/{id}/messages/{digest}`: returns the source message of a patient's data,
+//! exactly as it was received.
+
+use std::sync::Arc;
+
+use actors_patient::command::{Command, Read};
+use actors_patient::corrections::is_split_off;
+use actors_patient::{Patient, Withheld};
+use actors_runtime::entity_ref;
+use actors_store::{Snapshot, keys};
+use axum::extract::{Path, State};
+use axum::response::Response;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use node_gateway::error::ApiError;
+use node_rest::access::audit_denial;
+use node_rest::app::App;
+use node_rest::patient_lookup;
+use node_rest::request::RequestHead;
+use node_rest::response::{ApiResult, finish};
+use schema_api::patient::OriginalMessage;
+use schema_types::error_code::ErrorCode;
+use schema_types::ids::{EntityId, MessageDigest};
+
+const OPERATION: &str = "show-message";
+
+/// Handles the request for a source message.
+pub(crate) async fn get_original(
+    State(app): State<Arc<App>>,
+    Path((id, digest)): Path<(String, String)>,
+    asked: RequestHead,
+) -> Response {
+    finish(Box::pin(original(&app, &asked, &id, &digest)).await)
+}
+
+async fn original(
+    app: &App,
+    asked: &RequestHead,
+    id: &str,
+    digest: &str,
+) -> ApiResult<OriginalMessage> {
+    asked.only(&[])?;
+    let bytes = hex::decode(digest).ok().and_then(|bytes| <[u8; 32]>::try_from(bytes).ok());
+    let wrong =
+        || ApiError::bad_request("the message digest must be a SHA-256 hash in hexadecimal");
+    let digest = MessageDigest(bytes.ok_or_else(wrong)?);
+    let patient = patient_lookup::patient(app, asked, id, OPERATION).await?;
+    let (gateway, caller) = (&app.gateway, &asked.caller);
+    // The patient entity authorises and audits the read.
+    let read = Command::Read(Read::State);
+    gateway.ask::<Patient>(caller, patient.clone(), read).await?;
+    if gateway.withheld(caller, &patient).await? != Withheld::default() {
+        let reason = "the message may contain data that is withheld from you";
+        let error = ApiError::new(ErrorCode::AccessDenied, reason);
+        return Err(audit_denial(app, asked, patient, OPERATION, error).await);
+    }
+    let snapshot = gateway.runtime.snapshot().await?;
+    let content = read_archived_message(&*snapshot, &patient, digest).await?;
+    let record = gateway.runtime.cached_state::<Patient>(&*snapshot, &patient).await?;
+    let Some(content) = content.filter(|_| !is_split_off(&record.state.corrections, &digest))
+    else {
+        let reason = "no such message is stored for this patient alone";
+        let error = ApiError::new(ErrorCode::FhirNotFound, reason);
+        return Err(audit_denial(app, asked, patient, OPERATION, error).await);
+    };
+    Ok(OriginalMessage {
+        patient: patient.key().to_owned(),
+        message: hex::encode(digest.0),
+        length_bytes: u64::try_from(content.len()).unwrap_or(u64::MAX),
+        raw_base64: STANDARD.encode(content),
+    })
+}
+
+/// Reads a message that is archived for one patient. Messages about several people are never
+/// returned here.
+async fn read_archived_message(
+    snapshot: &dyn Snapshot,
+    patient: &EntityId,
+    digest: MessageDigest,
+) -> Result<Option<Vec<u8>>, ApiError> {
+    let mut content = Vec::new();
+    for number in 0.. {
+        let key = keys::raw_chunk(&digest.0, Some(entity_ref(patient)), number);
+        let chunk = snapshot.get(&key).await.map_err(actors_runtime::SubmitError::from)?;
+        let Some(chunk) = chunk else { break };
+        content.extend_from_slice(&chunk);
+    }
+    Ok(Some(content).filter(|content| MessageDigest::of(content) == digest))
+}

@@ -1,0 +1,50 @@
+//! Integration tests of the crate. The official suites are used if `MEDULLA_CORPUS` is set.
+
+#![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
+#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+
+mod fhirpath;
+mod search;
+mod terminology;
+mod validate;
+mod xml;
+
+use std::fs;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+/// Where `cargo xtask gen` puts the official package, with all examples.
+const PACKAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/definitions/package");
+
+/// Returns the folder of the public test suites, if it is configured.
+#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
+fn corpus() -> Option<PathBuf> {
+    let folder = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
+    if folder.is_none() {
+        println!("skipped: MEDULLA_CORPUS is not set");
+    }
+    folder
+}
+
+/// Returns the official examples from the package, or else from the corpus.
+fn example_texts() -> Vec<String> {
+    let mut texts = Vec::new();
+    if Path::new(PACKAGE).is_dir() {
+        for entry in fs::read_dir(PACKAGE).unwrap() {
+            let path = entry.unwrap().path();
+            if path.extension().is_some_and(|extension| extension == "json") {
+                texts.push(fs::read_to_string(path).unwrap());
+            }
+        }
+    } else if let Some(corpus) = corpus() {
+        let packed =
+            fs::File::open(corpus.join("fhir-r4-examples/r4-spec-examples.tar.gz")).unwrap();
+        let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(packed));
+        for entry in archive.entries().unwrap() {
+            let mut text = String::new();
+            entry.unwrap().read_to_string(&mut text).unwrap();
+            texts.push(text);
+        }
+    }
+    texts
+}

@@ -1,0 +1,70 @@
+//! Display text for the codes in eligibility inquiries and responses.
+
+/// Returns the description of a reject reason code (AAA03).
+pub(super) fn rejection(code: &str) -> &'static str {
+    match code {
+        "04" => "More was asked than is allowed",
+        "15" => "Required information is missing",
+        "33" => "Wrong input",
+        "35" => "Out of network",
+        "41" => "The sender is not allowed to ask",
+        "42" => "The insurer cannot answer now",
+        "43" => "The provider's number is missing or wrong",
+        "44" => "The provider's name is missing or wrong",
+        "45" => "The provider's specialty is missing or wrong",
+        "47" => "The provider's state is missing or wrong",
+        "48" => "The number of the referring provider is missing or wrong",
+        "49" => "The provider is not the primary care physician",
+        "50" => "The provider may not ask",
+        "51" => "The provider is not known",
+        "52" => "The service date is not within the provider's enrolment",
+        "53" => "The question does not fit the provider",
+        "54" | "55" => "The product or service is wrong or does not fit",
+        "56" | "57" => "The service date is missing or wrong",
+        "58" => "The birth date is missing or wrong",
+        "60" => "The birth date is after the service date",
+        "61" => "The date of death is before the service date",
+        "62" => "The service date is too long ago",
+        "63" => "The service date lies in the future",
+        "64" => "The patient's number is missing or wrong",
+        "65" => "The patient's name is missing or wrong",
+        "66" => "The patient's sex is missing or wrong",
+        "67" => "The patient was not found",
+        "68" => "The patient's number is there twice",
+        "71" => "The patient's birth date does not match",
+        "72" => "The subscriber's number is missing or wrong",
+        "73" => "The subscriber's name is missing or wrong",
+        "74" => "The subscriber's sex is missing or wrong",
+        "75" => "The subscriber was not found",
+        "76" => "The subscriber's number is there twice",
+        "77" => "The subscriber was found, the patient was not",
+        "78" => "The subscriber is not in this plan",
+        "79" => "The identification of the participant is wrong",
+        "80" => "No answer came: the message was not passed on",
+        "T4" => "The payer's name or number is missing",
+        _ => "",
+    }
+}
+
+/// Returns the description of a common service type code (EQ01, EB03).
+pub(super) fn service(code: &str) -> &'static str {
+    match code {
+        "1" => "Medical care",
+        "2" => "Surgery",
+        "4" => "Diagnostic X-ray",
+        "5" => "Diagnostic laboratory",
+        "30" => "Health benefit plan",
+        "33" => "Chiropractic",
+        "35" => "Dental care",
+        "47" => "Hospital",
+        "48" => "Hospital, inpatient",
+        "50" => "Hospital, outpatient",
+        "86" => "Emergency services",
+        "88" => "Pharmacy",
+        "98" => "Office visit",
+        "AL" => "Vision",
+        "MH" => "Mental health",
+        "UC" => "Urgent care",
+        _ => "",
+    }
+}
