@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds a Debian package from compiled binaries and the units in ../systemd:
 #   build.sh OUT_FOLDER PROGRAM...
-# One binary must be `medulla`. Needs dpkg-dev. The package depends on this system's libraries.
+# One binary must be `medulla`. If `medulla-warehouse`, which runs SQL, is next to it, that is
+# packaged too. Needs dpkg-dev. The package depends on this system's libraries.
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 if (($# < 2)); then
@@ -20,8 +21,10 @@ if [[ ! -x "$root/usr/bin/medulla" ]]; then
   echo "error: none of the programs is called medulla" >&2
   exit 2
 fi
-# Symbols are kept so that panic backtraces show function names.
-strip --strip-debug "$root"/usr/bin/*
+for program in "$@"; do
+  if [[ -x "$program-warehouse" ]]; then install -t "$root/usr/bin" "$program-warehouse"; fi
+done
+strip "$root"/usr/bin/*
 mkdir -p "$root/lib/systemd/system"
 for unit in "$here"/../systemd/*.{service,timer}; do
   sed 's#/usr/local/bin/medulla#/usr/bin/medulla#' "$unit" > "$root/lib/systemd/system/${unit##*/}"

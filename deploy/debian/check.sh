@@ -38,9 +38,16 @@ echo
 kill $!
 wait $!
 
-echo "# of the site" >> /etc/medulla/medulla.toml
+# SQL needs nothing besides the package.
+medulla serve --insecure-dev --data /run/development > /run/node.log 2>&1 &
+curl --fail --silent --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:8080/ready
+medulla sql 'select count(*) + 4711 from patient' | grep '4.\?711'
+kill $!
+wait $!
+
+echo "# local change" >> /etc/medulla/medulla.toml
 dpkg --install "$1"
-grep -q "of the site" /etc/medulla/medulla.toml
+grep -q "local change" /etc/medulla/medulla.toml
 dpkg --purge medulla
 [[ ! -e /usr/bin/medulla && -f /var/lib/medulla/keyring && -f /etc/medulla/server.key ]]
-echo "debian: the package installs, serves, and leaves the records when it goes"
+echo "debian: the package installs, serves and runs SQL, and purging it keeps the data"

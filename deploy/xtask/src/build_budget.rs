@@ -1,4 +1,4 @@
-//! `cargo xtask build-budget`: measures the cost of a newcomer's first `cargo build --release` by
+//! `cargo xtask build-budget`: measures the cost of the README's first build by
 //! building from scratch in a separate directory. The budget is in CPU time, which is barely
 //! affected by other load on the machine. `tidy` separately limits the number of third-party crates
 //! and generated lines in the build.
@@ -25,17 +25,16 @@ pub(crate) fn check(root: &Path) -> Result<()> {
     remove(&folder)?;
     let before = ticks_of_children()?;
     let status = Command::new("cargo")
-        .args(["build", "--release", "--locked", "--timings"])
-        .env("CARGO_INCREMENTAL", "0")
+        .args(["build", "--workspace", "--bin", "medulla", "--locked", "--timings"])
         .env("CARGO_TARGET_DIR", &folder)
         .current_dir(root)
         .status()
         .context("cargo could not be started")?;
     let seconds = (ticks_of_children()? - before) / TICKS_PER_SECOND;
     // The measurement is complete, so delete the gigabytes of build output.
-    remove(&folder.join("release"))?;
+    remove(&folder.join("debug"))?;
     if !status.success() {
-        bail!("`cargo build --release` ended with {status}");
+        bail!("`cargo build` ended with {status}");
     }
     println!("first build: {seconds} s of CPU time; the budget is {CPU_SECONDS_MAX}");
     if seconds > CPU_SECONDS_MAX {

@@ -257,12 +257,9 @@ mod tests {
         assert!(message.contains("medulla-no-such-tool") && message.contains("install it"));
     }
 
+    #[schema_testing::requires(capnp)]
     #[test]
     fn generation_is_stable_and_a_stale_file_is_caught() {
-        if need_tool("capnp", "").is_err() {
-            println!("skipped: the capnp tool is not installed");
-            return;
-        }
         let scratch = Scratch::new(Path::new("nowhere")).unwrap();
         let root = scratch.0.join("repository");
         fs::create_dir_all(root.join(SCHEMA_FOLDER)).unwrap();

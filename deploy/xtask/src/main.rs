@@ -34,7 +34,7 @@ const USAGE: &str = "usage: cargo xtask <command>
   planted build [PROFILE]
                      build a simulator with the planted bugs and print its path
   planted edit|save  edit the planted bugs in a copy of the source; save the edits as patches
-  build-budget       build a release from scratch and fail if it exceeds the CPU time budget
+  build-budget       build the demo from scratch and fail if it exceeds the CPU time budget
                      for a first build (needs Linux)
   sbom               print the software bill of materials as CycloneDX JSON
   walk NAME|PAGE     run the steps of a documentation page with the `medulla` on the PATH

@@ -29,8 +29,8 @@ const GENERATED_FILES: [(&str, Generator); 3] = [
 /// # Errors
 /// Fails if a generator does not build or a file cannot be written.
 pub(crate) fn write(root: &Path) -> Result<()> {
-    for (file, author) in GENERATED_FILES {
-        fs::write(root.join(file), run_generator(root, author)?)
+    for (file, generator) in GENERATED_FILES {
+        fs::write(root.join(file), run_generator(root, generator)?)
             .with_context(|| format!("writing {file}"))?;
         println!("wrote {file}");
     }
@@ -42,9 +42,9 @@ pub(crate) fn write(root: &Path) -> Result<()> {
 /// # Errors
 /// Fails if a generator does not build, or a file cannot be read or is out of date.
 pub(crate) fn check(root: &Path) -> Result<()> {
-    for (file, author) in GENERATED_FILES {
+    for (file, generator) in GENERATED_FILES {
         let committed = fs::read(root.join(file)).with_context(|| format!("reading {file}"))?;
-        if committed != run_generator(root, author)? {
+        if committed != run_generator(root, generator)? {
             bail!("{file} is out of date; run `cargo xtask gen` and commit");
         }
     }
@@ -52,18 +52,22 @@ pub(crate) fn check(root: &Path) -> Result<()> {
     Ok(())
 }
 
-fn run_generator(root: &Path, author: Generator) -> Result<Vec<u8>> {
-    match author {
-        Generator::Api(form) => {
-            let example = ["run", "--quiet", "-p", "schema-api", "--example", "write-reference"];
-            capture_stdout(Command::new("cargo").args(example).args(["--", form]).current_dir(root))
+fn run_generator(root: &Path, generator: Generator) -> Result<Vec<u8>> {
+    // Selecting the whole workspace gives the features of the test build, which is then reused.
+    let build = |target: [&str; 2]| {
+        let arguments = ["build", "--quiet", "--workspace"];
+        capture_stdout(Command::new("cargo").args(arguments).args(target).current_dir(root))
+    };
+    let xtask = std::env::current_exe()?;
+    match generator {
+        Generator::Api(format) => {
+            build(["--example", "write-reference"])?;
+            let program = xtask.with_file_name("examples").join("write-reference");
+            capture_stdout(Command::new(program).arg(format))
         }
         Generator::Node => {
-            // Use the same workspace-wide features as the tests, so that the binary is built only
-            // once.
-            let build = ["build", "--quiet", "--workspace", "--bin", "medulla"];
-            capture_stdout(Command::new("cargo").args(build).current_dir(root))?;
-            let program = std::env::current_exe()?.with_file_name("medulla");
+            build(["--bin", "medulla"])?;
+            let program = xtask.with_file_name("medulla");
             capture_stdout(Command::new(program).args(["serve", "--describe-config"]))
         }
     }

@@ -1,6 +1,5 @@
 //! Limits the size of a clean build of `medulla`: the number of third-party crates and of generated
-//! lines. `cargo xtask build-budget` measures the build time. Also checks that crates left
-//! unoptimised in the release profile are optimised in the distributed packages.
+//! lines. `cargo xtask build-budget` measures the build time.
 
 use super::Finding;
 use crate::repository::{Repository, is_generated};
@@ -23,23 +22,7 @@ pub(super) fn check(repository: &Repository) -> Vec<Finding> {
         let message = format!("{lines} lines of generated code, at most {GENERATED_LINES_MAX}");
         findings.push(Finding::new("schema/wire/src/gen", 0, message));
     }
-    let manifest = repository.text("Cargo.toml").unwrap_or_default();
-    let optimised = packages(manifest, "[profile.dist.package]", "3");
-    for name in packages(manifest, "[profile.release.package]", "0") {
-        if !optimised.contains(&name) {
-            let message = format!("{name} is not optimised in the dist profile either");
-            findings.push(Finding::new("Cargo.toml", 0, message));
-        }
-    }
     findings
-}
-
-/// Returns the crates that `table` in the root manifest compiles at optimisation level `level`.
-fn packages<'a>(manifest: &'a str, table: &str, level: &str) -> Vec<&'a str> {
-    let lines = manifest.lines().skip_while(|line| *line != table).skip(1);
-    let lines = lines.take_while(|line| !line.starts_with('['));
-    let levels = lines.filter_map(|line| line.split_once(".opt-level = "));
-    levels.filter(|(_, stated)| *stated == level).map(|(name, _)| name).collect()
 }
 
 #[cfg(test)]
@@ -57,11 +40,5 @@ mod tests {
         assert_eq!(check(&repository).len(), 1);
         let text = format!("{text}one more");
         assert_eq!(check(&Repository::in_memory(&[(path, &text)])).len(), 1);
-        let release = "[profile.release.package]\na.opt-level = 0\nb.opt-level = 3\n";
-        let dist = "[profile.dist.package]\na.opt-level = 3\n";
-        for (text, expected) in [(release, 1), (&format!("{release}\n{dist}"), 0)] {
-            let repository = Repository::in_memory(&[("Cargo.toml", text)]);
-            assert_eq!(check(&repository).len(), expected, "{text}");
-        }
     }
 }

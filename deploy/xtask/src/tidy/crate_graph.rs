@@ -7,7 +7,8 @@ use super::Finding;
 use crate::repository::{Dependency, Package, Repository};
 
 /// The level of each crate. A crate may depend only on crates at lower levels.
-const LEVELS: [(&str, u8); 65] = [
+const LEVELS: [(&str, u8); 66] = [
+    ("schema-testing", 0),
     ("schema-env", 0),
     ("schema-budget", 1),
     ("schema-types", 1),
@@ -199,7 +200,7 @@ const ENV_FEATURES: [(&str, &[&str]); 3] = [
 ];
 
 /// Crates that are exempt from the rules above when listed in `[dev-dependencies]`.
-const DEV_EXEMPT: [&str; 3] = ["schema-env", "tempfile", "proptest"];
+const DEV_EXEMPT: [&str; 4] = ["schema-env", "schema-testing", "tempfile", "proptest"];
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -242,10 +243,10 @@ fn violated_rules(package: &Package, level: u8, dependency: &Dependency) -> Vec<
             messages.push(format!("only {} may depend on it", owners.join(", ")));
         }
     }
-    for (feature, shippers) in ENV_FEATURES {
-        let is_asked = dependency.features.iter().any(|asked| asked == feature);
-        if to == "schema-env" && is_asked && !shippers.contains(&from) {
-            messages.push(format!("only {} may enable feature {feature}", shippers.join(", ")));
+    for (feature, allowed) in ENV_FEATURES {
+        let is_enabled = dependency.features.iter().any(|enabled| enabled == feature);
+        if to == "schema-env" && is_enabled && !allowed.contains(&from) {
+            messages.push(format!("only {} may enable feature {feature}", allowed.join(", ")));
         }
     }
     if PURE.contains(&from) && IMPURE.contains(&to) {

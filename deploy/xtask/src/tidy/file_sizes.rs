@@ -10,7 +10,11 @@ const EXTENSIONS: [&str; 4] = [".rs", ".capnp", ".sh", ".py"];
 const SCRIPTS: [&str; 1] = [".ci/run"];
 
 /// Files that may be longer, each with its reason.
-const EXCEPTIONS: [(&str, &str); 0] = [];
+const EXCEPTIONS: [(&str, &str); 2] = [
+    ("schema/wire/schema/patient.capnp", MOVING_RENAMES),
+    ("schema/wire/schema/rpc.capnp", MOVING_RENAMES),
+];
+const MOVING_RENAMES: &str = "moving a type to another file changes its name in generated clients";
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();

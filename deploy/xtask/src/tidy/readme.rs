@@ -7,7 +7,10 @@ use super::Finding;
 use crate::repository::Repository;
 
 const README: &str = "README.md";
-const COMMANDS: [&str; 2] = ["cargo run --release -- demo", "cargo test --workspace"];
+const COMMANDS: [&str; 2] = [
+    "cargo build --workspace --bin medulla && target/debug/medulla demo",
+    "cargo test --workspace",
+];
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();

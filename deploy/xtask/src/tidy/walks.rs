@@ -7,14 +7,14 @@ use crate::repository::Repository;
 use crate::walk::{WALKS, page::Page};
 
 pub(super) fn check(repository: &Repository) -> Vec<Finding> {
-    let is_told = |path: &&str| {
+    let needs_walk = |path: &&str| {
         // The CI step `packages` checks the installation page.
         *path != "deploy/docs/operations/install.md"
             && (["README.md", "deploy/docs/tutorial.md"].contains(path)
                 || (path.starts_with("deploy/docs/operations/") && path.ends_with(".md")))
     };
     let mut findings = Vec::new();
-    for path in repository.files.keys().map(String::as_str).filter(is_told) {
+    for path in repository.files.keys().map(String::as_str).filter(needs_walk) {
         match Page::read(path, repository.text(path).unwrap_or_default()) {
             Err(problem) => findings.push(Finding::new(path, 0, format!("{problem:#}"))),
             Ok(page) => {
