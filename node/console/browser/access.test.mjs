@@ -76,7 +76,7 @@ test("two clinicians take one alert: one has it, the other reads who", async () 
   await Promise.all([take(ada).waitFor(), take(ben).waitFor()]);
   // Ben's page is no longer live when he presses.
   await ben.route("**/console/live**", (route) => route.abort());
-  const form = await ben.locator("form").filter({ hasText: "Acknowledge" }).first().evaluate((form) => ({
+  const form = await ben.locator("form").filter({ has: ben.getByRole("button", { name: "Acknowledge" }) }).first().evaluate((form) => ({
     to: form.action, body: new URLSearchParams(new FormData(form)).toString(),
   }));
   await take(ada).click();
@@ -100,6 +100,6 @@ test("an auditor checks a record in the browser, and sees no chart", async () =>
   await page.goto(`${site.url}/console/audit`);
   const record = page.locator("main table").getByRole("link").first();
   await record.click();
-  await page.locator("[data-verdict]").filter({ hasText: "Yes" }).waitFor();
+  await page.locator("[data-verdict]").filter({ hasText: /^Verified$/ }).waitFor();
   assert.deepEqual(await faults(page), []);
 });

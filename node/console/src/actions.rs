@@ -24,8 +24,8 @@ pub(crate) async fn handle_action(
     Path(what): Path<String>,
     request: Request,
 ) -> Response {
-    let who = (request.headers(), crate::shell::origin(request.extensions()));
-    let visit = Visit::of(&shell, who, "/console/settings").await;
+    let origin = crate::shell::origin(request.extensions());
+    let visit = Visit::of(&shell, request.headers(), origin, "/console/settings").await;
     let form = match Form::of(&shell, request).await {
         Ok(form) => form,
         Err(response) => return response,
@@ -43,7 +43,7 @@ pub(crate) async fn handle_action(
         None => call(&form, api, &what).await,
     };
     let to = safe_redirect_target(form.field("to"));
-    let said = match done {
+    let notice = match done {
         Ok(words) => ActionNotice { is_done: true, words },
         Err(ApiFailure { message, .. }) if message.contains(" has it since ") => {
             let zone = shell.settings.zone;
@@ -53,7 +53,7 @@ pub(crate) async fn handle_action(
             ActionNotice { is_done: false, words: format!("{message} {code}").trim().to_owned() }
         }
     };
-    with_cookie(Redirect::to(&to).into_response(), said.to_cookie())
+    with_cookie(Redirect::to(&to).into_response(), notice.to_cookie())
 }
 
 /// Makes the API call that corresponds to a form.

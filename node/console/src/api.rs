@@ -119,8 +119,8 @@ impl Api {
 
     /// Whether the node still accepts the session.
     pub(crate) async fn is_session_valid(&self) -> bool {
-        let asked = self.send_request(Method::GET, "/api/v1/me", Body::empty()).await;
-        !asked.is_err_and(|trouble| trouble.is_unauthenticated())
+        let result = self.send_request(Method::GET, "/api/v1/me", Body::empty()).await;
+        !result.is_err_and(|failure| failure.is_unauthenticated())
     }
 
     fn may_read(&self, path: &str) -> bool {

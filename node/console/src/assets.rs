@@ -48,8 +48,8 @@ pub(crate) fn address(name: &str) -> String {
 }
 
 /// `GET /console/assets/{digest}-{name}`.
-pub(crate) async fn serve(Path(asked): Path<String>) -> Response {
-    let asset = ASSETS.iter().find(|asset| asked.ends_with(asset.name));
+pub(crate) async fn serve(Path(requested): Path<String>) -> Response {
+    let asset = ASSETS.iter().find(|asset| requested.ends_with(asset.name));
     let Some(asset) = asset else { return StatusCode::NOT_FOUND.into_response() };
     let headers = [
         (header::CONTENT_TYPE, asset.media_type),

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use schema_api::audit::{AuditRecord, AuditReport};
 
 use crate::api::ApiFailure;
-use crate::export::cell;
+use crate::csv_file::{BYTE_ORDER_MARK, line, text_cell};
 use crate::limits::{EXPORT_PAGE_ROWS, EXPORT_ROWS_MAX};
 use crate::pages::audit::records_api_path;
 use crate::shell::Shell;
@@ -20,8 +20,8 @@ const HEAD: &str = "time,who,purpose,action,whose,operation,outcome,code,from,sh
 /// `GET /console/audit.csv`.
 pub(crate) async fn audit(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let address = request.uri().path_and_query().map_or("/console/", |whole| whole.as_str());
-    let who = (request.headers(), crate::shell::origin(request.extensions()));
-    let Some(visit) = Visit::of(&shell, who, address).await else {
+    let origin = crate::shell::origin(request.extensions());
+    let Some(visit) = Visit::of(&shell, request.headers(), origin, address).await else {
         return Redirect::to("/console/sign-in").into_response();
     };
     match table(&visit).await {
@@ -32,19 +32,18 @@ pub(crate) async fn audit(State(shell): State<Arc<Shell>>, request: Request) -> 
             ];
             (headers, text).into_response()
         }
-        Err(trouble) => {
-            let status = StatusCode::from_u16(trouble.status).unwrap_or(StatusCode::BAD_GATEWAY);
-            (status, trouble.message).into_response()
+        Err(error) => {
+            let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_GATEWAY);
+            (status, error.message).into_response()
         }
     }
 }
 
 async fn table(visit: &Visit) -> Result<String, ApiFailure> {
-    let question = records_api_path(visit, EXPORT_PAGE_ROWS);
-    // The byte order mark tells spreadsheets that the text is UTF-8.
-    let (mut text, mut rows, mut after) = (format!("\u{feff}{HEAD}"), 0, String::new());
+    let path = records_api_path(visit, EXPORT_PAGE_ROWS);
+    let (mut text, mut rows, mut after) = (format!("{BYTE_ORDER_MARK}{HEAD}"), 0, String::new());
     loop {
-        let page: AuditReport = visit.api.get(&format!("{question}{after}")).await?;
+        let page: AuditReport = visit.api.get(&format!("{path}{after}")).await?;
         rows += page.records.len();
         page.records.iter().for_each(|record| text.push_str(&row(record)));
         let Some(next) = page.next else { return Ok(text) };
@@ -73,22 +72,5 @@ fn row(record: &AuditRecord) -> String {
         &shard,
         &index,
     ];
-    cells.map(cell).join(",") + "\r\n"
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cells_are_quoted_and_formulas_are_escaped() {
-        for (text, expected) in [
-            ("ada", "\"ada\""),
-            ("=1+1", "\"'=1+1\""),
-            ("@SUM(A1)", "\"'@SUM(A1)\""),
-            ("a\",b", "\"a\"\",b\""),
-        ] {
-            assert_eq!(cell(text), expected);
-        }
-    }
+    line(cells.map(text_cell))
 }

@@ -12,6 +12,7 @@ use schema_api::query::QueryAnswer;
 use serde_json::Value;
 
 use crate::api::{Api, ApiFailure};
+use crate::csv_file::{BYTE_ORDER_MARK, line, text_cell, value_cell};
 use crate::form::Form;
 use crate::pages::people::People;
 use crate::pages::ward::run_live_query;
@@ -45,8 +46,8 @@ pub(crate) async fn rows(State(shell): State<Arc<Shell>>, request: Request) -> R
     }
 }
 
-async fn file(api: &Api, question: &str, with_names: bool) -> Result<String, ApiFailure> {
-    let answer = run_live_query(api, question).await?;
+async fn file(api: &Api, query: &str, with_names: bool) -> Result<String, ApiFailure> {
+    let answer = run_live_query(api, query).await?;
     if !with_names {
         return Ok(to_csv(&answer, None));
     }
@@ -69,32 +70,18 @@ fn to_csv(answer: &QueryAnswer, people: Option<&People>) -> String {
     let columns: Vec<&str> =
         columns.filter(|name| people.is_some() || !KEYS.contains(name)).collect();
     let first = if people.is_some() { "name" } else { "number" };
-    let mut text = String::from("\u{feff}");
-    let mut line = |cells: Vec<String>| {
-        text.push_str(&cells.join(","));
-        text.push_str("\r\n");
-    };
-    line([first].iter().chain(&columns).map(|name| cell(name)).collect());
+    let mut text = String::from(BYTE_ORDER_MARK);
+    text += &line([first].iter().chain(&columns).map(|name| text_cell(name)));
     for (number, row) in (1_u64..).zip(&answer.rows) {
         let key = row.get("key").and_then(Value::as_str).unwrap_or_default();
-        let who = match people {
-            Some(people) => cell(&people.person(key).map_or_else(String::new, plain_name)),
+        let label = match people {
+            Some(people) => text_cell(&people.person(key).map_or_else(String::new, plain_name)),
             None => number.to_string(),
         };
-        let values = columns.iter().map(|name| match row.get(*name) {
-            None | Some(Value::Null) => String::new(),
-            Some(Value::String(text)) => cell(text),
-            Some(other) => other.to_string(),
-        });
-        line([who].into_iter().chain(values).collect());
+        let values = columns.iter().map(|name| row.get(*name).map_or_else(String::new, value_cell));
+        text += &line([label].into_iter().chain(values));
     }
     text
-}
-
-/// Quotes a CSV cell and escapes it so that spreadsheets do not interpret it as a formula.
-pub(crate) fn cell(text: &str) -> String {
-    let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']);
-    format!("\"{}{}\"", if is_formula { "'" } else { "" }, text.replace('"', "\"\""))
 }
 
 #[cfg(test)]

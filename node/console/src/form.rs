@@ -38,9 +38,11 @@ fn is_same_origin(headers: &HeaderMap) -> bool {
 impl Form {
     /// Parses a form from a signed-in user and checks its CSRF token.
     pub(crate) async fn of(shell: &Arc<Shell>, request: Request) -> Result<Self, Response> {
-        let who = (request.headers(), crate::shell::origin(request.extensions()));
-        let door = || Redirect::to("/console/sign-in").into_response();
-        let visit = Visit::of(shell, who, "/console/").await.ok_or_else(door)?;
+        let origin = crate::shell::origin(request.extensions());
+        let to_sign_in = || Redirect::to("/console/sign-in").into_response();
+        let visit = Visit::of(shell, request.headers(), origin, "/console/")
+            .await
+            .ok_or_else(to_sign_in)?;
         let mut form = Self::parse_anonymous(request).await?;
         let proof = visit.session.as_ref().map(|session| session.csrf_token());
         if proof.is_some_and(|proof| proof != form.field("proof")) {

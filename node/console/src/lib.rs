@@ -7,6 +7,7 @@ mod address;
 mod api;
 mod assets;
 mod audit_export;
+mod csv_file;
 mod export;
 mod form;
 mod frame;
@@ -59,7 +60,7 @@ pub fn attach(api: Router, settings: Settings) -> Router {
     let shell = Arc::new(Shell {
         settings,
         api: api.clone(),
-        rooms: state::OpenPages::default(),
+        open_pages: state::OpenPages::default(),
         views: state::Views::default(),
     });
     let console = paths()

@@ -21,12 +21,13 @@ use crate::shell::state::PageState;
 /// `GET /console/live?at=ADDRESS&view=NAME`.
 pub(crate) async fn stream(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let query = pairs(request.uri().query().unwrap_or_default());
-    let said = |wanted| query.iter().find(|(name, _)| name == wanted).map(|(_, value)| value);
+    let parameter = |wanted| query.iter().find(|(name, _)| name == wanted).map(|(_, value)| value);
     let watcher = PageWatcher {
         shell: Arc::clone(&shell),
         headers: request.headers().clone(),
         extensions: crate::shell::origin(request.extensions()),
-        address: said("at").map_or_else(|| "/console/".to_owned(), |at| safe_redirect_target(at)),
+        address: parameter("at")
+            .map_or_else(|| "/console/".to_owned(), |at| safe_redirect_target(at)),
     };
     let Some(visit) = watcher.visit().await else {
         // The session may have ended while the page was hidden. The browser is then sent an `ended`
@@ -34,10 +35,10 @@ pub(crate) async fn stream(State(shell): State<Arc<Shell>>, request: Request) ->
         let ended = futures::stream::iter([Ok::<Event, Infallible>(signal_event("ended"))]);
         return Sse::new(ended).into_response();
     };
-    let view = said("view").and_then(|name| shell.views.claim_page(name, &visit));
+    let view = parameter("view").and_then(|name| shell.views.claim_page(name, &visit));
     let listener = PageListener {
-        shown: shell.rooms.subscribe_to_page(watcher, &visit, view),
-        told: PageState::default(),
+        latest: shell.open_pages.subscribe_to_page(watcher, &visit, view),
+        sent: PageState::default(),
         beat: tokio::time::interval(Duration::from_millis(LIVE_HEARTBEAT_MS)),
         is_over: false,
     };
@@ -49,9 +50,9 @@ pub(crate) async fn stream(State(shell): State<Arc<Shell>>, request: Request) ->
 
 /// The event stream of one browser.
 struct PageListener {
-    shown: watch::Receiver<PageState>,
+    latest: watch::Receiver<PageState>,
     /// The state last sent to the browser.
-    told: PageState,
+    sent: PageState,
     beat: Interval,
     is_over: bool,
 }
@@ -63,14 +64,14 @@ impl PageListener {
         }
         loop {
             tokio::select! {
-                changed = self.shown.changed() => {
-                    let shown = self.shown.borrow_and_update().clone();
-                    if changed.is_err() || shown.has_ended {
+                changed = self.latest.changed() => {
+                    let latest = self.latest.borrow_and_update().clone();
+                    if changed.is_err() || latest.has_ended {
                         self.is_over = true;
                         return Some(signal_event("ended"));
                     }
-                    let event = self.diff_event(&shown);
-                    self.told = shown;
+                    let event = self.diff_event(&latest);
+                    self.sent = latest;
                     if event.is_some() {
                         return event;
                     }
@@ -78,7 +79,7 @@ impl PageListener {
                 _ = self.beat.tick() => {
                     // Omit the heartbeat if the last refresh failed, so that the page shows that it
                     // is not live.
-                    if self.shown.borrow().is_fresh {
+                    if self.latest.borrow().is_fresh {
                         return Some(signal_event("beat"));
                     }
                 }
@@ -87,16 +88,16 @@ impl PageListener {
     }
 
     /// Returns an event with the fragments that differ from the browser's copy.
-    fn diff_event(&self, shown: &PageState) -> Option<Event> {
-        if self.told.number > 0 && self.told.number + 1 == shown.number {
+    fn diff_event(&self, latest: &PageState) -> Option<Event> {
+        if self.sent.number > 0 && self.sent.number + 1 == latest.number {
             // This diff was serialised once for all listeners.
-            return Some(event(&shown.news));
+            return Some(event(&latest.news));
         }
-        if self.told.number == shown.number {
+        if self.sent.number == latest.number {
             return None;
         }
-        let differs = |(id, part): &(&String, &String)| self.told.parts.get(*id) != Some(*part);
-        let fresh: BTreeMap<&String, &String> = shown.parts.iter().filter(differs).collect();
+        let differs = |(id, part): &(&String, &String)| self.sent.parts.get(*id) != Some(*part);
+        let fresh: BTreeMap<&String, &String> = latest.parts.iter().filter(differs).collect();
         Some(event(&serde_json::to_string(&fresh).unwrap_or_default()))
     }
 }

@@ -60,9 +60,9 @@ pub(crate) async fn record(form: &Form, api: &Api, shell: &Shell) -> Result<Stri
     let patient = form.field("patient");
     let mut entries = Vec::new();
     for sign in &SIGNS {
-        let said = form.field(sign.parameter).trim();
-        if !said.is_empty() {
-            entries.push(entry(sign, said, patient, now)?);
+        let input = form.field(sign.parameter).trim();
+        if !input.is_empty() {
+            entries.push(entry(sign, input, patient, now)?);
         }
     }
     let count = entries.len();
@@ -76,7 +76,7 @@ pub(crate) async fn record(form: &Form, api: &Api, shell: &Shell) -> Result<Stri
 
 fn entry(
     sign: &RecordableSign,
-    said: &str,
+    input: &str,
     patient: &str,
     now: &Time,
 ) -> Result<Value, ApiFailure> {
@@ -93,14 +93,14 @@ fn entry(
     });
     let wrong = || ApiFailure::new(400, format!("{} has an invalid value", sign.name));
     let (name, value) = if sign.levels.is_empty() {
-        let number: Number = said.replace(',', ".").parse().map_err(|_| wrong())?;
+        let number: Number = input.replace(',', ".").parse().map_err(|_| wrong())?;
         let system = "http://unitsofmeasure.org";
         let quantity = json!({
             "value": number, "unit": sign.unit, "system": system, "code": sign.unit,
         });
         ("valueQuantity", quantity)
     } else {
-        let level = sign.levels.iter().find(|level| **level == said).ok_or_else(wrong)?;
+        let level = sign.levels.iter().find(|level| **level == input).ok_or_else(wrong)?;
         ("valueString", json!(level))
     };
     if let Some(members) = observation.as_object_mut() {
@@ -119,12 +119,12 @@ mod tests {
     #[test]
     fn input_becomes_an_observation_or_is_rejected() {
         let now = Time("2026-12-22T14:32:08Z".to_owned());
-        let of = |place: usize, said| entry(&SIGNS[place], said, "p1", &now);
+        let of = |place: usize, input| entry(&SIGNS[place], input, "p1", &now);
         let temperature = of(6, "38,4").unwrap();
         assert_eq!(temperature["resource"]["valueQuantity"]["value"].to_string(), "38.4");
         assert_eq!(of(5, "Alert").unwrap()["resource"]["valueString"], "Alert");
-        for (place, said) in [(0, "many"), (5, "asleep"), (4, "-")] {
-            assert!(of(place, said).is_err(), "{said}");
+        for (place, input) in [(0, "many"), (5, "asleep"), (4, "-")] {
+            assert!(of(place, input).is_err(), "{input}");
         }
     }
 }

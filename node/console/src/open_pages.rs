@@ -38,29 +38,29 @@ enum Wake {
 
 impl PageWatcher {
     pub(crate) async fn visit(&self) -> Option<Visit> {
-        Visit::of(&self.shell, (&self.headers, self.extensions.clone()), &self.address).await
+        Visit::of(&self.shell, &self.headers, self.extensions.clone(), &self.address).await
     }
 
     /// Renders the page again whenever its content changes, until it has no subscribers.
     async fn refresh_loop(
         self,
         key: PageKey,
-        room: watch::Sender<PageState>,
+        publisher: watch::Sender<PageState>,
         mut view: Arc<PageView>,
     ) {
-        let rooms = &self.shell.rooms;
-        let mut changes = rooms.changes(&self.shell);
-        let mut begun = Instant::now();
+        let open_pages = &self.shell.open_pages;
+        let mut changes = open_pages.changes(&self.shell);
+        let mut started_at = Instant::now();
         let mut follows = UpdateTrigger::Everybody;
         loop {
-            if begun.elapsed() >= Duration::from_millis(LIVE_VIEW_MS) {
+            if started_at.elapsed() >= Duration::from_millis(LIVE_VIEW_MS) {
                 // A page that stays open for `LIVE_VIEW_MS` is audited as a new access.
-                (view, begun) = (Arc::default(), Instant::now());
+                (view, started_at) = (Arc::default(), Instant::now());
             }
-            let next = match self.refresh_page(&room, &view).await {
+            let next = match self.refresh_page(&publisher, &view).await {
                 Some(found) => {
                     follows = found.unwrap_or(follows);
-                    self.wait(follows, &view, &mut changes, &key, &room).await
+                    self.wait(follows, &view, &mut changes, &key, &publisher).await
                 }
                 None => Wake::Ended,
             };
@@ -68,8 +68,8 @@ impl PageWatcher {
                 Wake::Look => {}
                 Wake::Left => return,
                 Wake::Ended => {
-                    rooms.close(&key);
-                    room.send_modify(|shown| shown.has_ended = true);
+                    open_pages.close(&key);
+                    publisher.send_modify(|page_state| page_state.has_ended = true);
                     return;
                 }
             }
@@ -80,22 +80,22 @@ impl PageWatcher {
     /// failed and may succeed at the next refresh.
     async fn refresh_page(
         &self,
-        room: &watch::Sender<PageState>,
+        publisher: &watch::Sender<PageState>,
         view: &Arc<PageView>,
     ) -> Option<Option<UpdateTrigger>> {
-        let place = self.shell.rooms.at_work.acquire().await;
+        let place = self.shell.open_pages.render_permits.acquire().await;
         let visit = self.visit().await?.with_page_view(Arc::clone(view)).with_permissions().await;
         let page = visit.page().await;
         let counts = live_counts(&visit).await;
         drop(place);
         match page {
             Ok(page) => {
-                publish_parts(room, parts_of(&(page.main.into_string() + &counts)));
+                publish_parts(publisher, parts_of(&(page.main.into_string() + &counts)));
                 Some(Some(page.follows))
             }
-            Err(trouble) if trouble.is_unauthenticated() => None,
+            Err(failure) if failure.is_unauthenticated() => None,
             Err(_) => {
-                room.send_if_modified(|shown| std::mem::take(&mut shown.is_fresh));
+                publisher.send_if_modified(|page_state| std::mem::take(&mut page_state.is_fresh));
                 Some(None)
             }
         }
@@ -108,9 +108,9 @@ impl PageWatcher {
         view: &Arc<PageView>,
         changes: &mut broadcast::Receiver<ChangedPatients>,
         key: &PageKey,
-        room: &watch::Sender<PageState>,
+        publisher: &watch::Sender<PageState>,
     ) -> Wake {
-        let looked = Instant::now();
+        let checked_at = Instant::now();
         let happened = (self.shell.settings.happened)();
         let pause = Duration::from_millis(LIVE_REFRESH_MS_MIN);
         let quiet = match follows {
@@ -124,14 +124,14 @@ impl PageWatcher {
         loop {
             is_due |=
                 follows == UpdateTrigger::Everybody && (self.shell.settings.happened)() != happened;
-            if is_due && looked.elapsed() >= pause || looked.elapsed() >= quiet {
-                return if self.shell.rooms.remove_if_unused(key, room) {
+            if is_due && checked_at.elapsed() >= pause || checked_at.elapsed() >= quiet {
+                return if self.shell.open_pages.remove_if_unused(key, publisher) {
                     Wake::Left
                 } else {
                     Wake::Look
                 };
             }
-            let until = if is_due { looked + pause } else { looked + quiet };
+            let until = if is_due { checked_at + pause } else { checked_at + quiet };
             let until = until.min(Instant::now() + Duration::from_millis(CLUSTER_POLL_MS));
             tokio::select! {
                 () = tokio::time::sleep_until(until.min(beat)) => {}
@@ -139,13 +139,13 @@ impl PageWatcher {
                     Ok(Some(touched)) => follows.is_triggered_by(&touched, view),
                     Ok(None) | Err(broadcast::error::RecvError::Lagged(_)) => true,
                     Err(broadcast::error::RecvError::Closed) => {
-                        *changes = self.shell.rooms.changes(&self.shell);
+                        *changes = self.shell.open_pages.changes(&self.shell);
                         true
                     }
                 },
             }
             if Instant::now() >= beat {
-                if self.shell.rooms.remove_if_unused(key, room) {
+                if self.shell.open_pages.remove_if_unused(key, publisher) {
                     return Wake::Left;
                 }
                 if self.has_session_ended().await {
@@ -176,17 +176,17 @@ impl UpdateTrigger {
     }
 }
 
-fn publish_parts(room: &watch::Sender<PageState>, parts: BTreeMap<String, String>) {
-    room.send_if_modified(|shown| {
-        let was_fresh = std::mem::replace(&mut shown.is_fresh, true);
-        let differs = |(id, part): &(&String, &String)| shown.parts.get(*id) != Some(*part);
+fn publish_parts(publisher: &watch::Sender<PageState>, parts: BTreeMap<String, String>) {
+    publisher.send_if_modified(|page_state| {
+        let was_fresh = std::mem::replace(&mut page_state.is_fresh, true);
+        let differs = |(id, part): &(&String, &String)| page_state.parts.get(*id) != Some(*part);
         let fresh: BTreeMap<&String, &String> = parts.iter().filter(differs).collect();
-        if fresh.is_empty() && shown.number > 0 {
+        if fresh.is_empty() && page_state.number > 0 {
             return !was_fresh;
         }
-        shown.news = serde_json::to_string(&fresh).unwrap_or_default().into();
-        shown.number += 1;
-        shown.parts = Arc::new(parts);
+        page_state.news = serde_json::to_string(&fresh).unwrap_or_default().into();
+        page_state.number += 1;
+        page_state.parts = Arc::new(parts);
         true
     });
 }
@@ -220,23 +220,23 @@ impl OpenPages {
         let token = visit.api.token.clone().unwrap_or_default();
         let key = (token, visit.api.purpose, watcher.address.clone());
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(room) = open.get(&key) {
-            let mut shown = room.subscribe();
+        if let Some(publisher) = open.get(&key) {
+            let mut page_state = publisher.subscribe();
             // A later subscriber receives the current state immediately.
-            shown.mark_changed();
-            return shown;
+            page_state.mark_changed();
+            return page_state;
         }
-        let (room, shown) = watch::channel(PageState::default());
-        open.insert(key.clone(), room.clone());
+        let (publisher, page_state) = watch::channel(PageState::default());
+        open.insert(key.clone(), publisher.clone());
         let view = view.unwrap_or_default();
-        tokio::spawn(watcher.refresh_loop(key, room, view));
-        shown
+        tokio::spawn(watcher.refresh_loop(key, publisher, view));
+        page_state
     }
 
     /// Removes the page if it has no subscribers, and returns whether it did.
-    fn remove_if_unused(&self, key: &PageKey, room: &watch::Sender<PageState>) -> bool {
+    fn remove_if_unused(&self, key: &PageKey, publisher: &watch::Sender<PageState>) -> bool {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_empty = room.receiver_count() == 0;
+        let is_empty = publisher.receiver_count() == 0;
         if is_empty {
             open.remove(key);
         }
@@ -260,14 +260,14 @@ impl OpenPages {
             let mut commits = (shell.settings.commits)();
             while let Some(some) = commits.recv().await {
                 let _is_heard = sender.send(some.map(Arc::new)).is_ok();
-                let rooms = &shell.rooms.touched;
-                let mut touched = rooms.lock().unwrap_or_else(PoisonError::into_inner);
+                let slot = &shell.open_pages.touched;
+                let mut touched = slot.lock().unwrap_or_else(PoisonError::into_inner);
                 if sender.receiver_count() == 0 {
                     *touched = None;
                     return;
                 }
             }
-            *shell.rooms.touched.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            *shell.open_pages.touched.lock().unwrap_or_else(PoisonError::into_inner) = None;
         });
         receiver
     }
@@ -295,15 +295,15 @@ mod tests {
 
     #[test]
     fn only_changed_fragments_are_sent() {
-        let (room, mut shown) = watch::channel(PageState::default());
+        let (publisher, mut page_state) = watch::channel(PageState::default());
         let parts =
             |two: &str| BTreeMap::from([("a".into(), "1".into()), ("b".into(), two.into())]);
-        publish_parts(&room, parts("2"));
-        assert_eq!(&*shown.borrow_and_update().news, r#"{"a":"1","b":"2"}"#);
-        publish_parts(&room, parts("2"));
-        assert!(!shown.has_changed().unwrap());
-        publish_parts(&room, parts("3"));
-        let shown = shown.borrow_and_update();
-        assert_eq!((shown.number, &*shown.news), (2, r#"{"b":"3"}"#));
+        publish_parts(&publisher, parts("2"));
+        assert_eq!(&*page_state.borrow_and_update().news, r#"{"a":"1","b":"2"}"#);
+        publish_parts(&publisher, parts("2"));
+        assert!(!page_state.has_changed().unwrap());
+        publish_parts(&publisher, parts("3"));
+        let page_state = page_state.borrow_and_update();
+        assert_eq!((page_state.number, &*page_state.news), (2, r#"{"b":"3"}"#));
     }
 }

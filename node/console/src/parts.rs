@@ -130,8 +130,8 @@ pub(crate) fn empty_state(name: &str, title: &str, more: &str) -> Markup {
 }
 
 /// Renders an error in place of a section, with the section's name, the reason and the error code.
-pub(crate) fn error_state(what: &str, trouble: &ApiFailure) -> Markup {
-    if trouble.is_denied() {
+pub(crate) fn error_state(what: &str, error: &ApiFailure) -> Markup {
+    if error.is_denied() {
         return empty_state(
             "lock",
             &format!("{what}: access restricted"),
@@ -142,8 +142,8 @@ pub(crate) fn error_state(what: &str, trouble: &ApiFailure) -> Markup {
         div.blank {
             span.warn { (sign("warn")) }
             b { (what) " cannot be shown" }
-            span { (words::capitalised(&trouble.message)) }
-            @if !trouble.code.is_empty() { span.dim.mono { (trouble.code) } }
+            span { (words::capitalised(&error.message)) }
+            @if !error.code.is_empty() { span.dim.mono { (error.code) } }
         }
     }
 }
@@ -182,13 +182,13 @@ pub(crate) fn part(id: &str, content: Markup) -> Markup {
 /// Renders the outcome of the user's last action.
 pub(crate) fn outcome(visit: &Visit) -> Markup {
     html! {
-        @match &visit.said {
-            Some(said) if said.is_done => {
-                div.note role="status" { span.calm { (sign("ok")) } div { (said.words) } }
+        @match &visit.notice {
+            Some(notice) if notice.is_done => {
+                div.note role="status" { span.calm { (sign("ok")) } div { (notice.words) } }
             },
-            Some(said) => {
+            Some(notice) => {
                 div."note crit" role="alert" {
-                    (sign("warn")) div { b { "Action failed. " } (said.words) }
+                    (sign("warn")) div { b { "Action failed. " } (notice.words) }
                 }
             },
             None => {},

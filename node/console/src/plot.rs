@@ -130,8 +130,8 @@ mod tests {
             later: &[Point { x: 0.5, value: 20.0 }],
         };
         assert_eq!(lane.lines(), ["0,30.0 100,20.0 ", "900,0.0 "]);
-        let shown = lane.render_lane().into_string();
-        assert!(shown.contains(r#"y="0.0" height="10.0" class="f3""#), "{shown}");
-        assert!(shown.contains("no data") && shown.contains("dot later"), "{shown}");
+        let rendered = lane.render_lane().into_string();
+        assert!(rendered.contains(r#"y="0.0" height="10.0" class="f3""#), "{rendered}");
+        assert!(rendered.contains("no data") && rendered.contains("dot later"), "{rendered}");
     }
 }

@@ -58,18 +58,18 @@ impl Visit {
 /// Handles `GET` requests for all pages.
 pub(crate) async fn serve_page(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let address = request.uri().path_and_query().map_or("/console/", |whole| whole.as_str());
-    let who = (request.headers(), crate::shell::origin(request.extensions()));
-    let Some(visit) = Visit::of(&shell, who, address).await else {
+    let origin = crate::shell::origin(request.extensions());
+    let Some(visit) = Visit::of(&shell, request.headers(), origin, address).await else {
         return redirect_to_sign_in(address);
     };
     let visit = visit.with_permissions().await;
     let (status, page) = match visit.page().await {
         Ok(page) => (200, page),
-        Err(trouble) if trouble.is_unauthenticated() => return redirect_to_sign_in(address),
-        Err(trouble) if visit.path.starts_with("patient/") && visit.session.is_some() => {
-            (trouble.status, break_glass_page(&visit, &trouble))
+        Err(error) if error.is_unauthenticated() => return redirect_to_sign_in(address),
+        Err(error) if visit.path.starts_with("patient/") && visit.session.is_some() => {
+            (error.status, break_glass_page(&visit, &error))
         }
-        Err(trouble) => (trouble.status, error_page(&visit, &trouble)),
+        Err(error) => (error.status, error_page(&visit, &error)),
     };
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
     let renewed = match &visit.session {
@@ -87,21 +87,21 @@ pub(crate) async fn serve_page(State(shell): State<Arc<Shell>>, request: Request
     if let Some((kept, _)) = renewed {
         response.headers_mut().append(header::SET_COOKIE, kept);
     }
-    if visit.said.is_some() {
+    if visit.notice.is_some() {
         with_cookie(response, ActionNotice::clearing_cookie())
     } else {
         response
     }
 }
 
-fn error_page(visit: &Visit, trouble: &ApiFailure) -> Page {
-    let others = if trouble.is_denied() {
+fn error_page(visit: &Visit, error: &ApiFailure) -> Page {
+    let others = if error.is_denied() {
         other_purposes(visit)
     } else {
         html! {}
     };
-    let main = html! { section.panel { (error_state("This page", trouble)) (others) } };
-    let title = if trouble.is_denied() { "Access denied" } else { "Error" };
+    let main = html! { section.panel { (error_state("This page", error)) (others) } };
+    let title = if error.is_denied() { "Access denied" } else { "Error" };
     Page { title: title.to_owned(), above: None, at: "", main, follows: UpdateTrigger::Nothing }
 }
 
@@ -124,9 +124,9 @@ fn other_purposes(visit: &Visit) -> Markup {
 
 /// Renders the break-glass page for a record that cannot be opened. It is the same whether or not
 /// the record exists.
-fn break_glass_page(visit: &Visit, trouble: &ApiFailure) -> Page {
-    if !matches!(trouble.status, 403 | 404) {
-        return error_page(visit, trouble);
+fn break_glass_page(visit: &Visit, error: &ApiFailure) -> Page {
+    if !matches!(error.status, 403 | 404) {
+        return error_page(visit, error);
     }
     let main = html! {
         section.panel {

@@ -48,18 +48,18 @@ impl SavedQuery {
     pub(crate) fn of(headers: &HeaderMap, language: QueryLanguage) -> Vec<Self> {
         let text = cookie(headers, language.cookie()).unwrap_or_default();
         let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
-        let kept = pairs.map(|(name, question)| Self {
+        let saved = pairs.map(|(name, question)| Self {
             name: url_decode(name),
             question: url_decode(question),
         });
-        kept.take(SAVED_MAX).collect()
+        saved.take(SAVED_MAX).collect()
     }
 }
 
 /// Builds the cookie that stores the queries, dropping the oldest if there are too many.
-pub(crate) fn cookie_of(kept: &[SavedQuery], language: QueryLanguage) -> String {
+pub(crate) fn cookie_of(saved: &[SavedQuery], language: QueryLanguage) -> String {
     let mut text = String::new();
-    for one in kept.iter().take(SAVED_MAX) {
+    for one in saved.iter().take(SAVED_MAX) {
         let pair = format!("{}={}", url_encode(&one.name), url_encode(&one.question));
         if text.len() + pair.len() < BYTES_MAX {
             text.push_str(if text.is_empty() { "" } else { "&" });
@@ -83,12 +83,12 @@ mod tests {
             name: name.to_owned(),
             question: question.to_owned(),
         };
-        let kept = vec![one("Wer ist krank? & wo", "news2 >= 7 and unit = 'A;B'"), one("二", "a")];
-        let text = cookie_of(&kept, QueryLanguage::Sql);
+        let saved = vec![one("Wer ist krank? & wo", "news2 >= 7 and unit = 'A;B'"), one("二", "a")];
+        let text = cookie_of(&saved, QueryLanguage::Sql);
         let mut headers = HeaderMap::new();
         let value = text.split(';').next().unwrap();
         headers.insert(header::COOKIE, HeaderValue::from_str(value).unwrap());
-        assert_eq!(SavedQuery::of(&headers, QueryLanguage::Sql), kept);
+        assert_eq!(SavedQuery::of(&headers, QueryLanguage::Sql), saved);
         assert_eq!(SavedQuery::of(&headers, QueryLanguage::Live), []);
         for (page, language) in [
             ("sql", QueryLanguage::Sql),
@@ -99,6 +99,9 @@ mod tests {
         }
         let many: Vec<SavedQuery> =
             (0..20).map(|n| one(&n.to_string(), &"x".repeat(900))).collect();
-        assert!(cookie_of(&many, QueryLanguage::Live).len() < 4_000, "browsers take no more");
+        assert!(
+            cookie_of(&many, QueryLanguage::Live).len() < 4_000,
+            "browsers reject larger cookies"
+        );
     }
 }

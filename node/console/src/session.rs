@@ -116,10 +116,10 @@ impl BrowserSession {
     pub(crate) async fn renew(&self, api: &Api, settings: &Settings) -> Option<(HeaderValue, i64)> {
         let issued: TokenResponse = api.post("/auth/renew", &json!({})).await.ok()?;
         let until = (settings.now)() / 1_000_000 + issued.expires_in;
-        let kept = Self::with_session_id(issued, settings, self.id.clone())
+        let stored = Self::with_session_id(issued, settings, self.id.clone())
             .to_set_cookie(settings)
             .await?;
-        Some((kept, until))
+        Some((stored, until))
     }
 }
 
@@ -142,8 +142,8 @@ pub(crate) fn cookie(headers: &HeaderMap, name: &str) -> Option<String> {
 
 /// Returns the purpose of use stored in the browser's cookie, or the default.
 pub(crate) fn purpose(headers: &HeaderMap) -> &'static str {
-    let kept = cookie(headers, PURPOSE_COOKIE).unwrap_or_default();
-    let known = PURPOSES.iter().find(|(code, _)| *code == kept);
+    let stored = cookie(headers, PURPOSE_COOKIE).unwrap_or_default();
+    let known = PURPOSES.iter().find(|(code, _)| *code == stored);
     known.map_or(PURPOSES[0].0, |(code, _)| *code)
 }
 
@@ -161,8 +161,8 @@ pub(crate) struct ActionNotice {
 
 impl ActionNotice {
     pub(crate) fn of(headers: &HeaderMap) -> Option<Self> {
-        let kept = cookie(headers, NOTICE_COOKIE)?;
-        let (name, words) = kept.split_once('.')?;
+        let stored = cookie(headers, NOTICE_COOKIE)?;
+        let (name, words) = stored.split_once('.')?;
         Some(Self { is_done: name == "done", words: url_decode(words) })
     }
 

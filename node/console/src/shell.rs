@@ -13,7 +13,7 @@ pub(crate) struct Shell {
     pub(crate) settings: Settings,
     /// The node's API router.
     pub(crate) api: Router,
-    pub(crate) rooms: OpenPages,
+    pub(crate) open_pages: OpenPages,
     pub(crate) views: Views,
 }
 

@@ -36,9 +36,11 @@ pub(crate) async fn extend_session(State(shell): State<Arc<Shell>>, request: Req
         (Some(session), Some(api)) => session.renew(api, &shell.settings).await,
         (None, _) | (_, None) => None,
     };
-    let Some((kept, until)) = renewed else { return StatusCode::UNAUTHORIZED.into_response() };
+    let Some((cookie_value, until)) = renewed else {
+        return StatusCode::UNAUTHORIZED.into_response();
+    };
     let mut response = (until * 1_000).to_string().into_response();
-    response.headers_mut().append(header::SET_COOKIE, kept);
+    response.headers_mut().append(header::SET_COOKIE, cookie_value);
     response
 }
 
@@ -61,10 +63,10 @@ pub(crate) async fn choose_purpose(State(shell): State<Arc<Shell>>, request: Req
 
 /// Chooses the purpose of use at sign-in. If the user has no access under the purpose stored in the
 /// browser, returns a cookie for the first purpose under which they have access.
-async fn first_purpose(api: &Api, kept: &str) -> Option<String> {
+async fn first_purpose(api: &Api, previous: &str) -> Option<String> {
     let mine: MyPurposes = api.get("/api/v1/me/purposes").await.ok()?;
     let may = |code: &str| mine.purposes.iter().any(|one| one.purpose == code);
-    let first = PURPOSES.iter().find(|(code, _)| may(code)).filter(|_| !may(kept));
+    let first = PURPOSES.iter().find(|(code, _)| may(code)).filter(|_| !may(previous));
     first.map(|(code, _)| purpose_cookie(code, "; Secure"))
 }
 
@@ -94,7 +96,7 @@ pub(crate) async fn sign_in(State(shell): State<Arc<Shell>>, request: Request) -
         Ok(issued) => {
             start_session(&shell, &api, before, issued, Redirect::to(&to).into_response()).await
         }
-        Err(trouble) => Err(trouble),
+        Err(error) => Err(error),
     };
     match started {
         Ok(response) => response,
@@ -112,9 +114,10 @@ pub(crate) async fn start_session(
     mut response: Response,
 ) -> Result<Response, ApiFailure> {
     let api = Api { token: Some(issued.access_token.clone()), ..api.clone() };
-    let kept = BrowserSession::new(issued, &shell.settings).to_set_cookie(&shell.settings).await;
+    let cookie_value =
+        BrowserSession::new(issued, &shell.settings).to_set_cookie(&shell.settings).await;
     let unavailable = || ApiFailure::new(503, "The node cannot create a session yet. Try again.");
-    response.headers_mut().append(header::SET_COOKIE, kept.ok_or_else(unavailable)?);
+    response.headers_mut().append(header::SET_COOKIE, cookie_value.ok_or_else(unavailable)?);
     Ok(match first_purpose(&api, before).await {
         Some(purpose) => with_cookie(response, purpose),
         None => response,
@@ -147,10 +150,10 @@ pub(crate) async fn break_glass(State(shell): State<Arc<Shell>>, request: Reques
     let issued: Result<TokenResponse, ApiFailure> = api.post("/auth/emergency", &reason).await;
     let mut response = Redirect::to(&to).into_response();
     if let Ok(issued) = issued
-        && let Some(kept) =
+        && let Some(cookie_value) =
             BrowserSession::new(issued, &shell.settings).to_set_cookie(&shell.settings).await
     {
-        response.headers_mut().append(header::SET_COOKIE, kept);
+        response.headers_mut().append(header::SET_COOKIE, cookie_value);
     }
     response
 }

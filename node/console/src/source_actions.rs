@@ -118,18 +118,18 @@ async fn repair(form: &Form, api: &Api) -> Result<String, ApiFailure> {
 }
 
 async fn repair_alike(form: &Form, api: &Api) -> Result<String, ApiFailure> {
-    let mended: Mended = api.post(&path(form, "alike"), &repair_request(form)).await?;
-    let Mended { taken, duplicates, left, stopped } = mended;
+    let repaired: Mended = api.post(&path(form, "alike"), &repair_request(form)).await?;
+    let Mended { taken, duplicates, left, stopped } = repaired;
     let done = usize::try_from(taken + duplicates).unwrap_or(usize::MAX);
     let done = format!("{} reprocessed", count(done, "message was", "messages were"));
     match stopped {
         None if left == 0 => Ok(done),
         None => Ok(format!("{done}. {left} similar messages remain; repeat to continue")),
         Some(replayed) => {
-            let trouble = replay_failure(replayed);
+            let error = replay_failure(replayed);
             let message =
-                format!("{done}. The next message has a different error: {}", trouble.message);
-            Err(ApiFailure { message, ..trouble })
+                format!("{done}. The next message has a different error: {}", error.message);
+            Err(ApiFailure { message, ..error })
         }
     }
 }
@@ -147,8 +147,8 @@ async fn discard(form: &Form, api: &Api) -> Result<String, ApiFailure> {
 
 /// Handles `POST /console/try`: performs a dry run of a file or pasted text.
 pub(crate) async fn handle_dry_run(State(shell): State<Arc<Shell>>, request: Request) -> Response {
-    let who = (request.headers(), crate::shell::origin(request.extensions()));
-    let Some(visit) = Visit::of(&shell, who, "/console/sources").await else {
+    let origin = crate::shell::origin(request.extensions());
+    let Some(visit) = Visit::of(&shell, request.headers(), origin, "/console/sources").await else {
         return Redirect::to("/console/sign-in").into_response();
     };
     let form = match Form::of(&shell, request).await {

@@ -26,10 +26,10 @@ pub(crate) struct Visit {
     pub(crate) mine: Vec<MyPurpose>,
     pub(crate) session: Option<BrowserSession>,
     /// The outcome of the previous action.
-    pub(crate) said: Option<ActionNotice>,
+    pub(crate) notice: Option<ActionNotice>,
     pub(crate) now: Now,
     /// The user's saved queries in the language of this page.
-    pub(crate) kept: Vec<SavedQuery>,
+    pub(crate) saved_queries: Vec<SavedQuery>,
     /// The URL path without the `/console/` prefix.
     pub(crate) path: String,
     /// Decoded parameters, in order.
@@ -40,7 +40,8 @@ impl Visit {
     /// Builds the context of a request. Returns `None` if the user must sign in.
     pub(crate) async fn of(
         shell: &Arc<Shell>,
-        (headers, mut extensions): (&HeaderMap, axum::http::Extensions),
+        headers: &HeaderMap,
+        mut extensions: axum::http::Extensions,
         address: &str,
     ) -> Option<Self> {
         let session = BrowserSession::of(&shell.settings, headers).await;
@@ -60,8 +61,8 @@ impl Visit {
             api: Api { router, extensions, token, purpose, desks: None },
             mine: Vec::new(),
             session,
-            said: ActionNotice::of(headers),
-            kept: SavedQuery::of(headers, QueryLanguage::of_page(&path)),
+            notice: ActionNotice::of(headers),
+            saved_queries: SavedQuery::of(headers, QueryLanguage::of_page(&path)),
             now: Now { at: at.unwrap_or_default(), zone: shell.settings.zone },
             path,
             pairs: pairs(query),
@@ -73,8 +74,8 @@ impl Visit {
     pub(crate) async fn with_permissions(mut self) -> Self {
         let mine = self.api.get::<MyPurposes>("/api/v1/me/purposes").await;
         if let Ok(MyPurposes { purposes }) = mine {
-            let of_now = purposes.iter().find(|one| one.purpose == self.api.purpose);
-            let desks = of_now.map(|one| one.desks.clone()).unwrap_or_default();
+            let current = purposes.iter().find(|one| one.purpose == self.api.purpose);
+            let desks = current.map(|one| one.desks.clone()).unwrap_or_default();
             (self.api.desks, self.mine) = (Some(Arc::new(desks)), purposes);
         }
         self
@@ -110,8 +111,8 @@ impl Visit {
 
     /// Returns the current URL without the given parameters.
     pub(crate) fn without(&self, names: &[&str]) -> String {
-        let kept = self.pairs.iter().filter(|(known, _)| !names.contains(&known.as_str()));
-        address(&self.path, &kept.cloned().collect::<Vec<_>>())
+        let retained = self.pairs.iter().filter(|(known, _)| !names.contains(&known.as_str()));
+        address(&self.path, &retained.cloned().collect::<Vec<_>>())
     }
 
     /// Renders the hidden field that contains the CSRF token.

@@ -116,7 +116,7 @@ pub(crate) fn date(text: &str) -> String {
         }
         _ => return text.to_owned(),
     };
-    form.map_or_else(|_| text.to_owned(), |shown| shown.to_string())
+    form.map_or_else(|_| text.to_owned(), |formatted| formatted.to_string())
 }
 
 /// Renders a name as `FAMILY, Given (Title)`, isolated so that it keeps its own text direction.
@@ -220,14 +220,14 @@ fn consciousness(level: &str) -> &'static str {
 /// Formats an integer with thousands separators.
 pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
-    let mut shown = String::new();
+    let mut formatted = String::new();
     for (place, digit) in digits.chars().enumerate() {
         if place > 0 && (digits.len() - place).is_multiple_of(3) {
-            shown.push(',');
+            formatted.push(',');
         }
-        shown.push(digit);
+        formatted.push(digit);
     }
-    shown
+    formatted
 }
 
 /// Formats a count with a singular or plural noun: `1 bed`, `3 beds`.
@@ -256,8 +256,8 @@ mod tests {
 
     #[test]
     fn a_trailing_utc_time_is_converted_to_local_time() {
-        let said = "ada has it since 2026-12-22 13:31 UTC";
-        assert_eq!(local_minute(said, Tz::Europe__Berlin), "ada has it since 14:31");
+        let message = "ada has it since 2026-12-22 13:31 UTC";
+        assert_eq!(local_minute(message, Tz::Europe__Berlin), "ada has it since 14:31");
         assert_eq!(local_minute("no such alert", Tz::UTC), "no such alert");
     }
 
@@ -291,11 +291,11 @@ mod tests {
 
     #[test]
     fn values_are_formatted_with_their_units() {
-        let shown = |label, number, unit| value(label, number, unit).replace('\u{a0}', " ");
-        assert_eq!(shown("systolic-pressure", "104", "mm[Hg]"), "104 mmHg");
-        assert_eq!(shown("white-cells", "9.1", "10*9/L"), "9.1 ×10⁹/L");
-        assert_eq!(shown("consciousness", "1", "{code}"), "New confusion");
-        assert_eq!(shown("inr", "1.2", "{INR}"), "1.2");
+        let formatted = |label, number, unit| value(label, number, unit).replace('\u{a0}', " ");
+        assert_eq!(formatted("systolic-pressure", "104", "mm[Hg]"), "104 mmHg");
+        assert_eq!(formatted("white-cells", "9.1", "10*9/L"), "9.1 ×10⁹/L");
+        assert_eq!(formatted("consciousness", "1", "{code}"), "New confusion");
+        assert_eq!(formatted("inr", "1.2", "{INR}"), "1.2");
         assert_eq!(grouped(1_840_551), "1,840,551");
     }
 
@@ -307,7 +307,10 @@ mod tests {
             prefix: String::new(),
             suffix: String::new(),
         };
-        let shown = name(Some(&person)).into_string();
-        assert!(shown.contains("&lt;SCRIPT&gt;") && !shown.contains("<script"), "{shown}");
+        let formatted = name(Some(&person)).into_string();
+        assert!(
+            formatted.contains("&lt;SCRIPT&gt;") && !formatted.contains("<script"),
+            "{formatted}"
+        );
     }
 }

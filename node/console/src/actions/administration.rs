@@ -96,7 +96,7 @@ pub(crate) async fn perform_action(visit: Visit, form: &Form, step: AdminAction)
     let AdminAction { path, body, words } = step;
     let done: Result<Value, ApiFailure> = visit.api.post(&path, &body).await;
     let to = safe_redirect_target(form.field("to"));
-    let said = match done {
+    let notice = match done {
         Err(ApiFailure { message, code, .. }) => {
             ActionNotice { is_done: false, words: format!("{message} {code}").trim().to_owned() }
         }
@@ -105,7 +105,7 @@ pub(crate) async fn perform_action(visit: Visit, form: &Form, step: AdminAction)
             None => ActionNotice { is_done: true, words },
         },
     };
-    with_cookie(Redirect::to(&to).into_response(), said.to_cookie())
+    with_cookie(Redirect::to(&to).into_response(), notice.to_cookie())
 }
 
 /// Renders a new second factor on a page that cannot be reloaded.

@@ -24,15 +24,15 @@ pub(crate) async fn handle_save_query(
     };
     let to = safe_redirect_target(form.field("to"));
     let language = QueryLanguage::of_page(&to);
-    let mut kept = SavedQuery::of(&headers, language);
+    let mut saved = SavedQuery::of(&headers, language);
     let name: String = form.field("name").trim().chars().take(NAME_CHARS_MAX).collect();
     let question = form.field("q").trim().to_owned();
-    kept.retain(|one| one.name != name);
+    saved.retain(|one| one.name != name);
     let words = if question.is_empty() { "Query deleted" } else { "Query saved" };
     if !question.is_empty() && !name.is_empty() {
-        kept.insert(0, SavedQuery { name, question });
+        saved.insert(0, SavedQuery { name, question });
     }
-    let said = ActionNotice { is_done: true, words: words.to_owned() };
+    let notice = ActionNotice { is_done: true, words: words.to_owned() };
     let response = Redirect::to(&to).into_response();
-    with_cookie(with_cookie(response, cookie_of(&kept, language)), said.to_cookie())
+    with_cookie(with_cookie(response, cookie_of(&saved, language)), notice.to_cookie())
 }

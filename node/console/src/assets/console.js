@@ -58,10 +58,10 @@ const offer = () => {
   note.setAttribute("role", "status");
   const words = document.createElement("div");
   words.className = "grow";
-  words.textContent = "The order has changed.";
+  words.textContent = "The sort order has changed.";
   const button = document.createElement("button");
   button.className = "btn";
-  button.textContent = "Sort again";
+  button.textContent = "Refresh list";
   button.addEventListener("click", () => location.reload());
   note.append(words, button);
   document.getElementById("main").prepend(note);
@@ -146,11 +146,11 @@ setInterval(() => {
     note.innerHTML = "<div class=grow><b></b> <span></span></div>";
     const last = "last" in document.body.dataset;
     note.querySelector("span").textContent =
-      last ? "Twelve hours are over: sign in again." : "What you typed is kept on this page.";
+      last ? "Sessions are limited to 12 hours. Sign in again." : "Stay signed in to keep your unsaved input.";
     if (!last) {
       const button = document.createElement("button");
       button.className = "btn";
-      button.textContent = "Stay";
+      button.textContent = "Stay signed in";
       button.addEventListener("click", stay);
       note.append(button);
     }
@@ -188,7 +188,7 @@ const check = async () => {
   const place = document.querySelector("[data-proof]"), verdict = document.querySelector("[data-verdict]");
   if (!place || !crypto.subtle) return;
   const good = await leads(JSON.parse(place.dataset.proof));
-  verdict.textContent = good ? "Yes" : "No: it is not in the signed log";
+  verdict.textContent = good ? "Verified" : "Failed: not in the signed log";
   verdict.className = "tag " + (good ? "calm" : "full");
 };
 

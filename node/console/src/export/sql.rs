@@ -7,9 +7,8 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use schema_api::sql::{SqlAnswer, SqlRequest};
-use serde_json::Value;
 
-use super::cell;
+use crate::csv_file::{BYTE_ORDER_MARK, line, text_cell, value_cell};
 use crate::form::Form;
 use crate::shell::Shell;
 use crate::words::grouped;
@@ -21,12 +20,12 @@ pub(crate) async fn rows(State(shell): State<Arc<Shell>>, request: Request) -> R
         Err(response) => return response,
     };
     let Some(api) = form.api() else { return StatusCode::UNAUTHORIZED.into_response() };
-    let question = SqlRequest {
+    let query = SqlRequest {
         query: form.field("q").to_owned(),
         version: form.field("version").parse().ok(),
         ..SqlRequest::default()
     };
-    match api.post::<SqlAnswer>("/api/v1/sql", &question).await {
+    match api.post::<SqlAnswer>("/api/v1/sql", &query).await {
         Ok(answer) => {
             let part = if answer.truncated { "-cut-short" } else { "" };
             let name = format!("attachment; filename=\"answer{part}.csv\"");
@@ -36,46 +35,35 @@ pub(crate) async fn rows(State(shell): State<Arc<Shell>>, request: Request) -> R
             ];
             (headers, to_csv(&answer)).into_response()
         }
-        Err(trouble) => {
-            let status = StatusCode::from_u16(trouble.status).unwrap_or(StatusCode::BAD_GATEWAY);
-            (status, trouble.message).into_response()
+        Err(error) => {
+            let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_GATEWAY);
+            (status, error.message).into_response()
         }
     }
 }
 
 fn to_csv(answer: &SqlAnswer) -> String {
-    let mut text = String::from("\u{feff}");
-    let mut line = |cells: Vec<String>| {
-        text.push_str(&cells.join(","));
-        text.push_str("\r\n");
-    };
-    line(answer.columns.iter().map(|column| cell(&column.name)).collect());
+    let mut text = String::from(BYTE_ORDER_MARK);
+    text += &line(answer.columns.iter().map(|column| text_cell(&column.name)));
     for row in &answer.rows {
-        line(row.iter().map(value).collect());
+        text += &line(row.iter().map(value_cell));
     }
+    let mut notice = |message: &str| text.push_str(&line([text_cell(message)]));
     if answer.truncated {
         let rows = grouped(u64::try_from(answer.rows.len()).unwrap_or(u64::MAX));
-        line(vec![cell(&format!("Cut short: only the first {rows} rows, there are more"))]);
+        notice(&format!("Truncated: only the first {rows} rows are included"));
     }
     if !answer.is_fresh {
-        line(vec![cell("Incomplete: the latest acknowledged writes may be missing")]);
+        notice("Incomplete: the latest acknowledged writes may be missing");
     }
     for table in &answer.incomplete_tables {
-        line(vec![cell(&format!("Incomplete: rows are missing from {table}, see lake_error"))]);
+        notice(&format!("Incomplete: rows are missing from {table}, see lake_error"));
     }
     if answer.groups_left_out > 0 {
         let groups = grouped(answer.groups_left_out);
-        line(vec![cell(&format!("Incomplete: {groups} small groups are suppressed"))]);
+        notice(&format!("Incomplete: {groups} small groups are suppressed"));
     }
     text
-}
-
-fn value(value: &Value) -> String {
-    match value {
-        Value::Null => String::new(),
-        Value::String(text) => cell(text),
-        Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => value.to_string(),
-    }
 }
 
 #[cfg(test)]
@@ -95,7 +83,7 @@ mod tests {
         let whole = "\u{feff}\"unit\",\"n\"\r\n\"'=1+1\",-3\r\n,2.5\r\n";
         assert_eq!(to_csv(&answer), whole);
         answer.truncated = true;
-        let cut = "\"Cut short: only the first 2 rows, there are more\"\r\n";
+        let cut = "\"Truncated: only the first 2 rows are included\"\r\n";
         assert_eq!(to_csv(&answer), format!("{whole}{cut}"));
     }
 }

@@ -110,7 +110,7 @@ fn steps(visit: &Visit, alert: &Alert) -> Markup {
                     (now.time(&next.at)) " "
                     @match (next.what.as_str(), &next.whom) {
                         ("unmute", _) => "snooze ends",
-                        (_, Some(whom)) => { (whom) ", if still unacknowledged" },
+                        (_, Some(contact)) => { (contact) ", if still unacknowledged" },
                         (_, None) => "shown again, if still unacknowledged",
                     }
                 },
@@ -124,8 +124,8 @@ fn steps(visit: &Visit, alert: &Alert) -> Markup {
 fn describe_call(call: &Call) -> Markup {
     html! {
         @match &call.whom {
-            Some(whom) => {
-                (whom)
+            Some(contact) => {
+                (contact)
                 @match (call.way.as_str(), call.outcome.as_str()) {
                     ("pager", "delivered") => ", paged",
                     ("pager", "failed") => {

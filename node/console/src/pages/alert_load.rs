@@ -24,8 +24,8 @@ pub(super) async fn panel(visit: &Visit) -> Markup {
     let title = "Alert burden";
     let load = match load {
         Ok(load) => load,
-        Err(trouble) => {
-            return crate::parts::panel(title, html! {}, error_state("Alert burden", &trouble));
+        Err(error) => {
+            return crate::parts::panel(title, html! {}, error_state("Alert burden", &error));
         }
     };
     let more = html! { span.dim { "last 7 days" } };
@@ -94,12 +94,12 @@ pub(super) async fn call_lists(visit: &Visit) -> Markup {
     let known: Result<CallLists, ApiFailure> = visit.api.get(&path).await;
     let known = match known {
         Ok(known) => known,
-        Err(trouble) if trouble.is_denied() => return html! {},
-        Err(trouble) => {
+        Err(error) if error.is_denied() => return html! {},
+        Err(error) => {
             return crate::parts::panel(
                 title,
                 html! {},
-                error_state("Escalation policies", &trouble),
+                error_state("Escalation policies", &error),
             );
         }
     };

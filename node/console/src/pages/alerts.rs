@@ -74,7 +74,7 @@ pub(crate) fn alert_title(alert: &Alert) -> String {
         }
         _ => match subject.code.as_deref().unwrap_or_default() {
             "44260-8" => "Thoughts of self-harm (PHQ-9)".to_owned(),
-            code => format!("Flagged result {code}"),
+            code => format!("Critical result: {code}"),
         },
     }
 }
@@ -141,13 +141,13 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     });
     // Default to the longest-waiting alert, so that later alerts do not change the selection.
     let chosen = chosen.or_else(|| alerts.iter().find(|alert| !is_handled(alert)));
-    let story = match chosen {
+    let detail = match chosen {
         Some(alert) => alert_detail::panel(visit, alert, &people, &places).await,
         None => html! {},
     };
     let (muted, rest): (Vec<&Alert>, Vec<&Alert>) =
         alerts.iter().partition(|alert| alert.status == "muted");
-    let (taken, waiting): (Vec<&Alert>, Vec<&Alert>) =
+    let (handled, waiting): (Vec<&Alert>, Vec<&Alert>) =
         rest.into_iter().partition(|a| is_handled(a));
     let list = AlertView { visit, people: &people, places: &places, chosen };
     let main = html! {
@@ -155,11 +155,11 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         div."cols half" {
             div.stack {
                 (part("waiting", list.unacknowledged_panel(&waiting, is_cut, &wards)))
-                (part("taken", list.handled_panel("Acknowledged", &taken)))
+                (part("taken", list.handled_panel("Acknowledged", &handled)))
                 (part("muted", list.handled_panel("Snoozed", &muted)))
             }
             div.stack {
-                (part("story", story))
+                (part("story", detail))
                 (part("load", alert_load::panel(visit).await))
                 (alert_load::call_lists(visit).await)
             }
@@ -284,7 +284,7 @@ impl AlertView<'_> {
                     @match &next.whom {
                         Some(whom) => (whom),
                         None if alert.calls.is_empty() => "Shown again",
-                        None => "Again",
+                        None => "Next reminder",
                     }
                     " at " (now.time(&next.at)) "."
                 }
@@ -295,19 +295,19 @@ impl AlertView<'_> {
 
 /// Summarises notifications, for example `Sister notified twice, Doctor on call notified.`
 fn calls(calls: &[Call]) -> String {
-    let mut told: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+    let mut notified: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for (place, call) in calls.iter().enumerate() {
-        told.entry(call.whom.as_deref().unwrap_or("")).or_insert((place, 0)).1 += 1;
+        notified.entry(call.whom.as_deref().unwrap_or("")).or_insert((place, 0)).1 += 1;
     }
-    let mut told: Vec<(&str, (usize, usize))> = told.into_iter().collect();
-    told.sort_by_key(|(_, (place, _))| *place);
-    let words = told.into_iter().map(|(whom, (_, times))| {
-        let told =
+    let mut notified: Vec<(&str, (usize, usize))> = notified.into_iter().collect();
+    notified.sort_by_key(|(_, (place, _))| *place);
+    let words = notified.into_iter().map(|(whom, (_, times))| {
+        let notified =
             if whom.is_empty() { "Shown again".to_owned() } else { format!("{whom} notified") };
         match times {
-            1 => told,
-            2 => format!("{told} twice"),
-            times => format!("{told} {times} times"),
+            1 => notified,
+            2 => format!("{notified} twice"),
+            times => format!("{notified} {times} times"),
         }
     });
     let words: Vec<String> = words.collect();

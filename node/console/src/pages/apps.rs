@@ -88,7 +88,7 @@ pub(crate) async fn chart_panel(visit: &Visit, patient: &str) -> Markup {
                 }
             } }
         },
-        Err(trouble) => crate::parts::error_state("Apps", &trouble),
+        Err(error) => crate::parts::error_state("Apps", &error),
     };
     panel("Apps", html! { a href="/console/apps" { "Access" } }, body)
 }
@@ -120,7 +120,7 @@ async fn require_sign_in(
     let address = parts.uri.path_and_query().map_or("/console/", |whole| whole.as_str());
     let is_cross_site =
         parts.headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site");
-    match Visit::of(shell, (&parts.headers, origin(&parts.extensions)), address).await {
+    match Visit::of(shell, &parts.headers, origin(&parts.extensions), address).await {
         Some(visit) => Ok((visit, public_host(&parts.headers, &parts.uri))),
         // A launch is excluded, because another site must not be able to start one for a patient of
         // its choice.
@@ -150,19 +150,19 @@ fn page(shell: &Shell, title: &str, content: &Markup) -> Html<String> {
 }
 
 /// Renders an error page. If the session has ended, the user signs in and returns to `address`.
-fn failure(shell: &Shell, trouble: &ApiFailure, address: &str) -> Response {
-    if trouble.is_unauthenticated() {
+fn failure(shell: &Shell, error: &ApiFailure, address: &str) -> Response {
+    if error.is_unauthenticated() {
         return redirect_to_sign_in(address);
     }
     let content = html! {
         div."pad stack" {
             h1 { "Request failed" }
             div."note crit" role="alert" {
-                (sign("warn")) div { (words::capitalised(&trouble.message)) }
+                (sign("warn")) div { (words::capitalised(&error.message)) }
             }
         }
     };
-    let status = StatusCode::from_u16(trouble.status).unwrap_or(StatusCode::BAD_GATEWAY);
+    let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_GATEWAY);
     (status, page(shell, "Apps", &content)).into_response()
 }
 
@@ -175,7 +175,7 @@ pub(crate) async fn launch(State(shell): State<Arc<Shell>>, request: Request) ->
     let body = json!({ "app": visit.parameter("app"), "patient": visit.parameter("patient") });
     match visit.api.post_at::<RedirectTarget>(&host, "/auth/apps/launch", &body).await {
         Ok(RedirectTarget { location }) => Redirect::to(&location).into_response(),
-        Err(trouble) => failure(&shell, &trouble, &visit.address()),
+        Err(error) => failure(&shell, &error, &visit.address()),
     }
 }
 
@@ -191,7 +191,7 @@ pub(crate) async fn authorize_page(State(shell): State<Arc<Shell>>, request: Req
             let headers = [(header::CONTENT_SECURITY_POLICY, policy)];
             (headers, page(&shell, title, &content)).into_response()
         }
-        Err(trouble) => failure(&shell, &trouble, &visit.address()),
+        Err(error) => failure(&shell, &error, &visit.address()),
     }
 }
 
@@ -306,7 +306,7 @@ pub(crate) async fn decide(State(shell): State<Arc<Shell>>, request: Request) ->
     });
     match api.post::<RedirectTarget>("/auth/apps/decision", &body).await {
         Ok(RedirectTarget { location }) => Redirect::to(&location).into_response(),
-        Err(trouble) => failure(&shell, &trouble, &address),
+        Err(error) => failure(&shell, &error, &address),
     }
 }
 
@@ -318,7 +318,7 @@ pub(crate) async fn list(State(shell): State<Arc<Shell>>, request: Request) -> R
     };
     let all = match visit.api.get::<AuthorizationList>("/auth/apps/authorizations").await {
         Ok(list) => list.authorizations,
-        Err(trouble) => return failure(&shell, &trouble, "/console/apps"),
+        Err(error) => return failure(&shell, &error, "/console/apps"),
     };
     let since = |one: &Authorization| {
         let at = DateTime::from_timestamp(one.granted_at, 0).unwrap_or_default();
@@ -356,6 +356,6 @@ pub(crate) async fn withdraw(State(shell): State<Arc<Shell>>, request: Request) 
     let Some(api) = form.api() else { return redirect_to_sign_in("/console/apps") };
     match api.post::<Value>("/auth/apps/withdraw", &json!({ "id": form.field("id") })).await {
         Ok(_) => Redirect::to("/console/apps").into_response(),
-        Err(trouble) => failure(&shell, &trouble, "/console/apps"),
+        Err(error) => failure(&shell, &error, "/console/apps"),
     }
 }

@@ -27,12 +27,12 @@ pub(super) async fn allergies(visit: &Visit, patient: &str) -> Allergies {
         resource.pointer(place).and_then(Value::as_str).map(str::to_owned)
     };
     let mut known = Vec::new();
-    let mut says_none = false;
+    let mut has_no_known_allergies = false;
     for resource in &resources {
         let status = text(resource, "/clinicalStatus/coding/0/code").unwrap_or_default();
-        let doubt = text(resource, "/verificationStatus/coding/0/code").unwrap_or_default();
+        let verification = text(resource, "/verificationStatus/coding/0/code").unwrap_or_default();
         if matches!(status.as_str(), "inactive" | "resolved")
-            || matches!(doubt.as_str(), "refuted" | "entered-in-error")
+            || matches!(verification.as_str(), "refuted" | "entered-in-error")
         {
             continue;
         }
@@ -42,7 +42,7 @@ pub(super) async fn allergies(visit: &Visit, patient: &str) -> Allergies {
         let code = text(resource, "/code/coding/0/code").unwrap_or_default();
         // SNOMED CT "No known allergy" and its subtypes for drug, food and environmental allergies.
         if matches!(code.as_str(), "716186003" | "409137002" | "429625007" | "428607008") {
-            says_none = true;
+            has_no_known_allergies = true;
             continue;
         }
         let reaction = text(resource, "/reaction/0/manifestation/0/text")
@@ -52,7 +52,7 @@ pub(super) async fn allergies(visit: &Visit, patient: &str) -> Allergies {
             None => name,
         });
     }
-    match (known.is_empty(), says_none) {
+    match (known.is_empty(), has_no_known_allergies) {
         (false, _) => Allergies::Known(known),
         (true, true) => Allergies::NoneKnown,
         (true, false) => Allergies::NotRecorded,

@@ -75,9 +75,9 @@ impl BedBoardView<'_> {
 
     fn bed(&self, bed: &Bed) -> Markup {
         let name = bed_name(&bed.room, &bed.bed);
-        let somebody =
+        let occupant =
             self.ward.patients.iter().find(|one| Some(&one.patient) == bed.patient.as_ref());
-        let (class, words, is_score) = match (bed.state.as_str(), somebody) {
+        let (class, words, is_score) = match (bed.state.as_str(), occupant) {
             ("conflict", _) => ("clash", "Conflict".to_owned(), false),
             ("occupied", Some(one)) => match ward::points(one) {
                 Some(points) => (crate::parts::band(ward::band(one)).0, points, true),
@@ -161,7 +161,7 @@ pub(super) fn forecast(visit: &Visit, forecast: &Result<Forecast, ApiFailure>) -
     let title = "Occupancy and forecast";
     match forecast {
         Ok(forecast) => panel(title, html! {}, forecast_chart(visit, forecast)),
-        Err(trouble) => panel(title, html! {}, error_state("Occupancy", trouble)),
+        Err(error) => panel(title, html! {}, error_state("Occupancy", error)),
     }
 }
 
@@ -296,11 +296,14 @@ mod tests {
         let forecast = forecast_of(&[38, 40, 40], &[(38, 40, 42), (36, 41, 44)]);
         let plan = ForecastAxis::of(&forecast);
         assert_eq!((plan.x(plan.past), plan.x(plan.hours)), (500.0, 1_000.0));
-        assert!(plan.y(44.0) < plan.y(40.0) && plan.y(36.0) <= HEIGHT.1, "more is higher");
+        assert!(
+            plan.y(44.0) < plan.y(40.0) && plan.y(36.0) <= HEIGHT.1,
+            "a larger value is drawn higher"
+        );
         assert_eq!(
             label(&forecast, Some("20:00")),
             "Occupied beds: 38 a day ago, 40 now, between 36 and 44 expected at 20:00"
         );
-        assert_eq!(ForecastAxis::of(&forecast_of(&[], &[])).hours, 1, "nothing is known");
+        assert_eq!(ForecastAxis::of(&forecast_of(&[], &[])).hours, 1, "there is no data");
     }
 }

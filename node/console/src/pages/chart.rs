@@ -297,7 +297,7 @@ fn lane(
     let is_saturation = sign.parameter == "oxygen-saturation";
     let (rows, above) = saturation.filter(|_| is_saturation).unwrap_or(own);
     let fields = shaded_bands(sign, rows, above);
-    let said = value.as_ref().map_or("unknown", |(_, value)| value);
+    let display = value.as_ref().map_or("unknown", |(_, value)| value);
     html! {
         li {
             (points_badge(part))
@@ -321,7 +321,7 @@ fn lane(
                     }
                 }
             }
-            div.plot { (plot(sign, said, &fields, drawn)) }
+            div.plot { (plot(sign, display, &fields, drawn)) }
         }
     }
 }

@@ -74,7 +74,7 @@ fn chart_bands_give_the_same_points_as_the_model() {
 #[test]
 fn shaded_bands_match_the_news2_chart() {
     let pulse = SIGNS.iter().find(|sign| sign.parameter == "heart-rate").unwrap();
-    let shown: Vec<(f64, f64, &str)> = shaded_bands(pulse, pulse.rows, pulse.above)
+    let actual: Vec<(f64, f64, &str)> = shaded_bands(pulse, pulse.rows, pulse.above)
         .iter()
         .map(|field| (field.low, field.high, field.class))
         .collect();
@@ -85,7 +85,7 @@ fn shaded_bands_match_the_news2_chart() {
         (110.0, 130.0, "f2"),
         (130.0, 150.0, "f3"),
     ];
-    assert_eq!(shown, wanted);
+    assert_eq!(actual, wanted);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn high_saturation_scores_only_on_oxygen() {
         });
         json!({ "parameter": parameter, "points": points, "inputs": [input] })
     };
-    let judged = |oxygen_points: i32, scale: u8| {
+    let score_with = |oxygen_points: i32, scale: u8| {
         let score = json!({
             "model": "news2", "model_version": 1, "as_of": "2026-12-22T10:00:00Z",
             "minimum": 0, "maximum": 0, "complete": true, "band": "normal",
@@ -108,5 +108,5 @@ fn high_saturation_scores_only_on_oxygen() {
         });
         saturation(&serde_json::from_value(score).unwrap()).map(|(_, above)| above)
     };
-    assert_eq!((judged(0, 2), judged(2, 2), judged(0, 1)), (Some(0), Some(3), None));
+    assert_eq!((score_with(0, 2), score_with(2, 2), score_with(0, 1)), (Some(0), Some(3), None));
 }

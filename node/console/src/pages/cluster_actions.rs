@@ -30,7 +30,7 @@ struct Confirmation {
 /// Joins names into a list: `alder, cedar and hazel`.
 pub(super) fn join_names(names: &[&str]) -> String {
     match names.split_last() {
-        None => "nobody".to_owned(),
+        None => "no node".to_owned(),
         Some((last, [])) => (*last).to_owned(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
     }
@@ -248,6 +248,6 @@ mod tests {
             (join_names(&["a"]), join_names(&["a", "b"])),
             ("a".to_owned(), "a and b".to_owned())
         );
-        assert_eq!(join_names(&[]), "nobody");
+        assert_eq!(join_names(&[]), "no node");
     }
 }

@@ -32,7 +32,7 @@ pub(crate) async fn search_patients(
             Ok(view) => {
                 keys.insert(view.patient);
             }
-            Err(trouble) if trouble.is_unauthenticated() => return Err(trouble),
+            Err(error) if error.is_unauthenticated() => return Err(error),
             Err(_) => {}
         }
     }

@@ -119,7 +119,7 @@ pub(super) async fn monitoring_panel(visit: &Visit, view: &PatientView) -> Marku
             };
             panel(title, state, render_plans(visit, &home))
         }
-        Err(trouble) => panel(title, html! {}, error_state("Remote monitoring", &trouble)),
+        Err(error) => panel(title, html! {}, error_state("Remote monitoring", &error)),
     }
 }
 

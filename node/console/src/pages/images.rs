@@ -94,17 +94,17 @@ fn count(images: u64) -> usize {
 /// Handles `GET /console/image?study=UID`: returns the thumbnail of a study.
 pub(crate) async fn serve_thumbnail(State(shell): State<Arc<Shell>>, request: Request) -> Response {
     let address = request.uri().path_and_query().map_or("/console/", |whole| whole.as_str());
-    let who = (request.headers(), crate::shell::origin(request.extensions()));
-    let Some(visit) = Visit::of(&shell, who, address).await else {
+    let origin = crate::shell::origin(request.extensions());
+    let Some(visit) = Visit::of(&shell, request.headers(), origin, address).await else {
         return Redirect::to("/console/sign-in").into_response();
     };
     let study = url_encode(visit.parameter("study").unwrap_or_default());
     let path = format!("/dicom-web/studies/{study}/thumbnail");
     match visit.api.send_request(Method::GET, &path, Body::empty()).await {
         Ok(answer) => ([(header::CONTENT_TYPE, "image/jpeg")], answer.into_body()).into_response(),
-        Err(trouble) => {
-            let status = StatusCode::from_u16(trouble.status).unwrap_or(StatusCode::BAD_GATEWAY);
-            (status, trouble.message).into_response()
+        Err(error) => {
+            let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_GATEWAY);
+            (status, error.message).into_response()
         }
     }
 }

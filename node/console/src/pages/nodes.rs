@@ -240,10 +240,10 @@ mod tests {
 
     #[test]
     fn durations_and_sizes_have_units() {
-        let shown = [400, 9_999, 327_000].map(|ms| format_millis(ms).replace('\u{a0}', " "));
-        assert_eq!(shown, ["0.4 s", "9.9 s", "5 min"]);
-        let shown =
+        let formatted = [400, 9_999, 327_000].map(|ms| format_millis(ms).replace('\u{a0}', " "));
+        assert_eq!(formatted, ["0.4 s", "9.9 s", "5 min"]);
+        let formatted =
             [300 << 20, 3_328_599_654].map(|bytes| format_bytes(bytes).replace('\u{a0}', " "));
-        assert_eq!(shown, ["300 MiB", "3.1 GiB"]);
+        assert_eq!(formatted, ["300 MiB", "3.1 GiB"]);
     }
 }

@@ -65,10 +65,10 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     };
     let follows = UpdateTrigger::Everybody;
     // An unauthenticated user must sign in again.
-    if let Err(trouble) = &found.alerts
-        && trouble.is_unauthenticated()
+    if let Err(error) = &found.alerts
+        && error.is_unauthenticated()
     {
-        return Err(trouble.clone());
+        return Err(error.clone());
     }
     let todo = found.todo(visit).await;
     let urgent = todo.iter().filter(|one| one.urgency == Urgency::Urgent).count();
@@ -187,12 +187,12 @@ impl OverviewData {
 impl OverviewData {
     /// Summarises inbound messages. Problems with sources take priority over rejected messages.
     fn messages(&self) -> Result<StatusSummary, &ApiFailure> {
-        let heard = self.sources.as_ref().map(traffic::traffic_summary)?;
+        let interfaces = self.sources.as_ref().map(traffic::traffic_summary)?;
         match self.quarantine.as_ref().map(quarantine_summary) {
-            Ok((Some(urgency), words, _)) if heard.0.is_none() => {
-                Ok((Some(urgency), words, heard.2))
+            Ok((Some(urgency), words, _)) if interfaces.0.is_none() => {
+                Ok((Some(urgency), words, interfaces.2))
             }
-            Ok(_) | Err(_) => Ok(heard),
+            Ok(_) | Err(_) => Ok(interfaces),
         }
     }
 }
@@ -204,8 +204,8 @@ fn alerts_summary((alerts, _): &(Vec<Alert>, bool)) -> StatusSummary {
     let open = alerts.iter().filter(|alert| !is_handled(alert)).count();
     let words =
         if open == 0 { "All acknowledged".to_owned() } else { format!("{open} unacknowledged") };
-    let looked_after = count(alerts.len() - open, "alert", "alerts");
-    (highest_urgency(alerts), words, format!("{looked_after} acknowledged or snoozed"))
+    let handled = count(alerts.len() - open, "alert", "alerts");
+    (highest_urgency(alerts), words, format!("{handled} acknowledged or snoozed"))
 }
 
 fn quarantine_summary(list: &QuarantineList) -> StatusSummary {
@@ -252,11 +252,11 @@ pub(crate) fn is_up(state: Option<&str>, ready: Option<bool>) -> bool {
     }
 }
 
-fn tile(address: &str, what: &str, said: Result<StatusSummary, &ApiFailure>) -> Markup {
+fn tile(address: &str, what: &str, summary: Result<StatusSummary, &ApiFailure>) -> Markup {
     html! {
         a href=(address) {
             span.dim { (what) }
-            @match said {
+            @match summary {
                 Ok((state, words, more)) => {
                     b {
                         @match state {
@@ -267,10 +267,10 @@ fn tile(address: &str, what: &str, said: Result<StatusSummary, &ApiFailure>) -> 
                     }
                     span.soft { (more) }
                 },
-                Err(trouble) if trouble.is_denied() => { b { "Access restricted" }
+                Err(error) if error.is_denied() => { b { "Access restricted" }
                     span.soft { "Not available to your role" } },
-                Err(trouble) => { b { (Urgency::Soon.sign()) "Unknown" }
-                    span.soft { (trouble.message) } },
+                Err(error) => { b { (Urgency::Soon.sign()) "Unknown" }
+                    span.soft { (error.message) } },
             }
         }
     }
@@ -390,7 +390,7 @@ fn list(todo: &[Todo]) -> Markup {
 fn beds(wards: &Wards) -> Markup {
     let wards = match wards {
         Ok(wards) => wards,
-        Err(trouble) => return panel("Beds and risk", html! {}, error_state("Wards", trouble)),
+        Err(error) => return panel("Beds and risk", html! {}, error_state("Wards", error)),
     };
     panel(
         "Beds and risk",

@@ -42,14 +42,14 @@ fn letters(names: &[&str]) -> Vec<char> {
     let initials: BTreeSet<Option<char>> = names.iter().map(|name| name.chars().next()).collect();
     let shared = (1..first.chars().count()).take_while(is_shared).last().unwrap_or(0);
     let skipped = if initials.len() < names.len() { shared } else { 0 };
-    let mut taken = BTreeSet::new();
+    let mut used = BTreeSet::new();
     let letter = |name: &&str| {
         let own =
             name.chars().skip(skipped).chain(name.chars()).filter(|one| one.is_alphanumeric());
         let own = own.flat_map(char::to_uppercase);
-        let free = own.chain('A'..='Z').chain('0'..='9').find(|letter| !taken.contains(letter));
+        let free = own.chain('A'..='Z').chain('0'..='9').find(|letter| !used.contains(letter));
         let letter = free.unwrap_or('?');
-        taken.insert(letter);
+        used.insert(letter);
         letter
     };
     names.iter().map(letter).collect()
@@ -116,9 +116,9 @@ impl<'a> Owners<'a> {
         let Some(share) = load.share_percent.as_ref().map(float) else {
             return html! { span.dim { "–" } };
         };
-        let living =
+        let nodes_up =
             self.nodes.iter().filter(|node| node.load.as_ref().is_some_and(Option::is_some));
-        let even = 100.0 / f64::from(u32::try_from(living.count().max(1)).unwrap_or(1));
+        let even = 100.0 / f64::from(u32::try_from(nodes_up.count().max(1)).unwrap_or(1));
         let is_uneven =
             share * 100.0 > even * UNEVEN_PERCENT && float(&load.accesses_per_second) >= BUSY_MIN;
         let width = (share * 100.0 / (even * 2.0).min(100.0)).min(100.0);
@@ -161,7 +161,7 @@ mod tests {
         assert_eq!(letters(&["n1", "n2", "n3"]), ['1', '2', '3']);
         assert_eq!(letters(&["node-a", "node-b"]), ['A', 'B']);
         assert_eq!(letters(&["alder", "ash", "birch"]), ['A', 'S', 'B']);
-        assert_eq!(letters(&["x", "x"]), ['X', 'A'], "also when names are of no help");
+        assert_eq!(letters(&["x", "x"]), ['X', 'A'], "letters are unique even for similar names");
         assert_eq!(letters(&[]), [] as [char; 0]);
     }
 }

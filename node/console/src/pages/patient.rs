@@ -70,7 +70,7 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     let mut view = visit.api.get::<PatientView>(&format!("{base}?{then}")).await;
     // The record may not have existed at the as-of time. Fall back to data that was received later,
     // such as history migrated from a legacy system.
-    let is_hindsight = at.is_some() && view.as_ref().is_err_and(|trouble| trouble.status == 404);
+    let is_hindsight = at.is_some() && view.as_ref().is_err_and(|failure| failure.status == 404);
     if let Some(at) = at.as_ref().filter(|_| is_hindsight) {
         then = format!("as-of={at}&{}", earliest_known_at(visit, &base, at).await);
         view = visit.api.get::<PatientView>(&format!("{base}?{then}")).await;
@@ -80,7 +80,7 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
             return Ok(no_data_page(visit, at));
         }
         (Ok(view), _) => view,
-        (Err(trouble), _) => return Err(trouble),
+        (Err(failure), _) => return Err(failure),
     };
     let window = window(visit, &view, moment);
     let history = history_path(&base, window.from, moment.unwrap_or(window.to));
@@ -115,8 +115,8 @@ pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
                 (part("laboratory", chart.laboratory(&waiting)))
                 (part("history", match &history {
                     Ok(_) => chart.history(),
-                    Err(trouble) => panel("Timeline", html! {},
-                        error_state("The timeline", trouble)),
+                    Err(failure) => panel("Timeline", html! {},
+                        error_state("The timeline", failure)),
                 }))
             }
             div.stack {
@@ -171,9 +171,9 @@ async fn earliest_known_at(visit: &Visit, base: &str, at: &str) -> String {
 fn window(visit: &Visit, view: &PatientView, moment: Option<DateTime<Utc>>) -> ChartWindow {
     let now = visit.now.at;
     let stay = view.encounters.iter().filter(|stay| stay.status == "open");
-    let begun = stay.filter_map(|stay| instant(stay.started_at.as_ref()?)).max();
+    let started_at = stay.filter_map(|stay| instant(stay.started_at.as_ref()?)).max();
     let hours = match visit.parameter("hours") {
-        Some("stay") => begun.map_or(24, |begun| (now - begun).num_hours() + 1),
+        Some("stay") => started_at.map_or(24, |started_at| (now - started_at).num_hours() + 1),
         Some(hours) => hours.parse().unwrap_or(24),
         None => 24,
     };

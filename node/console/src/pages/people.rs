@@ -29,8 +29,8 @@ impl People {
             let path = format!("/fhir/Patient?_count={SEARCHED_MAX}&_id={}", some.join(","));
             let found: Value = match api.get(&path).await {
                 Ok(found) => found,
-                Err(trouble) if trouble.is_denied() => return Ok(Self::default()),
-                Err(trouble) => return Err(trouble),
+                Err(error) if error.is_denied() => return Ok(Self::default()),
+                Err(error) => return Err(error),
             };
             let entries = found.get("entry").and_then(Value::as_array).into_iter().flatten();
             people.extend(entries.filter_map(|entry| person(entry.get("resource")?)));

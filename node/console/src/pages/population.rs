@@ -46,20 +46,20 @@ const FINDINGS: [(&str, &str); 8] = [
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let is_year = visit.parameter("seen") == Some("year");
-    let whom = if is_year { IN_A_YEAR } else { IN_HOSPITAL };
-    let total = count(visit, whom).await?;
+    let cohort = if is_year { IN_A_YEAR } else { IN_HOSPITAL };
+    let total = count(visit, cohort).await?;
     let mut panels = Vec::new();
     // Discharged patients have no current encounter type.
     for group in GROUPS.iter().filter(|group| !is_year || group.column != "encounter_class") {
         let column = group.column;
         let question =
-            format!("select {column}, count(*) from patients where {whom} group by {column}");
+            format!("select {column}, count(*) from patients where {cohort} group by {column}");
         panels.push(grouping_panel(group, run_live_query(&visit.api, &question).await));
     }
     let mut findings = Vec::new();
     for (name, condition) in FINDINGS {
-        let number = count(visit, &format!("{whom} and {condition}")).await?;
-        findings.push((name, format!("{whom} and {condition}"), number));
+        let number = count(visit, &format!("{cohort} and {condition}")).await?;
+        findings.push((name, format!("{cohort} and {condition}"), number));
     }
     let at = visit.now.at.with_timezone(&visit.now.zone).format("%H:%M");
     let choices = tabs(&[
@@ -83,8 +83,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     Ok(Page { title, above: None, at: "population", main, follows })
 }
 
-async fn count(visit: &Visit, whom: &str) -> Result<u64, ApiFailure> {
-    let question = format!("select count(*) from patients where {whom}");
+async fn count(visit: &Visit, cohort: &str) -> Result<u64, ApiFailure> {
+    let question = format!("select count(*) from patients where {cohort}");
     let answer = run_live_query(&visit.api, &question).await?;
     Ok(answer.rows.first().and_then(|row| row.get("count(*)")?.as_u64()).unwrap_or(0))
 }
@@ -92,9 +92,9 @@ async fn count(visit: &Visit, whom: &str) -> Result<u64, ApiFailure> {
 /// Renders the clinical findings. Each links to its query, which shows names only to treating
 /// staff.
 fn findings_panel(findings: &[(&str, String, u64)], total: u64) -> Markup {
-    let told = |number: u64| Some(number).filter(|number| may_disclose(*number, total));
+    let disclosed = |number: u64| Some(number).filter(|number| may_disclose(*number, total));
     let mut findings: Vec<_> = findings.iter().collect();
-    findings.sort_by_key(|(name, _, number)| (std::cmp::Reverse(told(*number)), *name));
+    findings.sort_by_key(|(name, _, number)| (std::cmp::Reverse(disclosed(*number)), *name));
     let address = |question: &str| format!("/console/query?q={}", url_encode(question));
     panel(
         "Clinical findings",
@@ -110,7 +110,7 @@ fn findings_panel(findings: &[(&str, String, u64)], total: u64) -> Markup {
                     @for (name, question, number) in findings {
                         tr {
                             th scope="row" { a href=(address(question)) { (name) } }
-                            @match told(*number) {
+                            @match disclosed(*number) {
                                 Some(number) => {
                                     td.num { (grouped(number)) }
                                     td { (crate::parts::share(number, total, &grouped(number))) }
@@ -150,7 +150,7 @@ fn percent(part: u64, whole: u64) -> String {
 fn grouping_panel(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> Markup {
     let answer = match answer {
         Ok(answer) => answer,
-        Err(trouble) => return panel(group.title, html! {}, error_state(group.title, &trouble)),
+        Err(error) => return panel(group.title, html! {}, error_state(group.title, &error)),
     };
     let numbers: Vec<(String, u64)> = answer
         .rows
@@ -159,14 +159,14 @@ fn grouping_panel(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> 
             (text(row, group.column), row.get("count(*)").and_then(Value::as_u64).unwrap_or(0))
         })
         .collect();
-    let told = suppress_small_groups(&numbers);
-    let most = told.iter().flatten().copied().max().unwrap_or(1).max(1);
+    let disclosed = suppress_small_groups(&numbers);
+    let most = disclosed.iter().flatten().copied().max().unwrap_or(1).max(1);
     panel(
         group.title,
         html! {},
         html! {
             table { tbody {
-                @for ((name, all), number) in numbers.iter().zip(&told) {
+                @for ((name, all), number) in numbers.iter().zip(&disclosed) {
                     tr {
                         th scope="row" {
                             (if name.is_empty() { "Unknown".to_owned() }
@@ -192,23 +192,23 @@ fn grouping_panel(group: &Grouping, answer: Result<QueryAnswer, ApiFailure>) -> 
 /// suppressed groups. The next smallest groups are therefore suppressed too, until that sum is no
 /// longer small.
 fn suppress_small_groups(numbers: &[(String, u64)]) -> Vec<Option<u64>> {
-    let mut told: Vec<Option<u64>> = numbers
+    let mut disclosed: Vec<Option<u64>> = numbers
         .iter()
         .map(|(_, number)| Some(*number).filter(|number| *number >= PEOPLE_MIN))
         .collect();
     loop {
-        let hidden = || numbers.iter().zip(&told).filter(|(_, told)| told.is_none());
+        let hidden = || numbers.iter().zip(&disclosed).filter(|(_, disclosed)| disclosed.is_none());
         let together: u64 = hidden().map(|((_, number), _)| *number).sum();
         let is_safe = match hidden().count() {
             0 => true,
             1 => false,
             _ => together >= PEOPLE_MIN,
         };
-        let shown = told.iter().enumerate().filter(|(_, number)| number.is_some());
+        let shown = disclosed.iter().enumerate().filter(|(_, number)| number.is_some());
         let smallest = shown.min_by_key(|(_, number)| **number).map(|(place, _)| place);
         match smallest.filter(|_| !is_safe) {
-            Some(place) => told[place] = None,
-            None => return told,
+            Some(place) => disclosed[place] = None,
+            None => return disclosed,
         }
     }
 }
@@ -225,7 +225,11 @@ mod tests {
             )
         };
         assert_eq!(groups(&[40, 3, 25]), [Some(40), None, None]);
-        assert_eq!(groups(&[40, 3, 2, 25]), [Some(40), None, None, None], "five are few, too");
+        assert_eq!(
+            groups(&[40, 3, 2, 25]),
+            [Some(40), None, None, None],
+            "a group of five is also suppressed"
+        );
         assert_eq!(groups(&[40, 6, 5, 25]), [Some(40), None, None, Some(25)]);
         assert_eq!(groups(&[40, 25]), [Some(40), Some(25)]);
         assert_eq!(groups(&[3]), [None]);

@@ -34,12 +34,12 @@ struct ItemView<'a> {
 
 pub(crate) async fn page(visit: &Visit, id: &str) -> Result<Page, ApiFailure> {
     let reason = visit.parameter("show");
-    let because =
+    let reason_query =
         reason.map(|reason| format!("?reason={}", url_encode(reason))).unwrap_or_default();
     let address = format!("/api/v1/quarantine/{}", url_encode(id));
-    let asked = format!("{address}{because}");
+    let url = format!("{address}{reason_query}");
     let (item, list) = tokio::join!(
-        visit.api.get::<QuarantineItem>(&asked),
+        visit.api.get::<QuarantineItem>(&url),
         visit.api.get::<QuarantineList>("/api/v1/quarantine?limit=1000"),
     );
     let item = item?;
@@ -170,9 +170,9 @@ impl ItemView<'_> {
             }
             (Some(_), _) => "Validate the repair".to_owned(),
         };
-        let is_sound = matches!(&self.tried, Some(Ok(tried)) if tried.would_be_taken);
+        let is_valid = matches!(&self.tried, Some(Ok(tried)) if tried.would_be_taken);
         html! {
-            @if is_sound {
+            @if is_valid {
                 (self.form("repair", repair, html! {
                     button."btn main" { "Reprocess message" }
                 }))
@@ -324,7 +324,7 @@ pub(crate) fn dry_run_panel(tried: &Result<Rehearsal, ApiFailure>) -> Markup {
     let title = "Dry run result";
     let tried = match tried {
         Ok(tried) => tried,
-        Err(trouble) => return panel(title, html! {}, error_state("The dry run", trouble)),
+        Err(error) => return panel(title, html! {}, error_state("The dry run", error)),
     };
     let verdict = match tried.would_be_taken {
         true => tag("calm", "ok", "Would be accepted"),
@@ -355,9 +355,9 @@ pub(crate) fn dry_run_panel(tried: &Result<Rehearsal, ApiFailure>) -> Markup {
                         ul.soft { @for entry in patient.would_record.iter().take(8) {
                             // Other kinds of entry can identify the patient, so only their kind is
                             // shown.
-                            @let tells = matches!(entry.kind.as_str(), "observation" | "score");
+                            @let is_value = matches!(entry.kind.as_str(), "observation" | "score");
                             @let kind = entry.kind.replace('-', " ");
-                            li { (words::capitalised(if tells { &entry.text } else { &kind })) }
+                            li { (words::capitalised(if is_value { &entry.text } else { &kind })) }
                         } }
                     }
                 }

@@ -40,16 +40,16 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         None => None,
         Some(question) => Some(run_live_query(&visit.api, question).await),
     };
-    if let Some(Err(trouble)) = &answer
-        && trouble.is_unauthenticated()
+    if let Some(Err(error)) = &answer
+        && error.is_unauthenticated()
     {
-        return Err(trouble.clone());
+        return Err(error.clone());
     }
     let people = match &answer {
         Some(Ok(answer)) => load_names(visit, answer).await?,
         Some(Err(_)) | None => People::default(),
     };
-    let shown = match &answer {
+    let result = match &answer {
         Some(Ok(answer)) => Some(ResultTable { visit, question, answer, people: &people }),
         Some(Err(_)) | None => None,
     };
@@ -58,16 +58,16 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         div.cols {
             div.stack {
                 (panel("Query", html! {}, form(visit, question, answer.as_ref())))
-                @if let Some(shown) = &shown { (part("answer", shown.table())) }
+                @if let Some(result) = &result { (part("answer", result.table())) }
             }
             div.stack {
-                @if let Some(shown) = &shown { (part("by-ward", shown.by_ward())) }
+                @if let Some(result) = &result { (part("by-ward", result.by_ward())) }
                 (saved_query_panels(visit, &EXAMPLE_QUERIES))
                 @if let Ok(columns) = &columns { (fields_panel(visit, question, columns)) }
             }
         }
     };
-    let is_live = visit.parameter("live").is_some() && shown.is_some();
+    let is_live = visit.parameter("live").is_some() && result.is_some();
     let follows = if is_live { UpdateTrigger::Everybody } else { UpdateTrigger::Nothing };
     Ok(Page { title: "Query".to_owned(), above: None, at: "query", main, follows })
 }
@@ -107,7 +107,7 @@ fn form(visit: &Visit, question: &str, answer: Option<&Result<QueryAnswer, ApiFa
             }
         }
         @match answer {
-            Some(Err(trouble)) => (render_query_error(visit, question, trouble)),
+            Some(Err(error)) => (render_query_error(visit, question, error)),
             Some(Ok(_)) => (save_query_form(visit, question)),
             None => {},
         }
@@ -134,9 +134,9 @@ pub(super) fn save_query_form(visit: &Visit, question: &str) -> Markup {
 pub(super) fn saved_query_panels(visit: &Visit, beginnings: &[(&str, &str)]) -> Markup {
     let address = |question: &str| format!("/console/{}?q={}", visit.path, url_encode(question));
     html! {
-        @if !visit.kept.is_empty() {
+        @if !visit.saved_queries.is_empty() {
             (panel("Saved queries", html! {}, html! {
-                ul.seen { @for SavedQuery { name, question } in &visit.kept {
+                ul.seen { @for SavedQuery { name, question } in &visit.saved_queries {
                     li {
                         a href=(address(question)) { b { bdi { (name) } } }
                         form method="post" action="/console/keep" {

@@ -55,14 +55,14 @@ const KEYWORDS: [&str; 43] = [
 ];
 
 /// Renders a query error with the query text and a button for each suggested correction.
-pub(super) fn render_query_error(visit: &Visit, question: &str, trouble: &ApiFailure) -> Markup {
-    let (reason, place) = locate_error(&trouble.message, question);
-    let (before, wrong, after) = split(question, place);
+pub(super) fn render_query_error(visit: &Visit, query: &str, error: &ApiFailure) -> Markup {
+    let (reason, place) = locate_error(&error.message, query);
+    let (before, wrong, after) = split(query, place);
     html! {
         div.code { (highlight_syntax(before)) u { (wrong) } (highlight_syntax(after)) }
         p."pad crit" role="alert" {
             (sign("warn")) " " (words::capitalised(reason))
-            @if !trouble.code.is_empty() { " " span."mono dim" { (trouble.code) } }
+            @if !error.code.is_empty() { " " span."mono dim" { (error.code) } }
         }
         @let nearest = suggested_names(reason);
         @if !nearest.is_empty() && !wrong.is_empty() {
@@ -79,7 +79,7 @@ pub(super) fn render_query_error(visit: &Visit, question: &str, trouble: &ApiFai
 
 /// Returns the reason in an error message and the 1-based character position in the query that it
 /// refers to.
-fn locate_error<'a>(message: &'a str, question: &str) -> (&'a str, Option<usize>) {
+fn locate_error<'a>(message: &'a str, query: &str) -> (&'a str, Option<usize>) {
     if let Some((reason, place)) = message.rsplit_once(", at position ") {
         return (reason, place.parse().ok());
     }
@@ -89,7 +89,7 @@ fn locate_error<'a>(message: &'a str, question: &str) -> (&'a str, Option<usize>
         let mut numbers = rest.split(|letter: char| !letter.is_ascii_digit());
         let mut number = || numbers.find(|text| !text.is_empty())?.parse::<usize>().ok();
         let (line, column) = (number()?, number()?);
-        let before = question.split_inclusive('\n').take(line.saturating_sub(1));
+        let before = query.split_inclusive('\n').take(line.saturating_sub(1));
         Some(before.map(|line| line.chars().count()).sum::<usize>().saturating_add(column))
     });
     (message, place)
@@ -156,19 +156,19 @@ mod tests {
 
     #[test]
     fn error_positions_are_parsed_in_every_format() {
-        let question = "SELECT\n  famly\nFROM patient";
+        let query = "SELECT\n  famly\nFROM patient";
         for message in [
             "there is no column famly at line 2, column 3; did you mean family?",
             "this cannot be read: Expected: an expression, found: famly at Line: 2, Column: 3",
         ] {
-            let (reason, place) = locate_error(message, question);
-            assert_eq!((reason, split(question, place).1), (message, "famly"));
+            let (reason, place) = locate_error(message, query);
+            assert_eq!((reason, split(query, place).1), (message, "famly"));
         }
         assert_eq!(
             locate_error("there is no news, at position 1", "news"),
             ("there is no news", Some(1))
         );
-        assert_eq!(locate_error("it failed", question), ("it failed", None));
+        assert_eq!(locate_error("it failed", query), ("it failed", None));
     }
 
     #[test]
@@ -180,9 +180,9 @@ mod tests {
 
     #[test]
     fn query_text_is_html_escaped() {
-        let shown = highlight_syntax("news2 >= 5 and <script>").into_string();
-        assert!(shown.contains("<i>5</i>"), "{shown}");
-        assert!(shown.contains("<b>and</b>"), "{shown}");
-        assert!(shown.contains("&lt;script&gt;"), "{shown}");
+        let rendered = highlight_syntax("news2 >= 5 and <script>").into_string();
+        assert!(rendered.contains("<i>5</i>"), "{rendered}");
+        assert!(rendered.contains("<b>and</b>"), "{rendered}");
+        assert!(rendered.contains("&lt;script&gt;"), "{rendered}");
     }
 }

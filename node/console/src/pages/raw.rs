@@ -123,12 +123,12 @@ impl RawMessage<'_> {
                 }
             };
         };
-        let mut lines = Lines { raw: self, shown: Vec::new() };
+        let mut lines = Lines { raw: self, rendered: Vec::new() };
         let root = value.get("resourceType").and_then(Value::as_str).unwrap_or_default();
         lines.add(&value, root, "", "", 0);
-        let is_cut = lines.shown.len() >= LINES_MAX;
+        let is_cut = lines.rendered.len() >= LINES_MAX;
         html! {
-            ol."raw json" { @for line in lines.shown { (line) } }
+            ol."raw json" { @for line in lines.rendered { (line) } }
             @if is_cut { footer { "Showing the first " (LINES_MAX) " lines." } }
         }
     }
@@ -181,13 +181,13 @@ fn is_hidden(segment: &str, number: usize) -> bool {
 /// Renders JSON line by line.
 struct Lines<'a> {
     raw: &'a RawMessage<'a>,
-    shown: Vec<Markup>,
+    rendered: Vec<Markup>,
 }
 
 impl Lines<'_> {
     /// Adds a value, preceded by its name and followed by `end` (a comma or nothing).
     fn add(&mut self, value: &Value, path: &str, name: &str, end: &str, depth: usize) {
-        if self.shown.len() >= LINES_MAX {
+        if self.rendered.len() >= LINES_MAX {
             return;
         }
         let begin = html! {
@@ -198,31 +198,31 @@ impl Lines<'_> {
         let is_person = IDENTIFYING_ELEMENTS.contains(&name) && !self.raw.is_open;
         let one = |content: Markup| html! { li.bad[is_bad] { (begin) (content) } };
         if is_person {
-            self.shown.push(one(html! { (hidden()) (end) }));
+            self.rendered.push(one(html! { (hidden()) (end) }));
             return;
         }
         // A missing element is marked where it should appear.
-        let lacks = self.raw.location.rsplit_once('.').filter(|(owner, _)| *owner == path);
-        let lacks = lacks.filter(|(_, name)| {
+        let missing = self.raw.location.rsplit_once('.').filter(|(owner, _)| *owner == path);
+        let missing = missing.filter(|(_, name)| {
             value.is_object() && value.get(name.split('[').next().unwrap_or_default()).is_none()
         });
         let Some((signs, members)) = members(value, path) else {
             let text = value.to_string();
             let text = html! { @if is_bad { mark { (text) } } @else { (text) } (end) };
-            self.shown.push(one(text));
+            self.rendered.push(one(text));
             return;
         };
-        self.shown.push(one(html! { (signs[0]) }));
-        if let Some((_, name)) = lacks {
+        self.rendered.push(one(html! { (signs[0]) }));
+        if let Some((_, name)) = missing {
             let indent = "\u{a0}\u{a0}".repeat(depth + 1);
-            self.shown.push(html! { li.bad { (indent) mark { (name) " is missing" } } });
+            self.rendered.push(html! { li.bad { (indent) mark { (name) " is missing" } } });
         }
         let last = members.len() - 1;
         for (at, (name, path, value)) in members.iter().enumerate() {
             let end = if at == last { "" } else { "," };
             self.add(value, path, name, end, depth + 1);
         }
-        self.shown.push(html! { li { ("\u{a0}\u{a0}".repeat(depth)) (signs[1]) (end) } });
+        self.rendered.push(html! { li { ("\u{a0}\u{a0}".repeat(depth)) (signs[1]) (end) } });
     }
 }
 
@@ -255,9 +255,9 @@ mod tests {
     #[test]
     fn the_error_is_marked_and_patient_data_is_hidden() {
         let message = raw(RAW, "OBX[2]-5");
-        let shown = message.render_message().into_string();
-        assert!(shown.contains("<mark>4,9</mark>"), "{shown}");
-        assert!(!shown.contains("4711") && !shown.contains("Brook"), "{shown}");
+        let rendered = message.render_message().into_string();
+        assert!(rendered.contains("<mark>4,9</mark>"), "{rendered}");
+        assert!(!rendered.contains("4711") && !rendered.contains("Brook"), "{rendered}");
         assert_eq!(message.describe_location().as_deref(), Some("Line 4, field OBX-5"));
         let open = RawMessage { is_open: true, ..raw(RAW, "") };
         assert!(open.render_message().into_string().contains("Brook^Ada"));
@@ -270,14 +270,14 @@ mod tests {
     #[test]
     fn invalid_and_missing_fhir_elements_are_marked() {
         let text = r#"{"resourceType":"Patient","name":[{"family":"Brook"}],"gender":"F"}"#;
-        let shown = raw(text, "Patient.gender").render_message().into_string();
+        let rendered = raw(text, "Patient.gender").render_message().into_string();
         assert!(
-            shown.contains("<mark>&quot;F&quot;</mark>") && !shown.contains("Brook"),
-            "{shown}"
+            rendered.contains("<mark>&quot;F&quot;</mark>") && !rendered.contains("Brook"),
+            "{rendered}"
         );
         let text = r#"{"resourceType":"Bundle","entry":[{"resource":{"status":"final"}}]}"#;
-        let shown = raw(text, "Bundle.entry[0].resource.code").render_message().into_string();
-        assert!(shown.contains("<mark>code is missing</mark>"), "{shown}");
+        let rendered = raw(text, "Bundle.entry[0].resource.code").render_message().into_string();
+        assert!(rendered.contains("<mark>code is missing</mark>"), "{rendered}");
         let broken = raw(r#"{"name":"Brook"#, "").render_message().into_string();
         assert!(!broken.contains("Brook"), "{broken}");
     }

@@ -117,9 +117,9 @@ async fn devices(api: &Api, view: &PatientView) -> Vec<Device> {
 /// Whether a condition is neither resolved nor refuted.
 fn is_active_condition(condition: &Value) -> bool {
     let status = text(condition, "/clinicalStatus/coding/0/code").unwrap_or_default();
-    let doubt = text(condition, "/verificationStatus/coding/0/code").unwrap_or_default();
+    let verification = text(condition, "/verificationStatus/coding/0/code").unwrap_or_default();
     let is_over = matches!(status.as_str(), "inactive" | "resolved" | "remission");
-    let is_wrong = matches!(doubt.as_str(), "refuted" | "entered-in-error");
+    let is_wrong = matches!(verification.as_str(), "refuted" | "entered-in-error");
     !is_over && !is_wrong && condition.get("abatementDateTime").is_none()
 }
 
@@ -228,7 +228,7 @@ impl PatientPage<'_> {
         let title = "Access log";
         let trail = match trail {
             Ok(trail) => trail,
-            Err(trouble) => return panel(title, html! {}, error_state("The access log", trouble)),
+            Err(failure) => return panel(title, html! {}, error_state("The access log", failure)),
         };
         let address = format!("/console/audit?patient={}", url_encode(&self.view.patient));
         let total = u64::try_from(trail.total).unwrap_or(u64::MAX);
@@ -288,7 +288,7 @@ impl PatientPage<'_> {
                             @if let Some(newest) = newest { ", latest " (now.time(newest)) }
                         }
                     }
-                    @for said in &self.beside.consents { dt { "Consent" } dd { (said) } }
+                    @for text in &self.beside.consents { dt { "Consent" } dd { (text) } }
                     @for (name, records) in others {
                         dt { (name) }
                         dd {
@@ -331,9 +331,9 @@ fn accesses_by_user(records: &[AuditRecord]) -> Vec<AccessCount<'_>> {
         look.times += 1;
         look.is_emergency |= record.purpose == "ETREAT";
     }
-    let mut looks: Vec<AccessCount<'_>> = seen.into_values().collect();
-    looks.sort_by(|one, other| other.last.cmp(one.last));
-    looks
+    let mut accesses: Vec<AccessCount<'_>> = seen.into_values().collect();
+    accesses.sort_by(|one, other| other.last.cmp(one.last));
+    accesses
 }
 
 #[cfg(test)]

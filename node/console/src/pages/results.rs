@@ -38,7 +38,7 @@ impl PatientPage<'_> {
         };
         let body = match table {
             Some(table) => scroll("Laboratory results", table),
-            None => empty_state("info", "No results", "None has come in yet."),
+            None => empty_state("info", "No results", "No results received."),
         };
         panel(title, choices, html! { (self.quarantine_warning(waiting)) (body) (note) })
     }
@@ -120,17 +120,17 @@ impl PatientPage<'_> {
     /// Renders a result's reference range. A range that cannot be compared is quoted as the
     /// laboratory sent it.
     fn reference_range_cell(&self, value: &Measured) -> Markup {
-        let said = self.items.iter().rev();
-        let mut said =
-            said.filter(|item| item.observation.as_deref() == Some(value.observation.as_str()));
-        let said = said.next().and_then(|item| {
+        let reported = self.items.iter().rev();
+        let mut reported =
+            reported.filter(|item| item.observation.as_deref() == Some(value.observation.as_str()));
+        let reported = reported.next().and_then(|item| {
             let text = item.reference_range.as_deref().filter(|text| !text.is_empty())?;
             Some(format!("{text} {}", words::unit(item.unit.as_deref().unwrap_or_default())))
         });
         html! {
-            @match (&value.usual, said) {
+            @match (&value.usual, reported) {
                 (Some(usual), _) => (range(usual)),
-                (None, Some(said)) => bdi { "“" (said.trim()) "”" },
+                (None, Some(reported)) => bdi { "“" (reported.trim()) "”" },
                 (None, None) => {},
             }
         }
@@ -174,7 +174,7 @@ impl PatientPage<'_> {
             ("Transfers", "movement"),
             ("Alerts", "alert"),
             ("Records", "resource"),
-            ("Late", "late"),
+            ("Delayed", "late"),
         ];
         let choices: Vec<(&str, String, bool)> = kinds
             .map(|(word, kind)| (word, self.visit.with("kind", kind), kind == wanted))
@@ -182,15 +182,15 @@ impl PatientPage<'_> {
             .collect();
         // Omit scores and vital signs, which the lanes already show, and repeated triggers of an
         // open alert.
-        let is_news = |item: &&TimelineItem| match item.kind.as_str() {
+        let is_notable = |item: &&TimelineItem| match item.kind.as_str() {
             "score" => false,
             "observation" => item.measure.as_deref().is_none_or(|one| !VITAL_SIGNS.contains(&one)),
             "alert" => !item.text.ends_with("no new page") && !item.text.ends_with("threshold"),
             _ => true,
         };
         let is_shown = |item: &&TimelineItem| match wanted {
-            "" | "alert" => (wanted.is_empty() || item.kind == "alert") && is_news(item),
-            "late" => is_news(item) && delay_seconds(item) >= LATE_SECONDS,
+            "" | "alert" => (wanted.is_empty() || item.kind == "alert") && is_notable(item),
+            "late" => is_notable(item) && delay_seconds(item) >= LATE_SECONDS,
             kind => item.kind == kind,
         };
         let shown: Vec<&TimelineItem> = self.items.iter().rev().filter(is_shown).collect();

@@ -90,8 +90,8 @@ fn render_markdown(text: &str) -> Markup {
         let mut block: Option<(MarkdownLine, String)> = None;
         for line in part.lines().chain([""]) {
             let kind = kind(line);
-            let goes_on = kind == MarkdownLine::Text && block.is_some();
-            if goes_on && let Some((_, text)) = &mut block {
+            let continues = kind == MarkdownLine::Text && block.is_some();
+            if continues && let Some((_, text)) = &mut block {
                 text.push(' ');
                 text.push_str(line.trim());
                 continue;
@@ -147,9 +147,9 @@ mod tests {
     fn runbook_markdown_is_rendered() {
         let text = "## What *to* do\n\n1. **Leave** `a` alone,\n   see [this](x.md#y).\n- b\n\n\
                     ```text\n$ <x>\n```\n";
-        let shown = render_markdown(text).into_string();
+        let rendered = render_markdown(text).into_string();
         assert_eq!(
-            shown,
+            rendered,
             "<h2>What *to* do</h2><p class=\"item\">1. <b>Leave</b> <code class=\"mono\">a</code> \
              alone, see this.</p><p class=\"item\">b</p><pre class=\"mono\">$ &lt;x&gt;\n</pre>"
         );

@@ -27,18 +27,18 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
         html! { div class=(class) id="accounts" { (accounts::panels(visit, found)) } }
     };
     let rules = async {
-        let (kept, tenants) = tokio::join!(
+        let (stored, tenants) = tokio::join!(
             visit.api.get::<PolicyList>("/api/v1/policies"),
             visit.api.get::<TenantList>("/api/v1/tenants"),
         );
         html! {
             div."cols even" id="policies" {
-                (policies::policies_panel(visit, kept))
+                (policies::policies_panel(visit, stored))
                 (panel("Organisations", html! {}, match &tenants {
                     Ok(list) => organisations(visit, list),
-                    Err(trouble) if trouble.code == NO_CLUSTER => standalone_notice("Single \
+                    Err(error) if error.code == NO_CLUSTER => standalone_notice("Single \
                         organisation"),
-                    Err(trouble) => error_state("Organisations", trouble),
+                    Err(error) => error_state("Organisations", error),
                 }))
             }
         }

@@ -55,32 +55,32 @@ pub(super) fn new(visit: &Visit) -> Page {
 }
 
 fn traffic_panel(visit: &Visit, source: &Source) -> Markup {
-    let comes = &source.arrivals;
+    let stats = &source.arrivals;
     let now = &visit.now;
-    let hour: u64 = comes.last_hour.iter().sum();
+    let hour: u64 = stats.last_hour.iter().sum();
     panel(
         "Traffic",
-        state(comes),
+        state(stats),
         html! {
             dl."facts pad" {
                 dt { "Message types" } dd { (kinds(source)) }
-                @if let Some(at) = &comes.last_at { dt { "Last message" } dd { (now.age(at)) } }
-                @if let Some(since) = comes.since.as_ref().filter(|_| comes.state == "refused") {
+                @if let Some(at) = &stats.last_at { dt { "Last message" } dd { (now.age(at)) } }
+                @if let Some(since) = stats.since.as_ref().filter(|_| stats.state == "refused") {
                     dt { "Rejected since" } dd { (now.time(since)) }
                 }
                 dt { "Last hour" }
-                dd { (traffic::spark(&comes.last_hour)) (count_of(hour)) }
+                dd { (traffic::spark(&stats.last_hour)) (count_of(hour)) }
                 dt { "Today" }
                 dd {
-                    (grouped(comes.taken_today)) " accepted, "
-                    (grouped(comes.refused_today)) " rejected"
+                    (grouped(stats.taken_today)) " accepted, "
+                    (grouped(stats.refused_today)) " rejected"
                 }
-                @if let Some(pause) = comes.usual_pause_seconds {
+                @if let Some(pause) = stats.usual_pause_seconds {
                     dt { "Typical rate" } dd { "one every " (traffic::format_interval(pause)) }
-                    dt { "Typical delay" } dd { (delay(comes)) }
+                    dt { "Typical delay" } dd { (delay(stats)) }
                 }
-                @let silent_from = comes.silent_from.as_ref();
-                @if let Some(from) = silent_from.filter(|_| comes.state != "silent") {
+                @let silent_from = stats.silent_from.as_ref();
+                @if let Some(from) = silent_from.filter(|_| stats.state != "silent") {
                     dt { "Inactive from" } dd { (now.time(from)) ", unless a message arrives" }
                 }
                 @if let Some(at) = &source.first_heard_at {

@@ -104,8 +104,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
             (part("quarantine", match &found {
                 Ok(list) if settled => resolved_panel(visit, list),
                 Ok(list) => quarantine(visit, list),
-                Err(trouble) => panel("Error queue", html! {}, error_state("The error \
-                    queue", trouble)),
+                Err(error) => panel("Error queue", html! {}, error_state("The error \
+                    queue", error)),
             }))
             div.stack { (source::dry_run_form(visit)) (authorities(&known)) }
         }
@@ -149,7 +149,7 @@ fn table(visit: &Visit, known: &SourceList) -> Markup {
 }
 
 fn row(visit: &Visit, source: &Source) -> Markup {
-    let comes = &source.arrivals;
+    let stats = &source.arrivals;
     html! {
         tr {
             th scope="row" {
@@ -158,18 +158,18 @@ fn row(visit: &Visit, source: &Source) -> Markup {
                 small.dim { bdi { (traffic::origin_label(source)) } }
             }
             td."soft wide" { (kinds(source)) }
-            td { (state(comes)) }
+            td { (state(stats)) }
             td."num nowrap" {
-                @match &comes.last_at {
+                @match &stats.last_at {
                     Some(at) => (visit.now.age(at)),
                     None => span.dim { "Never" },
                 }
             }
-            td.num { (grouped(comes.last_minute)) }
-            td { (traffic::spark(&comes.last_hour)) }
-            td."num nowrap wide" { (delay(comes)) }
+            td.num { (grouped(stats.last_minute)) }
+            td { (traffic::spark(&stats.last_hour)) }
+            td."num nowrap wide" { (delay(stats)) }
             td.num {
-                @if comes.refused_today > 0 { b.warn { (grouped(comes.refused_today)) } }
+                @if stats.refused_today > 0 { b.warn { (grouped(stats.refused_today)) } }
                 @else { span.dim { "0" } }
             }
         }
@@ -177,8 +177,8 @@ fn row(visit: &Visit, source: &Source) -> Markup {
 }
 
 /// Renders the status label of a source.
-pub(crate) fn state(comes: &Arrivals) -> Markup {
-    match comes.state.as_str() {
+pub(crate) fn state(stats: &Arrivals) -> Markup {
+    match stats.state.as_str() {
         "refused" => tag("full", "crit", "Rejected"),
         "silent" => tag("full", "crit", "Inactive"),
         "sound" => tag("calm", "ok", "Healthy"),
@@ -187,8 +187,8 @@ pub(crate) fn state(comes: &Arrivals) -> Markup {
 }
 
 /// Renders the typical delay between sending and ingestion.
-pub(crate) fn delay(comes: &Arrivals) -> Markup {
-    match comes.delay_ms {
+pub(crate) fn delay(stats: &Arrivals) -> Markup {
+    match stats.delay_ms {
         None => {
             html! { span.dim title="Its messages have no send time" { "Not available" } }
         }
@@ -381,8 +381,8 @@ mod tests {
     fn messages_are_grouped_by_error() {
         let words = "MED-FHIR-002 at Observation.status: code is not in observation-status";
         let items = [
-            item("1", "LAB|N", "MED-HL7-010", "the field is no number"),
-            item("3", "LAB|N", "MED-HL7-010", "the field is no number; 2 more"),
+            item("1", "LAB|N", "MED-HL7-010", "the field is not a number"),
+            item("3", "LAB|N", "MED-HL7-010", "the field is not a number; 2 more"),
             item("2", "unknown", "MED-FHIR-002", words),
         ];
         let found = group_by_reason(&items);

@@ -21,7 +21,7 @@ use crate::words::{self, grouped};
 const DEFAULT_QUERY: &str =
     "SELECT unit, count(*) AS stays\nFROM stay\nGROUP BY unit\nORDER BY stays DESC";
 const EXAMPLE_QUERIES: [(&str, &str); 5] = [
-    ("Stays per ward", DEFAULT_QUERY),
+    ("Encounters per ward", DEFAULT_QUERY),
     (
         "Inpatients by hour, most recent first",
         "SELECT time, sum(occupied) AS patients\nFROM fact_census_hour\nGROUP BY time\n\
@@ -62,10 +62,10 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
             Some(visit.api.post::<SqlAnswer>("/api/v1/sql", &question).await)
         }
     };
-    if let Some(Err(trouble)) = &answer
-        && (trouble.is_unauthenticated() || trouble.is_denied() && trouble.code == "MED-AUTH-001")
+    if let Some(Err(error)) = &answer
+        && (error.is_unauthenticated() || error.is_denied() && error.code == "MED-AUTH-001")
     {
-        return Err(trouble.clone());
+        return Err(error.clone());
     }
     let main = html! {
         (outcome(visit))
@@ -108,7 +108,7 @@ fn form(visit: &Visit, answer: Option<&Result<SqlAnswer, ApiFailure>>) -> Markup
             }
         }
         @match answer {
-            Some(Err(trouble)) => (render_query_error(visit, question, trouble)),
+            Some(Err(error)) => (render_query_error(visit, question, error)),
             Some(Ok(_)) => (save_query_form(visit, question)),
             None => {},
         }
@@ -241,8 +241,8 @@ mod tests {
         let column = |name: &str, holds: &str| SqlColumn { name: name.into(), holds: holds.into() };
         let columns = vec![column("unit", "text"), column("start_at", "time")];
         let stay = SqlTable { name: "stay".into(), about: "Time in a place".into(), columns };
-        let shown = table(&stay).into_string();
-        assert!(shown.contains("unit, start_at (time)"), "{shown}");
-        assert!(shown.contains("SELECT%20%2A%20FROM%20stay%20LIMIT%2020"), "{shown}");
+        let rendered = table(&stay).into_string();
+        assert!(rendered.contains("unit, start_at (time)"), "{rendered}");
+        assert!(rendered.contains("SELECT%20%2A%20FROM%20stay%20LIMIT%2020"), "{rendered}");
     }
 }

@@ -285,7 +285,7 @@ mod tests {
         let lanes = lanes(&[&lead], paper);
         assert_eq!(lanes[0].gaps(paper), [(25.0, 100.0)]);
         assert_eq!(lanes[0].path(paper).matches('M').count(), 2);
-        let shown = drawing(&[&lead], paper, "13:00:00").into_string();
-        assert!(shown.contains("Lead II until 13:00:00, 1\u{a0}gap"), "{shown}");
+        let rendered = drawing(&[&lead], paper, "13:00:00").into_string();
+        assert!(rendered.contains("Lead II until 13:00:00, 1\u{a0}gap"), "{rendered}");
     }
 }

@@ -105,10 +105,10 @@ pub(crate) fn traffic_summary(known: &SourceList) -> (Option<Urgency>, String, S
             (Some(Urgency::Urgent), format!("{} inactive, {} rejected", some.len(), more.len()))
         }
     };
-    let sound = of("sound").len();
-    let heard = sound + silent.len() + refused.len();
+    let healthy = of("sound").len();
+    let total = healthy + silent.len() + refused.len();
     let rate = rate(known.traffic.last_minute);
-    (state, words, format!("{rate}; {sound} of {} healthy", count(heard, "source", "sources")))
+    (state, words, format!("{rate}; {healthy} of {} healthy", count(total, "source", "sources")))
 }
 
 /// Formats a message rate: `24 per second`, or `3 in the last minute`.
@@ -122,10 +122,10 @@ pub(crate) fn rate(last_minute: u64) -> String {
 /// Renders a sparkline of the last hour, or of the part of it that has data.
 pub(crate) fn spark(minutes: &[u64]) -> Markup {
     // The last minute is still incomplete, so it is not plotted.
-    let (begun, minutes) = minutes.split_last().unwrap_or((&0, &[]));
+    let (current, minutes) = minutes.split_last().unwrap_or((&0, &[]));
     let most = minutes.iter().copied().max().unwrap_or(0);
     if most == 0 || minutes.len() < 2 {
-        let all = begun + most;
+        let all = current + most;
         return html! { span.dim { @if all == 0 { "None" } @else { (grouped(all)) " so far" } } };
     }
     let (width, height) = SPARK;
@@ -249,9 +249,12 @@ mod tests {
 
     #[test]
     fn a_sparkline_stays_within_its_bounds() {
-        let shown = spark(&[0, 5, 10, 99]).into_string();
-        assert!(shown.contains(r#"points="81,20 82,11 84,2""#), "{shown}");
-        assert!(spark(&[0, 0, 7]).into_string().contains("7 so far"), "it has only begun");
+        let rendered = spark(&[0, 5, 10, 99]).into_string();
+        assert!(rendered.contains(r#"points="81,20 82,11 84,2""#), "{rendered}");
+        assert!(
+            spark(&[0, 0, 7]).into_string().contains("7 so far"),
+            "the current minute is incomplete"
+        );
         assert!(spark(&[0, 0, 0]).into_string().contains("None"));
         assert_eq!(line(&[0, 60, 120], 120), "977,115 988,73 1000,30");
     }

@@ -67,10 +67,10 @@ fn totals(sums: &[OpenSum]) -> Vec<String> {
         let total = all.entry(sum.currency.as_str()).or_default();
         *total = total.saturating_add(decimal(&sum.amount));
     }
-    let told = all.into_iter().filter_map(|(currency, amount)| {
+    let formatted = all.into_iter().filter_map(|(currency, amount)| {
         Some(money(&amount.to_string().parse::<Number>().ok()?, currency))
     });
-    told.collect()
+    formatted.collect()
 }
 
 fn lead(visit: &Visit, known: &UnpaidList) -> Markup {
@@ -209,11 +209,11 @@ mod tests {
 
     #[test]
     fn money_keeps_its_digits_and_its_currency() {
-        let shown = |amount: &str, currency| {
+        let display = |amount: &str, currency| {
             money(&amount.parse().unwrap(), currency).replace('\u{a0}', " ")
         };
-        assert_eq!(shown("1234567.5", "USD"), "1,234,567.50 USD");
-        assert_eq!((shown("40", "EUR"), shown("0.055", "")), ("40 EUR".into(), "0.055".into()));
+        assert_eq!(display("1234567.5", "USD"), "1,234,567.50 USD");
+        assert_eq!((display("40", "EUR"), display("0.055", "")), ("40 EUR".into(), "0.055".into()));
     }
 
     #[test]

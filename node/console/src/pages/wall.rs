@@ -20,7 +20,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
     let summary = wards.get(name).cloned().unwrap_or_default();
     let ward = ward::patients(&visit.api, facility, name, "order=risk").await?;
     let beds: Vec<&Bed> = board.beds.iter().filter(|bed| bed.ward == name).collect();
-    let kept = beds.iter().filter(|bed| bed.reserved_for.is_some()).count();
+    let reserved = beds.iter().filter(|bed| bed.reserved_for.is_some()).count();
     let time = visit.now.at.with_timezone(&visit.now.zone);
     let main = part(
         "wall",
@@ -30,7 +30,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {
                 p { b.crit { (ward.high) } " high risk" }
                 p { b { (ward.late) } " overdue observations" }
                 p { b.calm { (summary.ready) } " beds ready" }
-                @if kept > 0 { p { b { (kept) } " expected" } }
+                @if reserved > 0 { p { b { (reserved) } " expected" } }
                 time data-clock { (time.format("%H:%M")) }
             }
             ol { @for bed in beds { (bed_tile(visit, &board, bed, &ward)) } }
@@ -78,7 +78,7 @@ fn bed_tile(visit: &Visit, board: &BedBoard, bed: &Bed, ward: &Ward) -> Markup {
                     (small_icon("alerts")) " " (visit.now.age(at))
                 } @else if one.late {
                     (small_icon("clock")) @if one.news2.is_some() { " Overdue" } @else {
-                        " Measure"
+                        " Vitals due"
                     }
                 } @else if one.open_alerts > 0 && one.unanswered_alerts == 0 {
                     (small_icon("ok")) " Acknowledged"

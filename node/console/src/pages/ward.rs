@@ -59,7 +59,7 @@ pub(crate) fn points(one: &WardPatient) -> Option<String> {
 
 /// Summarises the parameters that score points, for example `Pulse 112, oxygen 2 L/min`.
 pub(crate) fn scoring(parts: &[Scoring]) -> String {
-    let said = parts.iter().map(|part| {
+    let summary = parts.iter().map(|part| {
         let value = crate::words::value(&part.measure, &part.value.to_string(), &part.unit);
         match part.measure.as_str() {
             "consciousness" => value.to_lowercase(),
@@ -71,7 +71,7 @@ pub(crate) fn scoring(parts: &[Scoring]) -> String {
             _ => value,
         }
     });
-    crate::words::capitalised(&said.collect::<Vec<_>>().join(", "))
+    crate::words::capitalised(&summary.collect::<Vec<_>>().join(", "))
 }
 
 /// The patient and bed counts of a ward.
@@ -162,12 +162,12 @@ mod tests {
             });
             serde_json::from_value::<Scoring>(part).unwrap()
         };
-        let said = scoring(&[
+        let summary = scoring(&[
             part("heart-rate", "heart-rate", json!(112), "/min"),
             part("supplemental-oxygen", "oxygen-flow", json!(2), "L/min"),
             part("consciousness", "consciousness", json!(1), "{code}"),
         ]);
-        assert_eq!(said, "Pulse 112, oxygen 2\u{a0}L/min, new confusion");
+        assert_eq!(summary, "Pulse 112, oxygen 2\u{a0}L/min, new confusion");
         assert_eq!(scoring(&[]), "");
         assert_eq!(quoted("St Mary's"), "'St Mary''s'");
     }

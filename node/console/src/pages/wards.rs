@@ -151,8 +151,8 @@ impl PatientList<'_> {
             _ => format!("{name}, highest risk first"),
         };
         if shown.is_empty() {
-            let nobody = empty_state("ok", "No patients", "This list is up to date.");
-            return panel(&title, self.choices(), nobody);
+            let empty = empty_state("ok", "No patients", "This list is up to date.");
+            return panel(&title, self.choices(), empty);
         }
         let doubled = self.patients_in_conflict();
         let table = html! {
@@ -295,7 +295,9 @@ impl PatientList<'_> {
                 None if one.late => b."warn nowrap" { (small_icon("clock")) " None" },
                 None => "None",
                 Some(at) if one.late => {
-                    b."warn nowrap" { (small_icon("clock")) span.vh { " Late," } " " (now.age(at)) }
+                    b."warn nowrap" {
+                        (small_icon("clock")) span.vh { " Overdue," } " " (now.age(at))
+                    }
                 },
                 Some(at) => (now.age(at)),
             }

@@ -45,12 +45,12 @@ pub(crate) type PageKey = (String, &'static str, String);
 pub(crate) struct OpenPages {
     pub(crate) open: Mutex<BTreeMap<PageKey, watch::Sender<PageState>>>,
     pub(crate) touched: Mutex<Option<broadcast::Sender<ChangedPatients>>>,
-    pub(crate) at_work: Semaphore,
+    pub(crate) render_permits: Semaphore,
 }
 
 impl Default for OpenPages {
     fn default() -> Self {
         let (open, touched) = (Mutex::default(), Mutex::default());
-        Self { open, touched, at_work: Semaphore::new(CONCURRENT_RENDERS_MAX) }
+        Self { open, touched, render_permits: Semaphore::new(CONCURRENT_RENDERS_MAX) }
     }
 }

@@ -58,7 +58,7 @@ pub(crate) async fn links(api: &Api, to: &str) -> Markup {
                 }
             }
         },
-        Err(trouble) => crate::parts::error_state("The identity providers", &trouble),
+        Err(error) => crate::parts::error_state("The identity providers", &error),
     }
 }
 
@@ -91,7 +91,7 @@ pub(crate) async fn start(State(shell): State<Arc<Shell>>, request: Request) -> 
             let text = format!("{pending}.{}", url_encode(&to));
             with_pending(Redirect::to(&location).into_response(), &text)
         }
-        Err(trouble) => sign_in_failure(&shell, &api, &to, &trouble).await,
+        Err(error) => sign_in_failure(&shell, &api, &to, &error).await,
     }
 }
 
@@ -112,18 +112,18 @@ pub(crate) async fn finish(State(shell): State<Arc<Shell>>, request: Request) ->
     };
     let started = match issued {
         Ok(issued) => start_session(&shell, &api, before, issued, continue_at(&to)).await,
-        Err(trouble) if trouble.is_denied() => Err(ApiFailure::new(
+        Err(error) if error.is_denied() => Err(ApiFailure::new(
             400,
             "Your identity provider has not assigned you a role at this site.",
         )),
-        Err(trouble) if trouble.is_unauthenticated() => {
+        Err(error) if error.is_unauthenticated() => {
             Err(ApiFailure::new(400, "The identity provider did not confirm the sign-in."))
         }
-        Err(trouble) => Err(trouble),
+        Err(error) => Err(error),
     };
     let response = match started {
         Ok(response) => response,
-        Err(trouble) => sign_in_failure(&shell, &api, &to, &trouble).await,
+        Err(error) => sign_in_failure(&shell, &api, &to, &error).await,
     };
     with_pending(response, "")
 }

@@ -24,16 +24,16 @@ fn exchange(node: &Served, request: &str, headers: &str, body: &str) -> String {
     let length = body.len();
     let head = format!("{request} HTTP/1.1\r\nhost: {address}\r\ncontent-length: {length}\r\n");
     write!(stream, "{head}{headers}connection: close\r\n\r\n{body}").unwrap();
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).unwrap();
-    text(&answer)
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).unwrap();
+    text(&response)
 }
 
 fn page(node: &Served, path: &str) -> String {
-    let shown = exchange(node, &format!("GET /console/{path}"), "", "");
-    assert!(shown.starts_with("HTTP/1.1 200"), "{path}: {shown}");
-    assert!(!shown.contains("cannot be shown"), "{path}: {shown}");
-    shown
+    let html = exchange(node, &format!("GET /console/{path}"), "", "");
+    assert!(html.starts_with("HTTP/1.1 200"), "{path}: {html}");
+    assert!(!html.contains("cannot be shown"), "{path}: {html}");
+    html
 }
 
 #[test]
@@ -53,28 +53,31 @@ fn every_page_shows_the_stored_data() {
     assert!(chart.contains("default-src 'none'") && !chart.contains(" style="), "{chart}");
     assert!(chart.contains("141") && chart.contains("Pulse"), "{chart}");
     assert!(page(&node, "wards").contains("ICU1"));
-    assert!(!page(&node, "wall?ward=ICU1").contains("BROOK"), "nobody is named on a wall");
+    assert!(!page(&node, "wall?ward=ICU1").contains("BROOK"), "wall displays omit names");
     assert!(page(&node, "find?q=ada").contains("BROOK"));
     for path in ["", "alerts", "population", "sources", "nodes", "shards", "audit"] {
         page(&node, path);
     }
-    let asked = page(&node, "query?q=heart_rate%20%3E%20140");
-    assert!(asked.contains("NORTH.4711"), "{asked}");
+    let results = page(&node, "query?q=heart_rate%20%3E%20140");
+    assert!(results.contains("NORTH.4711"), "{results}");
 
     // Submit the form that acknowledges an alert, both from another site and from the page itself.
     let list = page(&node, "alerts");
     let field = |name: &str| {
-        let begin = format!("name=\"{name}\" value=\"");
-        let (_, rest) = list.split_once(&begin).unwrap();
+        let prefix = format!("name=\"{name}\" value=\"");
+        let (_, rest) = list.split_once(&prefix).unwrap();
         rest.split('"').next().unwrap().to_owned()
     };
     let form = format!("patient={}&alert={}&to=/console/alerts", field("patient"), field("alert"));
-    let foreign = "origin: https://elsewhere.example\r\n";
-    let refused = exchange(&node, "POST /console/do/take-alert", foreign, &form);
-    assert!(refused.starts_with("HTTP/1.1 403"), "{refused}");
-    let taken = exchange(&node, "POST /console/do/take-alert", "", &form);
-    assert!(taken.contains("location: /console/alerts\r") && taken.contains("=done."), "{taken}");
-    assert!(page(&node, "alerts").contains("dev:anonymous"), "everybody sees who has it");
+    let cross_origin = "origin: https://elsewhere.example\r\n";
+    let denied = exchange(&node, "POST /console/do/take-alert", cross_origin, &form);
+    assert!(denied.starts_with("HTTP/1.1 403"), "{denied}");
+    let accepted = exchange(&node, "POST /console/do/take-alert", "", &form);
+    assert!(
+        accepted.contains("location: /console/alerts\r") && accepted.contains("=done."),
+        "{accepted}"
+    );
+    assert!(page(&node, "alerts").contains("dev:anonymous"), "the acknowledging user is shown");
 
     let items = page(&node, "corrections?patient=4711");
     let item = items.split("name=\"item\" value=\"").nth(1).unwrap().split('"').next().unwrap();
@@ -114,22 +117,22 @@ fn secured_node_requires_sign_in() {
     let cookie = cookie.split(';').next().unwrap();
     assert!(head.contains("HttpOnly") && head.contains("SameSite=Strict"), "{head}");
 
-    let kept = format!("cookie: {cookie}\r\n");
-    let (status, _, shown) = site.exchange(("GET", "/console/patient/n1"), &kept, "");
-    assert_eq!(status, 200, "{shown}");
-    assert!(shown.contains("ada") && shown.contains("Sign out"), "{shown}");
+    let cookies = format!("cookie: {cookie}\r\n");
+    let (status, _, html) = site.exchange(("GET", "/console/patient/n1"), &cookies, "");
+    assert_eq!(status, 200, "{html}");
+    assert!(html.contains("ada") && html.contains("Sign out"), "{html}");
     // The usual access rules apply, and a missing record gets the same message as a denied one.
     for closed in ["s1", "nobody"] {
         let path = format!("/console/patient/{closed}");
-        let (status, _, shown) = site.exchange(("GET", &path), &kept, "");
+        let (status, _, html) = site.exchange(("GET", &path), &cookies, "");
         assert_eq!(status, 404);
-        assert!(shown.contains("You may not open this record"), "{shown}");
+        assert!(html.contains("You may not open this record"), "{html}");
     }
-    let (_, _, shown) = site.exchange(("GET", "/console/patient/s1"), &kept, "");
-    let (_, proof) = shown.split_once("name=\"proof\" value=\"").unwrap();
+    let (_, _, html) = site.exchange(("GET", "/console/patient/s1"), &cookies, "");
+    let (_, proof) = html.split_once("name=\"proof\" value=\"").unwrap();
     let proof = proof.split('"').next().unwrap();
     let form = format!("proof={proof}&reason=found+collapsed&to=/console/patient/s1");
-    let (status, head, _) = site.exchange(("POST", "/console/emergency"), &kept, &form);
+    let (status, head, _) = site.exchange(("POST", "/console/emergency"), &cookies, &form);
     assert_eq!(status, 303);
     let (_, opened) = head.split_once("set-cookie: ").unwrap();
     let opened = format!("cookie: {}\r\n", opened.split(';').next().unwrap());
@@ -138,6 +141,6 @@ fn secured_node_requires_sign_in() {
     let (_, value) = cookie.split_once('=').unwrap();
     let bearer = format!("authorization: Bearer {value}\r\n");
     assert_eq!(site.exchange(("GET", "/api/v1/patients/n1"), &bearer, "").0, 401);
-    assert_eq!(site.exchange(("GET", "/api/v1/patients/n1"), &kept, "").0, 401);
-    assert_eq!(site.exchange(("POST", "/console/sign-out"), &kept, "").0, 403);
+    assert_eq!(site.exchange(("GET", "/api/v1/patients/n1"), &cookies, "").0, 401);
+    assert_eq!(site.exchange(("POST", "/console/sign-out"), &cookies, "").0, 403);
 }

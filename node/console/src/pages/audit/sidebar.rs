@@ -22,7 +22,7 @@ pub(super) async fn anomalies_panel(visit: &Visit) -> Markup {
     let title = "Unusual activity today";
     let found = visit.api.get::<UnusualList>("/api/v1/audit/unusual?limit=20").await;
     let content = match &found {
-        Err(trouble) => panel(title, html! {}, error_state("Unusual activity", trouble)),
+        Err(error) => panel(title, html! {}, error_state("Unusual activity", error)),
         Ok(found) => panel(
             title,
             html! {},
@@ -67,7 +67,7 @@ pub(super) async fn pending_reviews_panel(visit: &Visit) -> Markup {
     let title = "Awaiting review";
     let found = visit.api.get::<EmergencyList>("/api/v1/audit/emergencies?limit=50").await;
     let content = match &found {
-        Err(trouble) => panel(title, html! {}, error_state("Emergency accesses", trouble)),
+        Err(error) => panel(title, html! {}, error_state("Emergency accesses", error)),
         Ok(found) => {
             let waiting = found.emergencies.len();
             let words = html! {
@@ -140,7 +140,7 @@ async fn patients_accessed_panel(visit: &Visit, user: &str, times: &str) -> Mark
     let path = format!("/api/v1/audit/principals/{}?limit={LISTED_MAX}{times}", url_encode(user));
     let title = "Patients accessed";
     match visit.api.get::<Touched>(&path).await {
-        Err(trouble) => panel(title, html! {}, error_state("Patients", &trouble)),
+        Err(error) => panel(title, html! {}, error_state("Patients", &error)),
         Ok(found) => panel(
             title,
             html! {},
@@ -172,7 +172,7 @@ async fn disclosures(visit: &Visit, patient: &str) -> Markup {
         format!("/api/v1/audit/patients/{}/disclosures?limit={LISTED_MAX}", url_encode(patient));
     let title = "Disclosures";
     match visit.api.get::<Accounting>(&path).await {
-        Err(trouble) => panel(title, html! {}, error_state("Disclosures", &trouble)),
+        Err(error) => panel(title, html! {}, error_state("Disclosures", &error)),
         Ok(found) => panel(
             title,
             html! {},
@@ -200,7 +200,7 @@ async fn disclosures(visit: &Visit, patient: &str) -> Markup {
 pub(super) fn verification_panel(visit: &Visit, proof: Result<ProvenRecord, ApiFailure>) -> Markup {
     let proof = match &proof {
         Ok(proof) => proof,
-        Err(trouble) => return panel(VERIFY_TITLE, html! {}, error_state("The proof", trouble)),
+        Err(error) => return panel(VERIFY_TITLE, html! {}, error_state("The proof", error)),
     };
     let head = &proof.head;
     let record = &proof.record;

@@ -234,7 +234,11 @@ mod tests {
         assert_eq!((plot.top, plot.x(2), plot.x(4)), (60.0, 0.5, 1.0));
         assert_eq!((plot.y(0.0), plot.y(60.0)), (BOX.1, TOP_MARGIN));
         let picture = plot.render_chart("Beds").into_string();
-        assert_eq!(picture.matches("500.0,").count(), 3, "now is on all three: {picture}");
+        assert_eq!(
+            picture.matches("500.0,").count(),
+            3,
+            "all three lines share the current value: {picture}"
+        );
         assert!(plot.forecast_table().into_string().contains("14:00"));
     }
 

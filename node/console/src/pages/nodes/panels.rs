@@ -113,8 +113,8 @@ pub(super) fn store(owners: &Owners<'_>) -> Markup {
 
 pub(super) fn queued_work_panel(owners: &Owners<'_>) -> Markup {
     let (work, most) = (sum(owners, |one| one.commands), sum(owners, |one| one.commands_max));
-    let turned_away = sum(owners, |one| one.turned_away);
-    let state = match (turned_away, work * 2 > most) {
+    let rejected = sum(owners, |one| one.turned_away);
+    let state = match (rejected, work * 2 > most) {
         (0, false) => tag("", "flat", "Low"),
         (0, true) => tag("warn", "up", "High"),
         (_, _) => tag("full", "crit", "Overloaded"),
@@ -123,9 +123,9 @@ pub(super) fn queued_work_panel(owners: &Owners<'_>) -> Markup {
         dl."facts pad" {
             dt { "In memory" } dd { (grouped(sum(owners, |one| one.awake))) " records" }
             dt { "In progress" } dd { (grouped(work)) ", limit " (grouped(most)) }
-            dt { "Between records" }
-            dd { (grouped(sum(owners, |one| one.messages))) " messages in transit" }
-            dt { "Requests rejected" } dd { (grouped(turned_away)) " in the last minute" }
+            dt { "Internal messages" }
+            dd { (grouped(sum(owners, |one| one.messages))) " in transit" }
+            dt { "Requests rejected" } dd { (grouped(rejected)) " in the last minute" }
         }
     };
     panel("Queued work", state, body)

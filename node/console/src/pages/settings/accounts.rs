@@ -18,7 +18,7 @@ fn roles(account: &Account) -> String {
 pub(super) fn panels(visit: &Visit, found: Result<AccountList, ApiFailure>) -> Markup {
     let title = "Accounts";
     let list = match found {
-        Err(trouble) => return panel(title, html! {}, error_state(title, &trouble)),
+        Err(error) => return panel(title, html! {}, error_state(title, &error)),
         Ok(list) if !list.asks => {
             let why = "This is a development node and does not authenticate users.";
             return html! {

@@ -16,8 +16,8 @@ pub(super) async fn duplicates_panel(
     let title = "Potential duplicates";
     let found = match found {
         Ok(found) => found,
-        Err(trouble) => {
-            return panel(title, html! {}, error_state("Potential duplicates", &trouble));
+        Err(error) => {
+            return panel(title, html! {}, error_state("Potential duplicates", &error));
         }
     };
     if found.duplicates.is_empty() {

@@ -20,7 +20,7 @@ use crate::shell::Shell;
 use crate::visit::Visit;
 
 pub(super) fn policies_panel(visit: &Visit, found: Result<PolicyList, ApiFailure>) -> Markup {
-    let is_alone = found.as_ref().is_err_and(|trouble| trouble.code == NO_CLUSTER);
+    let is_alone = found.as_ref().is_err_and(|error| error.code == NO_CLUSTER);
     panel(
         "Policies",
         html! {},
@@ -28,7 +28,7 @@ pub(super) fn policies_panel(visit: &Visit, found: Result<PolicyList, ApiFailure
             @match &found {
                 Ok(list) => (policies(visit, list)),
                 Err(_) if is_alone => (standalone_notice("Policies of this node")),
-                Err(trouble) => (error_state("Policies", trouble)),
+                Err(error) => (error_state("Policies", error)),
             }
             (editor(visit, "", "", None))
         },
@@ -111,8 +111,8 @@ fn findings(trial: &PolicyTrial) -> Markup {
 /// Handles `POST /console/policy`: validates the policy text and shows any problems, keeping the
 /// text in the editor.
 pub(crate) async fn validate_policy(State(shell): State<Arc<Shell>>, request: Request) -> Response {
-    let who = (request.headers(), crate::shell::origin(request.extensions()));
-    let visit = Visit::of(&shell, who, "/console/settings").await;
+    let origin = crate::shell::origin(request.extensions());
+    let visit = Visit::of(&shell, request.headers(), origin, "/console/settings").await;
     let form = match Form::of(&shell, request).await {
         Ok(form) => form,
         Err(response) => return response,
@@ -127,8 +127,8 @@ pub(crate) async fn validate_policy(State(shell): State<Arc<Shell>>, request: Re
         html! {},
         match &trial {
             Ok(trial) => editor(&visit, name, text, Some(trial)),
-            Err(trouble) => html! {
-                (error_state("The validation", trouble)) (editor(&visit, name, text, None))
+            Err(error) => html! {
+                (error_state("The validation", error)) (editor(&visit, name, text, None))
             },
         },
     );

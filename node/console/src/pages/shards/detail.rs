@@ -58,7 +58,7 @@ pub(super) fn detail_panel(visit: &Visit, shard: &Shard) -> Markup {
 }
 
 fn history_item(visit: &Visit, event: &ShardEvent) -> Markup {
-    let node = event.node.as_deref().unwrap_or("nobody");
+    let node = event.node.as_deref().unwrap_or("no node");
     let words = match event.what.as_str() {
         "given" => html! { "assigned to " b { (node) }
         @if let Some(epoch) = event.epoch { ", epoch " (epoch) } },
@@ -98,8 +98,8 @@ fn reason_of(event: &ShardEvent) -> Option<String> {
 
 /// Ranks a node as a move target and returns its label. Nodes with spare capacity come first.
 fn target_rank(owners: &Owners<'_>, node: &Node) -> (u8, &'static str) {
-    let living = owners.nodes.iter().filter(|node| node.state.as_deref() == Some("up")).count();
-    let even = 100.0 / f64::from(u32::try_from(living.max(1)).unwrap_or(1));
+    let nodes_up = owners.nodes.iter().filter(|node| node.state.as_deref() == Some("up")).count();
+    let even = 100.0 / f64::from(u32::try_from(nodes_up.max(1)).unwrap_or(1));
     let load = crate::pages::owners::load(node);
     let share = load.and_then(|load| load.share_percent.as_ref()).map(float);
     match share {

@@ -16,15 +16,15 @@ fn navigation_shows_only_what_the_role_may_use() {
     let all = [care.as_slice(), &platform, audit].concat();
     let roles =
         [("ada", care.as_slice()), ("olga", platform.as_slice()), ("udo", audit), ("vera", none)];
-    for (who, expected) in roles {
-        let (status, _, page) = Visitor::sign_in(&site, who).get("/console/keys");
+    for (user, expected) in roles {
+        let (status, _, page) = Visitor::sign_in(&site, user).get("/console/keys");
         assert_eq!(status, 200, "{page}");
         let (_, frame) = page.split_once("<nav class=\"side\"").unwrap();
         let (frame, _) = frame.split_once("</nav>").unwrap();
         let has = |entry: &&&str| frame.contains(&format!("href=\"/console/{entry}\""));
         let shown: Vec<&str> = all.iter().filter(has).copied().collect();
-        assert_eq!(shown, expected, "{who}");
-        assert!(frame.contains("/console/settings"), "everybody has a password");
+        assert_eq!(shown, expected, "{user}");
+        assert!(frame.contains("/console/settings"), "every role can change its password");
     }
 }
 
@@ -37,7 +37,7 @@ fn page_does_not_request_data_that_it_omits() {
     // Opening the start page must not record denials, because a denial in the audit log should
     // indicate a real attempt at forbidden access.
     let denied = udo.get("/console/audit?user=udo&outcome=denied").2;
-    assert!(denied.contains("No record"), "{denied}");
+    assert!(denied.contains("No records found"), "{denied}");
     assert_eq!(udo.get("/console/nodes").0, 403);
 }
 
@@ -56,14 +56,17 @@ fn administrator_adds_a_user_whose_second_factor_is_shown_once() {
         ("facilities", "NORTH"),
         ("to", "/console/settings"),
     ];
-    let (status, head, made) = vera.send("/console/do/add-account", &fields);
-    assert_eq!(status, 200, "{made}");
-    assert!(!head.contains("secret"), "no cookie has it: {head}");
-    let secret = after(&made, "secret=").replace("&amp;issuer=medulla", "");
-    let tom = Visitor::with(&site, ("tom", password, &site.code_of(&secret)));
-    assert!(tom.get("/console/keys").2.contains("tom"));
+    let (status, head, created) = vera.send("/console/do/add-account", &fields);
+    assert_eq!(status, 200, "{created}");
+    assert!(!head.contains("secret"), "the secret is not in a cookie: {head}");
+    let secret = after(&created, "secret=").replace("&amp;issuer=medulla", "");
+    let tom = Visitor::with(&site, "tom", password, &site.code_of(&secret));
+    assert!(tom.get("/console/keys").2.contains("<bdi>tom</bdi>"));
     let again = vera.get("/console/settings").2;
-    assert!(again.contains("tom") && !again.contains(&secret), "nobody sees it again");
+    assert!(
+        again.contains("<bdi>tom</bdi>") && !again.contains(&secret),
+        "the secret is shown only once"
+    );
     assert_eq!(tom.send("/console/do/add-account", &fields).0, 303);
     assert!(!tom.get("/console/settings").2.contains("Add an account"));
 }
@@ -72,8 +75,8 @@ fn administrator_adds_a_user_whose_second_factor_is_shown_once() {
 fn accounts_can_be_managed_from_the_command_line() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
-    for who in ["ada", "vera", "udo"] {
-        site.log_in(who);
+    for user in ["ada", "vera", "udo"] {
+        site.log_in(user);
     }
     let me = done(&site.run("ada", &["account", "me"]));
     assert_eq!((&me["name"], &me["facilities"]), (&json!("ada"), &json!(["NORTH"])));
@@ -97,10 +100,10 @@ fn policy_dry_run_reports_the_line() {
     let site = Site::start(folder.path());
     let vera = Visitor::sign_in(&site, "vera");
     let text = "permit (principal, action, resource);\npermit (principal, action resource);";
-    let tried = vera.send("/console/policy", &[("name", "site"), ("text", text)]).2;
-    assert!(tried.contains("Line 2") && !tried.contains("Activate policy"), "{tried}");
-    assert!(tried.contains("permit (principal, action resource);"), "the text is kept");
+    let result = vera.send("/console/policy", &[("name", "site"), ("text", text)]).2;
+    assert!(result.contains("Line 2") && !result.contains("Activate policy"), "{result}");
+    assert!(result.contains("permit (principal, action resource);"), "the input is preserved");
     let open = "permit (principal, action, resource);";
-    let tried = vera.send("/console/policy", &[("name", "site"), ("text", open)]).2;
-    assert!(tried.contains("1 policies are valid"), "{tried}");
+    let result = vera.send("/console/policy", &[("name", "site"), ("text", open)]).2;
+    assert!(result.contains("1 policies are valid"), "{result}");
 }

@@ -25,9 +25,11 @@ fn encoded(text: &str) -> String {
 }
 
 /// Submits the sign-in form.
-pub(super) fn knock(
+pub(super) fn submit_sign_in(
     site: &Site,
-    (name, password, code): (&str, &str, &str),
+    name: &str,
+    password: &str,
+    code: &str,
 ) -> (u16, String, String) {
     let [name, password, code] = [name, password, code].map(encoded);
     let form = format!("name={name}&password={password}&code={code}&to=%2Fconsole%2Fkeys%3Fa%3D1");
@@ -40,11 +42,11 @@ fn origin(site: &Site) -> String {
 
 impl<'a> Visitor<'a> {
     pub(super) fn sign_in(site: &'a Site, name: &str) -> Self {
-        Self::with(site, (name, PASSWORD, &site.code(name)))
+        Self::with(site, name, PASSWORD, &site.code(name))
     }
 
-    pub(super) fn with(site: &'a Site, proof: (&str, &str, &str)) -> Self {
-        let (status, head, body) = knock(site, proof);
+    pub(super) fn with(site: &'a Site, name: &str, password: &str, code: &str) -> Self {
+        let (status, head, body) = submit_sign_in(site, name, password, code);
         assert_eq!(status, 303, "{body}");
         Self { site, cookies: format!("cookie: {}\r\n", cookies(&head).join("; ")) }
     }
@@ -65,9 +67,9 @@ impl<'a> Visitor<'a> {
     }
 }
 
-/// Returns the text between `begin` and the next quotation mark.
-pub(super) fn after(page: &str, begin: &str) -> String {
-    let (_, rest) = page.split_once(begin).unwrap_or_else(|| panic!("no {begin}: {page}"));
+/// Returns the text between `prefix` and the next quotation mark.
+pub(super) fn after(page: &str, prefix: &str) -> String {
+    let (_, rest) = page.split_once(prefix).unwrap_or_else(|| panic!("no {prefix}: {page}"));
     rest.split('"').next().unwrap().to_owned()
 }
 
@@ -77,19 +79,19 @@ fn sign_in_failures_look_the_same_and_a_pasted_code_is_accepted() {
     let site = Site::start(folder.path());
     let code = site.code("ada");
     let pasted = format!("{} {}", &code[..3], &code[3..]);
-    let (status, head, _) = knock(&site, ("ada", PASSWORD, &pasted));
+    let (status, head, _) = submit_sign_in(&site, "ada", PASSWORD, &pasted);
     assert_eq!(status, 303, "{head}");
-    assert!(head.contains("location: /console/keys?a=1\r"), "where she wanted to go: {head}");
+    assert!(head.contains("location: /console/keys?a=1\r"), "redirects to the target: {head}");
     let wrong = "not the right horse";
     let failures =
         [("nobody", PASSWORD, "000000"), ("ada", wrong, "000000"), ("ada", PASSWORD, &*code)];
-    let answers = failures.map(|proof| {
-        let (status, head, body) = knock(&site, proof);
+    let responses = failures.map(|(name, password, code)| {
+        let (status, head, body) = submit_sign_in(&site, name, password, code);
         assert!(cookies(&head).is_empty(), "{head}");
         (status, body)
     });
-    assert_eq!(answers[0].0, 401);
-    assert!(answers.iter().all(|answer| *answer == answers[0]), "{answers:?}");
+    assert_eq!(responses[0].0, 401);
+    assert!(responses.iter().all(|response| *response == responses[0]), "{responses:?}");
 }
 
 #[test]
@@ -106,7 +108,7 @@ fn partial_credentials_grant_no_access() {
 
     let change = "purpose=HOPERAT&to=/console/";
     let without = site.exchange(("POST", "/console/purpose"), &ada.cookies, change);
-    assert_eq!(without.0, 403, "a page proves that it sent the form");
+    assert_eq!(without.0, 403, "a form requires a CSRF token");
     let page = ada.get("/console/keys").2;
     let proof = after(&page, "name=\"proof\" value=\"");
     let elsewhere = format!("{}origin: https://elsewhere.example\r\n", ada.cookies);
@@ -123,7 +125,7 @@ fn session_shows_its_expiry_can_be_renewed_and_ends_on_sign_out() {
     let page = ada.get("/console/keys").2;
     let number = |name: &str| after(&page, &format!("{name}=\"")).parse::<i64>().unwrap();
     let left = number("data-ends") - number("data-now");
-    assert!((880_000..=900_000).contains(&left), "15 minutes without use: {left}");
+    assert!((880_000..=900_000).contains(&left), "the idle timeout is 15 minutes: {left}");
     let (status, head, until) = ada.send("/console/stay", &[]);
     assert_eq!(status, 200, "{until}");
     let until: i64 =
@@ -134,9 +136,9 @@ fn session_shows_its_expiry_can_be_renewed_and_ends_on_sign_out() {
     assert_eq!(ada.send("/console/purpose", &[("purpose", "HOPERAT")]).0, 303);
 
     assert_eq!(ada.send("/console/sign-out", &[]).0, 303);
-    for kept in [&ada.cookies, &renewed] {
-        let (status, ..) = site.exchange(("GET", "/console/keys"), kept, "");
-        assert_eq!(status, 303, "a copy of the cookie is worth nothing either");
+    for cookie_header in [&ada.cookies, &renewed] {
+        let (status, ..) = site.exchange(("GET", "/console/keys"), cookie_header, "");
+        assert_eq!(status, 303, "sign-out invalidates every copy of the cookie");
     }
 }
 
@@ -150,24 +152,24 @@ fn locking_an_account_ends_its_session() {
     let mut streams = pages.map(|(address, first)| {
         let path = format!("/console/live?at={}", encoded(address));
         let mut stream = site.open(("GET", &path), &ada.cookies);
-        hear(&mut stream, &format!("event: {first}"));
+        read_until(&mut stream, &format!("event: {first}"));
         stream
     });
     let done = vera.send("/console/do/lock-account", &[("name", "ada")]);
     assert!(done.1.contains("=done."), "{}", done.1);
-    streams.iter_mut().for_each(|stream| hear(stream, "event: ended\ndata: "));
+    streams.iter_mut().for_each(|stream| read_until(stream, "event: ended\ndata: "));
     assert_eq!(ada.get("/console/alerts").0, 303);
     vera.send("/console/do/unlock-account", &[("name", "ada")]);
-    assert_eq!(ada.get("/console/alerts").0, 303, "her old session stays closed");
+    assert_eq!(ada.get("/console/alerts").0, 303, "unlocking does not restore the session");
 }
 
 /// Reads from the stream until `word` appears.
-fn hear(stream: &mut impl Read, word: &str) {
-    let mut heard = Vec::new();
-    while !String::from_utf8_lossy(&heard).contains(word) {
+fn read_until(stream: &mut impl Read, word: &str) {
+    let mut received = Vec::new();
+    while !String::from_utf8_lossy(&received).contains(word) {
         let mut piece = [0; 4_096];
         let read = stream.read(&mut piece).unwrap();
         assert!(read > 0, "the stream ended without {word}");
-        heard.extend_from_slice(&piece[..read]);
+        received.extend_from_slice(&piece[..read]);
     }
 }
