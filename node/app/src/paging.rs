@@ -13,7 +13,11 @@ use actors_patient::command::Command;
 use actors_patient::state::condition_label;
 use actors_patient::{Patient, State};
 use actors_runtime::{Attachments, SubmitError, calls, load};
+use axum::body::Body;
 use futures::stream::{FuturesUnordered, StreamExt};
+use hyper::client::conn::http1;
+use hyper::{Request, header};
+use hyper_util::rt::TokioIo;
 use node_client::tls::{TlsConfig, shake_hands};
 use node_gateway::call_lists::CallLists;
 use node_gateway::cluster_operations::ClusterOperations;
@@ -25,8 +29,8 @@ use schema_types::ids::{AlertId, CommandId, EntityId, EntityKind, MessageDigest,
 use schema_types::patient::{Alert, AlertStatus, Call, CallOutcome, Severity};
 use schema_types::time::{MICROS_PER_SECOND, Timestamp};
 use serde_json::json;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use crate::environment::Environment;
 
@@ -36,8 +40,6 @@ const POLL_INTERVAL_MS: u64 = 1_000;
 const RECORDS_MAX: usize = 256;
 /// The timeout for a request to the paging system, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 5_000;
-/// The maximum number of response bytes read. Only the status line is needed.
-const RESPONSE_BYTES_MAX: u64 = 1_024;
 /// The number of attempts before a call is recorded as failed. The delay doubles after each
 /// attempt.
 const ATTEMPTS_MAX: u32 = 5;
@@ -93,13 +95,13 @@ impl Paging {
 
     /// Processes calls until the node stops.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
-        let look = Duration::from_millis(POLL_INTERVAL_MS);
-        while tokio::time::timeout(look, stopping.wait_for(|stop| *stop)).await.is_err() {
-            let turn = tokio::select! {
-                turn = self.process_queue() => turn,
+        let interval = Duration::from_millis(POLL_INTERVAL_MS);
+        while tokio::time::timeout(interval, stopping.wait_for(|stop| *stop)).await.is_err() {
+            let iteration = tokio::select! {
+                iteration = self.process_queue() => iteration,
                 _ = stopping.wait_for(|stop| *stop) => return,
             };
-            if let Err(error) = turn {
+            if let Err(error) = iteration {
                 tracing::debug!(code = %error.code(), "paging is postponed to the next iteration");
             }
         }
@@ -173,9 +175,9 @@ impl Paging {
     /// Returns the pending calls of a patient.
     fn pending_calls(&self, patient: &EntityId, state: &State) -> Vec<PagerCall> {
         let open = state.alerts.values().filter(|_| state.merged_into.is_none());
-        let waiting = open.flat_map(|alert| alert.calls.iter().map(move |call| (alert, call)));
-        let waiting = waiting.filter(|(alert, call)| should_send_call(alert, call));
-        waiting.map(|(alert, call)| build_pager_call(patient, alert, call)).collect()
+        let pending = open.flat_map(|alert| alert.calls.iter().map(move |call| (alert, call)));
+        let pending = pending.filter(|(alert, call)| should_send_call(alert, call));
+        pending.map(|(alert, call)| build_pager_call(patient, alert, call)).collect()
     }
 
     /// Sends all due calls to the paging system concurrently and records the outcomes.
@@ -186,12 +188,12 @@ impl Paging {
         };
         let due: Vec<PagerCall> = pages.into_iter().filter(is_due).collect();
         let mut posts: FuturesUnordered<_> = due.into_iter().map(|page| self.post(page)).collect();
-        let mut told = Vec::new();
+        let mut results = Vec::new();
         while let Some(one) = posts.next().await {
-            told.push(one);
+            results.push(one);
         }
         drop(posts);
-        for (page, result) in told {
+        for (page, result) in results {
             let name = pager_call_key(&page);
             let failures = self.failed.get(&name).map_or(0, |(failures, _)| *failures);
             let delivered = result.is_ok();
@@ -213,10 +215,10 @@ impl Paging {
     }
 
     async fn post(&self, page: PagerCall) -> (PagerCall, io::Result<()>) {
-        let patience = Duration::from_millis(REQUEST_TIMEOUT_MS);
+        let time_limit = Duration::from_millis(REQUEST_TIMEOUT_MS);
         let posted = match &self.config {
             Some(config) => {
-                let posted = tokio::time::timeout(patience, self.send(config, &page)).await;
+                let posted = tokio::time::timeout(time_limit, self.send(config, &page)).await;
                 posted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             }
             None => Err(io::Error::other("no paging system is configured on this node")),
@@ -227,20 +229,19 @@ impl Paging {
     async fn send(&self, config: &PagingConfig, page: &PagerCall) -> io::Result<()> {
         let PagingConfig { address, path, tls } = config;
         let stream = self.network.connect(address).await?;
-        let mut stream: BoxedDuplex = match tls {
+        let stream: BoxedDuplex = match tls {
             Some(tls) => shake_hands(tls, address, stream).await?,
             None => Box::new(stream),
         };
-        let head = format!(
-            "POST {path} HTTP/1.1\r\nHost: {address}\r\nUser-Agent: medulla\r\n\
-             Content-Type: application/json\r\nContent-Length: {}\r\nIdempotency-Key: {}\r\n\
-             Connection: close\r\n\r\n",
-            page.body.len(),
-            page.name
-        );
-        stream.write_all(&[head.as_bytes(), &page.body].concat()).await?;
-        stream.flush().await?;
-        read_status_line(&mut stream).await
+        let request = Request::post(path)
+            .header(header::HOST, address)
+            .header(header::USER_AGENT, "medulla")
+            .header(header::CONTENT_TYPE, "application/json")
+            .header("idempotency-key", &page.name)
+            .header(header::CONNECTION, "close")
+            .body(Body::from(page.body.clone()))
+            .map_err(io::Error::other)?;
+        send_request(stream, request).await
     }
 }
 
@@ -250,27 +251,21 @@ fn pager_call_key(page: &PagerCall) -> CallKey {
     (page.patient.clone(), page.alert.clone(), page.call)
 }
 
-/// Reads the status line of the response and fails unless the status is 2xx.
-async fn read_status_line(stream: &mut BoxedDuplex) -> io::Result<()> {
-    let (mut read, mut part) = (Vec::new(), [0; 256]);
-    let mut limited = stream.take(RESPONSE_BYTES_MAX);
-    while !read.contains(&b'\n') {
-        let count = limited.read(&mut part).await?;
-        if count == 0 {
-            break;
-        }
-        read.extend_from_slice(&part[..count]);
-    }
-    let line = read.split(|byte| *byte == b'\r' || *byte == b'\n').next().unwrap_or_default();
-    let mut words = line.split(|byte| *byte == b' ');
-    let is_http = words.next().is_some_and(|word| word.starts_with(b"HTTP/1."));
-    match words.next() {
-        Some([b'2', _, _]) if is_http => Ok(()),
-        Some(&[one, two, three]) if is_http && one.is_ascii_digit() => {
-            let status: String = [one, two, three].map(char::from).iter().collect();
-            Err(io::Error::other(format!("the paging system returned status {status}")))
-        }
-        Some(_) | None => Err(io::Error::other("the paging system's response is not HTTP")),
+/// Sends one request and fails unless the response status is 2xx. The response body is ignored.
+async fn send_request(stream: BoxedDuplex, request: Request<Body>) -> io::Result<()> {
+    // Header names are in title case for paging systems that compare them case-sensitively.
+    let mut builder = http1::Builder::new();
+    builder.title_case_headers(true).ignore_invalid_headers_in_responses(true);
+    let (mut sender, connection) =
+        builder.handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
+    // Dropping the set, also on a timeout, closes the connection.
+    let mut tasks = JoinSet::new();
+    tasks.spawn(connection);
+    let status = sender.send_request(request).await.map_err(io::Error::other)?.status();
+    if status.is_success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("the paging system returned status {}", status.as_u16())))
     }
 }
 

@@ -13,7 +13,6 @@ use super::form::Photometric;
 
 pub(super) use jpeg::jpeg;
 pub(super) use jpeg_2000::jpeg_2000;
-pub(super) use jpeg_blocks::{ZIGZAG, dct_basis};
 pub(super) use jpeg_ls::jpeg_ls;
 pub(super) use rle::rle;
 

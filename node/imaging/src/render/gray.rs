@@ -201,7 +201,11 @@ impl GrayTransform {
     /// Returns the gray level of each pixel, from black (0) to white (255). A requested window
     /// overrides that of the instance. Without any window, the frame's own value range is mapped
     /// from black to white.
-    pub(super) fn gray(&self, samples: &Samples, asked: Option<Window>) -> RenderResult<Vec<u8>> {
+    pub(super) fn gray(
+        &self,
+        samples: &Samples,
+        requested: Option<Window>,
+    ) -> RenderResult<Vec<u8>> {
         let shade = |brightness: f64| {
             let brightness = if self.is_inverse { 1.0 - brightness } else { brightness };
             #[expect(clippy::cast_possible_truncation, reason = "the value is between 0 and 255")]
@@ -222,7 +226,7 @@ impl GrayTransform {
             });
             Ok(shades.collect())
         };
-        if let Some(window) = asked.or(self.window) {
+        if let Some(window) = requested.or(self.window) {
             return all(&|number| window.brightness(number));
         }
         if let Some(table) = &self.voi {

@@ -6,12 +6,10 @@ use super::colours::colours;
 use super::form::PixelLayout;
 use super::frames::StoredFrames;
 use super::gray::{GrayTransform, Window};
-use super::jpeg::jpeg;
 use super::limits::{JPEG_QUALITY, PICTURE_SIDE_MAX};
-use super::png::png;
 use super::samples::decode;
 use super::scale::Pixels;
-use super::{RenderError, RenderResult};
+use super::{RenderError, RenderResult, jpeg, png};
 
 /// Rendering options.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -52,16 +50,16 @@ impl std::fmt::Debug for RenderedImage {
 /// # Errors
 /// Returns [`RenderError`] if the frame cannot be rendered, or if the rendered image might be
 /// incorrect.
-pub fn render_image(file: &DicomFile<'_>, asked: &RenderRequest) -> RenderResult<RenderedImage> {
+pub fn render_image(file: &DicomFile<'_>, request: &RenderRequest) -> RenderResult<RenderedImage> {
     let elements = file.elements();
     let form = PixelLayout::of(elements.clone())?;
-    if asked.frame >= form.frames {
+    if request.frame >= form.frames {
         return Err(RenderError::NoFrame);
     }
     let frames = StoredFrames::find(elements.clone(), &file.syntax, form.frames)?;
-    let samples = decode(&frames, &form, &file.syntax, asked.frame)?;
+    let samples = decode(&frames, &form, &file.syntax, request.frame)?;
     let shades = if form.is_gray() {
-        GrayTransform::of(&elements, &form, asked.frame).gray(&samples, asked.window)?
+        GrayTransform::of(&elements, &form, request.frame).gray(&samples, request.window)?
     } else {
         colours(&elements, &form, &samples)?
     };
@@ -69,13 +67,15 @@ pub fn render_image(file: &DicomFile<'_>, asked: &RenderRequest) -> RenderResult
     let (width, height) = (side(form.columns), side(form.rows));
     let colours = if form.is_gray() { 1 } else { 3 };
     let mut pixels = Pixels { width, height, colours, shades };
-    let (width, height) = size(&form, asked.within);
+    let (width, height) = size(&form, request.within);
     if (side(width), side(height)) != (pixels.width, pixels.height) {
         pixels = pixels.scaled(side(width), side(height));
     }
-    Ok(match asked.quality {
-        None => RenderedImage { bytes: png(&pixels), media_type: "image/png" },
-        Some(quality) => RenderedImage { bytes: jpeg(&pixels, quality), media_type: "image/jpeg" },
+    Ok(match request.quality {
+        None => RenderedImage { bytes: png::encode(&pixels)?, media_type: "image/png" },
+        Some(quality) => {
+            RenderedImage { bytes: jpeg::encode(&pixels, quality)?, media_type: "image/jpeg" }
+        }
     })
 }
 

@@ -1,40 +1,39 @@
-//! PNG encoder (ISO 15948) for 8-bit grayscale and colour images.
+//! Encodes 8-bit grayscale and colour images as PNG (ISO 15948).
 
-use std::io::Write as _;
-
-use flate2::write::ZlibEncoder;
-use flate2::{Compression, Crc};
+use png::{BitDepth, ColorType, Compression, Encoder};
 
 use super::scale::Pixels;
+use super::{RenderError, RenderResult};
 
-const SIGNATURE: &[u8; 8] = b"\x89PNG\r\n\x1A\n";
-/// The PNG "Up" filter, which subtracts the byte above from each byte of a line.
-const FILTER_UP: u8 = 2;
+const NOT_ENCODABLE: RenderError = RenderError::Unsupported("the image cannot be encoded as PNG");
 
-pub(super) fn png(pixels: &Pixels) -> Vec<u8> {
-    let side = |pixels: usize| u32::try_from(pixels).unwrap_or(u32::MAX).to_be_bytes();
-    let colours = if pixels.colours == 1 { 0 } else { 2 };
-    let head = [&side(pixels.width)[..], &side(pixels.height), &[8, colours, 0, 0, 0]].concat();
-    let mut packer = ZlibEncoder::new(Vec::new(), Compression::fast());
-    let width = pixels.width * pixels.colours;
-    let mut above = vec![0; width];
-    for line in pixels.shades.chunks_exact(width) {
-        let less = line.iter().zip(&above).map(|(one, above)| one.wrapping_sub(*above));
-        let filtered: Vec<u8> = std::iter::once(FILTER_UP).chain(less).collect();
-        // Writing to memory does not fail.
-        drop(packer.write_all(&filtered));
-        above.copy_from_slice(line);
+pub(super) fn encode(pixels: &Pixels) -> RenderResult<Vec<u8>> {
+    let side = |length: usize| u32::try_from(length).map_err(|_| NOT_ENCODABLE);
+    let mut bytes = Vec::new();
+    let mut encoder = Encoder::new(&mut bytes, side(pixels.width)?, side(pixels.height)?);
+    encoder.set_color(if pixels.colours == 1 { ColorType::Grayscale } else { ColorType::Rgb });
+    encoder.set_depth(BitDepth::Eight);
+    encoder.set_compression(Compression::Fast);
+    let mut writer = encoder.write_header().map_err(|_| NOT_ENCODABLE)?;
+    writer.write_image_data(&pixels.shades).map_err(|_| NOT_ENCODABLE)?;
+    writer.finish().map_err(|_| NOT_ENCODABLE)?;
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn encoding_is_lossless() {
+        for colours in [1, 3] {
+            let shades = (0..=u8::MAX).take(5 * 3 * colours).collect();
+            let pixels = Pixels { width: 5, height: 3, colours, shades };
+            let file = std::io::Cursor::new(encode(&pixels).unwrap());
+            let mut reader = png::Decoder::new(file).read_info().unwrap();
+            let mut decoded = vec![0; pixels.shades.len()];
+            let frame = reader.next_frame(&mut decoded).unwrap();
+            assert_eq!((frame.width, frame.height, decoded), (5, 3, pixels.shades));
+        }
     }
-    let packed = packer.finish().unwrap_or_default();
-    let mut written = SIGNATURE.to_vec();
-    for (kind, content) in [(b"IHDR", &head[..]), (b"IDAT", &packed), (b"IEND", &[])] {
-        let mut checksum = Crc::new();
-        checksum.update(kind);
-        checksum.update(content);
-        written.extend_from_slice(&side(content.len()));
-        written.extend_from_slice(kind);
-        written.extend_from_slice(content);
-        written.extend_from_slice(&checksum.sum().to_be_bytes());
-    }
-    written
 }

@@ -113,8 +113,8 @@ impl Frame {
             return Err(RenderError::Unsupported("this JPEG process"));
         }
         // Buffers are allocated only for the dimensions that the DICOM attributes specify.
-        let said = (u32::from(rows), u32::from(columns), usize::from(count));
-        if said != (form.rows, form.columns, form.samples) {
+        let declared = (u32::from(rows), u32::from(columns), usize::from(count));
+        if declared != (form.rows, form.columns, form.samples) {
             return Err(RenderError::Damaged("the image size differs from the DICOM attributes"));
         }
         (self.rows, self.columns) = (usize::from(rows), usize::from(columns));

@@ -8,14 +8,14 @@ use super::jpeg::{DAMAGED, Frame, ScanComponent};
 use super::jpeg_entropy::Entropy;
 
 /// The order in which DCT coefficients are stored.
-pub(in super::super) const ZIGZAG: [usize; 64] = [
+const ZIGZAG: [usize; 64] = [
     0, 1, 8, 16, 9, 2, 3, 10, 17, 24, 32, 25, 18, 11, 4, 5, 12, 19, 26, 33, 40, 48, 41, 34, 27, 20,
     13, 6, 7, 14, 21, 28, 35, 42, 49, 56, 57, 50, 43, 36, 29, 22, 15, 23, 30, 37, 44, 51, 58, 59,
     52, 45, 38, 31, 39, 46, 53, 60, 61, 54, 47, 55, 62, 63,
 ];
 
 /// Returns the eight basis functions of the 8-point DCT.
-pub(in super::super) fn dct_basis() -> [[f32; 8]; 8] {
+fn dct_basis() -> [[f32; 8]; 8] {
     let mut waves = [[0.0; 8]; 8];
     for (frequency, wave) in (0_u8..).zip(&mut waves) {
         let height = if frequency == 0 { FRAC_1_SQRT_2 / 2.0 } else { 0.5 };

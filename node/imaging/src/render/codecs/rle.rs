@@ -1,5 +1,9 @@
 //! RLE decoder (PS3.5, annex G). There is one segment for each byte of each sample, most
 //! significant byte first.
+//!
+//! The decoder in `dicom-transfer-syntax-registry` 0.10 is not used. It rejects 32-bit samples (RT
+//! Dose), panics on a truncated header or a short segment, and allocates up to 16 GiB for an
+//! unchecked segment count.
 
 use super::super::form::PixelLayout;
 use super::super::{RenderError, RenderResult};
@@ -45,7 +49,8 @@ fn unpack<'a>(
             i8::MIN => taken,
             0.. => {
                 let (literal, rest) = taken.split_at_checked(length).ok_or(DAMAGED)?;
-                places.by_ref().zip(literal).for_each(|(place, byte)| *place = *byte);
+                // `literal` is first so that `zip` does not consume an extra output byte.
+                literal.iter().zip(places.by_ref()).for_each(|(byte, place)| *place = *byte);
                 rest
             }
             _ => {
