@@ -106,8 +106,8 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
     let (counters, of_rpc) = (Arc::<Counters>::default(), rpc.as_ref().map(RpcServer::metrics));
     let of_brokers = node.start_mqtt_feeds(&environment, &config);
     let feed = config.audit_feed.clone().map(|feed| {
-        let parts = (config.runtime.node.clone(), node.gateway.runtime.clone(), node.store.port());
-        AuditFeed::new(feed, &environment, parts)
+        let (name, runtime) = (config.runtime.node.clone(), node.gateway.runtime.clone());
+        AuditFeed::new(feed, &environment, name, runtime, node.store.port())
     });
     let of_feed = feed.as_ref().map(|feed| Arc::clone(&feed.counters));
     status.exposure = Arc::new(node.exposure(&config));
@@ -125,8 +125,8 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
     status.derived_copies.push(node.erase_in_lakes(&environment, &config));
     if let Some(images) = &node.images {
         status.reconciliation.register(Arc::new(imaging::ImageCheck(Arc::clone(images))));
-        let (means, with) = ((&environment, &config), (images, listeners.dicom));
-        node.servers.extend(imaging::start(with, means, &node.stopping));
+        let tasks = imaging::start(images, listeners.dicom, &environment, &config, &node.stopping);
+        node.servers.extend(tasks);
     }
     node.serve(listeners.mllp, listeners.http, status, counters);
     node.start_data_tasks(&environment, &config);
@@ -252,9 +252,9 @@ impl Node {
         }
         if let Some(listener) = http {
             let stopped = wait_for_stop(self.stopping.subscribe());
-            let site = (Arc::clone(&status.exposure), status.cluster.clone());
+            let (exposure, cluster) = (Arc::clone(&status.exposure), status.cluster.clone());
             let router = server::router(self.gateway.clone(), status);
-            let router = crate::console::attach(router, &self.gateway, site);
+            let router = crate::console::attach(router, &self.gateway, exposure, cluster);
             self.servers.push(tokio::spawn(server::serve(listener, router, stopped)));
         }
     }

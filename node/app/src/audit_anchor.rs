@@ -206,6 +206,6 @@ mod tests {
         file.write_at(row_bytes(), &torn).unwrap();
         assert_eq!(sizes(&disk), [5]);
         writer(&disk).append(&[head(6)]).unwrap();
-        assert_eq!(sizes(&disk), [5, 6], "what the torn row says is not taken for anchored");
+        assert_eq!(sizes(&disk), [5, 6], "a torn row does not count as anchored");
     }
 }

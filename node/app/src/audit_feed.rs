@@ -80,7 +80,9 @@ impl AuditFeed {
     pub(crate) fn new(
         config: AuditFeedConfig,
         environment: &Environment,
-        (node, runtime, store): (String, Runtime, Arc<dyn Store>),
+        node: String,
+        runtime: Runtime,
+        store: Arc<dyn Store>,
     ) -> Self {
         let network = Arc::clone(&environment.network);
         Self { config, node, runtime, store, network, counters: Arc::default() }
@@ -124,8 +126,8 @@ impl AuditFeed {
                 let Some(last) = page.last().map(|entry| entry.index) else { break };
                 let frames: Vec<u8> =
                     page.iter().flat_map(|entry| atna::frame(entry, &self.node)).collect();
-                let patience = Duration::from_millis(SEND_TIMEOUT_MS);
-                tokio::time::timeout(patience, self.send(connection, &frames)).await??;
+                let time_limit = Duration::from_millis(SEND_TIMEOUT_MS);
+                tokio::time::timeout(time_limit, self.send(connection, &frames)).await??;
                 next = last + 1;
                 let count = u64::try_from(page.len()).unwrap_or(u64::MAX);
                 self.counters.sent.fetch_add(count, Ordering::Relaxed);

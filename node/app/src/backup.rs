@@ -155,9 +155,8 @@ pub async fn back_up_with(
     // Copy the images after the store: each referenced file was written before its index row.
     let mut copied = None;
     if let Some(source) = source {
-        let locations = (&*source, &*images::within(directory, to));
-        copied =
-            Some(images::copy(&backup_as_directory(directory, to), locations, &mut report).await?);
+        let (backup, target) = (backup_as_directory(directory, to), images::within(directory, to));
+        copied = Some(images::copy(&backup, &*source, &*target, &mut report).await?);
     }
     let text =
         serde_json::to_vec_pretty(&contents).map_err(|error| backup_error(error.to_string()))?;
@@ -301,8 +300,8 @@ pub async fn restore_with(
     let replayed = replay_backup_log(from, directory, until_unix_micros)?;
     let (mut report, mut copied) = (offline::check(directory).await?, None);
     if let Some(destination) = images.destination(directory).filter(|_| has_store) {
-        let locations = (&*images::within(directory, from), &*destination);
-        copied = Some(images::copy(directory, locations, &mut report).await?);
+        let source = images::within(directory, from);
+        copied = Some(images::copy(directory, &*source, &*destination, &mut report).await?);
     }
     Ok((summary(&contents, copied, report), replayed))
 }

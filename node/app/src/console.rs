@@ -20,7 +20,8 @@ const DEFAULT_SITE_NAME: &str = "Medulla";
 pub(crate) fn attach(
     api: Router,
     gateway: &Gateway,
-    (exposure, cluster): (Arc<Exposure>, Option<Arc<dyn ClusterOperations>>),
+    exposure: Arc<Exposure>,
+    cluster: Option<Arc<dyn ClusterOperations>>,
 ) -> Router {
     let site = &exposure.register.controller;
     let (clock, keeper) = (gateway.runtime.clone(), gateway.clone());

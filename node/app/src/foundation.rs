@@ -106,20 +106,20 @@ fn spec(
     listeners: &Listeners,
     signer: &HeadSigner,
 ) -> NodeSpec {
-    let shown = |listener: &OptionalListener| {
+    let address_of = |listener: &OptionalListener| {
         let address = listener.as_ref().and_then(|listener| listener.local_address().ok());
-        let told = |address: SocketAddr| match address.ip().is_unspecified() {
+        let advertise = |address: SocketAddr| match address.ip().is_unspecified() {
             true => cluster.advertised_address(address),
             false => address.to_string(),
         };
-        address.map(told).unwrap_or_default()
+        address.map(advertise).unwrap_or_default()
     };
     NodeSpec {
         name: config.runtime.node.clone(),
-        rpc_address: shown(&listeners.rpc),
+        rpc_address: address_of(&listeners.rpc),
         internal_address: cluster.advertised_address(cluster.peer),
         raft_address: cluster.advertised_address(cluster.raft),
-        http_address: shown(&listeners.http),
+        http_address: address_of(&listeners.http),
         zone: cluster.zone.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         features: Feature::supported(),

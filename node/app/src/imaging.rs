@@ -104,8 +104,10 @@ impl Check for ImageCheck {
 
 /// Starts the tasks that serve DICOM and publish updates to studies until the node stops.
 pub(crate) fn start(
-    (archive, listener): (&Arc<Archive>, OptionalListener),
-    (environment, config): (&Environment, &NodeConfig),
+    archive: &Arc<Archive>,
+    listener: OptionalListener,
+    environment: &Environment,
+    config: &NodeConfig,
     stopping: &watch::Sender<bool>,
 ) -> Vec<JoinHandle<()>> {
     let stopped = |mut stopping: watch::Receiver<bool>| async move {

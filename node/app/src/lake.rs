@@ -57,12 +57,13 @@ impl Check for LakeCheck {
 pub(crate) fn writer(
     gateway: &Gateway,
     job: &Job,
-    (places, history_hours): (LakeLayout, u64),
+    places: LakeLayout,
+    history_hours: u64,
     mut stopping: watch::Receiver<bool>,
 ) -> (LakeRefresher, JoinHandle<()>) {
-    let (freshener, mut asked) = refresh_channel();
+    let (refresher, mut refresh_requests) = refresh_channel();
     let (gateway, own, (opened, check)) =
-        (gateway.clone(), freshener.clone(), watch::channel(None));
+        (gateway.clone(), refresher.clone(), watch::channel(None));
     job.register(Arc::new(LakeCheck(check)));
     let task = tokio::spawn(async move {
         loop {
@@ -70,7 +71,7 @@ pub(crate) fn writer(
                 Ok(harvester) => {
                     opened.send_replace(Some(Ok(Arc::new(Reconciler::new(&harvester, own)))));
                     let stopped = async move { drop(stopping.wait_for(|stop| *stop).await) };
-                    return harvester.run(&mut asked, stopped).await;
+                    return harvester.run(&mut refresh_requests, stopped).await;
                 }
                 Err(error) => {
                     tracing::warn!(code = %error.code(), %error, "the lake cannot be opened");
@@ -82,7 +83,7 @@ pub(crate) fn writer(
             }
         }
     });
-    (freshener, task)
+    (refresher, task)
 }
 
 impl Node {
@@ -100,10 +101,9 @@ impl Node {
             ..places
         };
         let (read, stopping) = (places.clone(), self.stopping.subscribe());
-        let (freshener, writer) =
-            writer(&self.gateway, job, (places, lake.history_hours), stopping);
+        let (refresher, writer) = writer(&self.gateway, job, places, lake.history_hours, stopping);
         self.servers.push(writer);
-        self.lake = Some(freshener.clone());
+        self.lake = Some(refresher.clone());
         let installed = lake.program.as_ref().map(|program| InstalledProgram {
             program: program.clone(),
             lake: lake.place(config),
@@ -111,7 +111,7 @@ impl Node {
             threads: lake.threads.max(1),
         });
         let program = installed.map(|installed| Arc::new(installed) as Arc<dyn StartWarehouse>);
-        let warehouse = Arc::new(Warehouse::new(program, freshener));
+        let warehouse = Arc::new(Warehouse::new(program, refresher));
         Some(paths(warehouse, read, self.gateway.tenant.clone()))
     }
 

@@ -73,8 +73,8 @@ async fn run(
     let (job, stopping) = (Job::default(), watch::Sender::new(false));
     let images = imaging::archive(environment, config, gateway).map_err(ReconcileError::Open)?;
     let writer = config.lake.as_ref().map(|lake| {
-        let files = (lake.places(environment, config), lake.history_hours);
-        lake::writer(gateway, &job, files, stopping.subscribe()).1
+        let layout = lake.places(environment, config);
+        lake::writer(gateway, &job, layout, lake.history_hours, stopping.subscribe()).1
     });
     if let Some(archive) = images {
         job.register(Arc::new(ImageCheck(archive)));

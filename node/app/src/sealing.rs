@@ -130,7 +130,7 @@ pub async fn maintain_keys(
     data: &Path,
     mut stopping: watch::Receiver<bool>,
 ) {
-    let asked = data.join(RENEW_FILE);
+    let renew_file = data.join(RENEW_FILE);
     while tokio::time::timeout(POLL_INTERVAL, stopping.wait_for(|stop| *stop)).await.is_err() {
         match store.forget_copies().await {
             Ok(Copies::None | Copies::Forgotten) => {}
@@ -146,7 +146,7 @@ pub async fn maintain_keys(
         // Resume an unfinished rotation only on an unshared store. On a shared store, the node that
         // started it resumes it.
         let goes_on = store.is_renewing() && !store.is_shared();
-        if !goes_on && disk.open(&asked, OpenMode::Read).is_err() {
+        if !goes_on && disk.open(&renew_file, OpenMode::Read).is_err() {
             continue;
         }
         let renewed = tokio::select! {
@@ -157,7 +157,7 @@ pub async fn maintain_keys(
             Ok(done) => {
                 let (resealed, removed, damaged) = (done.resealed, done.removed, done.damaged);
                 tracing::info!(resealed, removed, damaged, "all keys were rotated");
-                match disk.remove(&asked) {
+                match disk.remove(&renew_file) {
                     Ok(()) | Err(DiskError::NotFound { .. }) => {}
                     Err(error) => {
                         tracing::warn!(error = %error, "the rotation request could not be \

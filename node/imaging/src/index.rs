@@ -21,6 +21,7 @@ mod refile;
 mod refusals;
 mod rejections;
 mod scan;
+mod uids;
 
 use std::collections::BTreeSet;
 
@@ -47,6 +48,7 @@ pub(crate) use rejections::{
     rejections,
 };
 pub(crate) use scan::{IndexedFile, Scan};
+pub(crate) use uids::Uids;
 
 const STUDY: &str = "image-study";
 const SERIES: &str = "image-series";
@@ -154,8 +156,8 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    pub(crate) fn uids(&self) -> (&str, Option<&str>, Option<&str>) {
-        (&self.study, Some(&self.series), Some(&self.instance))
+    pub(crate) fn uids(&self) -> Uids<'_> {
+        Uids { study: &self.study, series: Some(&self.series), instance: Some(&self.instance) }
     }
 }
 
@@ -379,11 +381,11 @@ pub(crate) async fn series(
 pub(crate) async fn instances(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
-    uids @ (study, _, instance): (&str, Option<&str>, Option<&str>),
+    uids @ Uids { study, instance, .. }: Uids<'_>,
 ) -> Result<Vec<InstanceRow>, SubmitError> {
     let mut found = stored_instances(snapshot, tenant, uids).await?;
     if !found.is_empty() {
-        let rejected = rejections(snapshot, tenant, (study, instance)).await?;
+        let rejected = rejections(snapshot, tenant, study, instance).await?;
         found.retain(|row| !is_hidden(&rejected, &row.at.instance));
     }
     Ok(found)
@@ -393,7 +395,7 @@ pub(crate) async fn instances(
 pub(crate) async fn stored_instances(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
-    (study, series, instance): (&str, Option<&str>, Option<&str>),
+    Uids { study, series, instance }: Uids<'_>,
 ) -> Result<Vec<InstanceRow>, SubmitError> {
     let mut prefix = index(INSTANCE, tenant).text(study);
     let start = index(INSTANCE, tenant).finish();

@@ -22,7 +22,8 @@ const READ_BYTES: usize = 16 * 1024;
 /// Fails on a network error or if the broker's certificate is invalid.
 pub(crate) async fn connect(
     network: Arc<dyn Network>,
-    (address, tls): (String, Option<Arc<TlsConfig>>),
+    address: String,
+    tls: Option<Arc<TlsConfig>>,
 ) -> io::Result<Connection> {
     let stream = network.connect(&address).await?;
     let stream: BoxedDuplex = match &tls {

@@ -24,7 +24,7 @@ use crate::BrokerConfig;
 use crate::connection::connect;
 use crate::health::Health;
 use crate::packet_limit::CUT_PACKET_BYTES;
-use crate::work::{Fate, Message, Worker};
+use crate::work::{Disposition, Message, Worker};
 
 /// The number of messages stored concurrently. The messages of one device are always stored
 /// sequentially.
@@ -71,11 +71,11 @@ impl FeedCounters {
         ]
     }
 
-    fn count(&self, fate: Fate) {
+    fn count(&self, fate: Disposition) {
         let counter = match fate {
-            Fate::Stored => &self.stored,
-            Fate::Repeated => &self.repeated,
-            Fate::Quarantined => &self.quarantined,
+            Disposition::Stored => &self.stored,
+            Disposition::Repeated => &self.repeated,
+            Disposition::Quarantined => &self.quarantined,
         };
         counter.fetch_add(1, Ordering::Relaxed);
     }
@@ -97,7 +97,7 @@ impl std::fmt::Debug for Feed {
 }
 
 /// A message to store, and the channel for its outcome.
-type Job = (Message, oneshot::Sender<Fate>);
+type Job = (Message, oneshot::Sender<Disposition>);
 
 /// A message from the broker.
 struct Received {
@@ -229,8 +229,10 @@ impl Feed {
         if !credentials.0.is_empty() {
             options.set_credentials(credentials.0, credentials.1.into_bytes());
         }
-        let (network, broker) = (Arc::clone(&self.network), (address, tls));
-        options.set_socket_connector(move |_, _| connect(Arc::clone(&network), broker.clone()));
+        let network = Arc::clone(&self.network);
+        options.set_socket_connector(move |_, _| {
+            connect(Arc::clone(&network), address.clone(), tls.clone())
+        });
         // Size the request queue for the acknowledgements: at most one is pending for each received
         // message.
         AsyncClient::builder(options).capacity(2 * UNACKED_MESSAGES_MAX).try_build().ok()
@@ -386,7 +388,7 @@ mod tests {
         let at = Timestamp::from_unix_seconds;
         let mut backlog = Backlog::default();
         assert!(backlog.is_late(1, at(0), true), "the first may have waited");
-        assert!(backlog.is_late(1, at(5), false), "others came with it");
+        assert!(backlog.is_late(1, at(5), false), "received together with other messages");
         assert!(!backlog.is_late(1, at(6), true));
         assert!(!backlog.is_late(1, at(6), false), "a burst of live messages");
         assert!(backlog.is_late(2, at(7), true), "the connection broke");

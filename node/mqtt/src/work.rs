@@ -40,7 +40,7 @@ pub(crate) struct Message {
 /// The outcome of a message. There is no failure variant, because a message is retried until one of
 /// these applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Disposition {
     Stored,
     Repeated,
     /// The message was invalid and is quarantined for manual review.
@@ -62,7 +62,7 @@ impl Worker {
     /// The per-device rate limit does not apply here. Acknowledgements are sent in order, so
     /// delaying one device would block all devices. Instead, each device's messages are stored one
     /// at a time.
-    pub(crate) async fn store(&self, message: &Message) -> Fate {
+    pub(crate) async fn store(&self, message: &Message) -> Disposition {
         let Message { payload, device, at, delay, .. } = message;
         if payload.len() > MESSAGE_BYTES_MAX {
             return self.quarantine(message, &too_large(message)).await;
@@ -76,7 +76,7 @@ impl Worker {
         };
         let digest = MessageDigest::of(payload);
         let mut received = Received { raw: payload.clone(), digest, at: *at, delay: *delay };
-        let (mut unread, mut fate) = (None, Fate::Repeated);
+        let (mut unread, mut fate) = (None, Disposition::Repeated);
         let Self { gateway, caller, source } = self;
         for batch in &batches {
             unread = unread.or_else(|| batch.first_unread().cloned());
@@ -84,7 +84,7 @@ impl Worker {
             match retry(take, ApiError::concerns_content).await {
                 Ok(taken) => {
                     received.raw = Bytes::new();
-                    fate = if taken.is_repeat { fate } else { Fate::Stored };
+                    fate = if taken.is_repeat { fate } else { Disposition::Stored };
                 }
                 Err(error) => {
                     unread =
@@ -100,7 +100,7 @@ impl Worker {
     }
 
     /// Quarantines the entire message. A replay skips the readings that are already stored.
-    async fn quarantine(&self, message: &Message, reason: &SkippedItem) -> Fate {
+    async fn quarantine(&self, message: &Message, reason: &SkippedItem) -> Disposition {
         let Message { topic, device, payload, .. } = message;
         let recorded = Bytes::from(messages::record_verbatim(topic, device.as_deref(), payload));
         // Escaping can make binary data several times as large. If the result exceeds the limit,
@@ -110,7 +110,7 @@ impl Worker {
         let keep = || device_feed::quarantine(gateway, caller, source, bytes.clone(), reason);
         // No error is final, so this returns only when the message is durable.
         drop(retry(keep, |_| false).await);
-        Fate::Quarantined
+        Disposition::Quarantined
     }
 }
 

@@ -72,7 +72,8 @@ pub(super) fn within(directory: &OfflineDirectory, parent: &Path) -> Arc<dyn Obj
 /// the problems of `report`.
 pub(super) async fn copy(
     indexed: &OfflineDirectory,
-    (from, to): (&dyn Objects, &dyn Objects),
+    from: &dyn Objects,
+    to: &dyn Objects,
     report: &mut OfflineReport,
 ) -> Result<CopiedImages, NodeError> {
     let (index, _) = indexed.open().await?;

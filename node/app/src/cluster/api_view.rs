@@ -43,24 +43,26 @@ impl ClusterView<'_> {
         let (monotonic_ms, wall_ms) = self.now_ms;
         let seen = self.observer.renewed_ms_ago(id, monotonic_ms);
         let since_ms = node.since.unix_micros() / 1_000;
-        let told = u64::try_from(wall_ms.saturating_sub(since_ms)).unwrap_or(0);
+        let elapsed_ms = u64::try_from(wall_ms.saturating_sub(since_ms)).unwrap_or(0);
         match node.life {
             NodeLifecycle::Up => seen,
-            NodeLifecycle::Down => seen.max(Some(told.saturating_add(state.timeouts().lease_ms))),
-            NodeLifecycle::Stopped => Some(told),
+            NodeLifecycle::Down => {
+                seen.max(Some(elapsed_ms.saturating_add(state.timeouts().lease_ms)))
+            }
+            NodeLifecycle::Stopped => Some(elapsed_ms),
             NodeLifecycle::Joining | NodeLifecycle::Left => None,
         }
     }
 }
 
 pub(super) fn nodes(state: &ControlState, seen: &ClusterView<'_>) -> Vec<Value> {
-    let shown = state.nodes().iter().map(|(id, node)| {
+    let view = state.nodes().iter().map(|(id, node)| {
         let is_silent = node.is_alive() && !seen.leader.is_alive(state, *id);
-        let shown = if is_silent { NodeState::Down } else { node.state() };
+        let view = if is_silent { NodeState::Down } else { node.state() };
         json!({
             "node": node.spec.name,
             "id": id.0,
-            "state": shown.name(),
+            "state": view.name(),
             "drain": node.drain.map(|drain| match drain {
                 Drain::ForRestart => "for-restart",
                 Drain::ForGood => "for-good",
@@ -77,7 +79,7 @@ pub(super) fn nodes(state: &ControlState, seen: &ClusterView<'_>) -> Vec<Value> 
             "lease_renewed_ms_ago": seen.lease_ms_ago(state, *id, node),
         })
     });
-    shown.collect()
+    view.collect()
 }
 
 fn shard(
@@ -87,7 +89,7 @@ fn shard(
     shard: &Shard,
     paused: Option<&WaitingShard>,
 ) -> Value {
-    let mut shown = json!({
+    let mut view = json!({
         "shard": id.0,
         "first": format!("{:016x}", shard.range.first()),
         "last": format!("{:016x}", shard.range.last()),
@@ -95,7 +97,7 @@ fn shard(
         "owner": shard.owner.map(|owner| name_of(state, owner)),
         "state": if shard.is_open() { "open" } else { "moving" },
     });
-    let (Some(paused), Some(map)) = (paused, shown.as_object_mut()) else { return shown };
+    let (Some(paused), Some(map)) = (paused, view.as_object_mut()) else { return view };
     let waits_for = match paused.waits_for {
         WaitsFor::Node { node, step } => format!("{} to {}", name_of(state, node), step.name()),
         WaitsFor::Owner => "an owner".to_owned(),
@@ -106,7 +108,7 @@ fn shard(
     put("waits_for", Value::from(waits_for));
     put("since", time(paused.since));
     put("failures", Value::from(paused.failures));
-    let Some(hand_off) = &shard.hand_off else { return shown };
+    let Some(hand_off) = &shard.hand_off else { return view };
     put("step", Value::from(hand_off.step.name()));
     put("step_since", time(hand_off.step_since));
     let source = hand_off.source.as_ref().map(|source| source.node);
@@ -117,14 +119,14 @@ fn shard(
     let can_cancel =
         hand_off.step <= Step::Drain && source.is_some_and(|node| shard.owner != Some(node));
     put("can_cancel", Value::from(can_cancel));
-    shown
+    view
 }
 
 pub(super) fn shards(state: &ControlState, story: &ClusterHistory) -> Vec<Value> {
     let paused: BTreeMap<ShardId, WaitingShard> =
         state.waiting_shards().map(|paused| (paused.holding.shard, paused)).collect();
-    let shown = state.shards_in_order();
-    shown.map(|(id, record)| shard(state, story, id, record, paused.get(&id))).collect()
+    let view = state.shards_in_order();
+    view.map(|(id, record)| shard(state, story, id, record, paused.get(&id))).collect()
 }
 
 fn without_nulls(mut value: Value) -> Value {
@@ -137,7 +139,7 @@ fn without_nulls(mut value: Value) -> Value {
 /// Returns the recent events of one shard, oldest first.
 pub(super) fn story_of(state: &ControlState, story: &ClusterHistory, shard: u16) -> Vec<Value> {
     let name = |node: Option<u64>| node.map(|node| name_of(state, NodeId(node)));
-    let shown = |event: &ShardHistoryEntry| {
+    let view = |event: &ShardHistoryEntry| {
         without_nulls(json!({
             "at": time(Timestamp::from_unix_micros(event.at)),
             "what": event.what,
@@ -148,14 +150,14 @@ pub(super) fn story_of(state: &ControlState, story: &ClusterHistory, shard: u16)
         }))
     };
     let events = story.of_shards.iter().rev().filter(|event| event.shard == shard);
-    let mut events: Vec<Value> = events.take(SHARD_EVENTS_SHOWN_MAX).map(shown).collect();
+    let mut events: Vec<Value> = events.take(SHARD_EVENTS_SHOWN_MAX).map(view).collect();
     events.reverse();
     events
 }
 
 /// Returns the recent events of the cluster, oldest first.
 pub(super) fn events(state: &ControlState, story: &ClusterHistory) -> Vec<Value> {
-    let shown = |event: &ClusterHistoryEntry| {
+    let view = |event: &ClusterHistoryEntry| {
         let node = event.node.map(|node| name_of(state, NodeId(node)));
         without_nulls(json!({
             "at": time(Timestamp::from_unix_micros(event.at)),
@@ -165,7 +167,7 @@ pub(super) fn events(state: &ControlState, story: &ClusterHistory) -> Vec<Value>
             "why": event.why,
         }))
     };
-    story.of_cluster.iter().map(shown).collect()
+    story.of_cluster.iter().map(view).collect()
 }
 
 /// Returns the status of the Raft group as seen by this node.

@@ -55,7 +55,7 @@ pub(crate) struct Leader {
     parts: LeaderParts,
     rules: Rules,
     /// The latest plan, for operators, with its creation time on the monotonic clock.
-    shown: Mutex<Option<(u64, Plan)>>,
+    published_plan: Mutex<Option<(u64, Plan)>>,
     pub(crate) proposals_refused: AtomicU64,
 }
 
@@ -77,15 +77,16 @@ impl Leader {
             rules.gain_percent_min = u64::from(u32::MAX);
             (rules.hot_load_min, rules.shards_min) = (u64::MAX, Some(usize::MAX));
         }
-        let shown = Mutex::default();
-        Arc::new(Self { parts, rules, shown, proposals_refused: AtomicU64::new(0) })
+        let published_plan = Mutex::default();
+        Arc::new(Self { parts, rules, published_plan, proposals_refused: AtomicU64::new(0) })
     }
 
     /// Returns the latest plan, or `None` if this node is not the leader.
     pub(crate) fn plan(&self) -> Option<Plan> {
-        let shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let published_plan =
+            self.published_plan.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let age_ms = |made_ms| self.parts.control.monotonic_ms().saturating_sub(made_ms);
-        shown.filter(|(made_ms, _)| age_ms(*made_ms) <= PLAN_MS_MAX).map(|(_, plan)| plan)
+        published_plan.filter(|(made_ms, _)| age_ms(*made_ms) <= PLAN_MS_MAX).map(|(_, plan)| plan)
     }
 
     /// Returns the maximum number of concurrent shard moves for load balancing.
@@ -109,7 +110,7 @@ impl Leader {
 
     fn publish_plan(&self, plan: Option<Plan>) {
         let plan = plan.map(|plan| (self.parts.control.monotonic_ms(), plan));
-        *self.shown.lock().unwrap_or_else(PoisonError::into_inner) = plan;
+        *self.published_plan.lock().unwrap_or_else(PoisonError::into_inner) = plan;
     }
 
     /// Runs until shutdown is signalled.

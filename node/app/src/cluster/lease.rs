@@ -156,7 +156,8 @@ impl LeaseObserver {
         &self,
         store: &Arc<dyn Store>,
         nodes: &[WatchedLease],
-        (now_ms, renewals): (u64, u64),
+        now_ms: u64,
+        renewals: u64,
     ) -> Result<(), ReadError> {
         let snapshot = store.begin().await?;
         for node in nodes {
@@ -261,19 +262,19 @@ mod tests {
         let run = take(&store, node).await.unwrap().incarnation;
         let (before, watched) = (WatchedLease { node, run: run - 1 }, WatchedLease { node, run });
         let observer = LeaseObserver::default();
-        observer.poll_leases(&store, &[before], (200, 1)).await.unwrap();
-        observer.poll_leases(&store, &[before], (900, 4)).await.unwrap();
+        observer.poll_leases(&store, &[before], 200, 1).await.unwrap();
+        observer.poll_leases(&store, &[before], 900, 4).await.unwrap();
         assert_eq!(observer.observation(before, 4).unwrap().unchanged_ms, 700);
         assert_eq!(observer.observation(watched, 4), None, "the cluster hears of the run only now");
-        observer.poll_leases(&store, &[watched], (1_000, 5)).await.unwrap();
-        observer.poll_leases(&store, &[watched], (1_700, 8)).await.unwrap();
+        observer.poll_leases(&store, &[watched], 1_000, 5).await.unwrap();
+        observer.poll_leases(&store, &[watched], 1_700, 8).await.unwrap();
         let seen = observer.observation(watched, 8).unwrap();
         assert_eq!((seen.unchanged_ms, seen.observer_renewals, seen.counter), (700, 3, 1));
         renew(&store, node, run).await.unwrap();
-        observer.poll_leases(&store, &[watched], (2_000, 9)).await.unwrap();
+        observer.poll_leases(&store, &[watched], 2_000, 9).await.unwrap();
         let seen = observer.observation(watched, 9).unwrap();
         assert_eq!((seen.unchanged_ms, seen.observer_renewals, seen.counter), (0, 0, 2));
-        observer.poll_leases(&store, &[], (2_100, 9)).await.unwrap();
+        observer.poll_leases(&store, &[], 2_100, 9).await.unwrap();
         assert_eq!(observer.observation(watched, 9), None, "a node that left is forgotten");
     }
 }

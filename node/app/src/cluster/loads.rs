@@ -111,6 +111,6 @@ mod tests {
         loads.record_sample(&[stored(0, records + 60_000)], 5_000);
         let rate = loads.seen[&ShardId(0)].milli_rate;
         assert!((1_500_000..2_000_000).contains(&rate), "a twelfth of the burst: {rate}");
-        assert_eq!(loads.seen.len(), 1, "a shard that is no more is forgotten");
+        assert_eq!(loads.seen.len(), 1, "a removed shard is dropped");
     }
 }

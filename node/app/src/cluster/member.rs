@@ -481,8 +481,10 @@ impl MemberShared {
             let own = state.nodes().get(&self.node).map(consensus_control::Node::state);
             (lease::leases_to_watch(lives, self.node), own)
         });
-        let seen = (self.control.monotonic_ms(), self.renewals.load(Ordering::Relaxed));
-        if let Err(error) = self.observer.poll_leases(&self.store, &watched, seen).await {
+        let now_ms = self.control.monotonic_ms();
+        let renewals = self.renewals.load(Ordering::Relaxed);
+        if let Err(error) = self.observer.poll_leases(&self.store, &watched, now_ms, renewals).await
+        {
             tracing::debug!(%error, "leases could not be read");
         }
         use consensus_control::NodeState;

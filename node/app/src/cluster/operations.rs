@@ -220,7 +220,7 @@ impl ClusterOperations for Operations {
             let newest = reports.values().filter_map(|report| report.last_index).max();
             let nodes: Vec<NodeId> =
                 self.control.read(|state| state.nodes().keys().copied().collect());
-            let told = |node: NodeId| {
+            let report_of = |node: NodeId| {
                 let own = reports.get(&node);
                 let matched = || leader.and_then(|leader| leader.matched.get(&node.0)).copied();
                 let applied = own.and_then(|own| own.applied_index).or_else(matched);
@@ -228,7 +228,7 @@ impl ClusterOperations for Operations {
                 let role = own.map(|own| own.role.clone()).filter(|role| !role.is_empty());
                 NodeReport { pace: own.map(|own| own.pace.clone()), role, behind }
             };
-            nodes.into_iter().map(|node| (node.0, told(node))).collect()
+            nodes.into_iter().map(|node| (node.0, report_of(node))).collect()
         })
     }
 
@@ -246,7 +246,7 @@ impl ClusterOperations for Operations {
 
     fn tenants(&self) -> Vec<Value> {
         self.control.read(|state| {
-            let shown = state.tenants().iter().map(|(name, tenant)| {
+            let views = state.tenants().iter().map(|(name, tenant)| {
                 let standing = STANDINGS.iter().find(|(_, known)| *known == tenant.standing);
                 json!({
                     "tenant": name.as_str(),
@@ -254,7 +254,7 @@ impl ClusterOperations for Operations {
                     "revision": tenant.revision,
                 })
             });
-            shown.collect()
+            views.collect()
         })
     }
 

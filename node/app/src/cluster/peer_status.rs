@@ -134,9 +134,9 @@ impl PeerReports {
             let others = state.nodes().keys().filter(|node| **node != self.node);
             others.copied().filter(|node| self.own.leader.is_alive(state, *node)).collect()
         });
-        let asked =
+        let peer_calls =
             others.into_iter().map(|node| async move { (node, self.fetch_report(node).await) });
-        let (own, answers) = tokio::join!(self.own.report(), join_all(asked));
+        let (own, answers) = tokio::join!(self.own.report(), join_all(peer_calls));
         let answers = answers.into_iter().filter_map(|(node, report)| Some((node, report?)));
         let reports: SelfReports = Arc::new(answers.chain([(self.node, own)]).collect());
         *last = Some((self.own.control.monotonic_ms(), Arc::clone(&reports)));

@@ -118,9 +118,9 @@ fn a_node_without_threads_serves_rpc_and_http_and_stops() {
 }
 
 /// Drives a store from a task, as the simulator does.
-struct FromATask;
+struct TaskDriver;
 
-impl Driver for FromATask {
+impl Driver for TaskDriver {
     fn drive(&self, stages: Weak<Stages>) -> Wake {
         let (bell, mut rung) = watch::channel(());
         tokio::task::spawn_local(async move {
@@ -150,7 +150,7 @@ fn host(seed: u64, execution: Execution) -> Environment {
 
 async fn serve_store() -> RemoteServer {
     let Environment { disk, clock, rng, network, execution } =
-        host(100, Execution::Stepped(Arc::new(FromATask)));
+        host(100, Execution::Stepped(Arc::new(TaskDriver)));
     let environment = node_store_embedded::Environment { disk, clock, rng, execution };
     let store = EmbeddedStore::open(environment, &Options::new(DATA)).unwrap();
     let served = ServedStore::new(Arc::new(store) as Arc<dyn Store>);

@@ -64,7 +64,7 @@ async fn a_running_node_is_backed_up_and_restored_with_its_audit_log() {
     assert_eq!((restored.files, restored.bytes), (made.files, made.bytes));
     let node = start(&world, "/restored").await.unwrap();
     assert_eq!(observations(&node, "3").await, Some(8));
-    assert_eq!(observations(&node, "9").await, None, "it came after the backup");
+    assert_eq!(observations(&node, "9").await, None, "written after the backup");
     take(&node, "3", "NEW").await;
     assert_eq!(observations(&node, "3").await, Some(9));
     node.stop().await;
@@ -175,14 +175,10 @@ async fn every_directory_kind_is_identified_and_not_reported_corrupt() {
     assert!(matches!(report.folder, DirectoryKind::Member { node: 1, has_left: false, .. }));
     assert!(report.without_logs().unwrap().starts_with("node 1 of cluster "));
     let made = back_up(&member, Path::new("/kept")).await.unwrap();
-    assert_eq!(made.files, 1, "the public half; the key itself is wrapped beside it");
+    assert_eq!(made.files, 1, "only the public key; the private key is stored wrapped");
     restore(Path::new("/kept"), &directory(&world, "/anew")).await.unwrap();
     let report = offline::check(&directory(&world, "/anew")).await.unwrap();
-    assert_eq!(
-        (report.is_ok(), report.folder),
-        (true, DirectoryKind::Keys),
-        "ready to come in again"
-    );
+    assert_eq!((report.is_ok(), report.folder), (true, DirectoryKind::Keys), "ready to rejoin");
     let key = |data: &str| world.disk.contents(&Path::new(data).join("audit-signing.key"));
     assert_eq!(key("/anew"), key("/member"));
 

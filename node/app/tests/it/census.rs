@@ -55,12 +55,10 @@ async fn census(node: &Node, hours: usize) -> BTreeMap<(usize, String), u32> {
     rows
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn the_census_is_exact_for_every_hour_and_ward() {
-    let Some(corpus) = corpus() else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return;
-    };
+    let corpus = corpus();
     let folder = corpus.join("adt-stream");
     let stream = unpack(&folder.join("adt-stream.hl7.gz"));
     let expected = truth(&unpack(&folder.join("true-occupancy.tsv.gz")));

@@ -62,7 +62,7 @@ fn any_node_accepts_messages_while_nodes_join_and_leave_ack_1_own_1() {
     send_all(&cluster, PATIENTS, 1);
     check_all(&cluster, PATIENTS, 1);
 
-    assert!(cluster.terminate(1), "what was in flight is finished");
+    assert!(cluster.terminate(1), "in-flight requests complete");
     assert!(cluster.shards_of(0, 1).is_empty(), "a node that ends has no shards");
     send_all(&cluster, PATIENTS, 2);
     cluster.run(1).unwrap();
@@ -164,14 +164,14 @@ fn empty_disk_is_a_new_node_and_a_duplicate_name_is_rejected() {
 
 #[tokio::test]
 async fn node_rejected_by_its_store_registers_no_name() {
-    struct Asked(AtomicBool);
-    impl Join for Asked {
+    struct JoinSpy(AtomicBool);
+    impl Join for JoinSpy {
         fn ask(&self, _request: Value) -> BoxFuture<'_, Result<Value, JoinError>> {
             self.0.store(true, Ordering::Relaxed);
             Box::pin(async { Err(JoinError { reason: String::new(), may_repeat: false }) })
         }
     }
-    let (world, asked) = (World::new(1), Arc::new(Asked(AtomicBool::new(false))));
+    let (world, asked) = (World::new(1), Arc::new(JoinSpy(AtomicBool::new(false))));
     world.start().await.unwrap().stop().await;
     let membership = Membership::Join(Arc::clone(&asked) as Arc<dyn Join>);
     let cluster = Some(ClusterConfig::new(membership, free_address(), free_address()));

@@ -43,7 +43,7 @@ fn every_node_reports_all_loads_and_a_lost_node_is_unknown() {
     until("every node owns shards", || (0..3).all(|at| !cluster.shards_of(0, at).is_empty()));
     send_all(&cluster, PATIENTS, 1);
     for at in 0..3 {
-        until("each node knows of each change", || {
+        until("every node has seen every change", || {
             changes(&told(&cluster, at)) >= u64::from(PATIENTS)
         });
         let told = told(&cluster, at);
@@ -59,9 +59,9 @@ fn every_node_reports_all_loads_and_a_lost_node_is_unknown() {
     let lost = ("node-lost".to_owned(), "n3".to_owned());
     let moved = ("shards-moved".to_owned(), "n3".to_owned());
     for at in 0..2 {
-        until("the loss is told", || events(&cluster, at).contains(&lost));
+        until("the node loss is reported", || events(&cluster, at).contains(&lost));
         until("its shards are elsewhere", || events(&cluster, at).contains(&moved));
-        until("it is not known what it does", || told(&cluster, at)[&3].pace.is_none());
+        until("the lost node's activity is unknown", || told(&cluster, at)[&3].pace.is_none());
         let told = told(&cluster, at);
         assert_eq!(told[&3].role, None);
         assert!(told[&1].pace.is_some() && told[&2].pace.is_some(), "{told:?}");
@@ -72,8 +72,8 @@ fn every_node_reports_all_loads_and_a_lost_node_is_unknown() {
     }
     cluster.run(2).unwrap();
     cluster.settle();
-    until("who came back answers", || told(&cluster, 0)[&3].pace.is_some());
-    assert!(events(&cluster, 2).contains(&lost), "it heard of its own loss");
+    until("the restarted node responds", || told(&cluster, 0)[&3].pace.is_some());
+    assert!(events(&cluster, 2).contains(&lost), "the node lists its own outage");
 }
 
 #[test]
@@ -102,8 +102,5 @@ fn shard_history_survives_a_restart() {
     cluster.settle();
     until("the story is there again", || has_moved(&story(&cluster, 0)));
     let refused = cluster.operate(0, ClusterOperation::Cancel { shard }).unwrap_err();
-    assert!(
-        refused.starts_with("MED-CLUS-001 no-change"),
-        "there is nothing to call off: {refused}"
-    );
+    assert!(refused.starts_with("MED-CLUS-001 no-change"), "there is nothing to cancel: {refused}");
 }

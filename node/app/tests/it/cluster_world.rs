@@ -47,7 +47,7 @@ pub(crate) fn free_address() -> SocketAddr {
     free.unwrap().local_addr().unwrap()
 }
 
-#[expect(clippy::disallowed_methods, reason = "real processes' worth of nodes take real time")]
+#[expect(clippy::disallowed_methods, reason = "these nodes run on the real clock")]
 fn now() -> Instant {
     Instant::now()
 }

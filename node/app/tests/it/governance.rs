@@ -95,7 +95,9 @@ fn cluster_policies_and_suspensions_apply_on_every_node() {
     let put =
         |text: &str| ClusterOperation::PutPolicy { name: "site".to_owned(), text: text.to_owned() };
     cluster.operate(0, put(NOBODY_REPORTS)).unwrap();
-    until("nobody may report", || everywhere(&cluster, |node| !node.takes_results()));
+    until("reporting is denied to all callers", || {
+        everywhere(&cluster, |node| !node.takes_results())
+    });
     cluster.kill(1);
     cluster.run(1).unwrap();
     let taken = (0..20).filter(|_| cluster.node(1).takes_results()).count();
@@ -114,7 +116,7 @@ fn cluster_policies_and_suspensions_apply_on_every_node() {
     until("the partner is served", || everywhere(&cluster, |node| node.identity(PARTNER).is_ok()));
 
     cluster.operate(1, put("")).unwrap();
-    until("the files' policies hold again", || everywhere(&cluster, |node| node.takes_results()));
+    until("the policy files apply again", || everywhere(&cluster, |node| node.takes_results()));
 }
 
 /// A revocation spreads within two poll intervals, which `security` asserts to be less than 5 s.
@@ -129,5 +131,5 @@ fn revocation_on_one_node_applies_on_all_nodes() {
     assert!(security(0).revoke(LAB));
     until("the other node has heard", || security(1).check_still_valid(&open).is_err());
     assert!(everywhere(&cluster, |node| node.identity(LAB).err() == Some(Refusal::Revoked)));
-    assert!(everywhere(&cluster, |node| node.identity(PARTNER).is_ok()), "others stay");
+    assert!(everywhere(&cluster, |node| node.identity(PARTNER).is_ok()), "other identities remain");
 }

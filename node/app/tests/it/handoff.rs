@@ -118,7 +118,7 @@ fn kill_at(
     });
     let accepted = sender.accepted.load(Ordering::Acquire);
     let after = cluster.node(OBSERVER).observations(&patient);
-    assert_eq!(after - before, accepted, "{tag}: each message counts once");
+    assert_eq!(after - before, accepted, "{tag}: each message is applied once");
 
     // Restart the blocked node as well as the killed one.
     cluster.kill(turn);

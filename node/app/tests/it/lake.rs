@@ -92,7 +92,7 @@ async fn nothing_of_an_erased_patient_is_in_the_lake_key_1() {
     assert_eq!(rows(&world, "findings/observation"), found - 1);
     assert_eq!(rows(&world, "findings/omop_measurement") + 1, researched);
     let files = contents(&world);
-    assert!(files.len() > 2, "others stay");
+    assert!(files.len() > 2, "other files remain");
     for (path, bytes) in files {
         let has = |secret: &&str| {
             bytes.windows(secret.len()).any(|part| part.eq_ignore_ascii_case(secret.as_bytes()))

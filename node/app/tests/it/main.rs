@@ -1,5 +1,5 @@
 //! Integration tests of a complete node on a fake or real disk, from an operator's point of view.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod alone;
 mod backup;

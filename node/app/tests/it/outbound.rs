@@ -13,7 +13,7 @@ use node_hl7::message::{self, Disposition};
 use crate::cluster_world::{Cluster, until};
 
 /// The messages that a receiver has received, as text.
-type Came = Arc<Mutex<Vec<String>>>;
+type Inbox = Arc<Mutex<Vec<String>>>;
 
 fn field<'m>(message: &'m str, segment: &str, number: usize) -> &'m str {
     let line = message.split('\r').find(|line| line.starts_with(segment)).unwrap_or_default();
@@ -22,11 +22,11 @@ fn field<'m>(message: &'m str, segment: &str, number: usize) -> &'m str {
 
 /// Starts a receiver on its own socket that acknowledges every message.
 #[expect(clippy::disallowed_methods, reason = "it must outlive the nodes and their runtimes")]
-fn receiver() -> (Receiver, Came) {
+fn receiver() -> (Receiver, Inbox) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let came = Came::default();
-    let noted = Arc::clone(&came);
+    let received = Inbox::default();
+    let noted = Arc::clone(&received);
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let noted = Arc::clone(&noted);
@@ -34,10 +34,10 @@ fn receiver() -> (Receiver, Came) {
         }
     });
     let wanted = ReceiverFilter::read(&["adt".to_owned()]).unwrap();
-    (Receiver::new("lab", address, wanted), came)
+    (Receiver::new("lab", address, wanted), received)
 }
 
-fn acknowledge(mut stream: TcpStream, noted: &Came) {
+fn acknowledge(mut stream: TcpStream, noted: &Inbox) {
     let (mut held, mut input) = (Vec::new(), [0; 4096]);
     while let Ok(read @ 1..) = stream.read(&mut input) {
         held.extend_from_slice(&input[..read]);
@@ -63,7 +63,7 @@ fn send(cluster: &Cluster, at: usize, patient: u32, number: u32) {
     );
     let caller = Caller::unproven("mllp:KIS|NORTH", "TREAT");
     // A shard briefly rejects messages while it moves to another node.
-    until("the message is taken", || {
+    until("the message is accepted", || {
         let taken = message::receive(&node.gateway, &caller, message.as_bytes(), "mllp");
         let taken = node.runtime().block_on(taken);
         matches!(taken.disposition, Disposition::Accepted | Disposition::Duplicate)
@@ -83,12 +83,12 @@ fn sender(cluster: &Cluster) -> Option<usize> {
 fn another_node_resumes_sending_after_the_sender_dies() {
     const PATIENTS: u32 = 6;
     const ROUNDS: u32 = 8;
-    let (lab, came) = receiver();
+    let (lab, received) = receiver();
     let mut cluster = Cluster::start(3, |setting| setting.receivers = Arc::new([lab.clone()]));
     // A receiver gets only the messages that arrive after it was enrolled, so send probes until the
     // first one reaches it.
     let mut probes = 0;
-    while came.lock().unwrap().is_empty() {
+    while received.lock().unwrap().is_empty() {
         send(&cluster, 0, 99, probes);
         probes += 1;
         std::thread::park_timeout(std::time::Duration::from_millis(200));
@@ -107,17 +107,19 @@ fn another_node_resumes_sending_after_the_sender_dies() {
     }
     let distinct = || {
         let mut messages = BTreeMap::new();
-        for message in came.lock().unwrap().iter() {
+        for message in received.lock().unwrap().iter() {
             let id = field(message, "MSH", 9).to_owned();
             let known = messages.entry(id).or_insert_with(|| message.clone());
-            assert_eq!(known, message, "a repeat is the same message");
+            assert_eq!(known, message, "a retry sends the same message");
         }
         let news = messages.values().filter(|one| !field(one, "PID", 3).starts_with("99^"));
         news.count()
     };
-    until("everything came", || distinct() == usize::try_from(PATIENTS * ROUNDS).unwrap());
+    until("all messages are received", || {
+        distinct() == usize::try_from(PATIENTS * ROUNDS).unwrap()
+    });
     let mut orders: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for message in came.lock().unwrap().iter() {
+    for message in received.lock().unwrap().iter() {
         let order = orders.entry(field(message, "PID", 3).to_owned()).or_default();
         let place = field(message, "PV1", 3).to_owned();
         if !order.contains(&place) {

@@ -54,7 +54,7 @@ fn leaks(world: &World) -> Vec<PathBuf> {
             folders.push(folder.join(node_app::layout::STORE_FOLDER));
         }
     }
-    assert!(files > 3, "there are files to look at");
+    assert!(files > 3, "there are files to check");
     found
 }
 
@@ -94,11 +94,11 @@ async fn no_file_contains_plaintext_patient_data_phi_1() {
     let world = World::new(41);
     let node = world.start().await.unwrap();
     fill(&node).await;
-    assert_eq!(leaks(&world), Vec::<PathBuf>::new(), "while it runs");
+    assert_eq!(leaks(&world), Vec::<PathBuf>::new(), "while the node runs");
     node.stop().await;
     assert_eq!(leaks(&world), Vec::<PathBuf>::new());
     let node = world.start().await.unwrap();
-    assert_eq!(observations(&node).await, Some(1), "it can be read all the same");
+    assert_eq!(observations(&node).await, Some(1), "the data is still readable");
     node.stop().await;
     let plain = node_app::NodeConfig::new(DATA);
     let refused = node_app::assemble(world.environment(), plain).await;
@@ -137,7 +137,7 @@ async fn erased_patient_is_gone_and_the_audit_log_verifies_key_1() {
         file.sync_data().unwrap();
     }
     let node = before.start().await.unwrap();
-    assert_eq!(observations(&node).await, None, "nothing of it can be read");
+    assert_eq!(observations(&node).await, None, "the data is unreadable");
     node.stop().await;
     assert!(before.check().await.unwrap().is_ok());
 }

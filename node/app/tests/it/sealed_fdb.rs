@@ -48,7 +48,7 @@ impl Common {
 
     fn leaks(&self) -> Vec<&'static str> {
         let rows = self.cluster.dump();
-        assert!(rows.len() > 500, "there are rows to look at");
+        assert!(rows.len() > 500, "there are rows to check");
         let has = |secret: &&str| {
             let secret = secret.as_bytes();
             let shows = |bytes: &[u8]| {
@@ -134,7 +134,7 @@ async fn restore_into_another_cluster_with_latest_keyring_keeps_erasure_key_1() 
         let node = start(&world, &opened.port).await;
         assert_eq!(observations(&node).await, erased);
         assert_eq!(take(&node, "K1", 1).await, Disposition::Duplicate);
-        assert_eq!(take(&node, "K2", 2).await, Disposition::Accepted, "it came after the backup");
+        assert_eq!(take(&node, "K2", 2).await, Disposition::Accepted, "written after the backup");
         assert!(audit_verifies(&node).await);
         node.stop().await;
     }

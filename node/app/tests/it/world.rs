@@ -90,11 +90,11 @@ pub(crate) fn caller() -> Caller {
     Caller::unproven("tester", "TREAT")
 }
 
-/// Returns the path of the corpus, if `MEDULLA_CORPUS` is set.
-pub(crate) fn corpus() -> Option<std::path::PathBuf> {
-    #[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-    let path = std::env::var("MEDULLA_CORPUS").ok();
-    path.map(Into::into)
+/// Returns the path of the corpus from `MEDULLA_CORPUS`.
+pub(crate) fn corpus() -> std::path::PathBuf {
+    #[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+    let path = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
+    path.into()
 }
 
 /// Returns an HL7 message with one result for one patient.

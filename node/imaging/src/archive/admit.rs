@@ -46,12 +46,12 @@ impl Archive {
         let snapshot = self.gateway.runtime.snapshot().await?;
         let existing = index::instance_in_study(&*snapshot, tenant, at).await?;
         let is_resend = existing.as_ref().is_some_and(|one| one.record.digest == arriving.digest.0);
-        let rejected = index::rejections(&*snapshot, tenant, (&at.study, Some(&at.instance)));
+        let rejected = index::rejections(&*snapshot, tenant, &at.study, Some(&at.instance));
         let mut reinstates = Vec::new();
         for (owner, Rejection { reason, note, .. }) in rejected.await?.into_values().flatten() {
             // IOCM requires that an expired instance can be archived again.
             if reason == Reason::RetentionExpired {
-                reinstates.push(index::clear_rejection(&owner, (&at.study, &at.instance), &note));
+                reinstates.push(index::clear_rejection(&owner, &at.study, &at.instance, &note));
             } else if !reason.is_note() {
                 return Err(rejected_error(reason));
             }
@@ -184,7 +184,7 @@ impl Archive {
         let what = (AuditAction::Create, "dicom-store study", AuditOutcome::Done);
         let draft = self.gateway.draft(caller, &self.request_origin(), owner.clone(), what);
         runtime.record(draft, rows).await?;
-        self.resolve_filing(&*runtime.snapshot().await?, uid, (owner, record)).await
+        self.resolve_filing(&*runtime.snapshot().await?, uid, owner, record).await
     }
 
     /// Stores the ImagingStudy and any new Patient. Returns the patient and the ImagingStudy ID.

@@ -57,8 +57,7 @@ impl Archive {
         let (snapshot, tenant) = (self.gateway.runtime.snapshot().await?, &self.gateway.tenant);
         let mut records = Vec::new();
         for at in index::addresses(&*snapshot, tenant, instance).await? {
-            let rejected =
-                index::rejections(&*snapshot, tenant, (&at.study, Some(instance))).await?;
+            let rejected = index::rejections(&*snapshot, tenant, &at.study, Some(instance)).await?;
             let is_rejected = rejected.values().flatten().any(|(_, one)| !one.reason.is_note());
             let study = self.study(&*snapshot, &at.study).await?;
             if is_rejected || study.is_none_or(|study| study.is_retracted) {

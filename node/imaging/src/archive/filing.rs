@@ -54,7 +54,9 @@ impl Archive {
         uid: &str,
     ) -> Result<Option<FiledStudy>, ApiError> {
         match index::study(snapshot, &self.gateway.tenant, uid).await? {
-            Some(row) => Ok(Some(self.resolve_filing(snapshot, uid, row).await?)),
+            Some((owner, record)) => {
+                Ok(Some(self.resolve_filing(snapshot, uid, owner, record).await?))
+            }
             None => Ok(None),
         }
     }
@@ -64,7 +66,8 @@ impl Archive {
         &self,
         snapshot: &dyn Snapshot,
         uid: &str,
-        (row_owner, record): (EntityId, StudyRecord),
+        row_owner: EntityId,
+        record: StudyRecord,
     ) -> Result<FiledStudy, ApiError> {
         let (uid, patient) = (uid.to_owned(), row_owner.clone());
         let mut study = FiledStudy { uid, record, row_owner, patient, is_retracted: false };

@@ -74,6 +74,13 @@ impl PageCollector {
     }
 }
 
+/// A series or instance query within one study, and the page that collects its matches.
+struct StudySearch<'a> {
+    query: &'a Query,
+    key: Option<&'a str>,
+    collector: &'a mut PageCollector,
+}
+
 impl Archive {
     /// Returns the matches of a query that the caller may see. The access is audited for each
     /// patient in the result.
@@ -102,11 +109,11 @@ impl Archive {
         let mut snapshot = self.gateway.runtime.snapshot().await?;
         let studies = self.candidates(&*snapshot, query).await?;
         let mut sight = PatientAccess::new(self, caller, OPERATION);
-        let mut gathering = PageCollector { page, passed: 0, found: FindResult::default() };
+        let mut collector = PageCollector { page, passed: 0, found: FindResult::default() };
         let (mut survivors, is_anonymous) = (BTreeSet::new(), hides_identity(caller));
         let (tenant, mut persons) = (&self.gateway.tenant, BTreeSet::new());
         for (number, uid) in studies.iter().enumerate() {
-            if gathering.is_full() {
+            if collector.is_full() {
                 break;
             }
             if (number + 1) % READS_PER_SNAPSHOT_MAX == 0 {
@@ -126,7 +133,7 @@ impl Archive {
             {
                 continue;
             }
-            let study = self.resolve_filing(&*snapshot, uid, (owner, record)).await?;
+            let study = self.resolve_filing(&*snapshot, uid, owner, record).await?;
             let current = sight.patient(&*snapshot, &study).await?;
             let Some(current) = current.filter(|_| !study.is_retracted) else { continue };
             let (stored, issuer) = (&study.record.attributes, &study.record.issuer);
@@ -142,16 +149,16 @@ impl Archive {
                 Level::Patient => {
                     let id = attributes.text(tags::PATIENT_ID).to_owned();
                     persons.insert((current.entity.clone(), id))
-                        && gathering.add(|| attributes.only(is_patient_level))
+                        && collector.add(|| attributes.only(is_patient_level))
                 }
-                Level::Study => gathering.add(|| attributes),
+                Level::Study => collector.add(|| attributes),
                 Level::Series | Level::Instance => {
                     self.find_within_study(
                         &*snapshot,
                         uid.as_str(),
                         &attributes,
                         summary.as_ref(),
-                        (query, key, &mut gathering),
+                        StudySearch { query, key, collector: &mut collector },
                     )
                     .await?
                 }
@@ -161,7 +168,7 @@ impl Archive {
                 survivors.insert(current.entity.clone());
             }
         }
-        Ok(sight.release((gathering.found, survivors)).await?.into_inner())
+        Ok(sight.release((collector.found, survivors)).await?.into_inner())
     }
 
     /// Collects the matching series or instances of a study. Returns whether any is in the page.
@@ -171,7 +178,7 @@ impl Archive {
         uid: &str,
         study: &Attributes,
         summary: Option<&StudySummary>,
-        (query, key, gathering): (&Query, Option<&str>, &mut PageCollector),
+        StudySearch { query, key, collector }: StudySearch<'_>,
     ) -> Result<bool, ApiError> {
         let (tenant, mut is_any) = (&self.gateway.tenant, false);
         let wanted = query.values(tags::SERIES_INSTANCE_UID);
@@ -193,16 +200,21 @@ impl Archive {
                 all
             };
             if query.level == Level::Series {
-                is_any |= gathering.add(|| with_study(Attributes::default()));
+                is_any |= collector.add(|| with_study(Attributes::default()));
                 continue;
             }
             let wanted = query.values(tags::SOP_INSTANCE_UID);
             let one = if let [one] = &wanted[..] { Some(*one) } else { None };
-            let instances = index::instances(snapshot, tenant, (uid, Some(&row.uid), one)).await?;
+            let instances = index::instances(
+                snapshot,
+                tenant,
+                index::Uids { study: uid, series: Some(&row.uid), instance: one },
+            )
+            .await?;
             for instance in instances.into_iter().map(|row| row.record) {
                 let own = visible(&instance.attributes, key);
                 if query.matches(Level::Instance, &own) {
-                    is_any |= gathering.add(|| {
+                    is_any |= collector.add(|| {
                         let mut all = own.into_owned();
                         all.set(tags::AVAILABLE_TRANSFER_SYNTAX_UID, instance.syntax.as_str());
                         with_study(all)

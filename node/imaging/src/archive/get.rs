@@ -32,8 +32,12 @@ pub struct Selection {
 }
 
 impl Selection {
-    pub(super) fn uids(&self) -> (&str, Option<&str>, Option<&str>) {
-        (&self.study, self.series.as_deref(), self.instance.as_deref())
+    pub(super) fn uids(&self) -> index::Uids<'_> {
+        index::Uids {
+            study: &self.study,
+            series: self.series.as_deref(),
+            instance: self.instance.as_deref(),
+        }
     }
 }
 

@@ -66,24 +66,24 @@ impl Archive {
     pub(crate) async fn begin_step(
         &self,
         caller: &Caller,
-        told: &StepReport,
+        report: &StepReport,
     ) -> Result<(), StepError> {
         self.check(caller, AuditAction::Create, OPERATION).await?;
-        if !is_uid(&told.uid) {
+        if !is_uid(&report.uid) {
             return Err(StepError::Name);
         }
-        if StepState::from_attributes(&told.attributes) != Some(StepState::InProgress) {
+        if StepState::from_attributes(&report.attributes) != Some(StepState::InProgress) {
             return Err(StepError::State);
         }
-        let _alone = self.growing.admission(&told.uid).await;
-        let described = self.patient_of(told);
+        let _alone = self.growing.admission(&report.uid).await;
+        let described = self.patient_of(report);
         let person = import::person(&self.gateway, ("PatientID (0010,0020)", &described)).await;
         let person = match person {
             Ok(person) => person,
             Err(error) => return Err(self.audit_rejection(caller, error).await),
         };
         for _ in 0..STEP_RACES_MAX {
-            if self.find_by_id(caller, "Procedure", &told.uid).await?.is_some() {
+            if self.find_by_id(caller, "Procedure", &report.uid).await?.is_some() {
                 return Err(StepError::Exists);
             }
             let mut entries = Vec::new();
@@ -96,19 +96,19 @@ impl Archive {
                     name
                 }
             };
-            let mut procedure = new_step_procedure(&told.uid, &subject);
-            self.apply_report(&mut procedure, told);
+            let mut procedure = new_step_procedure(&report.uid, &subject);
+            self.apply_report(&mut procedure, report);
             let orders = match &person {
                 Some(person) => self.orders(caller, person).await?,
                 None => Vec::new(),
             };
-            if let Some(order) = order_of_step(&orders, &told.attributes) {
+            if let Some(order) = order_of_step(&orders, &report.attributes) {
                 let name = format!("ServiceRequest/{}", order["id"].as_str().unwrap_or_default());
                 procedure["basedOn"] = json!([{ "reference": name }]);
-                entries.extend(changed_order(order, &told.uid, StepState::InProgress));
+                entries.extend(changed_order(order, &report.uid, StepState::InProgress));
             }
             entries.push(put(&procedure, None));
-            if self.store_all(caller, told, entries).await? {
+            if self.store_all(caller, report, entries).await? {
                 return Ok(());
             }
         }
@@ -119,24 +119,25 @@ impl Archive {
     pub(crate) async fn change_step(
         &self,
         caller: &Caller,
-        told: &StepReport,
+        report: &StepReport,
     ) -> Result<(), StepError> {
         self.check(caller, AuditAction::Update, OPERATION).await?;
-        if !is_uid(&told.uid) {
+        if !is_uid(&report.uid) {
             return Err(StepError::Name);
         }
-        let names_state = !told.attributes.first(tags::PERFORMED_PROCEDURE_STEP_STATUS).is_empty();
-        if names_state && StepState::from_attributes(&told.attributes).is_none() {
+        let names_state =
+            !report.attributes.first(tags::PERFORMED_PROCEDURE_STEP_STATUS).is_empty();
+        if names_state && StepState::from_attributes(&report.attributes).is_none() {
             return Err(StepError::State);
         }
         for _ in 0..STEP_RACES_MAX {
-            let known = self.find_by_id(caller, "Procedure", &told.uid).await?;
+            let known = self.find_by_id(caller, "Procedure", &report.uid).await?;
             let known = known.ok_or(StepError::Missing)?;
             if StepState::of(&known) != Some(StepState::InProgress) {
                 return Err(StepError::Ended);
             }
             let mut procedure = known.clone();
-            self.apply_report(&mut procedure, told);
+            self.apply_report(&mut procedure, report);
             let state = StepState::of(&procedure).unwrap_or(StepState::InProgress);
             let mut entries = vec![put(&procedure, Some(&known))];
             let order = procedure.pointer("/basedOn/0/reference").and_then(Value::as_str);
@@ -144,9 +145,9 @@ impl Archive {
             if let Some(order) = order
                 && let Some(order) = self.find_by_id(caller, "ServiceRequest", order).await?
             {
-                entries.extend(changed_order(&order, &told.uid, state));
+                entries.extend(changed_order(&order, &report.uid, state));
             }
-            if self.store_all(caller, told, entries).await? {
+            if self.store_all(caller, report, entries).await? {
                 return Ok(());
             }
         }
@@ -158,11 +159,11 @@ impl Archive {
     async fn store_all(
         &self,
         caller: &Caller,
-        told: &StepReport,
+        report: &StepReport,
         entries: Vec<Value>,
     ) -> Result<bool, StepError> {
         let bundle = json!({ "resourceType": "Bundle", "type": "transaction", "entry": entries });
-        let sent = (&told.source, told.raw.clone());
+        let sent = (&report.source, report.raw.clone());
         match resources::store(&self.gateway, caller, sent, &bundle).await {
             Ok(()) => Ok(true),
             Err(error) if error.code == ErrorCode::FhirVersionConflict => Ok(false),
@@ -173,23 +174,23 @@ impl Archive {
         }
     }
 
-    fn apply_report(&self, procedure: &mut Value, told: &StepReport) {
+    fn apply_report(&self, procedure: &mut Value, report: &StepReport) {
         let zone = self.gateway.limits.zone();
         let reading = ConversionContext {
-            source: told.source.as_str(),
+            source: report.source.as_str(),
             received_at: self.gateway.runtime.now(),
             east_seconds: &|local| zone.east_seconds_at(local),
         };
-        apply_step_update(procedure, &told.attributes, &reading);
+        apply_step_update(procedure, &report.attributes, &reading);
     }
 
-    fn patient_of(&self, told: &StepReport) -> Value {
+    fn patient_of(&self, report: &StepReport) -> Value {
         let reading = ConversionContext {
-            source: told.source.as_str(),
+            source: report.source.as_str(),
             received_at: self.gateway.runtime.now(),
             east_seconds: &|_| 0,
         };
-        patient(&told.attributes, &reading, &told.issuer)
+        patient(&report.attributes, &reading, &report.issuer)
     }
 
     /// Builds a bundle entry that creates the patient unless another request has already done so.

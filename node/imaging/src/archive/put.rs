@@ -105,7 +105,7 @@ impl Archive {
             Ok(content) => content,
             Err(refusal) => {
                 return Err(self
-                    .reject_file(caller, instance.as_str(), digest, (source, file), refusal)
+                    .reject_file(caller, instance.as_str(), digest, source, file, refusal)
                     .await);
             }
         };
@@ -123,8 +123,9 @@ impl Archive {
                 let is_person = error.code == ErrorCode::FilePerson;
                 let place = if is_person { "PatientID (0010,0020)" } else { "" };
                 let refusal = Refusal::new(error.code, place, error.message);
-                let sent = (arriving.source, file.into());
-                return Err(self.reject_file(caller, &instance, digest, sent, refusal).await);
+                return Err(self
+                    .reject_file(caller, &instance, digest, arriving.source, file.into(), refusal)
+                    .await);
             }
             Err(error) => return Err(error),
         };
@@ -165,11 +166,12 @@ impl Archive {
         caller: &Caller,
         instance: &str,
         digest: MessageDigest,
-        sent: (SourceId, Vec<u8>),
+        source: SourceId,
+        file: Vec<u8>,
         refusal: Refusal,
     ) -> ApiError {
-        let source = sent.0.as_str().to_owned();
-        let error = self.quarantine(caller, sent, refusal).await;
+        let error = self.quarantine(caller, source.clone(), file, refusal).await;
+        let source = source.as_str().to_owned();
         let file = RefusedFile { digest: digest.0, source, quarantine: error.quarantine };
         self.record_refusal(instance, &file).await.err().unwrap_or(error)
     }
@@ -177,7 +179,8 @@ impl Archive {
     async fn quarantine(
         &self,
         caller: &Caller,
-        (source, file): (SourceId, Vec<u8>),
+        source: SourceId,
+        file: Vec<u8>,
         Refusal { place, code, reason }: Refusal,
     ) -> ApiError {
         if file.len() > QUARANTINE_BYTES_MAX {

@@ -40,7 +40,7 @@ impl Archive {
     /// Returns `MED-FHIR-006` if there is nothing that the caller may delete. Also fails on access
     /// and store errors.
     pub async fn delete(&self, caller: &Caller, selection: &Selection) -> Result<usize, ApiError> {
-        let what = (AuditAction::Delete, "dicom-delete");
+        let (action, operation) = (AuditAction::Delete, "dicom-delete");
         let study =
             self.study_to_change(caller, selection, AuditAction::Delete, "dicom-delete").await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
@@ -48,7 +48,7 @@ impl Archive {
         let mut found = index::stored_instances(&*snapshot, tenant, uids).await?;
         // An instance that is already rejected is deleted too, so that it stays hidden if its
         // rejection note is reverted.
-        let earlier = index::rejections(&*snapshot, tenant, (uids.0, uids.2)).await?;
+        let earlier = index::rejections(&*snapshot, tenant, uids.study, uids.instance).await?;
         found.retain(|row| {
             let mut earlier = earlier.get(&row.at.instance).into_iter().flatten();
             !earlier.any(|(_, one)| matches!(one.reason, Reason::Deleted | Reason::HiddenNote))
@@ -56,9 +56,10 @@ impl Archive {
         let at = self.gateway.runtime.now().unix_micros();
         let rejection = Rejection { reason: Reason::Deleted, note: String::new(), at };
         let rows = found.iter().map(|one| {
-            index::rejection_row(&study.patient, (&study.uid, &one.at.instance), &rejection)
+            index::rejection_row(&study.patient, &study.uid, &one.at.instance, &rejection)
         });
-        self.commit_rejections(caller, &study, what, rows.collect::<Result<_, _>>()?).await
+        self.commit_rejections(caller, &study, action, operation, rows.collect::<Result<_, _>>()?)
+            .await
     }
 
     /// Reverts the deletions within a selection. If the selection is a single instance that is not
@@ -90,7 +91,7 @@ impl Archive {
         selection: &Selection,
         note: Option<&str>,
     ) -> Result<usize, ApiError> {
-        let what = (AuditAction::Update, "dicom-restore");
+        let (action, operation) = (AuditAction::Update, "dicom-restore");
         let study =
             self.study_to_change(caller, selection, AuditAction::Update, "dicom-restore").await?;
         let snapshot = self.gateway.runtime.snapshot().await?;
@@ -108,9 +109,9 @@ impl Archive {
             return Err(ApiError::new(ErrorCode::FhirNotFound, reason));
         }
         let rows = rejected.into_iter().map(|(owner, one)| {
-            index::clear_rejection(&owner, (&study.uid, &one.instance), &one.note)
+            index::clear_rejection(&owner, &study.uid, &one.instance, &one.note)
         });
-        self.commit_rejections(caller, &study, what, rows.collect()).await
+        self.commit_rejections(caller, &study, action, operation, rows.collect()).await
     }
 
     /// Lists the deleted and rejected instances within a selection. The access is audited.
@@ -140,11 +141,12 @@ impl Archive {
         snapshot: &dyn Snapshot,
         selection: &Selection,
     ) -> Result<Vec<(EntityId, RejectedInstance)>, ApiError> {
-        let (tenant, (study, series, instance)) = (&self.gateway.tenant, selection.uids());
+        let tenant = &self.gateway.tenant;
+        let index::Uids { study, series, instance } = selection.uids();
         let stored = index::stored_instances(snapshot, tenant, selection.uids()).await?;
         let series_of: std::collections::BTreeMap<String, String> =
             stored.into_iter().map(|one| (one.at.instance, one.at.series)).collect();
-        let rejections = index::rejections(snapshot, tenant, (study, instance)).await?;
+        let rejections = index::rejections(snapshot, tenant, study, instance).await?;
         let rejections = rejections
             .into_iter()
             .flat_map(|(uid, all)| all.into_iter().map(move |one| (uid.clone(), one)));
@@ -185,13 +187,14 @@ impl Archive {
         &self,
         caller: &Caller,
         study: &FiledStudy,
-        what: (AuditAction, &str),
+        action: AuditAction,
+        operation: &str,
         rows: Vec<Mutation>,
     ) -> Result<usize, ApiError> {
         if rows.is_empty() {
             return Err(not_found());
         }
-        self.write_rejections(caller, &study.patient, &study.uid, what, &rows).await?;
+        self.write_rejections(caller, &study.patient, &study.uid, action, operation, &rows).await?;
         Box::pin(self.refresh_now(&study.uid)).await;
         Ok(rows.len())
     }
@@ -201,15 +204,16 @@ impl Archive {
         caller: &Caller,
         patient: &EntityId,
         study: &str,
-        (action, operation): (AuditAction, &str),
+        action: AuditAction,
+        operation: &str,
         rows: &[Mutation],
     ) -> Result<(), ApiError> {
         let runtime = &self.gateway.runtime;
         for rows in rows.chunks(REJECTIONS_PER_TRANSACTION_MAX) {
             let mut rows = rows.to_vec();
             rows.push(index::outdated_marker_row(patient, study, runtime.now().unix_micros())?);
-            let what = (action, operation, AuditOutcome::Done);
-            let draft = self.gateway.draft(caller, &self.request_origin(), patient.clone(), what);
+            let event = (action, operation, AuditOutcome::Done);
+            let draft = self.gateway.draft(caller, &self.request_origin(), patient.clone(), event);
             runtime.record(draft, rows).await?;
         }
         Ok(())
@@ -244,7 +248,7 @@ impl Archive {
         for (uid, instances) in &note.instances {
             // Rejection notes may fill only part of a study's limit of index rows, because the
             // remainder is reserved for deletions.
-            let earlier = index::rejections(&*snapshot, &self.gateway.tenant, (uid, None)).await?;
+            let earlier = index::rejections(&*snapshot, &self.gateway.tenant, uid, None).await?;
             let earlier = earlier.values().flatten();
             let others = earlier.filter(|(_, one)| !one.note.is_empty() && one.note != note_uid);
             if others.count() + instances.len() > STUDY_INSTANCES_MAX {
@@ -279,7 +283,8 @@ impl Archive {
             return Ok(());
         }
         let is_quality = note.title == RejectionTitle::Quality;
-        let (what, now) = ((AuditAction::Delete, REJECT), runtime.now().unix_micros());
+        let (action, operation) = (AuditAction::Delete, REJECT);
+        let now = runtime.now().unix_micros();
         let rejection = Rejection { reason: note.title.into(), note: at.instance.clone(), at: now };
         let hides = !(is_quality && self.options.shows_rejected_for_quality);
         for (uid, instances) in note.instances.iter().filter(|_| hides) {
@@ -290,17 +295,17 @@ impl Archive {
                 if rejection.reason.bars_patient() {
                     rows.push(index::barred_row(&study.patient, uid, instance)?);
                 }
-                rows.push(index::rejection_row(&study.patient, (uid, instance), &rejection)?);
+                rows.push(index::rejection_row(&study.patient, uid, instance, &rejection)?);
             }
-            self.write_rejections(caller, &study.patient, uid, what, &rows).await?;
+            self.write_rejections(caller, &study.patient, uid, action, operation, &rows).await?;
             if *uid != own.uid {
                 Box::pin(self.refresh_now(uid)).await;
             }
         }
         let reason = if is_quality { Reason::VisibleNote } else { Reason::HiddenNote };
         let applied = Rejection { reason, ..rejection };
-        let row = index::rejection_row(&own.patient, (&own.uid, &at.instance), &applied)?;
-        self.write_rejections(caller, &own.patient, &own.uid, what, &[row]).await?;
+        let row = index::rejection_row(&own.patient, &own.uid, &at.instance, &applied)?;
+        self.write_rejections(caller, &own.patient, &own.uid, action, operation, &[row]).await?;
         Box::pin(self.refresh_now(&own.uid)).await;
         Ok(())
     }
@@ -311,8 +316,9 @@ impl Archive {
         snapshot: &dyn Snapshot,
         note: &Address,
     ) -> Result<bool, ApiError> {
-        let instance = (note.study.as_str(), Some(note.instance.as_str()));
-        Ok(!index::rejections(snapshot, &self.gateway.tenant, instance).await?.is_empty())
+        let tenant = &self.gateway.tenant;
+        let rejections = index::rejections(snapshot, tenant, &note.study, Some(&note.instance));
+        Ok(!rejections.await?.is_empty())
     }
 }
 

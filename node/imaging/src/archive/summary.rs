@@ -50,9 +50,15 @@ pub(crate) async fn summarize(
         series.insert(row.uid, SeriesContent { attributes, ..SeriesContent::default() });
         owners.insert(row.owner);
     }
-    let rejections = index::rejections(snapshot, tenant, (uid, None)).await?;
+    let rejections = index::rejections(snapshot, tenant, uid, None).await?;
     let mut visible = Vec::new();
-    for row in index::stored_instances(snapshot, tenant, (uid, None, None)).await? {
+    for row in index::stored_instances(
+        snapshot,
+        tenant,
+        index::Uids { study: uid, series: None, instance: None },
+    )
+    .await?
+    {
         owners.insert(row.owner.clone());
         if !index::is_hidden(&rejections, &row.at.instance) {
             visible.push((rank(&row)?, row));

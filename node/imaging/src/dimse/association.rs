@@ -96,7 +96,7 @@ impl Association {
 
     /// Receives the next message. This method is cancel-safe.
     pub(super) async fn receive(&mut self) -> Result<Event, ConnectionError> {
-        let patience = Duration::from_secs(IDLE_SECONDS_MAX);
+        let timeout = Duration::from_secs(IDLE_SECONDS_MAX);
         loop {
             if let Some(fragments) = &mut self.fragments {
                 match fragments.next()? {
@@ -109,7 +109,7 @@ impl Association {
                 }
                 continue;
             }
-            match self.wire.read(patience).await? {
+            match self.wire.read(timeout).await? {
                 ReceivedPdu::Data(fragments) => self.fragments = Some(fragments),
                 ReceivedPdu::Control(Pdu::ReleaseRQ) => return Ok(Event::Release),
                 ReceivedPdu::Control(Pdu::AbortRQ { .. }) => return Err(ConnectionError::Gone),
@@ -169,9 +169,9 @@ impl Association {
         let piece = self.unit_bytes_max.saturating_sub(6).max(64);
         let mut output = Vec::with_capacity(piece.min(data.map_or(0, <[u8]>::len)) + 512);
         let command = command.encode(data.is_some());
-        self.put(&mut output, (context, true), &command, piece).await?;
+        self.put(&mut output, context, true, &command, piece).await?;
         if let Some(data) = data {
-            self.put(&mut output, (context, false), data, piece).await?;
+            self.put(&mut output, context, false, data, piece).await?;
         }
         self.wire.write(&output).await
     }
@@ -179,7 +179,8 @@ impl Association {
     async fn put(
         &mut self,
         output: &mut Vec<u8>,
-        kind: (u8, bool),
+        context: u8,
+        is_command: bool,
         bytes: &[u8],
         piece: usize,
     ) -> Result<(), ConnectionError> {
@@ -191,7 +192,7 @@ impl Association {
                 self.wire.write(output).await?;
                 output.clear();
             }
-            Wire::frame(output, kind, part, number + 1 == count);
+            Wire::frame(output, context, is_command, part, number + 1 == count);
         }
         Ok(())
     }
@@ -230,8 +231,8 @@ impl Association {
     /// Requests release of the association and closes the connection.
     pub(super) async fn release(mut self) {
         if self.wire.send_control(&Pdu::ReleaseRQ).await.is_ok() {
-            let patience = Duration::from_secs(crate::limits::NEGOTIATION_SECONDS_MAX);
-            while matches!(self.wire.read(patience).await, Ok(ReceivedPdu::Data(_))) {}
+            let timeout = Duration::from_secs(crate::limits::NEGOTIATION_SECONDS_MAX);
+            while matches!(self.wire.read(timeout).await, Ok(ReceivedPdu::Data(_))) {}
         }
         self.wire.close().await;
     }

@@ -32,12 +32,12 @@ pub(super) async fn action(
     message: &Message,
     context: &Context,
 ) -> Result<(), ConnectionError> {
-    let asked = identifier(message, context);
+    let requested = identifier(message, context);
     if message.command.number(tags::ACTION_TYPE_ID) != Some(ACTION_REQUEST) {
         return session.send_final_response(message, status::NO_SUCH_ACTION, "").await;
     }
-    let objects = asked.items(tags::REFERENCED_SOP_SEQUENCE);
-    if asked.text(tags::TRANSACTION_UID).is_empty() || objects.is_empty() {
+    let objects = requested.items(tags::REFERENCED_SOP_SEQUENCE);
+    if requested.text(tags::TRANSACTION_UID).is_empty() || objects.is_empty() {
         let reason = "TransactionUID or ReferencedSOPSequence is missing";
         return session.send_final_response(message, status::CANNOT_UNDERSTAND, reason).await;
     }
@@ -51,20 +51,21 @@ pub(super) async fn action(
             .await;
     }
     let title = session.own_title();
-    let (event, report) = match report(&session.archive, &session.admitted.caller, &title, &asked)
-        .await
-    {
-        Ok(report) => report,
-        Err(error) => {
-            return session.send_final_response(message, status::of(&error), &error.message).await;
-        }
-    };
+    let (event, report) =
+        match report(&session.archive, &session.admitted.caller, &title, &requested).await {
+            Ok(report) => report,
+            Err(error) => {
+                return session
+                    .send_final_response(message, status::of(&error), &error.message)
+                    .await;
+            }
+        };
     session.send_final_response(message, status::SUCCESS, "").await?;
     let peers = &session.services.peers;
     let peer = peers.named(&session.association.peer).filter(|peer| !peer.address.is_empty());
     if let Some(peer) = peer.cloned() {
         let services = session.services.clone();
-        tokio::spawn(async move { report_with_retries(&services, &peer, (event, &report)).await });
+        tokio::spawn(async move { report_with_retries(&services, &peer, event, &report).await });
         return Ok(());
     }
     let command = event_command(session.association.next_id(), event);
@@ -78,9 +79,9 @@ async fn report(
     archive: &Archive,
     caller: &Caller,
     title: &str,
-    asked: &Attributes,
+    requested: &Attributes,
 ) -> Result<(u16, Attributes), ApiError> {
-    let objects = asked.items(tags::REFERENCED_SOP_SEQUENCE);
+    let objects = requested.items(tags::REFERENCED_SOP_SEQUENCE);
     let uid = |item: &Attributes| item.first(tags::REFERENCED_SOP_INSTANCE_UID).to_owned();
     let uids: Vec<String> = objects.iter().map(uid).collect();
     let kept = archive.committed_instances(caller, &uids).await?;
@@ -103,7 +104,7 @@ async fn report(
     }
     let event = if failed.is_empty() { EVENT_ALL_COMMITTED } else { EVENT_SOME_MISSING };
     let mut report = Attributes::default();
-    report.set(tags::TRANSACTION_UID, asked.text(tags::TRANSACTION_UID));
+    report.set(tags::TRANSACTION_UID, requested.text(tags::TRANSACTION_UID));
     report.set(tags::RETRIEVE_AE_TITLE, title);
     for (tag, items) in
         [(tags::REFERENCED_SOP_SEQUENCE, stored), (tags::FAILED_SOP_SEQUENCE, failed)]
@@ -126,10 +127,10 @@ fn event_command(id: u16, event: u16) -> Command {
 
 /// Sends the report on a new association, retrying if the peer is unreachable. A peer that never
 /// receives the report repeats its request.
-async fn report_with_retries(services: &Services, peer: &Peer, report: (u16, &Attributes)) {
+async fn report_with_retries(services: &Services, peer: &Peer, event: u16, report: &Attributes) {
     for pause in COMMITMENT_BACKOFF_SECONDS {
         tokio::time::sleep(Duration::from_secs(pause)).await;
-        if report_once(services, peer, report).await.is_ok() {
+        if report_once(services, peer, event, report).await.is_ok() {
             return;
         }
     }
@@ -139,7 +140,8 @@ async fn report_with_retries(services: &Services, peer: &Peer, report: (u16, &At
 async fn report_once(
     services: &Services,
     peer: &Peer,
-    (event, report): (u16, &Attributes),
+    event: u16,
+    report: &Attributes,
 ) -> Result<(), ConnectionError> {
     let class = uids::STORAGE_COMMITMENT_PUSH_MODEL.to_owned();
     let plain = [syntaxes::IMPLICIT_LITTLE, syntaxes::EXPLICIT_LITTLE];

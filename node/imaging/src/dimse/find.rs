@@ -59,8 +59,8 @@ pub(super) fn requested_attributes(keys: &Attributes, found: &Attributes) -> Att
     for (tag, key) in keys.iter().filter(|(tag, _)| !is_control_attribute(*tag)) {
         let value = match (key, found.get(tag)) {
             (AttributeValue::Items(keys), Some(AttributeValue::Items(items))) => {
-                let asked = keys.first().filter(|keys| !keys.is_empty());
-                let items = items.iter().map(|item| match asked {
+                let requested = keys.first().filter(|keys| !keys.is_empty());
+                let items = items.iter().map(|item| match requested {
                     Some(keys) => requested_attributes(keys, item),
                     None => item.clone(),
                 });

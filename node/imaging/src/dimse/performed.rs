@@ -24,8 +24,8 @@ impl Session {
         let named = Self::affected_instance_uid(message).to_owned();
         // Generate a UID if the request has none.
         let uid = if named.is_empty() { self.fresh_uid() } else { named };
-        let told = self.step_report(message, context, &uid);
-        let begun = self.archive.begin_step(&self.admitted.caller, &told).await;
+        let report = self.step_report(message, context, &uid);
+        let begun = self.archive.begin_step(&self.admitted.caller, &report).await;
         self.send_step_response(message, &uid, begun).await
     }
 
@@ -35,8 +35,8 @@ impl Session {
         context: &Context,
     ) -> Result<(), ConnectionError> {
         let uid = message.command.0.first(tags::REQUESTED_SOP_INSTANCE_UID).to_owned();
-        let told = self.step_report(message, context, &uid);
-        let changed = self.archive.change_step(&self.admitted.caller, &told).await;
+        let report = self.step_report(message, context, &uid);
+        let changed = self.archive.change_step(&self.admitted.caller, &report).await;
         self.send_step_response(message, &uid, changed).await
     }
 

@@ -36,8 +36,8 @@ pub(super) async fn associate(
     proposals: &BTreeSet<Proposal>,
     offers_service: bool,
 ) -> Result<Association, ConnectionError> {
-    let patience = Duration::from_secs(NEGOTIATION_SECONDS_MAX);
-    let connected = timeout(patience, network.connect(&peer.address)).await;
+    let time_limit = Duration::from_secs(NEGOTIATION_SECONDS_MAX);
+    let connected = timeout(time_limit, network.connect(&peer.address)).await;
     let stream =
         connected.map_err(|_| ConnectionError::Gone)?.map_err(|_| ConnectionError::Gone)?;
     let mut wire = Wire::new(stream);
@@ -68,7 +68,7 @@ pub(super) async fn associate(
         user_variables,
     };
     wire.send_control(&Pdu::AssociationRQ(request)).await?;
-    let ReceivedPdu::Control(Pdu::AssociationAC(answer)) = wire.read(patience).await? else {
+    let ReceivedPdu::Control(Pdu::AssociationAC(answer)) = wire.read(time_limit).await? else {
         return Err(ConnectionError::Gone);
     };
     let accepted = answer.presentation_contexts.iter().filter_map(|result| {

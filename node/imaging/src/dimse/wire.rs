@@ -78,20 +78,20 @@ impl Wire {
     /// Reads the next PDU. This method is cancel safe.
     pub(super) async fn read(
         &mut self,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<ReceivedPdu, ConnectionError> {
         let length = loop {
             if let Some([_, _, length @ ..]) = self.input.first_chunk::<HEAD_BYTES>() {
                 break usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
             }
-            self.fill(READ_BYTES, patience).await?;
+            self.fill(READ_BYTES, time_limit).await?;
         };
         if length > PDU_BYTES_MAX {
             return Err(ConnectionError::Nonsense);
         }
         while self.input.len() < HEAD_BYTES + length {
             let missing = HEAD_BYTES + length - self.input.len();
-            self.fill(missing.max(READ_BYTES), patience).await?;
+            self.fill(missing.max(READ_BYTES), time_limit).await?;
         }
         let mut unit = self.input.split_to(HEAD_BYTES + length).freeze();
         if unit.first() == Some(&TYPE_DATA) {
@@ -104,9 +104,9 @@ impl Wire {
         }
     }
 
-    async fn fill(&mut self, room: usize, patience: Duration) -> Result<(), ConnectionError> {
+    async fn fill(&mut self, room: usize, time_limit: Duration) -> Result<(), ConnectionError> {
         self.input.reserve(room);
-        match timeout(patience, self.stream.read_buf(&mut self.input)).await {
+        match timeout(time_limit, self.stream.read_buf(&mut self.input)).await {
             Ok(Ok(1..)) => Ok(()),
             Ok(Ok(0) | Err(_)) | Err(_) => Err(ConnectionError::Gone),
         }
@@ -121,8 +121,8 @@ impl Wire {
 
     /// Sends bytes that are already encoded.
     pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<(), ConnectionError> {
-        let patience = Duration::from_secs(WRITE_SECONDS_MAX);
-        let written = timeout(patience, async {
+        let time_limit = Duration::from_secs(WRITE_SECONDS_MAX);
+        let written = timeout(time_limit, async {
             self.stream.write_all(bytes).await?;
             self.stream.flush().await
         });
@@ -135,7 +135,8 @@ impl Wire {
     /// Appends a message fragment to `output` as one data PDU.
     pub(super) fn frame(
         output: &mut Vec<u8>,
-        (context, is_command): (u8, bool),
+        context: u8,
+        is_command: bool,
         bytes: &[u8],
         is_last: bool,
     ) {

@@ -83,29 +83,36 @@ pub(crate) fn is_hidden(rejections: &Rejections, instance: &str) -> bool {
     rejections.get(instance).into_iter().flatten().any(|(_, one)| one.reason.hides())
 }
 
-fn key(owner: &EntityId, (study, instance): (&str, &str), note: &str) -> Bytes {
+fn key(owner: &EntityId, study: &str, instance: &str, note: &str) -> Bytes {
     of(index(REJECTION, owner.tenant()).text(study).text(instance).text(note), owner)
 }
 
 /// Builds the row of a rejection.
 pub(crate) fn rejection_row(
     owner: &EntityId,
-    instance: (&str, &str),
+    study: &str,
+    instance: &str,
     rejection: &Rejection,
 ) -> Result<Mutation, SubmitError> {
-    set(key(owner, instance, &rejection.note), rejection)
+    set(key(owner, study, instance, &rejection.note), rejection)
 }
 
 /// Clears the rejection made by a rejection note, or the deletion if `note` is empty.
-pub(crate) fn clear_rejection(owner: &EntityId, instance: (&str, &str), note: &str) -> Mutation {
-    Mutation::clear(key(owner, instance, note))
+pub(crate) fn clear_rejection(
+    owner: &EntityId,
+    study: &str,
+    instance: &str,
+    note: &str,
+) -> Mutation {
+    Mutation::clear(key(owner, study, instance, note))
 }
 
 /// Reads the rejections of a study, or of one of its instances.
 pub(crate) async fn rejections(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,
-    (study, instance): (&str, Option<&str>),
+    study: &str,
+    instance: Option<&str>,
 ) -> Result<Rejections, SubmitError> {
     let of_study = || index(REJECTION, tenant).text(study);
     let start = of_study().finish();
@@ -139,7 +146,7 @@ pub(crate) async fn barring_studies(
     let mut found = Vec::new();
     for (_, value) in all_rows(snapshot, &index(BARRED, tenant).text(instance).finish()).await? {
         let study: String = decode(&value)?;
-        let rejected = rejections(snapshot, tenant, (&study, Some(instance))).await?;
+        let rejected = rejections(snapshot, tenant, &study, Some(instance)).await?;
         let mut reasons = rejected.into_values().flatten().map(|(_, rejection)| rejection.reason);
         found.extend(reasons.find(|reason| reason.bars_patient()).map(|reason| (study, reason)));
     }

@@ -80,7 +80,7 @@ impl Scan {
                 continue;
             }
             let (tenant, [study, series, instance]) = texts(&key)?;
-            let rejected = rejections(snapshot, &tenant, (&study, Some(&instance))).await?;
+            let rejected = rejections(snapshot, &tenant, &study, Some(&instance)).await?;
             let is_current = !is_hidden(&rejected, &instance);
             let at = Address { study, series, instance };
             files.push(IndexedFile { tenant, at, record: decode(&value)?, is_current });

@@ -29,9 +29,9 @@ impl MediaRange {
 }
 
 /// Returns the media ranges that a client accepts, most preferred first.
-pub(super) fn accepted_ranges(asked: &RequestHead) -> Vec<MediaRange> {
-    let stated = asked.pairs.iter().find(|(name, _)| name == "accept").map(|(_, value)| value);
-    let headers = asked.headers.get_all("accept").iter().filter_map(|value| value.to_str().ok());
+pub(super) fn accepted_ranges(request: &RequestHead) -> Vec<MediaRange> {
+    let stated = request.pairs.iter().find(|(name, _)| name == "accept").map(|(_, value)| value);
+    let headers = request.headers.get_all("accept").iter().filter_map(|value| value.to_str().ok());
     let texts: Vec<&str> = match stated {
         Some(stated) => vec![stated],
         None => headers.collect(),
@@ -87,11 +87,11 @@ pub(super) fn split(text: &str, at: char) -> Vec<&str> {
 }
 
 /// Rejects a request that does not accept JSON.
-pub(super) fn check_json(asked: &RequestHead) -> Result<(), ApiError> {
+pub(super) fn check_json(request: &RequestHead) -> Result<(), ApiError> {
     let takes = |wanted: &MediaRange| {
         wanted.accepts_type("application/dicom+json") || wanted.accepts_type("application/json")
     };
-    if accepted_ranges(asked).iter().any(takes) {
+    if accepted_ranges(request).iter().any(takes) {
         return Ok(());
     }
     Err(not_acceptable("this resource is only available as application/dicom+json"))

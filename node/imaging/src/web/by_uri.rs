@@ -31,14 +31,14 @@ const WADO_PARAMETERS: [&str; 13] = [
     "charset",
 ];
 
-pub(super) async fn by_uri(State(web): State<Arc<Web>>, asked: RequestHead) -> Response {
-    finish(Box::pin(retrieve_by_uri(&web, &asked)).await)
+pub(super) async fn by_uri(State(web): State<Arc<Web>>, request: RequestHead) -> Response {
+    finish(Box::pin(retrieve_by_uri(&web, &request)).await)
 }
 
-async fn retrieve_by_uri(web: &Web, asked: &RequestHead) -> WebResult {
-    asked.only(&WADO_PARAMETERS)?;
+async fn retrieve_by_uri(web: &Web, request: &RequestHead) -> WebResult {
+    request.only(&WADO_PARAMETERS)?;
     let one = |name: &str| {
-        let found = asked.pairs.iter().find(|(known, _)| known == name);
+        let found = request.pairs.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| value.as_str()).filter(|value| !value.is_empty())
     };
     if one("requestType") != Some("WADO") {
@@ -52,7 +52,7 @@ async fn retrieve_by_uri(web: &Web, asked: &RequestHead) -> WebResult {
         let uid = uid.ok_or_else(|| ApiError::bad_request(format!("{parameter} is missing")))?;
         place.insert(name.to_owned(), uid.to_owned());
     }
-    let instance = web.one_at(asked, &place).await?;
+    let instance = web.one_at(request, &place).await?;
     let stated = one("contentType").unwrap_or_default();
     // Without a `contentType`, an image instance is returned as a rendered image (PS3.18
     // 9.1.2.2.1).
@@ -70,7 +70,7 @@ async fn retrieve_by_uri(web: &Web, asked: &RequestHead) -> WebResult {
             })?
         }
     };
-    if !accepted_ranges(asked).iter().any(|one| one.accepts_type(kind)) {
+    if !accepted_ranges(request).iter().any(|one| one.accepts_type(kind)) {
         return Err(not_acceptable(format!("the response is {kind}, which Accept does not allow")));
     }
     if kind == "application/dicom" {

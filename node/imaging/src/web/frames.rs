@@ -107,16 +107,16 @@ pub(super) fn open_dicom_file(file: &SharedFile) -> WebResult<DicomFile<'_>> {
 pub(super) async fn frames(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
-    finish(Box::pin(retrieve_frames(&web, &place, &asked)).await)
+    finish(Box::pin(retrieve_frames(&web, &place, &request)).await)
 }
 
-async fn retrieve_frames(web: &Web, place: &PathUids, asked: &RequestHead) -> WebResult {
-    asked.only(&["accept"])?;
+async fn retrieve_frames(web: &Web, place: &PathUids, request: &RequestHead) -> WebResult {
+    request.only(&["accept"])?;
     let numbers = frame_numbers(place)?;
-    let instance = web.one_at(asked, place).await?;
-    let form = negotiate_frame_format(&instance.syntax, &accepted_ranges(asked))?;
+    let instance = web.one_at(request, place).await?;
+    let form = negotiate_frame_format(&instance.syntax, &accepted_ranges(request))?;
     let file = web.file(&instance).await?;
     let last = numbers.iter().copied().max().unwrap_or(0);
     let pixels = {
@@ -182,15 +182,15 @@ async fn frame_bytes(
 pub(super) async fn bulk_data(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
-    finish(Box::pin(bulk(&web, place, &asked)).await)
+    finish(Box::pin(bulk(&web, place, &request)).await)
 }
 
-async fn bulk(web: &Web, mut place: PathUids, asked: &RequestHead) -> WebResult {
-    asked.only(&["accept"])?;
+async fn bulk(web: &Web, mut place: PathUids, request: &RequestHead) -> WebResult {
+    request.only(&["accept"])?;
     let path = place.remove("path").unwrap_or_default();
-    let instance = web.one_at(asked, &place).await?;
+    let instance = web.one_at(request, &place).await?;
     let file = web.file(&instance).await?;
     let packed_frames = {
         let opened = open_dicom_file(&file)?;
@@ -203,9 +203,9 @@ async fn bulk(web: &Web, mut place: PathUids, asked: &RequestHead) -> WebResult 
         let numbers: Vec<String> =
             (1..=frames.min(FRAMES_REQUESTED_MAX)).map(|one| one.to_string()).collect();
         place.insert("frames".to_owned(), numbers.join(","));
-        return retrieve_frames(web, &place, asked).await;
+        return retrieve_frames(web, &place, request).await;
     }
-    let wanted = accepted_ranges(asked);
+    let wanted = accepted_ranges(request);
     let wanted = wanted.iter().find(|one| one.accepts_type(OCTETS));
     let wanted = wanted
         .ok_or_else(|| not_acceptable("bulk data is only available as application/octet-stream"))?;

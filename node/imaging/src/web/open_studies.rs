@@ -32,10 +32,10 @@ pub(super) struct OpenStudies(Mutex<BTreeMap<OpenStudy, (Arc<PageView>, u64)>>);
 
 impl Web {
     /// Returns the caller, with the audit state of their current view of the study.
-    pub(super) fn viewer(&self, asked: &RequestHead, study: &str) -> Caller {
+    pub(super) fn viewer(&self, request: &RequestHead, study: &str) -> Caller {
         let now_ms = self.archive.gateway().runtime.monotonic_micros() / 1_000;
-        let caller = asked.caller.clone();
-        let proof = asked.headers.get("authorization").map_or(&b""[..], |value| value.as_bytes());
+        let caller = request.caller.clone();
+        let proof = request.headers.get("authorization").map_or(&b""[..], |value| value.as_bytes());
         let open = OpenStudy {
             tenant: self.archive.gateway().tenant.clone(),
             principal: caller.principal.as_str().to_owned(),

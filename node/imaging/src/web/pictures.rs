@@ -21,12 +21,12 @@ use crate::render::{RenderRequest, Window, WindowShape, render_image};
 pub(super) async fn rendered(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
     let work = async {
-        asked.only(&["accept", "window", "viewport", "quality"])?;
-        let picture = request(&asked, &place)?;
-        let instance = web.one_at(&asked, &place).await?;
+        head.only(&["accept", "window", "viewport", "quality"])?;
+        let picture = request(&head, &place)?;
+        let instance = web.one_at(&head, &place).await?;
         render_instance(&web, &instance, picture).await
     };
     finish(Box::pin(work).await)
@@ -35,14 +35,14 @@ pub(super) async fn rendered(
 pub(super) async fn thumbnail(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
     let work = async {
-        asked.only(&["accept", "viewport"])?;
-        let mut picture = request(&asked, &place)?;
+        head.only(&["accept", "viewport"])?;
+        let mut picture = request(&head, &place)?;
         picture.within.get_or_insert((THUMBNAIL_SIDE, THUMBNAIL_SIDE));
         let study = place.get("study").map(String::as_str).unwrap_or_default();
-        let found = web.at(&web.viewer(&asked, study), &place).await?;
+        let found = web.at(&web.viewer(&head, study), &place).await?;
         // The middle image of a series is more representative than the first or last.
         let is_image = |one: &&Instance| !one.attributes.first(tags::ROWS).is_empty();
         let series = found.iter().find(is_image).or(found.first()).map(|one| &one.series);
@@ -55,16 +55,15 @@ pub(super) async fn thumbnail(
 }
 
 /// Parses the rendering options of a request.
-fn request(asked: &RequestHead, place: &PathUids) -> WebResult<RenderRequest> {
-    let one =
-        |name: &str| asked.pairs.iter().find(|(known, _)| known == name).map(|(_, text)| text);
+fn request(head: &RequestHead, place: &PathUids) -> WebResult<RenderRequest> {
+    let one = |name: &str| head.pairs.iter().find(|(known, _)| known == name).map(|(_, text)| text);
     let kind = |wanted: &MediaRange| match () {
         () if wanted.in_parts == Some(true) => None,
         () if wanted.accepts_type("image/jpeg") => Some(true),
         () if wanted.accepts_type("image/png") => Some(false),
         () => None,
     };
-    let is_jpeg = accepted_ranges(asked).iter().find_map(kind);
+    let is_jpeg = accepted_ranges(head).iter().find_map(kind);
     let is_jpeg = is_jpeg.ok_or_else(|| {
         not_acceptable("rendered images are only available as image/jpeg or image/png")
     })?;
@@ -122,10 +121,10 @@ fn viewport(text: &str) -> WebResult<(u32, u32)> {
 pub(super) async fn render_instance(
     web: &Web,
     instance: &Instance,
-    asked: RenderRequest,
+    head: RenderRequest,
 ) -> WebResult {
     let file = web.file(instance).await?;
-    let work = move || render_image(&open_dicom_file(&file)?, &asked).map_err(render_error_to_api);
+    let work = move || render_image(&open_dicom_file(&file)?, &head).map_err(render_error_to_api);
     let picture = web.turns.take(work).await?;
     Ok(single_part_response(picture.media_type, picture.bytes))
 }

@@ -18,11 +18,11 @@ use crate::archive::RejectedInstance;
 pub(super) async fn delete(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
     let deleted = async {
-        asked.only(&[])?;
-        web.archive.delete(&asked.caller, &selection(&place)).await?;
+        request.only(&[])?;
+        web.archive.delete(&request.caller, &selection(&place)).await?;
         Ok(StatusCode::NO_CONTENT.into_response())
     };
     finish(Box::pin(deleted).await)
@@ -31,12 +31,12 @@ pub(super) async fn delete(
 pub(super) async fn restore(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
     let restored = async {
-        asked.only(&["note"])?;
-        let (caller, selection) = (&asked.caller, selection(&place));
-        let count = match asked.pairs.iter().find(|(name, _)| name == "note") {
+        request.only(&["note"])?;
+        let (caller, selection) = (&request.caller, selection(&place));
+        let count = match request.pairs.iter().find(|(name, _)| name == "note") {
             Some((_, note)) => web.archive.restore_rejected(caller, &selection, note).await?,
             None => web.archive.restore(caller, &selection).await?,
         };
@@ -48,11 +48,11 @@ pub(super) async fn restore(
 pub(super) async fn rejected(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
     let listed = async {
-        asked.only(&[])?;
-        let rejected = web.archive.rejected(&asked.caller, &selection(&place)).await?;
+        request.only(&[])?;
+        let rejected = web.archive.rejected(&request.caller, &selection(&place)).await?;
         let items: Vec<Value> = rejected.iter().map(to_json).collect();
         Ok(single_part_response("application/json", Value::from(items).to_string()))
     };

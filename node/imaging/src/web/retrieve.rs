@@ -56,11 +56,11 @@ impl Web {
     /// Returns the single instance at a path.
     pub(super) async fn one_at(
         &self,
-        asked: &RequestHead,
+        request: &RequestHead,
         place: &PathUids,
     ) -> WebResult<Instance> {
         let study = place.get("study").map(String::as_str).unwrap_or_default();
-        let found = self.at(&self.viewer(asked, study), place).await?;
+        let found = self.at(&self.viewer(request, study), place).await?;
         found.into_iter().next().ok_or_else(missing)
     }
 
@@ -78,15 +78,15 @@ pub(super) fn missing() -> ApiError {
 pub(super) async fn objects(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
-    finish(Box::pin(retrieve_instances(&web, &place, &asked)).await)
+    finish(Box::pin(retrieve_instances(&web, &place, &request)).await)
 }
 
-async fn retrieve_instances(web: &Arc<Web>, place: &PathUids, asked: &RequestHead) -> WebResult {
-    asked.only(&["accept"])?;
+async fn retrieve_instances(web: &Arc<Web>, place: &PathUids, request: &RequestHead) -> WebResult {
+    request.only(&["accept"])?;
     let wanted: Vec<MediaRange> =
-        accepted_ranges(asked).into_iter().filter(|one| one.accepts_type(DICOM)).collect();
+        accepted_ranges(request).into_iter().filter(|one| one.accepts_type(DICOM)).collect();
     let Some(best) = wanted.first() else {
         return Err(not_acceptable("instances are only available as application/dicom"));
     };
@@ -95,7 +95,7 @@ async fn retrieve_instances(web: &Arc<Web>, place: &PathUids, asked: &RequestHea
         return Err(not_acceptable("several instances are only available as multipart/related"));
     }
     let study = place.get("study").map(String::as_str).unwrap_or_default();
-    let found = web.at(&web.viewer(asked, study), place).await?;
+    let found = web.at(&web.viewer(request, study), place).await?;
     let syntaxes: Vec<Option<String>> = wanted.into_iter().map(|one| one.syntax).collect();
     for instance in &found {
         negotiate_encoding(instance, &syntaxes)?;
@@ -186,33 +186,35 @@ pub(super) async fn object_in(web: &Web, instance: &Instance, syntax: Option<&st
 pub(super) async fn metadata(
     State(web): State<Arc<Web>>,
     Path(place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
-    finish(Box::pin(retrieve_metadata(&web, &place, &asked)).await)
+    finish(Box::pin(retrieve_metadata(&web, &place, &request)).await)
 }
 
 /// Streams the metadata as JSON: all attributes except bulk data.
-async fn retrieve_metadata(web: &Arc<Web>, place: &PathUids, asked: &RequestHead) -> WebResult {
-    asked.only(&["accept"])?;
-    check_json(asked)?;
+async fn retrieve_metadata(web: &Arc<Web>, place: &PathUids, request: &RequestHead) -> WebResult {
+    request.only(&["accept"])?;
+    check_json(request)?;
     let study = place.get("study").map(String::as_str).unwrap_or_default();
-    let found = web.at(&web.viewer(asked, study), place).await?;
+    let found = web.at(&web.viewer(request, study), place).await?;
     let (found, omitted) = web.intact(found, |length| 0..length.min(HEAD_BYTES)).await?;
-    let base = Arc::new((web.own_url)(asked));
+    let base = Arc::new((web.own_url)(request));
     let own = Arc::clone(web);
-    let told = stream::iter(found).map(move |instance| {
+    let chunks = stream::iter(found).map(move |instance| {
         let (web, base) = (Arc::clone(&own), Arc::clone(&base));
         async move { description(&web, &instance, &base).await }
     });
     let mut lead = "[";
-    let told = told.buffered(READ_AT_ONCE_MAX).map(move |one| {
+    let chunks = chunks.buffered(READ_AT_ONCE_MAX).map(move |one| {
         let lead = std::mem::replace(&mut lead, ",");
         let one = one.map_err(|error| std::io::Error::other(error.message))?;
         Ok::<_, std::io::Error>(Bytes::from(format!("{lead}{one}")))
     });
-    let told = told.chain(stream::once(async { Ok(Bytes::from_static(b"]")) }));
-    Ok(omitted
-        .mark(single_part_response("application/dicom+json", axum::body::Body::from_stream(told))))
+    let chunks = chunks.chain(stream::once(async { Ok(Bytes::from_static(b"]")) }));
+    Ok(omitted.mark(single_part_response(
+        "application/dicom+json",
+        axum::body::Body::from_stream(chunks),
+    )))
 }
 
 async fn description(web: &Web, instance: &Instance, base: &str) -> WebResult<String> {

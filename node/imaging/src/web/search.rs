@@ -66,25 +66,25 @@ type Place = Path<BTreeMap<String, String>>;
 pub(super) async fn studies(
     State(web): State<Arc<Web>>,
     place: Place,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
-    finish(Box::pin(run_search(&web, Level::Study, place, &asked)).await)
+    finish(Box::pin(run_search(&web, Level::Study, place, &request)).await)
 }
 
 pub(super) async fn series(
     State(web): State<Arc<Web>>,
     place: Place,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
-    finish(Box::pin(run_search(&web, Level::Series, place, &asked)).await)
+    finish(Box::pin(run_search(&web, Level::Series, place, &request)).await)
 }
 
 pub(super) async fn instances(
     State(web): State<Arc<Web>>,
     place: Place,
-    asked: RequestHead,
+    request: RequestHead,
 ) -> Response {
-    finish(Box::pin(run_search(&web, Level::Instance, place, &asked)).await)
+    finish(Box::pin(run_search(&web, Level::Instance, place, &request)).await)
 }
 
 /// A parsed search request.
@@ -95,9 +95,14 @@ struct SearchRequest {
     more: Option<Vec<Tag>>,
 }
 
-async fn run_search(web: &Web, level: Level, Path(place): Place, asked: &RequestHead) -> WebResult {
-    check_json(asked)?;
-    let mut question = parse_search_request(level, asked)?;
+async fn run_search(
+    web: &Web,
+    level: Level,
+    Path(place): Place,
+    request: &RequestHead,
+) -> WebResult {
+    check_json(request)?;
+    let mut question = parse_search_request(level, request)?;
     for (name, tag) in [("study", tags::STUDY_INSTANCE_UID), ("series", tags::SERIES_INSTANCE_UID)]
     {
         if let Some(uid) = place.get(name) {
@@ -106,19 +111,20 @@ async fn run_search(web: &Web, level: Level, Path(place): Place, asked: &Request
     }
     // A search within a study that the caller has open is not audited as a separate access.
     let caller = match place.get("study") {
-        Some(study) => web.viewer(asked, study),
-        None => asked.caller.clone(),
+        Some(study) => web.viewer(request, study),
+        None => request.caller.clone(),
     };
     let found = web.archive.find(&caller, &question.query, question.page).await?;
-    let base = (web.own_url)(asked);
+    let base = (web.own_url)(request);
     // Attributes of the levels that the path already identifies are not repeated in each match.
     let above = match (place.contains_key("study"), place.contains_key("series")) {
         (_, true) => Level::Instance,
         (true, false) => Level::Series,
         (false, false) => Level::Study,
     };
-    let told = found.matches.iter().map(|one| match_to_json(one, level, above, &question, &base));
-    let mut response = answer_json(&Value::from(told.collect::<Vec<_>>()));
+    let results =
+        found.matches.iter().map(|one| match_to_json(one, level, above, &question, &base));
+    let mut response = answer_json(&Value::from(results.collect::<Vec<_>>()));
     if found.has_more {
         let more = HeaderValue::from_static("299 dicom-web \"There are more results\"");
         response.headers_mut().insert(header::WARNING, more);
@@ -126,7 +132,7 @@ async fn run_search(web: &Web, level: Level, Path(place): Place, asked: &Request
     Ok(response)
 }
 
-fn parse_search_request(level: Level, asked: &RequestHead) -> WebResult<SearchRequest> {
+fn parse_search_request(level: Level, request: &RequestHead) -> WebResult<SearchRequest> {
     let mut keys = Attributes::default();
     let (mut more, mut page) = (Some(Vec::new()), Page { offset: 0, limit: MATCHES_MAX });
     let mut fuzzy = None;
@@ -134,7 +140,7 @@ fn parse_search_request(level: Level, asked: &RequestHead) -> WebResult<SearchRe
         text.parse::<usize>()
             .map_err(|_| ApiError::bad_request(format!("{name} must be a non-negative integer")))
     };
-    for (name, value) in &asked.pairs {
+    for (name, value) in &request.pairs {
         match name.as_str() {
             "accept" => {}
             "limit" => page.limit = number(name, value)?.min(MATCHES_MAX),
@@ -217,14 +223,14 @@ fn match_to_json(
             || question.more.as_ref().is_none_or(|more| more.contains(&tag))
     };
     let encoded = encode_data_set(&found.only(is_asked), true);
-    let mut told = to_json(Elements::new(&encoded, Encoding::EXPLICIT), None);
-    let Some(told) = told.as_object_mut() else { return told };
+    let mut results = to_json(Elements::new(&encoded, Encoding::EXPLICIT), None);
+    let Some(results) = results.as_object_mut() else { return results };
     // The image size attributes are always returned for images, but not for other instances.
     let is_image = !found.first(tags::ROWS).is_empty();
     let of_images = [tags::ROWS, tags::COLUMNS, tags::BITS_ALLOCATED, tags::NUMBER_OF_FRAMES];
     for tag in usual.into_iter().filter(|tag| is_image || !of_images.contains(tag)) {
         let empty = || json!({ "vr": vr_of(tag).to_string() });
-        told.entry(tag_text(tag)).or_insert_with(empty);
+        results.entry(tag_text(tag)).or_insert_with(empty);
     }
     let uid = |tag| found.first(tag);
     let mut url = format!("{base}/dicom-web/studies/{}", uid(tags::STUDY_INSTANCE_UID));
@@ -235,9 +241,9 @@ fn match_to_json(
     for (_, name, tag) in below.into_iter().filter(|(of, ..)| *of <= level) {
         url = format!("{url}/{name}/{}", uid(tag));
     }
-    told.insert(tag_text(tags::RETRIEVE_URL), json!({ "vr": "UR", "Value": [url] }));
+    results.insert(tag_text(tags::RETRIEVE_URL), json!({ "vr": "UR", "Value": [url] }));
     let online = json!({ "vr": "CS", "Value": ["ONLINE"] });
-    told.insert(tag_text(tags::INSTANCE_AVAILABILITY), online);
-    told.sort_keys();
-    Value::Object(std::mem::take(told))
+    results.insert(tag_text(tags::INSTANCE_AVAILABILITY), online);
+    results.sort_keys();
+    Value::Object(std::mem::take(results))
 }

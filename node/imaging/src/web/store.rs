@@ -51,7 +51,7 @@ struct Outcome {
 /// A STOW-RS request.
 struct StoreRequest {
     web: Arc<Web>,
-    asked: RequestHead,
+    request: RequestHead,
     /// The study to which all instances must belong, or `None` to accept any study.
     study: Option<String>,
 }
@@ -59,18 +59,18 @@ struct StoreRequest {
 pub(super) async fn store(
     State(web): State<Arc<Web>>,
     Path(mut place): Path<PathUids>,
-    asked: RequestHead,
+    request: RequestHead,
     body: Body,
 ) -> Response {
-    let storing = Arc::new(StoreRequest { web, asked, study: place.remove("study") });
+    let storing = Arc::new(StoreRequest { web, request, study: place.remove("study") });
     finish(Box::pin(store_instances(storing, body)).await)
 }
 
 async fn store_instances(storing: Arc<StoreRequest>, body: Body) -> WebResult {
-    let asked = &storing.asked;
-    asked.only(&["accept"])?;
-    check_json(asked)?;
-    let stated = asked.headers.get("content-type").and_then(|value| value.to_str().ok());
+    let request = &storing.request;
+    request.only(&["accept"])?;
+    check_json(request)?;
+    let stated = request.headers.get("content-type").and_then(|value| value.to_str().ok());
     let stated = stated.unwrap_or_default();
     let media_type = stated.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     let chunks = body.into_data_stream();
@@ -145,23 +145,24 @@ fn unsupported() -> ApiError {
 }
 
 async fn store_part(storing: &StoreRequest, part: SentPart) -> Outcome {
-    let StoreRequest { web, asked, study } = storing;
+    let StoreRequest { web, request, study } = storing;
     let wanted = [tags::SOP_CLASS_UID, tags::SOP_INSTANCE_UID, tags::STUDY_INSTANCE_UID];
-    let said = DicomFile::open_received(&part.bytes);
-    let said = said.map(|file| Attributes::read(file.elements(), |tag| wanted.contains(&tag)));
-    let said = said.unwrap_or_default();
-    let uid = |tag| said.first(tag).to_owned();
+    let declared = DicomFile::open_received(&part.bytes);
+    let declared =
+        declared.map(|file| Attributes::read(file.elements(), |tag| wanted.contains(&tag)));
+    let declared = declared.unwrap_or_default();
+    let uid = |tag| declared.first(tag).to_owned();
     let (class, instance) = (uid(tags::SOP_CLASS_UID), uid(tags::SOP_INSTANCE_UID));
     let is_file =
         matches!(part.media_type.as_str(), "" | "application/dicom" | "application/octet-stream");
     let is_of_study =
-        study.as_deref().is_none_or(|study| study == said.first(tags::STUDY_INSTANCE_UID));
+        study.as_deref().is_none_or(|study| study == declared.first(tags::STUDY_INSTANCE_UID));
     let result = if !is_file {
         Err(unsupported())
     } else if is_of_study || instance.is_empty() {
-        let source = SourceId::new(format!("dicom:{}", asked.caller.principal));
+        let source = SourceId::new(format!("dicom:{}", request.caller.principal));
         let sent = SentInstance { source, issuer: String::new(), file: part.bytes };
-        web.archive.store(&asked.caller, sent).await
+        web.archive.store(&request.caller, sent).await
     } else {
         Err(ApiError::new(ErrorCode::FileKind, "the instance belongs to another study"))
     };
@@ -183,7 +184,7 @@ fn reason(error: &ApiError) -> u16 {
 
 /// Builds the response for all instances (PS3.18 10.5.3): 200 if all are stored, 409 if none is.
 fn store_response(storing: &StoreRequest, outcomes: Vec<WebResult<Outcome>>) -> WebResult {
-    let base = (storing.web.own_url)(&storing.asked);
+    let base = (storing.web.own_url)(&storing.request);
     let url = |path: String| json!({ "vr": "UR", "Value": [format!("{base}/dicom-web/{path}")] });
     let uid = |uid: &str| match uid {
         "" => json!({ "vr": "UI" }),
@@ -231,17 +232,17 @@ fn store_response(storing: &StoreRequest, outcomes: Vec<WebResult<Outcome>>) -> 
         (false, true) => StatusCode::ACCEPTED,
         (false, false) => StatusCode::OK,
     };
-    let mut told = serde_json::Map::new();
+    let mut data_set = serde_json::Map::new();
     let only = studies.first().filter(|_| studies.len() == 1);
     if let Some(study) = storing.study.as_ref().or(only) {
-        told.insert("00081190".to_owned(), url(format!("studies/{study}")));
+        data_set.insert("00081190".to_owned(), url(format!("studies/{study}")));
     }
     for (tag, items) in [("00081198", failed), ("00081199", kept), ("0008119A", others)] {
         if !items.is_empty() {
-            told.insert(tag.to_owned(), json!({ "vr": "SQ", "Value": items }));
+            data_set.insert(tag.to_owned(), json!({ "vr": "SQ", "Value": items }));
         }
     }
-    let mut response = answer_json(&Value::Object(told));
+    let mut response = answer_json(&Value::Object(data_set));
     *response.status_mut() = status;
     if let Ok(value) = HeaderValue::from_str(&quarantined.join(","))
         && !quarantined.is_empty()
@@ -299,7 +300,7 @@ fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> Web
     let mut data_set =
         from_json(object, &at).map_err(|problem| ApiError::bad_request(problem.to_string()))?;
     let elements = Elements::new(&data_set, Encoding::EXPLICIT);
-    let said = Attributes::read(elements, |_| true);
+    let declared = Attributes::read(elements, |_| true);
     let url = object.pointer("/7FE00010/BulkDataURI").and_then(Value::as_str);
     let pixels = bulk.iter().find(|part| part.location.as_deref() == url && url.is_some());
     let syntax = match pixels {
@@ -310,7 +311,8 @@ fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> Web
         })?,
         Some(_) | None => syntaxes::EXPLICIT_LITTLE,
     };
-    let (class, instance) = (said.first(tags::SOP_CLASS_UID), said.first(tags::SOP_INSTANCE_UID));
+    let (class, instance) =
+        (declared.first(tags::SOP_CLASS_UID), declared.first(tags::SOP_INSTANCE_UID));
     let mut bytes = encode_file_head(class, instance, syntax);
     bytes.append(&mut data_set);
     Ok(SentPart::of_file(bytes))

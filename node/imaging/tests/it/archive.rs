@@ -34,9 +34,9 @@ async fn stored_file_is_retrieved_unchanged() {
     let part = world.archive.read_range(one, 100..200).await.unwrap();
     assert_eq!(part.expose(), &file[100..200]);
     let entries: Vec<_> = walk(world.folder.path());
-    assert_eq!(entries.len(), 1, "a repeat leaves nothing");
+    assert_eq!(entries.len(), 1, "a duplicate adds no entry");
     let kept = std::fs::read(&entries[0]).unwrap();
-    assert!(!kept.windows(6).any(|window| window == b"Canary"), "it is encrypted");
+    assert!(!kept.windows(6).any(|window| window == b"Canary"), "the file is encrypted");
     let trail = world.trail(&one.patient).await;
     let count = |operation: &str, outcome: AuditOutcome| {
         let is_one = |record: &schema_types::audit::AuditDraft| {
@@ -160,7 +160,7 @@ async fn corrected_instance_replaces_previous_version() {
     let cut = corrected[..corrected.len() - 2].to_vec();
     let stored = world.store(cut).await;
     assert!(stored.is_repeat && !stored.warning.is_empty(), "a truncated file replaces nothing");
-    assert_eq!(walk(world.folder.path()).len(), 3, "but it is retained");
+    assert_eq!(walk(world.folder.path()).len(), 3, "the file is retained");
 }
 
 #[tokio::test]

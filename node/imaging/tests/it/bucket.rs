@@ -29,7 +29,7 @@ async fn images_are_stored_in_a_bucket_as_in_a_folder() {
     let (folder, name) = kept.name.split_once('/').unwrap();
     assert!(name.starts_with(folder) && name.len() == 64, "the names of a folder");
     let content = bucket.get(&kept.name).await.unwrap();
-    assert!(!content.windows(6).any(|window| window == b"Canary"), "it is encrypted");
+    assert!(!content.windows(6).any(|window| window == b"Canary"), "the object is encrypted");
     let study = Selection { study: "1.2.3".to_owned(), ..Selection::default() };
     let found = archive.instances(&doctor(), &[study]).await.unwrap();
     assert_eq!(archive.read(&found[0]).await.unwrap().expose(), &file);
@@ -39,9 +39,9 @@ async fn images_are_stored_in_a_bucket_as_in_a_folder() {
 }
 
 /// A storage backend that rejects every write.
-struct Away;
+struct Unavailable;
 
-impl Objects for Away {
+impl Objects for Unavailable {
     fn put(&self, _: ObjectName, _: Bytes) -> ObjectFuture<'_, ()> {
         Box::pin(async { Err(ObjectError::Failed("503".to_owned())) })
     }
@@ -58,7 +58,7 @@ impl Objects for Away {
 #[tokio::test]
 async fn an_image_that_is_not_durable_is_not_acknowledged() {
     let world = World::new().await;
-    let archive = Archive::new(world.gateway.clone(), Arc::new(Away));
+    let archive = Archive::new(world.gateway.clone(), Arc::new(Unavailable));
     let refused = archive.store(&doctor(), sent(image("1.2.3.1.1", &[]))).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::NotAvailable);
     let study = Selection { study: "1.2.3".to_owned(), ..Selection::default() };

@@ -31,17 +31,14 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(|folder| Path::new(&folder).join("dicom"));
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+fn corpus() -> PathBuf {
+    PathBuf::from(std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set")).join("dicom")
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn every_file_is_stored_or_rejected_with_expected_code() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let (world, mut found) = (World::new().await, Vec::new());
     files(&corpus.join("files"), &mut found);
     found.sort();

@@ -53,7 +53,7 @@ async fn other_encoding_is_a_duplicate_only_with_the_same_content() {
     world.archive.flush_study_updates().await;
     assert_eq!(world.fhir("ImagingStudy").await[0]["series"][0]["laterality"]["display"], "Right");
     world.store(image("1.2.3.1.1", &right)).await;
-    assert_eq!(current(&world).await, image("1.2.3.1.1", &right), "it changed its series");
+    assert_eq!(current(&world).await, image("1.2.3.1.1", &right), "moved to another series");
 }
 
 #[tokio::test]
@@ -136,7 +136,7 @@ async fn files_are_copied_to_a_bucket_verified_and_followed() {
     for name in folder.list().await.unwrap() {
         folder.put(name, vec![0; 1_000].into()).await.unwrap();
     }
-    assert_eq!(copy().await, (3, 1), "a corrupt file is no copy");
+    assert_eq!(copy().await, (3, 1), "a corrupt file does not count as a copy");
 }
 
 async fn is_committed(world: &World) -> bool {
@@ -166,7 +166,7 @@ async fn a_uid_is_not_committed_while_another_file_with_it_is_quarantined() {
     world.store(image("1.2.3.1.1", &[])).await;
     let id = world.try_to_store(other("Wren^Otto")).await.unwrap_err().quarantine.unwrap();
     world.store(image("1.2.3.1.1", &[])).await;
-    assert!(!is_committed(&world).await, "a repeat of the stored file resolves nothing");
+    assert!(!is_committed(&world).await, "resending the stored file resolves nothing");
     let item = world.quarantined().await.remove(0);
     assert_eq!(item.id, id.to_string());
     quarantine::discard(&world.gateway, &doctor(), item, "duplicate UID".to_owned()).await.unwrap();

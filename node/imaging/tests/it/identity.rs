@@ -213,7 +213,7 @@ async fn the_archive_follows_a_moved_and_a_retracted_imaging_study() {
     assert!(world.differences(false).await.is_empty());
     assert!(world.store(file.clone()).await.is_repeat);
     let refused = world.try_to_store(image("1.2.3.1.3", &[NORTH])).await.unwrap_err();
-    assert_eq!(refused.code, ErrorCode::FilePerson, "it names the former patient");
+    assert_eq!(refused.code, ErrorCode::FilePerson, "the file identifies the former patient");
     world.archive.flush_study_updates().await;
     let now = world.fhir("ImagingStudy").await.remove(0);
     assert_eq!((&now["subject"], &now["numberOfInstances"]), (&moved["subject"], &json!(2)));

@@ -1,8 +1,7 @@
 //! Tests of the image archive and its services over real sockets.
 
-#![expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-#![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod archive;
 mod bucket;

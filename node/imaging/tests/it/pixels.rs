@@ -48,12 +48,10 @@ const EXPECTED: [(&str, bool, i64, i64); 37] = [
     ("charset_files/chrX1.dcm", false, 141_765, 69_777_540),
 ];
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn samples_match_the_reference_decoder() {
-    let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
-        eprintln!("skipped: MEDULLA_CORPUS is not set");
-        return;
-    };
+    let corpus = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
     let mut wrong = Vec::new();
     for (name, is_lossy, sum, weighted) in EXPECTED {
         let bytes = std::fs::read(Path::new(&corpus).join("dicom/files").join(name)).unwrap();

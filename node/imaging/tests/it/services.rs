@@ -85,7 +85,7 @@ async fn objects_are_stored_found_and_sent_back() {
         assert_eq!(scu.echo(), 0);
         assert_eq!(scu.store(&image("1.2.3.1.1", &[])), 0);
         assert_eq!(scu.store(&image("1.2.3.1.2", &[])), 0);
-        assert_eq!(scu.store(&image("1.2.3.1.2", &[])), 0, "a repeat is fine");
+        assert_eq!(scu.store(&image("1.2.3.1.2", &[])), 0, "a duplicate is accepted");
         let question = [
             (tags::QUERY_RETRIEVE_LEVEL, "STUDY"),
             (tags::PATIENT_NAME, "can*"),

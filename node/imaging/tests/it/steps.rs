@@ -95,7 +95,7 @@ async fn completed_step_completes_its_order_and_is_final() {
         assert_eq!(created.status, 0, "{:?}", created.command.text(tags::ERROR_COMMENT));
         assert_eq!(created.command.text(tags::AFFECTED_SOP_INSTANCE_UID), "1.2.9.1");
         assert_eq!(planned(&mut scu)[0].0, "STARTED");
-        assert_eq!(create(&mut scu, "1.2.9.1", &begun(&entry)).status, 0x0111, "it is there");
+        assert_eq!(create(&mut scu, "1.2.9.1", &begun(&entry)).status, 0x0111, "duplicate step");
     })
     .await;
     let procedure = only(&node, "Procedure?subject=Patient/ada").await;
@@ -151,13 +151,13 @@ async fn invalid_step_is_rejected_and_changes_nothing() {
         assert_eq!(
             set(&mut scu, "1.2.9.9", &[(tags::PERFORMED_LOCATION, "Room 2")]).status,
             0x0112,
-            "nobody began it"
+            "unknown step"
         );
         told.set(tags::PERFORMED_PROCEDURE_STEP_STATUS, "COMPLETED");
         assert_eq!(create(&mut scu, "1.2.9.1", &told).status, 0x0106, "a step begins first");
         let mut nobody = begun(&entry);
         nobody.set(tags::PATIENT_ID, "");
-        assert_eq!(create(&mut scu, "1.2.9.1", &nobody).status, 0x0106, "of whom is it?");
+        assert_eq!(create(&mut scu, "1.2.9.1", &nobody).status, 0x0106, "no patient is identified");
     })
     .await;
     assert!(node.world.fhir("Procedure?subject=Patient/ada").await.is_empty());

@@ -145,7 +145,7 @@ async fn stored_instances_can_be_searched_and_retrieved() {
     assert_eq!(studies[0]["00100010"]["Value"][0]["Alphabetic"], "Canary^Ada");
     assert_eq!(studies[0]["00201208"], json!({ "vr": "IS", "Value": [2] }));
     assert_eq!(studies[0]["00080061"]["Value"], json!(["CT"]));
-    assert_eq!(studies[0]["00080090"], json!({ "vr": "PN" }), "always told");
+    assert_eq!(studies[0]["00080090"], json!({ "vr": "PN" }), "always returned");
     assert!(studies[0].get("0020000E").is_none() && studies[0].get("00081030").is_none());
     for (question, expected) in [
         ("ModalitiesInStudy=MR,CT", 1),
@@ -160,7 +160,7 @@ async fn stored_instances_can_be_searched_and_retrieved() {
     }
     let series = client.get("/dicom-web/studies/1.2.3/series", accept).await.expect(200).json();
     assert_eq!(series[0]["0020000E"]["Value"][0], "1.2.3.1");
-    assert!(series[0].get("00100010").is_none(), "the path says whose it is");
+    assert!(series[0].get("00100010").is_none(), "the path already identifies the patient");
     let instances = client.get("/dicom-web/instances?00200013=2&includefield=all", accept).await;
     let instances = instances.expect(200).json();
     assert_eq!(instances.as_array().unwrap().len(), 1);
@@ -342,12 +342,10 @@ fn files(folder: &Path, found: &mut Vec<std::path::PathBuf>) {
     }
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn every_corpus_file_is_stored_and_retrieved() {
-    let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
-        eprintln!("skipped: MEDULLA_CORPUS is not set");
-        return;
-    };
+    let corpus = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
     let (world, mut found) = (World::new().await, Vec::new());
     let client = Client::new(&world);
     files(&Path::new(&corpus).join("dicom/files"), &mut found);

@@ -26,7 +26,7 @@ async fn admit(node: &Node, patient: &str, ward: &str) {
     assert_eq!(received.disposition, Disposition::Accepted);
 }
 
-async fn look(node: &Node, who: &str, patient: &str) {
+async fn read_chart(node: &Node, who: &str, patient: &str) {
     let headers = [("x-medulla-principal", who), ("x-medulla-purpose", "HOPERAT")];
     let path = format!("/api/v1/patients/NORTH.{patient}");
     node.send("GET", &path, &headers, Body::empty()).await.expect(200);
@@ -56,26 +56,26 @@ async fn clerk_opening_charts_on_other_wards_deviates_from_baseline() {
     // Build a baseline over a week: each day, two charts on the clerk's ward and one elsewhere.
     for _ in 0..6 {
         for patient in ["s1", "s2", "m1"] {
-            look(&node, "clerk:penn", patient).await;
+            read_chart(&node, "clerk:penn", patient).await;
         }
         let quiet = node.get(UNUSUAL).await.expect(200);
         assert_eq!((found(&quiet), quiet.at("/complete")), (Vec::new(), &json!(true)));
         (0..24).for_each(|_| clock.advance_micros(3_600_000_000));
     }
     for number in 0..12 {
-        look(&node, "clerk:penn", &format!("m{number}")).await;
-        look(&node, "clerk:penn", &format!("m{number}")).await;
+        read_chart(&node, "clerk:penn", &format!("m{number}")).await;
+        read_chart(&node, "clerk:penn", &format!("m{number}")).await;
         // A new user opens as many charts as the clerk, but has no baseline yet.
-        look(&node, "nurse:new", &format!("m{number}")).await;
+        read_chart(&node, "nurse:new", &format!("m{number}")).await;
     }
-    look(&node, "clerk:penn", "s1").await;
+    read_chart(&node, "clerk:penn", "s1").await;
     let expected =
         vec![("clerk:penn".to_owned(), "opened 12 charts outside SURG1".to_owned(), json!(1))];
     let asked = node.get(UNUSUAL).await.expect(200);
     assert_eq!(found(&asked), expected, "{}", asked.text);
     let path = asked.at("/findings/0/records").as_str().unwrap();
     let records = node.get(path).await.expect(200);
-    assert_eq!(records.at("/total"), 24, "each look, and no other: {}", records.text);
+    assert_eq!(records.at("/total"), 24, "exactly one record per read: {}", records.text);
     let is_meant = |one: &serde_json::Value| {
         one["principal"] == "clerk:penn" && one["entity"].as_str().unwrap().contains("NORTH.m")
     };
@@ -85,7 +85,7 @@ async fn clerk_opening_charts_on_other_wards_deviates_from_baseline() {
     // and continues counting.
     let other = over(&store, &clock).await;
     assert_eq!(found(&other.get(UNUSUAL).await.expect(200)), expected);
-    look(&other, "clerk:penn", "m1").await;
+    read_chart(&other, "clerk:penn", "m1").await;
     assert_eq!(found(&other.get(UNUSUAL).await.expect(200)), expected, "a chart counts once");
     let yesterday = format!("{UNUSUAL}?at=2026-11-28T12:00:00Z");
     assert_eq!(found(&other.get(&yesterday).await.expect(200)), []);

@@ -137,7 +137,7 @@ async fn new_second_factor_ends_existing_sessions() {
     let ada = with_codes("ada", &told);
     let token = site.token(&ada).await;
     let me = site.ask(&token, "GET", "me", &json!({})).await.expect(200);
-    assert_eq!(me.json["roles"], json!(["clinician"]), "what the file says of her stays");
+    assert_eq!(me.json["roles"], json!(["clinician"]), "roles from the file are retained");
 }
 
 #[tokio::test]

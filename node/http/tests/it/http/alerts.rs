@@ -40,7 +40,7 @@ async fn muted_alert_reports_who_why_and_until_when_and_reactivates() {
     node.advance_seconds(30 * 60);
     let is_back = |answer: &super::world::Answer| answer.at("/alerts/0/status") == "active";
     let back = node.until("/api/v1/alerts", is_back).await;
-    assert_eq!(back.at("/alerts/0/next/at"), "2026-11-23T00:35:00Z", "it waits anew");
+    assert_eq!(back.at("/alerts/0/next/at"), "2026-11-23T00:35:00Z", "the delay restarts");
 }
 
 #[tokio::test]

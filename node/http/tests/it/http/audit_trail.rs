@@ -226,7 +226,7 @@ async fn the_log_with_sets_of_patients_verifies_after_an_erasure_aud_2() {
 
 /// Set `MEDULLA_DISCLOSED_PATIENTS` to measure a different size, as was done for decision 020.
 #[tokio::test]
-#[expect(clippy::disallowed_methods, reason = "the size of a measurement")]
+#[expect(clippy::disallowed_methods, reason = "the test size is an environment variable")]
 async fn a_large_set_is_split_into_compact_records_without_loss() {
     let count = std::env::var("MEDULLA_DISCLOSED_PATIENTS").map_or(12_000, |n| n.parse().unwrap());
     let (node, rng, mut wanted) = (Node::new().await, SeededRng::new(42), BTreeSet::new());

@@ -103,7 +103,7 @@ async fn resource_sent_in_many_bundles_remains_one_resource() {
         let duplicate = if index < 2 { "" } else { "true" };
         assert_eq!(answer.header("x-medulla-duplicate"), duplicate, "{name}");
         let read = node.get(&path).await.expect(200);
-        assert_eq!(read.header("etag"), format!("W/{version}"), "what was said before is no news");
+        assert_eq!(read.header("etag"), format!("W/{version}"), "known content creates no version");
     }
 }
 

@@ -44,9 +44,9 @@ async fn every_batch_entry_is_stored_on_a_node_at_capacity() {
 }
 
 /// A clock that advances by ten milliseconds each time it is read.
-struct Hasty(AtomicU64);
+struct FastClock(AtomicU64);
 
-impl Clock for Hasty {
+impl Clock for FastClock {
     fn wall_unix_micros(&self) -> i64 {
         NOW_MICROS
     }
@@ -58,7 +58,7 @@ impl Clock for Hasty {
 
 #[tokio::test]
 async fn batch_planning_may_outlast_a_store_snapshot() {
-    let store = MemoryStore::new(Arc::new(Hasty(AtomicU64::new(0))));
+    let store = MemoryStore::new(Arc::new(FastClock(AtomicU64::new(0))));
     all_are_created(store, RuntimeConfig { shards: 4, ..RuntimeConfig::default() }).await;
 }
 

@@ -39,7 +39,7 @@ fn consent(status: &str, provision: &Value) -> Value {
     })
 }
 
-async fn look(node: &Node, who: &str, purpose: &str, path: &str) -> Answer {
+async fn read_as(node: &Node, who: &str, purpose: &str, path: &str) -> Answer {
     let headers = [("x-medulla-principal", who), ("x-medulla-purpose", purpose)];
     node.send("GET", path, &headers, Body::empty()).await
 }
@@ -65,11 +65,11 @@ async fn purpose_of_use_returns_only_the_data_it_needs() {
     let mut seen = [false; 4];
     for path in LOOKS.into_iter().chain(["/fhir/Encounter/e1", "/fhir/Encounter?patient=p1"]) {
         let [treating, paying, researching] = [
-            look(&node, "ada", "TREAT", path).await,
-            look(&node, "ada", "HPAYMT", path).await,
-            look(&node, "ada", "HRESCH", path).await,
+            read_as(&node, "ada", "TREAT", path).await,
+            read_as(&node, "ada", "HPAYMT", path).await,
+            read_as(&node, "ada", "HRESCH", path).await,
         ];
-        assert!(!value(&paying), "{path} shows who pays a finding: {}", paying.text);
+        assert!(!value(&paying), "{path} reveals clinical data to the payer: {}", paying.text);
         assert!(!person(&researching), "{path} shows research a person: {}", researching.text);
         let now = [value(&treating), person(&treating), person(&paying), value(&researching)];
         seen = std::array::from_fn(|at| seen[at] || now[at]);
@@ -81,32 +81,35 @@ async fn purpose_of_use_returns_only_the_data_it_needs() {
 async fn opt_out_applies_on_every_path_to_its_actors_and_purposes() {
     let node = node_with_pulse(AT).await;
     for path in LOOKS {
-        assert!(shows(&look(&node, "ada", "PUBHLTH", path).await), "{path} before");
+        assert!(shows(&read_as(&node, "ada", "PUBHLTH", path).await), "{path} before");
     }
     let not_public = json!({ "type": "deny", "purpose": [{ "code": "PUBHLTH" }] });
     node.put("/fhir/Consent/c1", &consent("active", &not_public)).await.expect(201);
     for path in LOOKS {
-        assert!(!shows(&look(&node, "ada", "PUBHLTH", path).await), "{path} for public health");
-        assert!(shows(&look(&node, "ada", "TREAT", path).await), "{path} for treatment");
+        assert!(!shows(&read_as(&node, "ada", "PUBHLTH", path).await), "{path} for public health");
+        assert!(shows(&read_as(&node, "ada", "TREAT", path).await), "{path} for treatment");
     }
     let ada = json!({ "reference": { "reference": "Practitioner/ada" }, "role": {
         "coding": [{ "code": "PRCP" }] } });
     let not_ada = json!({ "type": "deny", "actor": [ada] });
     node.put("/fhir/Consent/c1", &consent("active", &not_ada)).await.expect(200);
     for path in LOOKS {
-        assert!(!shows(&look(&node, "ada", "TREAT", path).await), "{path} by ada");
-        assert!(shows(&look(&node, "grace", "TREAT", path).await), "{path} by grace");
-        assert!(shows(&look(&node, "ada", "ETREAT", path).await), "{path} in an emergency");
+        assert!(!shows(&read_as(&node, "ada", "TREAT", path).await), "{path} by ada");
+        assert!(shows(&read_as(&node, "grace", "TREAT", path).await), "{path} by grace");
+        assert!(shows(&read_as(&node, "ada", "ETREAT", path).await), "{path} in an emergency");
     }
     // A denied caller cannot distinguish the patient from one who does not exist.
     let (hidden, missing) = (
-        look(&node, "ada", "TREAT", "/api/v1/patients/p1").await,
-        look(&node, "ada", "TREAT", "/api/v1/patients/p7").await,
+        read_as(&node, "ada", "TREAT", "/api/v1/patients/p1").await,
+        read_as(&node, "ada", "TREAT", "/api/v1/patients/p7").await,
     );
     assert_eq!((hidden.status, hidden.json), (missing.status, missing.json));
     node.put("/fhir/Consent/c1", &consent("inactive", &not_ada)).await.expect(200);
     for path in LOOKS {
-        assert!(shows(&look(&node, "ada", "TREAT", path).await), "{path} after it ended");
+        assert!(
+            shows(&read_as(&node, "ada", "TREAT", path).await),
+            "{path} after the restriction ended"
+        );
     }
 }
 
@@ -116,7 +119,7 @@ async fn results_are_stored_regardless_of_who_may_read_the_record() {
     let nobody = json!({ "type": "deny" });
     node.put("/fhir/Consent/c1", &consent("active", &nobody)).await.expect(201);
     node.post("/fhir/Observation", &vital("p1", "8867-4", "190", "/min", AT)).await.expect(201);
-    let seen = look(&node, "ada", "ETREAT", "/api/v1/patients/p1").await.expect(200);
+    let seen = read_as(&node, "ada", "ETREAT", "/api/v1/patients/p1").await.expect(200);
     assert!(seen.text.contains("190"), "{}", seen.text);
 }
 
@@ -175,12 +178,12 @@ async fn denied_user_cannot_end_the_opt_out() {
     other["link"] = json!([link]);
     let stored = node.send("PUT", "/fhir/Patient/p2", &headers, other.to_string()).await;
     stored.expect(403);
-    let seen = look(&node, "ada", "TREAT", "/api/v1/patients/p2").await.expect(200);
+    let seen = read_as(&node, "ada", "TREAT", "/api/v1/patients/p2").await.expect(200);
     assert!(!seen.text.contains("77"), "{}", seen.text);
-    assert!(!shows(&look(&node, "ada", "TREAT", "/api/v1/patients/p1").await));
+    assert!(!shows(&read_as(&node, "ada", "TREAT", "/api/v1/patients/p1").await));
     let ended = consent("inactive", &json!({ "type": "deny" }));
     node.put("/fhir/Consent/c1", &ended).await.expect(200);
-    assert!(shows(&look(&node, "ada", "TREAT", "/api/v1/patients/p1").await));
+    assert!(shows(&read_as(&node, "ada", "TREAT", "/api/v1/patients/p1").await));
 }
 
 #[tokio::test]

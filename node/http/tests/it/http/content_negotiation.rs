@@ -84,7 +84,7 @@ async fn responses_are_compressed_if_the_client_accepts_it() {
     GzDecoder::new(&bytes[..]).read_to_string(&mut text).unwrap();
     assert!(text.contains("CapabilityStatement") && bytes.len() * 4 < text.len());
     let short = node.raw(request("GET", "/fhir/Patient/p1")).await;
-    assert!(!short.headers().contains_key("content-encoding"), "not worth it");
+    assert!(!short.headers().contains_key("content-encoding"), "too short to compress");
 
     let plain = node.get("/fhir/Patient/p1").await;
     let head = node.send("HEAD", "/fhir/Patient/p1", TREATS, Body::empty()).await.expect(200);
@@ -137,13 +137,13 @@ async fn url(node: &Node) -> String {
 #[tokio::test]
 async fn links_have_the_address_that_the_client_used() {
     let mut node = Node::new().await;
-    assert_eq!(url(&node).await, "http://node:8080/fhir", "nobody trusts a stranger's word");
+    assert_eq!(url(&node).await, "http://node:8080/fhir", "untrusted headers are ignored");
     node.status.exposure = Arc::new(Exposure { is_protected: true, ..Exposure::default() });
     node.router = router(node.gateway.clone(), node.status.clone());
     assert_eq!(url(&node).await, "https://node:8080/fhir");
     node.status.fhir_base_url = Some("http://ehr.example/fhir".to_owned());
     node.router = router(node.gateway.clone(), node.status.clone());
-    assert_eq!(url(&node).await, "https://ehr.example/fhir", "TLS is told as such");
+    assert_eq!(url(&node).await, "https://ehr.example/fhir", "the URL reflects TLS");
     let network: node_rest::proxies::Network = "127.0.0.0/8".parse().unwrap();
     assert!(network.contains(IpAddr::V4(Ipv4Addr::LOCALHOST)));
 }

@@ -13,13 +13,9 @@ use super::world::{Node, TREATS, bundle};
 /// The number of resources in one batch, as a loader would send them.
 const BATCH_ENTRIES: usize = 200;
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+#[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+fn corpus() -> PathBuf {
+    PathBuf::from(std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set"))
 }
 
 fn gunzip(path: &Path) -> Vec<u8> {
@@ -160,7 +156,7 @@ async fn load(node: &Node, files: &[PathBuf], shows: bool) -> Table {
 }
 
 async fn twice(folders: &[&str]) {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     for folder in folders {
         // The official examples are tagged as test data.
         let node =
@@ -182,16 +178,19 @@ async fn twice(folders: &[&str]) {
     }
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn synthea_and_examples_load_once() {
     twice(&["fhir-synthea", "fhir-r4-examples", "fhir-bulk", "devices-fhir"]).await;
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn mimic_loads_once() {
     twice(&["fhir-mimic-demo"]).await;
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn invalid_resources_are_rejected_with_codes() {
     twice(&["fhir-negative", "fhir-eob", "fhir-measure-patients"]).await;

@@ -18,9 +18,9 @@ use super::world::{NOW_MICROS, Node, bundle, created, patient, vital};
 const SHARDS: ShardCount = ShardCount(8);
 
 /// Forwards calls to the other node.
-struct Other(Runtime);
+struct RemoteNode(Runtime);
 
-impl Forward for Other {
+impl Forward for RemoteNode {
     fn call(
         &self,
         _hash: u64,
@@ -49,8 +49,8 @@ async fn two() -> [Node; 2] {
     let limits = IngestLimits::default;
     let a = Node::over(store.clone(), Arc::clone(&clock), config("a"), limits()).await;
     let b = Node::over(store, clock, config("b"), limits()).await;
-    a.gateway.runtime.set_forwarder(Arc::new(Other(b.gateway.runtime.clone())));
-    b.gateway.runtime.set_forwarder(Arc::new(Other(a.gateway.runtime.clone())));
+    a.gateway.runtime.set_forwarder(Arc::new(RemoteNode(b.gateway.runtime.clone())));
+    b.gateway.runtime.set_forwarder(Arc::new(RemoteNode(a.gateway.runtime.clone())));
     let nodes = [a, b];
     for shard in (0..SHARDS.0).map(ShardId) {
         let range = HashRange::equal(SHARDS, shard).unwrap();

@@ -37,7 +37,7 @@ async fn amendment_is_returned_with_the_resource_it_amends() {
     assert_eq!((all.at("/type"), all.at("/total")), (&json!("searchset"), &json!(3)));
     assert!(all.text.contains("climbed the stairs") && all.text.contains("67"));
     let before = node.get("/fhir/Observation/o1/_history/1").await.expect(200);
-    assert_eq!(before.at("/valueQuantity/value"), &json!(77), "what was said first is kept");
+    assert_eq!(before.at("/valueQuantity/value"), &json!(77), "the original value is retained");
 }
 
 #[tokio::test]
@@ -50,7 +50,7 @@ async fn patient_export_has_all_data_and_the_access_log_gdpr_15_20() {
     let names = names(&copy);
     assert_eq!(names[..2], ["Patient/p1", "Observation/o1"]);
     assert!(names[2..].iter().all(|name| name.starts_with("AuditEvent/")), "{names:?}");
-    assert!(copy.text.contains("nurse:ada"), "who had access is in it");
+    assert!(copy.text.contains("nurse:ada"), "the export includes the access log");
     assert_eq!(copy.at("/type"), "collection");
     node.send("GET", path, &[("x-medulla-principal", "records")], Body::empty())
         .await

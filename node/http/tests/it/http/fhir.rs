@@ -10,7 +10,7 @@ async fn a_resource_is_created_read_updated_and_deleted() {
     let node = Node::new().await;
     let created = node.post("/fhir/Patient", &patient("ignored")).await.expect(201);
     let id = created.at("/id").as_str().unwrap().to_owned();
-    assert_ne!(id, "ignored", "the server names what is created");
+    assert_ne!(id, "ignored", "the server assigns the id");
     assert_eq!(created.header("etag"), "W/\"1\"");
     let location = format!("http://localhost/fhir/Patient/{id}/_history/1");
     assert_eq!(created.header("location"), location);
@@ -26,7 +26,7 @@ async fn a_resource_is_created_read_updated_and_deleted() {
     let updated = node.put(&path, &changed).await.expect(200);
     assert_eq!(updated.header("etag"), "W/\"2\"");
     let again = node.put(&path, &changed).await.expect(200);
-    assert_eq!(again.header("etag"), "W/\"2\"", "the same content is no new version");
+    assert_eq!(again.header("etag"), "W/\"2\"", "identical content creates no version");
     assert_eq!(again.header("x-medulla-duplicate"), "true");
     let first = node.get(&format!("{path}/_history/1")).await.expect(200);
     assert_eq!(first.at("/birthDate"), "1961-05-04");
@@ -188,7 +188,7 @@ async fn reference_creates_a_provisional_patient() {
     let stored = node.post("/fhir/Observation", &heart).await.expect(201);
     let id = stored.at("/id").as_str().unwrap().to_owned();
     let person = node.get("/fhir/Patient/later").await.expect(200);
-    assert_eq!(person.at("/gender"), &Value::Null, "nobody said anything of them yet");
+    assert_eq!(person.at("/gender"), &Value::Null, "no demographics were received yet");
     let view = node.get("/api/v1/patients/later").await.expect(200);
     assert_eq!(view.at("/registration"), "provisional");
     assert_eq!(view.at("/latest/0/value"), 80);

@@ -98,7 +98,7 @@ async fn file_becomes_resources_that_link_to_its_raw_bytes() {
     let again = take(&node, "one", vec![part(drafts())]).await;
     assert!(again.is_duplicate(), "{again:?}");
     let same = take(&node, "other bytes", vec![part(drafts())]).await;
-    assert!(same.is_duplicate(), "what says the same makes no version");
+    assert!(same.is_duplicate(), "identical content creates no version");
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::world::{Answer, Node, TREATS, bundle, patient, vital};
 
 /// Summarises each entry of a history as its method, URL and version.
-fn told(answer: &Answer) -> Vec<String> {
+fn summaries(answer: &Answer) -> Vec<String> {
     let entry = |entry: &Value| {
         let text = |pointer: &str| entry.pointer(pointer).and_then(Value::as_str).unwrap();
         let tag = text("/response/etag").trim_matches(|letter| "W/\"".contains(letter));
@@ -23,7 +23,7 @@ async fn pages(node: &Node, path: &str) -> Vec<Vec<String>> {
     while let Some(path) = next {
         let page = node.get(&path).await.expect(200);
         assert_eq!(page.at("/type"), "history");
-        pages.push(told(&page));
+        pages.push(summaries(&page));
         let link = page.list("/link").iter().find(|link| link["relation"] == "next");
         next = link.map(|link| link["url"].as_str().unwrap().replace("http://localhost", ""));
     }
@@ -57,36 +57,36 @@ async fn every_version_is_listed_latest_first() {
         "POST Observation/o1 1",
         "POST Patient/p1 1",
     ];
-    let sorted = |mut told: Vec<String>| {
-        told.sort();
-        told
+    let sorted = |mut summaries: Vec<String>| {
+        summaries.sort();
+        summaries
     };
     let everything = node.get("/fhir/_history").await.expect(200);
-    assert_eq!(sorted(told(&everything)), sorted(all.map(str::to_owned).to_vec()));
-    assert_eq!(told(&everything)[2..], all[2..], "by time");
+    assert_eq!(sorted(summaries(&everything)), sorted(all.map(str::to_owned).to_vec()));
+    assert_eq!(summaries(&everything)[2..], all[2..], "by time");
     let people = node.get("/fhir/Patient/_history").await.expect(200);
-    assert_eq!(told(&people), ["POST Patient/p2 1", "PUT Patient/p1 2", "POST Patient/p1 1"]);
+    assert_eq!(summaries(&people), ["POST Patient/p2 1", "PUT Patient/p1 2", "POST Patient/p1 1"]);
     let one = node.get("/fhir/Observation/o1/_history").await.expect(200);
-    assert_eq!(told(&one), ["DELETE Observation/o1 2 -", "POST Observation/o1 1"]);
+    assert_eq!(summaries(&one), ["DELETE Observation/o1 2 -", "POST Observation/o1 1"]);
     assert_eq!(one.at("/total"), 2);
     assert_eq!(one.at("/entry/1/resource/meta/versionId"), "1");
     let statement = schema_fhir::Resource::from_value(everything.json.clone()).unwrap();
     assert_eq!(statement.validate(), Vec::new());
 
     let since = node.get("/fhir/_history?_since=2026-11-23T00:00:15Z&_sort=_lastUpdated").await;
-    assert_eq!(told(&since)[0], "PUT Patient/p1 2");
-    assert_eq!(told(&since).len(), 3);
+    assert_eq!(summaries(&since)[0], "PUT Patient/p1 2");
+    assert_eq!(summaries(&since).len(), 3);
     let at = node.get("/fhir/Patient/_history?_at=2026-11-23T00:00:05Z").await.expect(200);
-    assert_eq!(told(&at), ["POST Patient/p1 1"], "that was current then");
+    assert_eq!(summaries(&at), ["POST Patient/p1 1"], "that was current then");
     let at = node.get("/fhir/Patient/p1/_history?_at=2026-11-23T00:00:25Z").await.expect(200);
-    assert_eq!(told(&at), ["PUT Patient/p1 2"]);
+    assert_eq!(summaries(&at), ["PUT Patient/p1 2"]);
 }
 
 #[tokio::test]
 async fn each_page_continues_where_the_previous_one_ended() {
     let node = node_with_history().await;
     for path in ["/fhir/_history", "/fhir/Patient/_history", "/fhir/Patient/p1/_history"] {
-        let whole = told(&node.get(path).await);
+        let whole = summaries(&node.get(path).await);
         for order in ["", "&_sort=_lastUpdated"] {
             let parts = pages(&node, &format!("{path}?_count=1{order}")).await;
             let mut joined = parts.concat();

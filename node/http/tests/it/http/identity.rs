@@ -39,7 +39,7 @@ async fn id_1_a_shared_number_does_not_merge_records() {
     assert!(send(&node, "ADT^A28", 2, baby).await);
     let patients = node.get("/fhir/Patient?identifier=512-44-9071").await.expect(200);
     assert_eq!(patients.at("/total"), 2);
-    assert!(!send(&node, "ORU^R01", 3, "PID|1||512-44-9071^^^^SS").await, "whose is it?");
+    assert!(!send(&node, "ORU^R01", 3, "PID|1||512-44-9071^^^^SS").await, "ambiguous patient");
     assert!(send(&node, "ORU^R01", 4, "PID|1||71^^^NORTH^MR").await);
 }
 
@@ -56,7 +56,7 @@ async fn id_1_no_event_replaces_the_person_of_a_record() {
     assert_eq!(node.get("/fhir/Observation?patient=NORTH.71").await.at("/total"), 0);
     assert_eq!(family_name(&node, "71").await, "Hale");
     let correction = stranger.replace("Piers", "Piers~Hale^Nora^^^^^BAD").replace("|M\r", "|F\r");
-    assert!(send(&node, "ADT^A08", 9, &correction).await, "it names the former name");
+    assert!(send(&node, "ADT^A08", 9, &correction).await, "the former name is included");
     assert_eq!(family_name(&node, "71").await, "Whitlock");
 }
 

@@ -34,16 +34,16 @@ async fn adt_messages_are_relayed_in_order_as_received() {
     sending.take(&hospital("A02", "78", "4711", "W2")).await;
     sending.take(&lab::potassium("79", "4711", "4.1", "N")).await;
     sending.take(&hospital("A03", "80", "4711", "W2")).await;
-    let came = sending.until("lab", 3).await;
-    assert_eq!(came.len(), 3);
-    let kinds: Vec<&str> = came.iter().map(|one| field(one, "MSH", 9)).collect();
+    let received = sending.until("lab", 3).await;
+    assert_eq!(received.len(), 3);
+    let kinds: Vec<&str> = received.iter().map(|one| field(one, "MSH", 9)).collect();
     assert_eq!(kinds, ["ADT^A01", "ADT^A02", "ADT^A03"]);
-    let parties: Vec<&str> = (3..=6).map(|number| field(&came[0], "MSH", number)).collect();
+    let parties: Vec<&str> = (3..=6).map(|number| field(&received[0], "MSH", number)).collect();
     assert_eq!(parties, ["KIS", "NORTH", "LIS", "LAB"]);
     let sent = String::from_utf8(hospital("A01", "77", "4711", "W1")).unwrap();
-    assert_eq!(segments(&came[0])[1..], segments(&sent)[1..], "but for MSH all is as it came");
-    let looks = sending.looks_of("hl7:lab", "NORTH.4711").await;
-    assert_eq!(looks, ["hl7-send ADT^A01", "hl7-send ADT^A02", "hl7-send ADT^A03"]);
+    assert_eq!(segments(&received[0])[1..], segments(&sent)[1..], "only MSH is changed");
+    let operations = sending.audited_operations("hl7:lab", "NORTH.4711").await;
+    assert_eq!(operations, ["hl7-send ADT^A01", "hl7-send ADT^A02", "hl7-send ADT^A03"]);
     let state = status(&sending, "lab").await;
     assert_eq!((&state["state"], &state["waiting"]), (&json!("sound"), &json!(0)));
     assert!(state["accepted_at"].is_string());
@@ -57,12 +57,12 @@ async fn message_with_a_lost_ack_is_resent_unchanged() {
     sending.take(&hospital("A03", "2", "4711", "W1")).await;
     sending.until("lab", 1).await;
     sending.restart();
-    let came = sending.until("lab", 4).await;
-    assert_eq!(came[0], came[1]);
-    assert_eq!(came[1], came[2], "also after the service began anew");
-    let kinds: Vec<&str> = came.iter().map(|one| field(one, "MSH", 9)).collect();
+    let received = sending.until("lab", 4).await;
+    assert_eq!(received[0], received[1]);
+    assert_eq!(received[1], received[2], "also after a restart");
+    let kinds: Vec<&str> = received.iter().map(|one| field(one, "MSH", 9)).collect();
     assert_eq!(kinds, ["ADT^A01", "ADT^A01", "ADT^A01", "ADT^A03"]);
-    assert_ne!(field(&came[0], "MSH", 10), field(&came[3], "MSH", 10));
+    assert_ne!(field(&received[0], "MSH", 10), field(&received[3], "MSH", 10));
 }
 
 #[tokio::test(start_paused = true)]
@@ -71,8 +71,8 @@ async fn ack_for_another_message_is_ignored() {
     sending.lab.next(&[Reply::Late]);
     sending.take(&hospital("A01", "1", "4711", "W1")).await;
     sending.take(&hospital("A03", "2", "4711", "W1")).await;
-    let came = sending.until("lab", 2).await;
-    let kinds: Vec<&str> = came.iter().map(|one| field(one, "MSH", 9)).collect();
+    let received = sending.until("lab", 2).await;
+    let kinds: Vec<&str> = received.iter().map(|one| field(one, "MSH", 9)).collect();
     assert_eq!(kinds, ["ADT^A01", "ADT^A03"]);
 }
 
@@ -83,9 +83,9 @@ async fn rejected_message_is_set_aside_for_manual_review() {
     sending.lab.next(&[Reply::Refuse("AE"), Reply::Refuse("AR")]);
     sending.take(&hospital("A01", "1", "4711", "W1")).await;
     sending.take(&hospital("A01", "2", "4712", "W1")).await;
-    let came = sending.until("lab", 3).await;
-    assert_eq!(came[0], came[1], "it was tried twice");
-    assert!(came[2].contains("4712"), "the next one went on: {}", came[2]);
+    let received = sending.until("lab", 3).await;
+    assert_eq!(received[0], received[1], "the message was sent twice");
+    assert!(received[2].contains("4712"), "the next message was sent: {}", received[2]);
     sending.settled("lab").await;
     let state = status(&sending, "lab").await;
     let refused = &state["refused"][0];
@@ -96,8 +96,8 @@ async fn rejected_message_is_set_aside_for_manual_review() {
     assert_eq!((&state["state"], &state["waiting"]), (&json!("sound"), &json!(0)));
     let path = format!("/api/v1/receivers/lab/{}", refusal["number"]);
     sending.node.post(&format!("{path}/send"), &json!({})).await.expect(200);
-    let came = sending.until("lab", 4).await;
-    assert_eq!(came[3], came[0], "a person had it sent again");
+    let received = sending.until("lab", 4).await;
+    assert_eq!(received[3], received[0], "an operator resent the message");
     sending.settled("lab").await;
     assert_eq!(status(&sending, "lab").await["refused"], json!([]));
     sending.node.post(&format!("{path}/discard"), &json!({})).await.expect(404);
@@ -111,11 +111,11 @@ async fn unreachable_receiver_does_not_block_others() {
         sending.take(&hospital("A01", &number.to_string(), "4711", "W1")).await;
     }
     sending.take(&hospital("A08", "6", "4711", "W1")).await;
-    assert_eq!(sending.until("lab", 5).await.len(), 5, "A08 is not for it");
+    assert_eq!(sending.until("lab", 5).await.len(), 5, "A08 is not routed to the lab");
     let away = status(&sending, "away").await;
     assert_eq!((&away["state"], &away["waiting"]), (&json!("unreachable"), &json!(6)));
     assert!(away["error"].as_str().unwrap().starts_with("there is no connection"), "{away}");
-    sending.lab.comes_back("away");
+    sending.lab.reconnect("away");
     assert_eq!(sending.until("away", 6).await.len(), 6, "nothing is missing");
 }
 
@@ -133,11 +133,11 @@ async fn messages_can_be_filtered_by_sender_and_ward() {
     // For a message without an encounter, the patient's current ward applies.
     sending.take(&lab::renamed("3", "4712")).await;
     sending.take(&lab::renamed("4", "4711")).await;
-    let came = sending.until("ward", 2).await;
+    let received = sending.until("ward", 2).await;
     sending.settled("ward").await;
-    assert!(came.iter().all(|one| one.contains("4712")), "{came:?}");
-    assert_eq!(sending.lab.came("ward").len(), 2);
-    assert_eq!(sending.lab.came("other").len() + sending.lab.came("own").len(), 0);
+    assert!(received.iter().all(|one| one.contains("4712")), "{received:?}");
+    assert_eq!(sending.lab.received("ward").len(), 2);
+    assert_eq!(sending.lab.received("other").len() + sending.lab.received("own").len(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -147,14 +147,14 @@ async fn message_about_two_patients_is_relayed_once() {
     sending.take(&hospital("A01", "2", "4712", "W1")).await;
     sending.take(&lab::merge("3", "4711", "4712")).await;
     sending.take(&hospital("A08", "4", "4711", "W1")).await;
-    let came = sending.until("lab", 4).await;
+    let received = sending.until("lab", 4).await;
     sending.settled("lab").await;
-    let kinds: Vec<&str> = came.iter().map(|one| field(one, "MSH", 9)).collect();
+    let kinds: Vec<&str> = received.iter().map(|one| field(one, "MSH", 9)).collect();
     assert_eq!(kinds, ["ADT^A01", "ADT^A01", "ADT^A40", "ADT^A08"]);
-    assert_eq!(sending.lab.came("lab").len(), 4);
+    assert_eq!(sending.lab.received("lab").len(), 4);
     for patient in ["NORTH.4711", "NORTH.4712"] {
-        let looks = sending.looks_of("hl7:lab", patient).await;
-        assert!(looks.contains(&"hl7-send ADT^A40".to_owned()), "{patient}: {looks:?}");
+        let operations = sending.audited_operations("hl7:lab", patient).await;
+        assert!(operations.contains(&"hl7-send ADT^A40".to_owned()), "{patient}: {operations:?}");
     }
 }
 
@@ -189,13 +189,13 @@ async fn results_and_scores_are_sent_as_oru() {
     // 30 breaths, 88 %, 85 mmHg, 135 beats, 36.5 degrees: 3 + 3 + 3 + 3 + 0. Supplemental oxygen
     // (up to 2) and consciousness (up to 3) are missing.
     assert_eq!((parts[2], parts[5], parts[8]), ("SN", "^12^-^17", "AA"), "{score}");
-    assert_eq!(parts[11], "P", "it is not complete");
+    assert_eq!(parts[11], "P", "the result is preliminary");
     assert!(score.contains("1104301000000104^respiratory rate points^SCT|1|3"), "{score}");
     assert!(score.contains("|1|30|/min"), "the value behind the points: {score}");
     let alerts = sending.until_some("ward", is_score).await;
     assert!(alerts.iter().all(|one| one.contains("|AA|") || one.contains("|A|")), "{alerts:?}");
     sending.settled("ehr").await;
-    assert_eq!(sending.lab.came("ehr").len(), 1, "vital signs are not for it");
+    assert_eq!(sending.lab.received("ehr").len(), 1, "vital signs are not routed to the EHR");
 }
 
 #[tokio::test(start_paused = true)]
@@ -217,11 +217,18 @@ async fn opted_out_patients_are_withheld_and_other_disclosures_are_recorded() {
     sending.node.put("/fhir/Consent/c1", &consent).await.expect(201);
     sending.take(&lab::potassium("1", "4711", "4.1", "N")).await;
     sending.take(&lab::potassium("2", "4712", "4.2", "N")).await;
-    let came = sending.until("registry", 1).await;
+    let received = sending.until("registry", 1).await;
     sending.settled("registry").await;
-    assert!(came[0].contains("4712") && sending.lab.came("registry").len() == 1, "{came:?}");
+    assert!(
+        received[0].contains("4712") && sending.lab.received("registry").len() == 1,
+        "{received:?}"
+    );
     assert_eq!(status(&sending, "registry").await["withheld"], 1);
-    assert_eq!(sending.looks_of("hl7:registry", "NORTH.4711").await, ["hl7-send"], "denied");
+    assert_eq!(
+        sending.audited_operations("hl7:registry", "NORTH.4711").await,
+        ["hl7-send"],
+        "denied"
+    );
     let path = "/api/v1/audit/patients/NORTH.4712/disclosures";
     let told = sending.node.get(path).await.expect(200);
     assert_eq!(told.at("/disclosures/0/principal"), "hl7:registry", "{}", told.text);
@@ -242,7 +249,7 @@ async fn unconfigured_receiver_keeps_its_queue_until_it_is_removed() {
     let state = sending.until_state("lab", |state| state["waiting"] == 1).await;
     assert_eq!(state["state"], "unconfigured");
     sending.configure(own);
-    assert_eq!(sending.until("lab", 2).await.len(), 2, "it missed nothing");
+    assert_eq!(sending.until("lab", 2).await.len(), 2, "no message was missed");
     sending.configure(Vec::new().into());
     sending.node.post("/api/v1/receivers/lab/remove", &json!({})).await.expect(200);
     let left = sending.node.get("/api/v1/receivers").await.expect(200);
@@ -257,8 +264,12 @@ async fn receiver_needs_a_role_with_read_access_when_policies_apply() {
     sending.take(&hospital("A01", "1", "4711", "W1")).await;
     assert_eq!(sending.until("lab", 1).await.len(), 1);
     sending.idle().await;
-    assert_eq!(sending.looks_of("hl7:stranger", "NORTH.4711").await, ["hl7-send"], "denied");
-    assert!(sending.lab.came("stranger").is_empty());
+    assert_eq!(
+        sending.audited_operations("hl7:stranger", "NORTH.4711").await,
+        ["hl7-send"],
+        "denied"
+    );
+    assert!(sending.lab.received("stranger").is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -268,9 +279,9 @@ async fn later_message_about_a_labelled_encounter_is_also_withheld() {
     sending.take(admission.replace("ZXX|own|content", "ARV|1|A|PSY").as_bytes()).await;
     sending.take(&hospital("A08", "2", "4711", "W1")).await;
     sending.take(&hospital("A01", "3", "4712", "W1")).await;
-    let came = sending.until("lab", 1).await;
+    let received = sending.until("lab", 1).await;
     sending.idle().await;
-    assert!(came[0].contains("4712") && sending.lab.came("lab").len() == 1, "{came:?}");
+    assert!(received[0].contains("4712") && sending.lab.received("lab").len() == 1, "{received:?}");
 }
 
 #[tokio::test]

@@ -51,7 +51,7 @@ async fn a_template_with_fixed_placeholders_keeps_patients_apart() {
             stored.push((location(&answer, 0), location(&answer, 1)));
         }
         assert!(stored[0].0 != stored[1].0 && stored[0].1 != stored[1].1, "{stored:?}");
-        assert_eq!(stored[..2], stored[2..], "a repeat finds its resources");
+        assert_eq!(stored[..2], stored[2..], "a duplicate resolves to the same resources");
         for (observation, patient) in stored {
             let read = node.get(&format!("/fhir/{observation}")).await.expect(200);
             assert_eq!(read.at("/subject/reference"), &json!(patient));

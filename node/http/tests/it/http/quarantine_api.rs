@@ -98,7 +98,7 @@ async fn hl7_items_are_replayed_by_their_own_gateway() {
     let caller = Caller::unproven("mllp:t", "TREAT");
     let received = message::receive(&node.gateway, &caller, b"no message", "mllp").await;
     let message::Disposition::Quarantined { id, .. } = received.disposition else {
-        panic!("what is no message is kept");
+        panic!("unparsable input must be quarantined");
     };
     let replay = format!("/api/v1/quarantine/{id}/replay");
     let same = node.send("POST", &replay, TREATS, Body::empty()).await.expect(200);

@@ -54,7 +54,7 @@ async fn repair_is_suggested_dry_run_and_applied_to_similar_items() {
     assert_eq!(one.at("/accepted"), true, "{}", one.text);
     let all = step(&node, &items[1], "alike", repair.clone()).await.expect(200);
     assert_eq!((all.at("/taken"), all.at("/left")), (&json!(2), &json!(1)), "{}", all.text);
-    assert_eq!(all.at("/stopped/id"), other.as_str(), "it could be a thousand");
+    assert_eq!(all.at("/stopped/id"), other.as_str(), "the value could mean one thousand");
     assert_eq!(node.get(found).await.expect(200).at("/total"), 3);
 
     let place = "Observation.valueQuantity.value";
@@ -106,5 +106,5 @@ async fn discarded_item_is_retained_with_its_reason() {
     assert!(resolution.ends_with("a test of the interface"), "{resolution}");
     step(&node, &items[0], "discard", all).await.refused(409, "MED-QUAR-001");
     let again = step(&node, &items[0], "repair", json!({})).await.expect(200);
-    assert_eq!(again.at("/accepted"), false, "it is settled");
+    assert_eq!(again.at("/accepted"), false, "the entry is already resolved");
 }

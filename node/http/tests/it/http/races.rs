@@ -30,7 +30,7 @@ async fn create(node: &Node, body: &Value) -> Answer {
 }
 
 /// Returns the number of resources created and the distinct `Location` headers of the responses.
-fn told(answers: &[Answer]) -> (usize, Vec<String>) {
+fn outcomes(answers: &[Answer]) -> (usize, Vec<String>) {
     let created = answers.iter().filter(|answer| answer.status == 201).count();
     assert!(answers.iter().all(|answer| matches!(answer.status.as_u16(), 200 | 201)));
     let mut places: Vec<String> =
@@ -46,7 +46,7 @@ async fn concurrent_conditional_creates_create_one_resource() {
     node.register("p1").await;
     for body in [person("1"), person("2"), pulse("3")] {
         let answers = join_all((0..CALLERS).map(|_| create(&node, &body))).await;
-        let (created, places) = told(&answers);
+        let (created, places) = outcomes(&answers);
         assert_eq!((created, places.len()), (1, 1), "{places:?}");
     }
     assert_eq!(node.get("/fhir/Patient?identifier=urn:x|1").await.at("/total"), 1);

@@ -69,7 +69,7 @@ async fn admission_is_converted_with_all_related_resources() {
     assert_eq!(stay["hospitalization"]["admitSource"]["coding"][0]["code"], "1");
     assert_eq!(stay["reasonCode"][0]["text"], "Chest pain");
     assert_eq!(stay["meta"]["source"], "urn:medulla:source:APP%7CNORTH");
-    assert_eq!(stay["meta"]["lastUpdated"], "2026-11-23T00:00:00Z", "when it was learned");
+    assert_eq!(stay["meta"]["lastUpdated"], "2026-11-23T00:00:00Z", "the time of receipt");
     let bed = followed(&node, &stay["location"][0]["location"]).await;
     assert_eq!(
         (bed["name"].clone(), stay["location"][0]["status"].clone()),

@@ -44,8 +44,8 @@ fn reference_lists_exactly_the_routes_of_the_server() {
 async fn node_without_a_lake_explains_how_to_enable_it() {
     let node = Node::new().await;
     for (path, method) in OF_A_LAKE {
-        let asked = node.send(method.name(), path, TREATS, "{}").await;
-        let refused = asked.refused(501, "MED-NODE-014");
+        let tested_operations = node.send(method.name(), path, TREATS, "{}").await;
+        let refused = tested_operations.refused(501, "MED-NODE-014");
         assert!(refused.text.contains("[lake]"), "{}", refused.text);
     }
     node.get("/api/v1/days").await.refused(404, "MED-NODE-013");
@@ -108,7 +108,7 @@ fn address(one: &Operation, item: &str) -> String {
     format!("{path}?{}", needed.join("&"))
 }
 
-fn asked() -> impl Iterator<Item = &'static Operation> {
+fn tested_operations() -> impl Iterator<Item = &'static Operation> {
     operations().filter(|one| {
         let is_stream = matches!(one.answer, operation::Answer::Events(_));
         let is_of_a_lake = OF_A_LAKE.iter().any(|(path, _)| *path == one.path);
@@ -121,7 +121,7 @@ fn asked() -> impl Iterator<Item = &'static Operation> {
 async fn every_response_conforms_to_its_type_and_schema() {
     let (node, item) = full_node().await;
     let document: Value = serde_json::from_str(schema_api::OPENAPI).unwrap();
-    for one in asked() {
+    for one in tested_operations() {
         let answer = node.get(&address(one, &item)).await.expect(200);
         let operation::Answer::Json(form) = one.answer else { continue };
         let again = form.again.unwrap()(&answer.text);
@@ -162,7 +162,7 @@ fn problem(document: &Value, schema: &Value, value: &Value) -> Option<String> {
         return all.map(|problems| problems.join("; or "));
     }
     if let Some(words) = schema["enum"].as_array().filter(|words| !words.contains(value)) {
-        return Some(format!("{value} is none of {words:?}"));
+        return Some(format!("{value} is not one of {words:?}"));
     }
     let kind = match value {
         Value::Null => "null",
@@ -204,7 +204,8 @@ fn problem(document: &Value, schema: &Value, value: &Value) -> Option<String> {
 }
 
 fn paged() -> impl Iterator<Item = &'static Operation> {
-    asked().filter(|one| one.parameters.iter().any(|parameter| parameter.name == "after"))
+    tested_operations()
+        .filter(|one| one.parameters.iter().any(|parameter| parameter.name == "after"))
 }
 
 #[tokio::test]
@@ -262,7 +263,7 @@ fn known(answer: &Answer) -> BTreeSet<String> {
 #[tokio::test]
 async fn unknown_parameter_error_lists_the_supported_parameters() {
     let (node, item) = full_node().await;
-    for one in asked().filter(|one| one.path != "/api/v1/openapi.json") {
+    for one in tested_operations().filter(|one| one.path != "/api/v1/openapi.json") {
         let address = address(one, &item);
         let path = address.split('?').next().unwrap();
         let refused = node.get(&format!("{path}?no-such=CANARY")).await;

@@ -182,10 +182,10 @@ async fn accounting_lists_when_to_whom_what_and_why_data_was_disclosed() {
         "recipient": "lab:kim", "why": "letter of the police", "suspended_until": "2026-11-24",
     });
     auditor.ask("POST", "", &silence).await.expect(200);
-    assert_eq!(auditor.listed("").await.len(), 1, "what an agency asked to keep quiet");
+    assert_eq!(auditor.listed("").await.len(), 1, "a suspended disclosure is omitted");
     auditor.node.clock.set_wall_unix_micros(NOW_MICROS + 25 * 3_600 * 1_000_000);
     let late = Auditor::new(auditor.node).await;
-    assert_eq!(late.listed("").await.len(), 2, "until the time that it asked for");
+    assert_eq!(late.listed("").await.len(), 2, "the suspension has expired");
 }
 
 #[tokio::test]

@@ -139,7 +139,7 @@ async fn search_without_matches_is_audited_aud_1() {
         assert_eq!(node.get(path).await.expect(200).at("/total"), 0, "{path}");
     }
     let after = node.get("/api/v1/audit/verify").await.at("/records").as_u64().unwrap();
-    assert_eq!(after - before, 4, "three searches and the second look at the log");
+    assert_eq!(after - before, 4, "three searches and the second read of the log");
 }
 
 #[tokio::test]

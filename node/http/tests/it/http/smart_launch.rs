@@ -117,7 +117,7 @@ async fn the_user_can_deny_or_narrow_but_not_widen_a_request() {
     decision["scopes"] = json!(["openid", "user/*.rs"]);
     let tokens = site.redeem(&site.code_of(&ada, &decision).await, &[], &[]).await.expect(200);
     assert_eq!(text(&tokens, "scope"), "openid");
-    assert!(site.read(&tokens).await.status.is_client_error(), "no scope is not every scope");
+    assert!(site.read(&tokens).await.status.is_client_error(), "no scope grants no access");
     decision["patient"] = json!("nobody");
     site.post(&ada, "/auth/apps/decision", &decision).await.expect(403);
     decision["approve"] = json!(false);

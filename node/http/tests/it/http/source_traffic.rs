@@ -50,7 +50,7 @@ async fn source_traffic_inactivity_and_rejections_are_reported() {
 
     for number in 10..13 {
         let refused = send(&node, number, "80|/min|||||F\rOBX|2|NM|8867-4||1,000").await;
-        assert_eq!(refused, message::Disposition::Accepted, "a part of it");
+        assert_eq!(refused, message::Disposition::Accepted, "part of the message is accepted");
     }
     let lab = node.get(LAB).await.expect(200);
     assert_eq!(lab.at("/arrivals/state"), "refused", "{}", lab.text);

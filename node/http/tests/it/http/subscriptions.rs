@@ -19,7 +19,7 @@ use super::world::{Node, TREATS, patient};
 
 /// A request received by the mock receiver.
 #[derive(Debug, Clone)]
-struct Letter {
+struct Notification {
     line: String,
     head: String,
     body: Value,
@@ -27,8 +27,8 @@ struct Letter {
 
 /// The mock endpoint that receives notifications.
 struct Receiver {
-    letters: Mutex<Vec<Letter>>,
-    came: Notify,
+    notifications: Mutex<Vec<Notification>>,
+    arrival: Notify,
     /// The HTTP status of its responses. With 0, it records the request but does not respond.
     answers: AtomicU16,
 }
@@ -36,11 +36,11 @@ struct Receiver {
 impl Receiver {
     fn new() -> Arc<Self> {
         let answers = AtomicU16::new(200);
-        Arc::new(Self { letters: Mutex::default(), came: Notify::new(), answers })
+        Arc::new(Self { notifications: Mutex::default(), arrival: Notify::new(), answers })
     }
 
-    fn letters(&self) -> Vec<Letter> {
-        self.letters.lock().unwrap().clone()
+    fn notifications(&self) -> Vec<Notification> {
+        self.notifications.lock().unwrap().clone()
     }
 
     fn answer(&self, status: u16) {
@@ -48,8 +48,8 @@ impl Receiver {
     }
 
     /// Returns the type and the event numbers of each notification received.
-    fn told(&self) -> Vec<(String, Vec<u64>)> {
-        self.letters().iter().map(|letter| told(&letter.body)).collect()
+    fn summary(&self) -> Vec<(String, Vec<u64>)> {
+        self.notifications().iter().map(|notification| summary(&notification.body)).collect()
     }
 }
 
@@ -58,7 +58,7 @@ fn parameters<'a>(body: &'a Value, name: &'a str) -> impl Iterator<Item = &'a Va
     listed.into_iter().flatten().filter(move |one| one["name"] == name)
 }
 
-fn told(body: &Value) -> (String, Vec<u64>) {
+fn summary(body: &Value) -> (String, Vec<u64>) {
     let kind = parameters(body, "type").next().map_or("", |one| one["valueCode"].as_str().unwrap());
     let number = |event: &Value| event["part"][0]["valueString"].as_str().unwrap().parse().unwrap();
     (kind.to_owned(), parameters(body, "notification-event").map(number).collect())
@@ -98,8 +98,8 @@ async fn receive(receiver: Arc<Receiver>, mut stream: DuplexStream) {
     }
     let body = serde_json::from_slice(&body).unwrap_or(Value::Null);
     let line = head.lines().next().unwrap().to_owned();
-    receiver.letters.lock().unwrap().push(Letter { line, head, body });
-    receiver.came.notify_waiters();
+    receiver.notifications.lock().unwrap().push(Notification { line, head, body });
+    receiver.arrival.notify_waiters();
     match receiver.answers.load(Ordering::Relaxed) {
         0 => {}
         status => {
@@ -110,14 +110,14 @@ async fn receive(receiver: Arc<Receiver>, mut stream: DuplexStream) {
 }
 
 /// A node with a running subscription service.
-struct Telling {
+struct Fixture {
     node: Node,
     receiver: Arc<Receiver>,
     serving: JoinHandle<()>,
     stopping: watch::Sender<bool>,
 }
 
-impl Telling {
+impl Fixture {
     async fn new() -> Self {
         let hooks = HookRules { hosts: vec!["hooks.example".to_owned()], allows_plain: false };
         let node = Node::with(IngestLimits { hooks, ..IngestLimits::default() }).await;
@@ -140,14 +140,15 @@ impl Telling {
             }
             self.pass(100).await;
         }
-        panic!("it did not come: {:?}", self.receiver.told());
+        panic!("timed out waiting for a notification: {:?}", self.receiver.summary());
     }
 
     /// Waits for the next notification, for at most `milliseconds`.
     async fn pass(&self, milliseconds: u32) {
         self.node.clock.advance_micros(milliseconds * 1_000);
-        let patience = Duration::from_millis(u64::from(milliseconds));
-        let _came = tokio::time::timeout(patience, self.receiver.came.notified()).await.is_ok();
+        let time_limit = Duration::from_millis(u64::from(milliseconds));
+        let _arrived =
+            tokio::time::timeout(time_limit, self.receiver.arrival.notified()).await.is_ok();
     }
 
     async fn subscribe(&self, id: &str, body: &Value) {
@@ -163,7 +164,7 @@ impl Telling {
             }
             self.pass(100).await;
         }
-        panic!("it did not become {status}");
+        panic!("timed out waiting for status {status}");
     }
 }
 
@@ -215,16 +216,16 @@ fn heart_rate(id: &str, of: &str) -> Value {
 
 #[tokio::test(start_paused = true)]
 async fn events_arrive_in_order_with_number_and_focus() {
-    let telling = Telling::new().await;
-    let node = &telling.node;
+    let fixture = Fixture::new().await;
+    let node = &fixture.node;
     node.register("before").await;
     let filters = ["Observation?code=http://loinc.org|8867-4&patient=Patient/p1"];
     let wanted = to_topic("s1", "resource-created", &filters, "full-resource");
-    telling.subscribe("s1", &wanted).await;
-    let handshake = telling.receiver.letters().remove(0);
+    fixture.subscribe("s1", &wanted).await;
+    let handshake = fixture.receiver.notifications().remove(0);
     assert_eq!(handshake.line, "POST /in HTTP/1.1");
     assert!(handshake.head.contains("authorization: Bearer s3cret"), "{}", handshake.head);
-    assert_eq!(told(&handshake.body), ("handshake".to_owned(), vec![]));
+    assert_eq!(summary(&handshake.body), ("handshake".to_owned(), vec![]));
     node.register("p1").await;
     node.register("p2").await;
     for number in 1..=5 {
@@ -234,53 +235,53 @@ async fn events_arrive_in_order_with_number_and_focus() {
         }
     }
     let numbers = |receiver: &Receiver| -> Vec<u64> {
-        receiver.told().into_iter().flat_map(|(_, numbers)| numbers).collect()
+        receiver.summary().into_iter().flat_map(|(_, numbers)| numbers).collect()
     };
-    telling.until(|receiver| numbers(receiver).len() >= 5).await;
-    assert_eq!(numbers(&telling.receiver), [1, 2, 3, 4, 5]);
-    let letters = telling.receiver.letters();
+    fixture.until(|receiver| numbers(receiver).len() >= 5).await;
+    assert_eq!(numbers(&fixture.receiver), [1, 2, 3, 4, 5]);
+    let notifications = fixture.receiver.notifications();
     let entries =
-        letters.iter().flat_map(|one| one.body["entry"].as_array().unwrap()[1..].to_vec());
+        notifications.iter().flat_map(|one| one.body["entry"].as_array().unwrap()[1..].to_vec());
     let ids: Vec<Value> = entries.map(|entry| entry["resource"]["id"].clone()).collect();
     assert_eq!(ids, ["p1-1", "p1-2", "p1-3", "p1-4", "p1-5"]);
     let status = node.get("/fhir/Subscription/s1/$status").await.expect(200);
     let count = status.json.pointer("/entry/0/resource/parameter/4/valueString");
     assert_eq!(count, Some(&json!("5")), "{}", status.text);
     let again = node.get("/fhir/Subscription/s1/$events?eventsSinceNumber=4&content=id-only").await;
-    assert_eq!(told(&again.expect(200).json), ("query-event".to_owned(), vec![4, 5]));
+    assert_eq!(summary(&again.expect(200).json), ("query-event".to_owned(), vec![4, 5]));
 }
 
 #[tokio::test(start_paused = true)]
 async fn undelivered_events_are_resent_with_the_same_numbers() {
-    let mut telling = Telling::new().await;
-    telling.subscribe("s1", &to_topic("s1", "resource-changed", &["Patient?"], "id-only")).await;
+    let mut fixture = Fixture::new().await;
+    fixture.subscribe("s1", &to_topic("s1", "resource-changed", &["Patient?"], "id-only")).await;
     // The receiver gets the notification, but its response is lost.
-    telling.receiver.answer(0);
-    telling.node.register("p1").await;
-    telling.until(|receiver| receiver.letters().len() >= 2).await;
-    telling.restart();
-    telling.receiver.answer(503);
-    telling.node.register("p2").await;
-    telling.until(|receiver| receiver.letters().len() >= 3).await;
-    telling.receiver.answer(200);
+    fixture.receiver.answer(0);
+    fixture.node.register("p1").await;
+    fixture.until(|receiver| receiver.notifications().len() >= 2).await;
+    fixture.restart();
+    fixture.receiver.answer(503);
+    fixture.node.register("p2").await;
+    fixture.until(|receiver| receiver.notifications().len() >= 3).await;
+    fixture.receiver.answer(200);
     for number in 3..=20 {
-        telling.node.register(&format!("p{number}")).await;
+        fixture.node.register(&format!("p{number}")).await;
         if number % 5 == 0 {
-            telling.restart();
+            fixture.restart();
         }
     }
     for _ in 0..200 {
-        telling.pass(1_000).await;
+        fixture.pass(1_000).await;
     }
-    let told = telling.receiver.told();
+    let summary = fixture.receiver.summary();
     let mut reached = 0;
-    for number in told.iter().flat_map(|(_, numbers)| numbers) {
+    for number in summary.iter().flat_map(|(_, numbers)| numbers) {
         // There are no gaps, and only unacknowledged events are repeated.
-        assert!(*number <= reached + 1, "{told:?}");
+        assert!(*number <= reached + 1, "{summary:?}");
         reached = reached.max(*number);
     }
     assert_eq!(reached, 20);
-    let events = telling.node.get("/fhir/Subscription/s1/$events").await.expect(200);
+    let events = fixture.node.get("/fhir/Subscription/s1/$events").await.expect(200);
     let focus = |event: &Value| {
         let parts = event["part"].as_array().unwrap();
         let focus = parts.iter().find(|part| part["name"] == "focus").unwrap();
@@ -300,39 +301,39 @@ async fn undelivered_events_are_resent_with_the_same_numbers() {
 
 #[tokio::test(start_paused = true)]
 async fn unreachable_receiver_puts_the_subscription_in_error() {
-    let telling = Telling::new().await;
-    telling.receiver.answer(302);
+    let fixture = Fixture::new().await;
+    fixture.receiver.answer(302);
     let wanted = to_topic("s1", "resource-created", &["Patient?"], "empty");
-    telling.node.put("/fhir/Subscription/s1", &wanted).await.expect(201);
-    let failed = telling.until_status("s1", "error").await;
+    fixture.node.put("/fhir/Subscription/s1", &wanted).await.expect(201);
+    let failed = fixture.until_status("s1", "error").await;
     assert!(failed["error"].as_str().unwrap().contains("redirects are not followed"), "{failed}");
     // The subscription's owner reactivates it.
-    telling.receiver.answer(200);
-    telling.node.put("/fhir/Subscription/s1", &wanted).await.expect(200);
-    let active = telling.until_status("s1", "active").await;
+    fixture.receiver.answer(200);
+    fixture.node.put("/fhir/Subscription/s1", &wanted).await.expect(200);
+    let active = fixture.until_status("s1", "active").await;
     assert_eq!(active.get("error"), None);
-    telling.node.register("p1").await;
-    telling.until(|receiver| receiver.told().iter().any(|one| one.1 == [1])).await;
-    let letters = telling.receiver.letters();
-    assert!(!letters.last().unwrap().body.to_string().contains("Patient/"), "it is empty");
+    fixture.node.register("p1").await;
+    fixture.until(|receiver| receiver.summary().iter().any(|one| one.1 == [1])).await;
+    let notifications = fixture.receiver.notifications();
+    assert!(!notifications.last().unwrap().body.to_string().contains("Patient/"), "empty payload");
     let off = json!({ "status": "off" });
     let mut body = wanted.clone();
     body["status"] = off["status"].clone();
-    telling.node.put("/fhir/Subscription/s1", &body).await.expect(200);
-    telling.node.register("p2").await;
+    fixture.node.put("/fhir/Subscription/s1", &body).await.expect(200);
+    fixture.node.register("p2").await;
     let other = to_topic("s2", "resource-created", &["Patient?"], "empty");
-    telling.subscribe("s2", &other).await;
-    telling.node.send("DELETE", "/fhir/Subscription/s2", TREATS, "").await.expect(204);
-    telling.node.register("p3").await;
-    telling.pass(5_000).await;
+    fixture.subscribe("s2", &other).await;
+    fixture.node.send("DELETE", "/fhir/Subscription/s2", TREATS, "").await.expect(204);
+    fixture.node.register("p3").await;
+    fixture.pass(5_000).await;
     let events: Vec<_> =
-        telling.receiver.told().into_iter().filter(|one| !one.1.is_empty()).collect();
+        fixture.receiver.summary().into_iter().filter(|one| !one.1.is_empty()).collect();
     assert_eq!(events.len(), 1, "{events:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn r4_search_criteria_subscription_is_supported() {
-    let telling = Telling::new().await;
+    let fixture = Fixture::new().await;
     let channel = json!({
         "type": "rest-hook",
         "endpoint": "https://hooks.example/fhir",
@@ -359,22 +360,22 @@ async fn r4_search_criteria_subscription_is_supported() {
             entry("PUT", "Patient/p1", &patient("p1")),
         ],
     });
-    let stored = telling.node.post("/fhir", &bundle).await.expect(200);
+    let stored = fixture.node.post("/fhir", &bundle).await.expect(200);
     let location = stored.json["entry"][0]["response"]["location"].as_str().unwrap().to_owned();
     let id = location.split("Subscription/").nth(1).unwrap().split('/').next().unwrap().to_owned();
-    telling.until_status(&id, "active").await;
+    fixture.until_status(&id, "active").await;
     let body = heart_rate("o1", "p1");
-    telling.node.put("/fhir/Observation/o1", &body).await.expect(201);
-    telling.until(|receiver| !receiver.letters().is_empty()).await;
-    let letter = telling.receiver.letters().remove(0);
-    assert_eq!(letter.line, "PUT /fhir/Observation/o1 HTTP/1.1");
-    assert!(letter.head.contains("x-medulla-event: 1"), "{}", letter.head);
-    assert_eq!(letter.body["valueQuantity"]["value"], 72);
+    fixture.node.put("/fhir/Observation/o1", &body).await.expect(201);
+    fixture.until(|receiver| !receiver.notifications().is_empty()).await;
+    let notification = fixture.receiver.notifications().remove(0);
+    assert_eq!(notification.line, "PUT /fhir/Observation/o1 HTTP/1.1");
+    assert!(notification.head.contains("x-medulla-event: 1"), "{}", notification.head);
+    assert_eq!(notification.body["valueQuantity"]["value"], 72);
 }
 
 #[tokio::test(start_paused = true)]
 async fn unsupported_subscription_is_rejected_with_a_reason() {
-    let telling = Telling::new().await;
+    let fixture = Fixture::new().await;
     let good = to_topic("s1", "resource-created", &["Patient?"], "id-only");
     let refused = [
         ("/criteria", json!("urn:medulla:topic:weather"), "no such topic"),
@@ -404,11 +405,11 @@ async fn unsupported_subscription_is_rejected_with_a_reason() {
         } else {
             *body.pointer_mut(place).unwrap() = value;
         }
-        let answer = telling.node.put("/fhir/Subscription/s1", &body).await.expect(422);
+        let answer = fixture.node.put("/fhir/Subscription/s1", &body).await.expect(422);
         assert!(answer.text.contains(reason), "{place}: {}", answer.text);
     }
-    telling.node.get("/fhir/Subscription/s1").await.expect(404);
-    assert!(telling.receiver.letters().is_empty());
-    let statement = telling.node.get("/fhir/metadata").await.expect(200);
+    fixture.node.get("/fhir/Subscription/s1").await.expect(404);
+    assert!(fixture.receiver.notifications().is_empty());
+    let statement = fixture.node.get("/fhir/metadata").await.expect(200);
     assert!(statement.text.contains("urn:medulla:topic:patient-admission"));
 }

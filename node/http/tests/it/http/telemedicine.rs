@@ -84,7 +84,7 @@ async fn missing_home_measurement_raises_an_alert_until_it_arrives() {
     node.put("/fhir/CarePlan/home", &care_plan("completed")).await.expect(200);
     node.advance_seconds(2 * DAY_SECONDS);
     tokio::task::yield_now().await;
-    assert!(conditions(&node.get("/api/v1/alerts").await).is_empty(), "nobody waits any more");
+    assert!(conditions(&node.get("/api/v1/alerts").await).is_empty(), "no patient is waiting");
 }
 
 #[tokio::test]
@@ -169,7 +169,7 @@ async fn questionnaire_is_scored_and_self_harm_alerts_immediately() {
         .await
         .expect(204);
     let left = node.get(&format!("{search}&status=final")).await.expect(200);
-    assert_eq!(left.at("/total"), 1, "what a deleted one said was a mistake");
+    assert_eq!(left.at("/total"), 1, "data from a deleted resource is retracted");
 }
 
 #[tokio::test]
@@ -350,7 +350,7 @@ async fn appointment_is_booked_when_all_participants_accept() {
     let doctor = json!({ "actor": { "reference": "Practitioner/d" }, "status": "needs-action" });
     asked["participant"].as_array_mut().unwrap().push(doctor);
     node.put("/fhir/Appointment/1", &asked).await.expect(201);
-    assert_eq!(status(&node, "a").await, "free", "it was only proposed");
+    assert_eq!(status(&node, "a").await, "free", "the appointment was only proposed");
     let agreed = json!({
         "resourceType": "AppointmentResponse",
         "appointment": { "reference": "Appointment/1" },
@@ -401,7 +401,7 @@ async fn virtual_visit_spans_the_time_both_participants_were_present() {
     typed["length"]["value"] = json!(90);
     node.put("/fhir/Encounter/v1", &typed).await.expect(200);
     let kept = node.get("/fhir/Encounter/v1").await.expect(200);
-    assert_eq!(kept.at("/length/value"), 22, "nobody types it");
+    assert_eq!(kept.at("/length/value"), 22, "the length is computed");
     let pulse = vital("p1", "8867-4", "70", "/min", "2026-11-22T10:10:00Z");
     node.post("/fhir/Observation", &pulse).await.expect(201);
 }

@@ -62,13 +62,13 @@ const WRITES: [(&str, &str); 9] = [
     ("POST", "/fhir/Observation"),
 ];
 
-struct Two {
+struct TwoTenants {
     node: Node,
     token: String,
     quarantined: String,
 }
 
-impl Two {
+impl TwoTenants {
     async fn new() -> Self {
         let node = Node::new().await;
         for id in ["p1", "p2"] {
@@ -102,7 +102,7 @@ impl Two {
         assert!(!answer.status.is_server_error(), "{method} {path}: {}", answer.text);
         // A search response echoes the request path.
         let text = answer.text.replace(&path, "");
-        assert!(!text.contains(CANARY), "{method} {path} tells: {text}");
+        assert!(!text.contains(CANARY), "{method} {path} leaks: {text}");
         answer.text
     }
 
@@ -140,7 +140,7 @@ fn body(path: &str, id: &str) -> String {
 
 #[tokio::test]
 async fn data_of_another_tenant_is_neither_disclosed_nor_changed() {
-    let two = Two::new().await;
+    let two = TwoTenants::new().await;
     let before = two.home().await;
     let rng = SeededRng::new(26);
     let pick = |count: usize| usize::try_from(rng.next_u64() % count as u64).unwrap();
@@ -165,7 +165,7 @@ async fn data_of_another_tenant_is_neither_disclosed_nor_changed() {
 
 #[tokio::test]
 async fn site_wide_endpoints_are_restricted_to_the_home_tenant() {
-    let two = Two::new().await;
+    let two = TwoTenants::new().await;
     for path in SITES_OWN {
         let text = two.ask("HSYSADMIN", "GET", path, String::new()).await;
         assert!(text.contains("MED-AUTH-006"), "{path}: {text}");
@@ -177,7 +177,7 @@ async fn site_wide_endpoints_are_restricted_to_the_home_tenant() {
 
 #[tokio::test]
 async fn entity_denies_a_caller_from_another_tenant() {
-    let two = Two::new().await;
+    let two = TwoTenants::new().await;
     let security = two.node.gateway.security.as_ref().unwrap();
     let eve = security.authenticate_token(&two.token).unwrap();
     // Simulate a gateway that routes the request to the wrong tenant.

@@ -39,7 +39,7 @@ async fn pages_have_no_gaps_or_duplicates() {
         let Value::String(next) = page.at("/next") else { break };
         // Include the key encoding's string terminator, because two bytes alone can occur in a
         // token by chance.
-        assert!(!next.contains(&hex::encode("p2\0")), "a token names nobody: {next}");
+        assert!(!next.contains(&hex::encode("p2\0")), "the token reveals a patient: {next}");
         after = format!("&after={next}");
     }
     assert_eq!(found, ["p1", "p2", "p3", "p4", "p5"]);
@@ -67,7 +67,7 @@ async fn token_is_bound_to_one_query_and_one_caller() {
     let token = first_token(&node).await;
     let with = |path: &str| format!("{path}?after={token}");
     let own = node.get(&with("/api/v1/patients")).await.expect(200);
-    assert_eq!(own.list("/patients").len(), 3, "another limit is the same question");
+    assert_eq!(own.list("/patients").len(), 3, "the token is valid with another limit");
     for other in &PAGED[1..] {
         node.get(&with(other)).await.refused(400, "MED-NODE-013");
     }

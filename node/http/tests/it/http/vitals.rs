@@ -100,7 +100,7 @@ async fn spo2_scale_is_set_by_a_clinician() {
     let view = node.get("/api/v1/patients/p1").await.expect(200);
     let scores = view.list("/scores");
     let news2 = scores.iter().find(|score| score["model"] == "news2").unwrap();
-    assert_eq!(news2["minimum"], 13, "90 % on scale 2 is no points");
+    assert_eq!(news2["minimum"], 13, "90 % on scale 2 scores no points");
 }
 
 #[tokio::test(start_paused = true)]
@@ -115,35 +115,37 @@ async fn watcher_is_notified_of_alert_changes() {
     assert_eq!(response.headers()["content-type"], "text/event-stream");
     let mut body = response.into_body();
     observe(&node, &very_ill("p1")).await;
-    let mut told = String::new();
-    while !(told.contains("\"condition\":\"news2\"") && told.contains("\"model\":\"news2\"")) {
+    let mut received = String::new();
+    while !(received.contains("\"condition\":\"news2\"")
+        && received.contains("\"model\":\"news2\""))
+    {
         let frame = body.frame().await.unwrap().unwrap();
-        told.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
+        received.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
     }
     // The alert is not acknowledged, so a timer escalates it and the watcher is notified.
     node.advance_seconds(301);
-    while !told.contains("\"status\":\"escalated\"") {
+    while !received.contains("\"status\":\"escalated\"") {
         let frame = body.frame().await.unwrap().unwrap();
-        told.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
+        received.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
     }
     let open = node.get("/api/v1/alerts").await.expect(200);
     let alert = open.list("/alerts").iter().find(|alert| alert["condition"] == "news2").unwrap();
     let path = format!("/api/v1/alerts/p1/{}/acknowledge", alert["id"].as_str().unwrap());
     node.post(&path, &json!({})).await.expect(200);
-    while !told.contains("\"status\":\"acknowledged\"") {
+    while !received.contains("\"status\":\"acknowledged\"") {
         let frame = body.frame().await.unwrap().unwrap();
-        told.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
+        received.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
     }
 }
 
 /// Reads complete server-sent events until one contains `word`.
-async fn told_until(body: &mut Body, word: &str) -> Vec<String> {
-    let mut told = String::new();
-    while !(told.contains(word) && told.ends_with("\n\n")) {
+async fn events_until(body: &mut Body, word: &str) -> Vec<String> {
+    let mut received = String::new();
+    while !(received.contains(word) && received.ends_with("\n\n")) {
         let frame = body.frame().await.unwrap().unwrap();
-        told.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
+        received.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
     }
-    told.split_terminator("\n\n").map(str::to_owned).collect()
+    received.split_terminator("\n\n").map(str::to_owned).collect()
 }
 
 async fn watcher(node: &Node, last_event_id: &str) -> axum::response::Response {
@@ -165,13 +167,14 @@ async fn reconnecting_watcher_receives_the_changes_it_missed() {
     let id_of =
         |event: &str| event.lines().find_map(|line| line.strip_prefix("id: ")).map(str::to_owned);
     // The final cursor of the initial scan is sent after all open alerts.
-    let mut told = told_until(&mut body, "\"patient\":\"p3\"").await;
-    while told.last().is_none_or(|event| event.contains("data:")) {
+    let mut received = events_until(&mut body, "\"patient\":\"p3\"").await;
+    while received.last().is_none_or(|event| event.contains("data:")) {
         let frame = body.frame().await.unwrap().unwrap();
-        told.push(std::str::from_utf8(frame.data_ref().unwrap()).unwrap().trim_end().to_owned());
+        received
+            .push(std::str::from_utf8(frame.data_ref().unwrap()).unwrap().trim_end().to_owned());
     }
-    assert!(told.iter().all(|event| id_of(event).is_some()), "{told:?}");
-    let last = id_of(told.last().unwrap()).unwrap();
+    assert!(received.iter().all(|event| id_of(event).is_some()), "{received:?}");
+    let last = id_of(received.last().unwrap()).unwrap();
     drop(body);
     let open = node.get("/api/v1/alerts").await.expect(200);
     let of = |id: &str| {
@@ -181,11 +184,14 @@ async fn reconnecting_watcher_receives_the_changes_it_missed() {
     node.post(&format!("{}/resolve", of("p1")), &json!({})).await.expect(200);
     node.post(&format!("{}/acknowledge", of("p2")), &json!({})).await.expect(200);
     let mut body = watcher(&node, &last).await.into_body();
-    let told = told_until(&mut body, "\"status\":\"acknowledged\"").await;
-    assert!(told.iter().all(|event| id_of(event).is_some_and(|id| !id.is_empty())), "{told:?}");
-    let told: Vec<&String> = told.iter().filter(|event| event.contains("data:")).collect();
-    assert_eq!(told.len(), 2, "nothing else changed: {told:?}");
-    assert!(told[0].contains("\"patient\":\"p1\"") && told[0].contains("\"resolved\""));
+    let received = events_until(&mut body, "\"status\":\"acknowledged\"").await;
+    assert!(
+        received.iter().all(|event| id_of(event).is_some_and(|id| !id.is_empty())),
+        "{received:?}"
+    );
+    let received: Vec<&String> = received.iter().filter(|event| event.contains("data:")).collect();
+    assert_eq!(received.len(), 2, "nothing else changed: {received:?}");
+    assert!(received[0].contains("\"patient\":\"p1\"") && received[0].contains("\"resolved\""));
     let refused = watcher(&node, "00ff").await;
     assert_eq!(refused.status(), 400);
 }
@@ -204,5 +210,5 @@ async fn watchers_are_bounded_lim_1() {
     assert!(held.iter().all(|response| response.status() == 200));
     node.get("/api/v1/alerts/watch").await.refused(429, "MED-NODE-001");
     held.clear();
-    assert_eq!(node.raw(watch()).await.status(), 200, "who leaves makes room");
+    assert_eq!(node.raw(watch()).await.status(), 200, "a disconnect frees capacity");
 }

@@ -60,7 +60,7 @@ async fn ward_list_is_ordered_by_risk_with_24_hour_trend() {
     let path = "/api/v1/facilities/NORTH/wards/MED1";
     let ward = node.get(path).await.expect(200);
     let order: Vec<&Value> = ward.list("/patients").iter().map(|one| &one["bed"]).collect();
-    assert_eq!(order, ["3", "2", "10"], "of one in bed 3 nobody knows anything");
+    assert_eq!(order, ["3", "2", "10"], "the patient in bed 3 has no data");
     assert_eq!((ward.at("/total"), ward.at("/late")), (&json!(3), &json!(1)));
     let news2 = ward.at("/patients/1/news2");
     assert_eq!((&news2["minimum"], &news2["band"]), (&json!(3), &json!("low-medium")));

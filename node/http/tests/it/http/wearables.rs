@@ -20,7 +20,7 @@ async fn phone_export_goes_to_the_named_patient_and_raises_no_alert() {
     let node = Node::new().await;
     node.register("p1").await;
     let refused = send(&node, "name=export.xml", EXPORT).await.refused(409, "MED-FILE-007");
-    assert!(!refused.header("x-medulla-quarantine").is_empty(), "it waits for a person");
+    assert!(!refused.header("x-medulla-quarantine").is_empty(), "the input is quarantined");
     let taken = send(&node, "name=export.xml&patient=MRN-p1", EXPORT).await.expect(200);
     let kinds: Vec<&str> = taken
         .list("/resources")

@@ -194,7 +194,7 @@ impl Node {
             }
             tokio::task::yield_now().await;
         }
-        panic!("what was waited for did not come: {path}");
+        panic!("timed out waiting for {path}");
     }
 }
 

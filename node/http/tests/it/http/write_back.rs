@@ -58,7 +58,12 @@ async fn result_is_corrected_by_fhir_and_then_by_hl7() {
     node.advance_seconds(5);
     pulse(&node, 2, "100", "C").await;
     let later = node.get(&path).await.expect(200);
-    assert_eq!(later.at("/valueQuantity/value"), 100, "a later message counts: {}", later.text);
+    assert_eq!(
+        later.at("/valueQuantity/value"),
+        100,
+        "a later message takes effect: {}",
+        later.text
+    );
     assert_eq!(latest(&node).await, 100);
     assert!(number(later.header("etag")).unwrap() > number(written.header("etag")).unwrap());
 

@@ -5,7 +5,7 @@ use schema_hl7::mllp::encode_frame;
 use crate::mllp::world::{Client, World, adt, heart_rate};
 
 /// Returns the message with MSH-15 and MSH-16 set to `modes`.
-fn asking(message: &[u8], modes: &str) -> Vec<u8> {
+fn with_ack_modes(message: &[u8], modes: &str) -> Vec<u8> {
     let text = std::str::from_utf8(message).unwrap();
     text.replacen("|P|2.5.1", &format!("|P|2.5.1|||{modes}"), 1).into_bytes()
 }
@@ -43,14 +43,14 @@ async fn every_acknowledgement_mode_is_honoured() {
     ];
     for (index, (modes, taken, refused)) in cases.into_iter().enumerate() {
         let id = format!("G{index}");
-        let good = asking(&heart_rate("4711", &id, "80"), modes);
+        let good = with_ack_modes(&heart_rate("4711", &id, "80"), modes);
         let found = answers(&mut client, &good, &format!("{id}-last")).await;
         let codes: Vec<&str> = found.iter().map(|(code, _)| code.as_str()).collect();
         assert_eq!(codes.join(" "), taken, "{modes}");
         assert!(found.iter().all(|(_, named)| *named == id), "{modes}: {found:?}");
         let id = format!("B{index}");
         let nobody = String::from_utf8(heart_rate("4711", &id, "80")).unwrap();
-        let nobody = asking(nobody.replace("4711^^^NORTH^MR", "").as_bytes(), modes);
+        let nobody = with_ack_modes(nobody.replace("4711^^^NORTH^MR", "").as_bytes(), modes);
         let found = answers(&mut client, &nobody, &format!("{id}-last")).await;
         let codes: Vec<&str> = found.iter().map(|(code, _)| code.as_str()).collect();
         assert_eq!(codes.join(" "), refused, "{modes}");
@@ -63,7 +63,7 @@ async fn every_acknowledgement_mode_is_honoured() {
 async fn accept_acknowledgement_implies_durability_ack_1() {
     let world = World::new().await;
     let mut client = world.client().await;
-    let message = asking(&adt("A01", "C1"), "AL|NE");
+    let message = with_ack_modes(&adt("A01", "C1"), "AL|NE");
     assert_eq!(client.exchange(&message).await.msa(), ("CA", "C1"));
     assert!(world.state("NORTH.4711").await.encounters.len() == 1);
     let again = client.exchange(&message).await;
@@ -104,7 +104,8 @@ async fn batch_response_follows_the_ack_modes_of_its_messages() {
     let world = World::new().await;
     let mut client = world.client().await;
     let batch = |first: &str, second: &str, modes: &str| {
-        let messages = [first, second].map(|id| asking(&heart_rate("4711", id, "80"), modes));
+        let messages =
+            [first, second].map(|id| with_ack_modes(&heart_rate("4711", id, "80"), modes));
         [b"BHS|^~\\&|APP|NORTH\r".as_slice(), &messages.concat(), b"BTS|2\r"].concat()
     };
     client.send(&encode_frame(&batch("R1", "R2", "NE|NE"))).await;

@@ -13,13 +13,9 @@ use serde_json::Value;
 
 use crate::mllp::world::{World, person};
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-pub(crate) fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+#[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+pub(crate) fn corpus() -> PathBuf {
+    PathBuf::from(std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set"))
 }
 
 fn gunzip(path: &Path) -> Vec<u8> {
@@ -73,9 +69,10 @@ async fn send_all(world: &World, files: &[(String, Vec<u8>)]) -> BTreeMap<String
     table
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn every_corpus_message_is_accepted_or_quarantined() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     for folder in ["hl7v2", "adt-stream"] {
         let mut all = Vec::new();
         files(&corpus.join(folder), &mut all);

@@ -27,7 +27,7 @@ fn case(
 
 fn replaced(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
     let text = std::str::from_utf8(bytes).unwrap();
-    assert!(text.contains(from), "the fixture does not hold {from}");
+    assert!(text.contains(from), "the fixture does not contain {from}");
     text.replace(from, to).into_bytes()
 }
 
@@ -192,7 +192,7 @@ async fn full_disk_stores_nothing_and_rejects_the_message_ack_1() {
     assert_eq!((ack.msa(), ack.code()), (("AR", "R1"), "MED-NODE-003"), "{}", ack.0);
     assert!(ack.field("ERR", 8).starts_with("retry"), "{}", ack.0);
     assert_eq!(ack.field("ERR", 3).split('^').next(), Some("207"));
-    assert!(world.quarantined().await.is_empty(), "the sender keeps it");
+    assert!(world.quarantined().await.is_empty(), "the sender retains the message");
     assert_eq!(client.exchange(&message).await.msa(), ("AA", "R1"));
     assert_eq!(world.state("NORTH.4711").await.observations_total, 1);
 }
@@ -236,7 +236,7 @@ async fn a_stopped_store_acknowledges_nothing_ack_1() {
         assert_eq!((ack.msa(), ack.code()), (("AR", "R1"), "MED-NODE-002"), "{}", ack.0);
     }
     let repeat = client.exchange(&adt("A01", "C1")).await;
-    assert_eq!(repeat.msa().0, "AR", "a repeat is not answered without its record (AUD-1)");
+    assert_eq!(repeat.msa().0, "AR", "a duplicate needs an audit record too (AUD-1)");
 }
 
 #[tokio::test]

@@ -12,9 +12,10 @@ use crate::mllp::world::{World, person};
 /// resources.
 const EXPECTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/mllp/expected.tsv");
 
+#[schema_testing::requires(corpus)]
 #[tokio::test]
 async fn every_file_has_its_expected_result() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let expected = std::fs::read_to_string(EXPECTED).unwrap();
     let mut all = Vec::new();
     files(&corpus.join("hl7v2"), &mut all);
@@ -54,5 +55,5 @@ async fn every_file_has_its_expected_result() {
     let differing: Vec<&str> =
         table.lines().filter(|line| !expected.lines().any(|known| known == *line)).collect();
     assert!(differing.is_empty(), "not as in expected.tsv:\n{}", differing.join("\n"));
-    assert_eq!(table.lines().count(), expected.lines().count(), "files that are not there");
+    assert_eq!(table.lines().count(), expected.lines().count(), "files are missing");
 }

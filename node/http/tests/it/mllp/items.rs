@@ -175,7 +175,7 @@ async fn items_follow_chains_of_merges_and_an_unmerge() {
     assert_eq!(feed.drugs("3").await, ["INS stopped"]);
     feed.send(("ADT", "ADT^A37", "3"), &["PID|2||2^^^NORTH^MR"]).await;
     feed.send(("RX", "RDE^O11", "3"), &["ORC|NW|5^RX", DIGOXIN]).await;
-    assert_eq!(feed.drugs("1").await, ["DIG on-hold"], "it is another patient's again");
+    assert_eq!(feed.drugs("1").await, ["DIG on-hold"], "the records are separate again");
     feed.send(("RX", "RDE^O11", "2"), &["ORC|DC|5^RX", DIGOXIN]).await;
     assert_eq!(feed.drugs("1").await, ["DIG stopped"]);
     assert_eq!(feed.drugs("3").await, ["DIG active", "INS stopped"]);

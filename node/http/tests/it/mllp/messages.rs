@@ -149,7 +149,7 @@ async fn records_are_merged_and_unmerged() {
         ]);
         let ack = client.exchange(&unlink).await;
         assert_eq!(ack.msa(), ("AA", control_id), "{}", ack.0);
-        assert_eq!(client.exchange(&unlink).await.msa(), ("AA", control_id), "a repeat");
+        assert_eq!(client.exchange(&unlink).await.msa(), ("AA", control_id), "a duplicate");
     }
     assert!(world.state("NORTH.1").await.links.is_empty());
     let separate = world.settled("NORTH.2", |state| state.merged_into.is_none()).await;
@@ -175,5 +175,5 @@ async fn duplicate_merge_is_applied_once_once_1() {
     let records = world.trail(&world.gateway.patient("NORTH.1")).await;
     let repeats = records.iter().filter(|entry| entry.record.operation == "repeat").count();
     assert_eq!(repeats, 1);
-    assert!(records.len() >= commands + 2, "the repeat and the look at the state");
+    assert!(records.len() >= commands + 2, "the duplicate and the read of the state");
 }

@@ -48,7 +48,7 @@ async fn placer_and_filler_numbers_identify_the_same_order() {
     let order = only(&world, "ServiceRequest").await;
     assert_eq!(order["status"], "on-hold");
     assert_eq!(order["identifier"].as_array().unwrap().len(), 2, "{order}");
-    assert_eq!(order["code"]["coding"][0]["code"], "2823-3", "what nobody repeats stays");
+    assert_eq!(order["code"]["coding"][0]["code"], "2823-3", "an omitted field is retained");
     world.verify_audit().await;
 }
 
@@ -60,7 +60,7 @@ async fn cancelled_order_stays_cancelled_when_messages_are_reordered() {
     taken(&world, &sent("ORM^O01", 1, &[NEW, POTASSIUM])).await;
     let order = only(&world, "ServiceRequest").await;
     assert_eq!(order["status"], "revoked", "the order was sent before its end");
-    assert_eq!(order["code"]["coding"][0]["code"], "2823-3", "what was ordered is known");
+    assert_eq!(order["code"]["coding"][0]["code"], "2823-3", "the ordered test is stored");
     // The laboratory confirms the order, which it received before the cancellation.
     taken(&world, &sent("ORR^O02", 6, &["ORC|OK|P1^CPOE|F9^LAB"])).await;
     assert_eq!(only(&world, "ServiceRequest").await["status"], "revoked");
@@ -105,7 +105,7 @@ async fn dispense_and_administration_refer_to_the_order() {
         assert_eq!(reference["reference"], request.as_str());
     }
     let state = world.state("NORTH.4711").await;
-    assert_eq!(state.measures[&Measure::HeartRate].len(), 1, "it is measured like any other");
+    assert_eq!(state.measures[&Measure::HeartRate].len(), 1, "stored as a normal measurement");
     // The patient refuses the next dose.
     let refused =
         ["ORC|RE|P5^CPOE", "RXA|0|2|20261120153000||999^Ampicillin^NDC|999||||||||||||^nausea||RE"];

@@ -112,7 +112,7 @@ async fn charges_accounts_problems_and_referrals() {
     let diagnosis = "DG1|1||I10^Hypertension^I10C";
     taken(&world, &message("DFT^P03", 1, &[&pid, PV1, charge, payment, diagnosis])).await;
     let charged = all(&world, "ChargeItem").await;
-    assert_eq!(charged.len(), 1, "a payment is no charge");
+    assert_eq!(charged.len(), 1, "a payment is not a charge");
     assert_eq!(charged[0]["priceOverride"]["value"].to_string(), "150.00");
     assert_eq!(all(&world, "Condition").await.len(), 1);
     let account = all(&world, "Account").await.remove(0);

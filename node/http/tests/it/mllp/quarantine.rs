@@ -45,7 +45,7 @@ async fn replay_succeeds_once_its_precondition_is_met() {
     assert!(record.resolved_at.is_some());
     let again = try_again(&world, None).await;
     assert!(matches!(again, ReplayOutcome::Refused { code: ErrorCode::QuarantineUnknown, .. }));
-    assert_eq!(client.exchange(&unlink()).await.msa(), ("AA", "U1"), "the sender's own repeat");
+    assert_eq!(client.exchange(&unlink()).await.msa(), ("AA", "U1"), "the sender's own retry");
     let records = world.trail(&world.gateway.facility("quarantine")).await;
     let operations: Vec<&str> =
         records.iter().map(|entry| entry.record.operation.as_str()).collect();
@@ -76,9 +76,9 @@ async fn replay_with_repaired_bytes_is_accepted() {
     assert_eq!(state.measures[&Measure::HeartRate].len(), 1);
     assert_eq!(world.quarantined().await[0].resolution, "taken, repaired");
     let ack = world.client().await.exchange(&repaired).await;
-    assert_eq!(ack.msa(), ("AA", "R1"), "a repeat of the repaired message");
+    assert_eq!(ack.msa(), ("AA", "R1"), "a duplicate of the repaired message");
     let records = world.trail(&world.gateway.patient("NORTH.4711")).await;
-    assert_eq!(records[0].record.principal.as_str(), "tester", "who repaired it");
+    assert_eq!(records[0].record.principal.as_str(), "tester", "the repairing user");
 }
 
 #[tokio::test]

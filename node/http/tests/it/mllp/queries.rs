@@ -45,7 +45,7 @@ async fn patients_are_found_by_demographics() {
     assert_eq!(answer.msa(), ("AA", "Q1"));
     assert_eq!((answer.field("QAK", 1), answer.field("QAK", 2)), ("T1", "OK"));
     assert_eq!(answer.field("QAK", 4), "2");
-    assert_eq!(answer.field("QPD", 3), "@PID.5.1^FINCH", "it is told what was asked");
+    assert_eq!(answer.field("QPD", 3), "@PID.5.1^FINCH", "the query is echoed");
     let mut found = people(&answer);
     found.sort_unstable();
     assert_eq!(found, ["Finch^Ada", "Finch^Grace"], "{}", answer.0);
@@ -70,7 +70,7 @@ async fn patients_are_found_by_demographics() {
     assert!(people(&client.exchange(&ask("@PID.5.1^FINCH|||||^^^EAST")).await).is_empty());
     let looks = world.trail(&world.gateway.patient("NORTH.1")).await;
     let of_client = looks.iter().filter(|one| one.record.action == AuditAction::Read);
-    assert!(of_client.count() >= 4, "each look is on record");
+    assert!(of_client.count() >= 4, "each query is audited");
 }
 
 #[tokio::test]

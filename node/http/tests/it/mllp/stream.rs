@@ -46,7 +46,7 @@ async fn duplicates_on_two_connections_have_one_effect_once_1() {
     assert_eq!(world.state("NORTH.4711").await.observations_total, 1);
     assert_eq!(world.counters.messages_accepted.get(), 1);
     let records = world.trail(&world.gateway.patient("NORTH.4711")).await;
-    assert_eq!(records.len(), 7, "one record for each, and one for the look at the state");
+    assert_eq!(records.len(), 7, "one record per message, and one for the read of the state");
 }
 
 #[tokio::test]
@@ -118,6 +118,6 @@ async fn shutdown_acknowledges_messages_in_flight() {
     drop((idle, busy));
     stopped.await.unwrap();
     assert_eq!(counters.connections_closed.get(), counters.connections_opened.get());
-    assert!(tokio::net::TcpStream::connect(address).await.is_err(), "nobody listens any more");
+    assert!(tokio::net::TcpStream::connect(address).await.is_err(), "the listener is closed");
     assert!(gateway.runtime.shut_down(1_000).await);
 }

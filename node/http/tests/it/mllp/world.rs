@@ -147,7 +147,7 @@ impl World {
             }
             tokio::task::yield_now().await;
         }
-        panic!("the state did not come about");
+        panic!("timed out waiting for the state");
     }
 
     /// Returns a patient's resources of the given type.

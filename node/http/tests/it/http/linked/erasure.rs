@@ -168,10 +168,11 @@ async fn erasure_reaches_the_quarantine_and_reports_shared_data() {
     let broken = |subject: Value| json!({ "resourceType": "Observation", "subject": subject });
     node.post("/fhir/Observation", &broken(p1())).await.expect(422);
     node.post("/fhir/Observation", &broken(json!({ "reference": "Patient/p2" }))).await.expect(422);
-    let hers = "MSH|^~\\&|LAB\rPID|1||MRN-p1^^^urn:hospital||Canary^Ada";
-    for text in
-        [format!("{hers}\rNTE|1||{MARKER}"), format!("{hers}\rPID|2||MRN-p2^^^H||Canary^Bo")]
-    {
+    let owned_by_p1 = "MSH|^~\\&|LAB\rPID|1||MRN-p1^^^urn:hospital||Canary^Ada";
+    for text in [
+        format!("{owned_by_p1}\rNTE|1||{MARKER}"),
+        format!("{owned_by_p1}\rPID|2||MRN-p2^^^H||Canary^Bo"),
+    ] {
         let refused = quarantine::RejectedInput {
             source: SourceId::new("lab"),
             channel: "mllp",
@@ -227,7 +228,7 @@ async fn erasure_reaches_resources_where_the_patient_is_not_the_subject_key_1() 
         others::fill(&node).await;
         is_upgraded.store(true, Ordering::SeqCst);
         assert!(file_linked_resources(&node.gateway).await.unwrap());
-        for resource in others::hers() {
+        for resource in others::owned_by_p1() {
             let text = |name: &str| resource[name].as_str().unwrap();
             let name = (text("resourceType"), text("id"));
             assert_eq!(owner(&node, name).await, node.gateway.patient("p1"), "{name:?}");
@@ -236,7 +237,7 @@ async fn erasure_reaches_resources_where_the_patient_is_not_the_subject_key_1() 
         let mut places = places(&erased);
         places.sort_unstable();
         assert_eq!(places, ["backup", "message-archive"], "{}", erased.text);
-        for resource in others::hers().iter().chain(&others::divisible()) {
+        for resource in others::owned_by_p1().iter().chain(&others::divisible()) {
             assert_eq!(showing(&node, "ada", resource).await, [""; 0]);
         }
         for resource in others::divisible() {
@@ -262,7 +263,7 @@ async fn the_migration_completes_erasures_of_earlier_releases_upg_1() {
     assert!(!showing(&node, "ada", &document).await.is_empty());
     is_upgraded.store(true, Ordering::SeqCst);
     assert!(file_linked_resources(&node.gateway).await.unwrap());
-    let left = [document, others::hers().swap_remove(0), others::divisible().swap_remove(0)];
+    let left = [document, others::owned_by_p1().swap_remove(0), others::divisible().swap_remove(0)];
     for resource in &left {
         assert_eq!(showing(&node, "ada", resource).await, [""; 0]);
     }

@@ -20,7 +20,7 @@ fn provenance(target: &str) -> Value {
 }
 
 /// Returns resources that belong only to p1, although p1 is not their subject.
-pub(super) fn hers() -> Vec<Value> {
+pub(super) fn owned_by_p1() -> Vec<Value> {
     vec![
         provenance("Condition/k1"),
         json!({ "resourceType": "List", "id": "own", "status": "current", "mode": "working",
@@ -65,7 +65,7 @@ pub(super) async fn fill(node: &Node) {
         json!({ "resourceType": "RelatedPerson", "id": "r1", "patient": to("Patient/p1"),
             "photo": [{ "url": "/Binary/photo" }] }),
     ];
-    for resource in sources.into_iter().chain(hers()).chain(divisible()) {
+    for resource in sources.into_iter().chain(owned_by_p1()).chain(divisible()) {
         store(node, &resource).await;
         node.advance_seconds(2);
     }
@@ -76,7 +76,7 @@ async fn consent_and_audit_apply_to_patients_who_are_not_the_subject() {
     let node = Node::new().await;
     fill(&node).await;
     store(&node, &refusal("rex")).await;
-    for (number, resource) in hers().iter().chain(&divisible()).enumerate() {
+    for (number, resource) in owned_by_p1().iter().chain(&divisible()).enumerate() {
         let reader = format!("reader{number}");
         assert_eq!(showing(&node, &reader, resource).await.len(), 5, "{}", path(resource));
         assert_eq!(showing(&node, "rex", resource).await, [""; 0]);
@@ -109,7 +109,7 @@ async fn resource_is_withheld_with_the_resource_linking_it_to_the_patient() {
     let mut labelled = diagnosis("k1", "p1");
     labelled["meta"] = json!({ "security": labels });
     store(&node, &labelled).await;
-    for (resource, count) in hers().iter().zip([0, 0, 4, 4, 4]) {
+    for (resource, count) in owned_by_p1().iter().zip([0, 0, 4, 4, 4]) {
         let mut ways = showing(&node, "rex", resource).await;
         // The type history contains other resources with the marker.
         ways.retain(|way| way.contains(resource["id"].as_str().unwrap()));

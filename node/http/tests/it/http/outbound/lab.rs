@@ -40,7 +40,7 @@ pub(super) enum Reply {
 /// All receivers, by name.
 #[derive(Default)]
 pub(super) struct Lab {
-    came: Mutex<BTreeMap<String, Vec<String>>>,
+    received: Mutex<BTreeMap<String, Vec<String>>>,
     replies: Mutex<VecDeque<Reply>>,
     /// The receivers that are reachable again although their name marks them as unreachable.
     back: Mutex<BTreeSet<String>>,
@@ -52,15 +52,15 @@ impl Lab {
         Arc::default()
     }
 
-    pub(super) fn came(&self, name: &str) -> Vec<String> {
-        self.came.lock().unwrap().get(name).cloned().unwrap_or_default()
+    pub(super) fn received(&self, name: &str) -> Vec<String> {
+        self.received.lock().unwrap().get(name).cloned().unwrap_or_default()
     }
 
     pub(super) fn next(&self, replies: &[Reply]) {
         self.replies.lock().unwrap().extend(replies);
     }
 
-    pub(super) fn comes_back(&self, name: &str) {
+    pub(super) fn reconnect(&self, name: &str) {
         self.back.lock().unwrap().insert(name.to_owned());
     }
 }
@@ -89,7 +89,7 @@ async fn serve(lab: Arc<Lab>, name: String, mut stream: DuplexStream) {
         for frame in decoder.by_ref() {
             let message = String::from_utf8(frame.unwrap().bytes.into_exposed()).unwrap();
             let id = field(&message, "MSH", 10).to_owned();
-            lab.came.lock().unwrap().entry(name.clone()).or_default().push(message);
+            lab.received.lock().unwrap().entry(name.clone()).or_default().push(message);
             let reply = lab.replies.lock().unwrap().pop_front();
             let ack = |code: &str, id: &str, error: &str| {
                 let text = format!(
@@ -191,13 +191,13 @@ impl Sending {
     /// Waits until a receiver has at least `count` messages, and returns them.
     pub(super) async fn until(&self, name: &str, count: usize) -> Vec<String> {
         for _ in 0..3_000 {
-            let came = self.lab.came(name);
-            if came.len() >= count {
-                return came;
+            let received = self.lab.received(name);
+            if received.len() >= count {
+                return received;
             }
             self.pass(200).await;
         }
-        panic!("{name} got {:?}", self.lab.came(name));
+        panic!("{name} got {:?}", self.lab.received(name));
     }
 
     /// Waits until a receiver has a message that matches the predicate, and returns all its
@@ -208,13 +208,13 @@ impl Sending {
         is_it: impl Fn(&String) -> bool,
     ) -> Vec<String> {
         for _ in 0..3_000 {
-            let came = self.lab.came(name);
-            if came.iter().any(&is_it) {
-                return came;
+            let received = self.lab.received(name);
+            if received.iter().any(&is_it) {
+                return received;
             }
             self.pass(200).await;
         }
-        panic!("{name} got {:?}", self.lab.came(name));
+        panic!("{name} got {:?}", self.lab.received(name));
     }
 
     pub(super) async fn until_state(&self, name: &str, is_it: impl Fn(&Value) -> bool) -> Value {
@@ -226,7 +226,7 @@ impl Sending {
             }
             self.pass(200).await;
         }
-        panic!("the state of {name} did not come about");
+        panic!("timed out waiting for the state of {name}");
     }
 
     /// Lets some time pass.
@@ -243,7 +243,7 @@ impl Sending {
     }
 
     /// Returns a principal's audited operations on a patient's record.
-    pub(super) async fn looks_of(&self, who: &str, patient: &str) -> Vec<String> {
+    pub(super) async fn audited_operations(&self, who: &str, patient: &str) -> Vec<String> {
         let snapshot = self.node.gateway.runtime.snapshot().await.unwrap();
         let patient = self.node.gateway.patient(patient);
         let entries = trail::of_entity(&*snapshot, &patient, 1_000).await.unwrap();

@@ -98,5 +98,5 @@ async fn a_subscription_reports_only_what_is_in_scope() {
         let pause = tokio::time::timeout(Duration::from_millis(100), std::future::pending::<()>());
         pause.await.unwrap_err();
     }
-    panic!("the event did not come");
+    panic!("timed out waiting for the event");
 }
