@@ -4,10 +4,10 @@
 -- counts: people
 -- good: high
 -- simplified: A visit is any outpatient, virtual or home visit.
--- simplified: Frailty, advanced illness and long stays in nursing homes do not exclude anybody.
+-- simplified: Frailty, advanced illness and long-term nursing home care are not exclusions.
 
--- initial population: People of 18 to 85 years at the end of the period, with essential
---   hypertension that began before its seventh month, and a visit in it
+-- initial population: Patients aged 18 to 85 at the end of the period, with essential hypertension
+--   with onset before the seventh month of the period, and a visit in the period
 SELECT patient_key FROM people
 WHERE age BETWEEN 18 AND 85
   AND patient_key IN (
@@ -15,15 +15,15 @@ WHERE age BETWEEN 18 AND 85
   AND patient_key IN (SELECT patient_key FROM outpatient)
 
 -- excluded: Hospice care or pregnancy in the period, end-stage kidney disease, dialysis, or a
---   transplanted kidney
+--   kidney transplant
 SELECT patient_key FROM hospice
 UNION ALL
 SELECT patient_key FROM illness WHERE {pregnancy} OR {kidney-failure}
 UNION ALL
 SELECT patient_key FROM performed WHERE {kidney-failure} AND done_at < {end}
 
--- numerator: On the last day of the period with a systolic and a diastolic value from outside a
---   hospital, the lowest ones are below 140 and 90 mmHg
+-- numerator: On the last day of the period with a systolic and a diastolic reading taken outside a
+--   hospital, the lowest readings are below 140/90 mmHg
 WITH reading AS (
   SELECT r.patient_key, date_trunc('day', r.effective_at) AS of_day,
     min(r.measured_value) FILTER (WHERE {r.systolic}) AS systolic,

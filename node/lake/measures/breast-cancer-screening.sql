@@ -4,15 +4,15 @@
 -- counts: people
 -- good: high
 -- simplified: A visit is any outpatient, virtual or home visit.
--- simplified: Frailty, advanced illness and long stays in nursing homes do not exclude anybody.
--- simplified: Two operations of one breast each do not exclude anybody.
+-- simplified: Frailty, advanced illness and long-term nursing home care are not exclusions.
+-- simplified: Two unilateral mastectomies are not an exclusion.
 
--- initial population: Women of 52 to 74 years at the end of the period with a visit in it
+-- initial population: Women aged 52 to 74 at the end of the period with a visit in the period
 SELECT patient_key FROM people
 WHERE sex = 'female' AND age BETWEEN 52 AND 74
   AND patient_key IN (SELECT patient_key FROM outpatient)
 
--- excluded: Hospice care in the period, or both breasts are removed
+-- excluded: Hospice care in the period, or bilateral mastectomy
 SELECT patient_key FROM hospice
 UNION ALL
 SELECT patient_key FROM diagnosis WHERE {bilateral-mastectomy} AND began_at < {end}

@@ -5,20 +5,20 @@
 -- good: high
 -- simplified: A visit is any outpatient, virtual or home visit.
 
--- initial population: Women of 24 to 64 years at the end of the period with a visit in it
+-- initial population: Women aged 24 to 64 at the end of the period with a visit in the period
 SELECT patient_key FROM people
 WHERE sex = 'female' AND age BETWEEN 24 AND 64
   AND patient_key IN (SELECT patient_key FROM outpatient)
 
--- excluded: Hospice care in the period, or no cervix
+-- excluded: Hospice care in the period, or absence of the cervix
 SELECT patient_key FROM hospice
 UNION ALL
 SELECT patient_key FROM diagnosis WHERE {no-cervix} AND began_at < {end}
 UNION ALL
 SELECT patient_key FROM performed WHERE {no-cervix} AND done_at < {end}
 
--- numerator: Cytology since 2 years before the period, or a test for papillomavirus since 4 years
---   before it at an age of 30 years or more
+-- numerator: Cervical cytology in the period or the 2 years before it, or an HPV test at age 30 or
+--   older in the period or the 4 years before it
 WITH examined AS (
   SELECT patient_key, system, code, display, done_at FROM performed
   UNION ALL

@@ -4,15 +4,16 @@
 -- counts: people
 -- good: high
 -- simplified: A visit is any outpatient, virtual or home visit.
--- simplified: Antibodies, and illnesses and reactions that stand for a vaccination, do not count.
--- simplified: Three doses against Haemophilus influenzae are enough, whatever the vaccine.
+-- simplified: Seropositivity, a history of the disease and adverse reactions are not accepted in
+--   place of a vaccination.
+-- simplified: Three doses against Haemophilus influenzae are sufficient for every vaccine product.
 
--- initial population: Children who are two years old at the end of the period, with a visit in it
+-- initial population: Children who are two years old at the end of the period, with a visit in the
+--   period
 SELECT patient_key FROM people
 WHERE age = 2 AND patient_key IN (SELECT patient_key FROM outpatient)
 
--- excluded: Hospice care in the period, or a severe disorder of immunity before the second
---   birthday
+-- excluded: Hospice care in the period, or severe immunodeficiency before the second birthday
 SELECT patient_key FROM hospice
 UNION ALL
 SELECT d.patient_key

@@ -4,22 +4,22 @@
 -- counts: people
 -- good: high
 -- simplified: A visit is any outpatient, virtual or home visit.
--- simplified: Frailty, advanced illness and long stays in nursing homes do not exclude anybody.
+-- simplified: Frailty, advanced illness and long-term nursing home care are not exclusions.
 
--- initial population: People of 46 to 75 years at the end of the period with a visit in it
+-- initial population: Patients aged 46 to 75 at the end of the period with a visit in the period
 SELECT patient_key FROM people
 WHERE age BETWEEN 46 AND 75 AND patient_key IN (SELECT patient_key FROM outpatient)
 
--- excluded: Hospice care in the period, colorectal cancer, or a removed colon
+-- excluded: Hospice care in the period, colorectal cancer, or total colectomy
 SELECT patient_key FROM hospice
 UNION ALL
 SELECT patient_key FROM diagnosis WHERE {colorectal-cancer} AND began_at < {end}
 UNION ALL
 SELECT patient_key FROM performed WHERE {colectomy} AND done_at < {end}
 
--- numerator: A test for blood in stool in the period, for DNA of tumours in stool since 2 years
---   before it, sigmoidoscopy or computed tomography since 4 years before it, or colonoscopy since
---   9 years before it
+-- numerator: Screening in the period by faecal occult blood test, stool DNA test (also in the 2
+--   years before), sigmoidoscopy or CT colonography (4 years before), or colonoscopy (9 years
+--   before)
 WITH examined AS (
   SELECT patient_key, system, code, display, done_at FROM performed
   UNION ALL

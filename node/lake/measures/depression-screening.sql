@@ -4,9 +4,10 @@
 -- counts: people
 -- good: high
 -- simplified: A visit is any outpatient, virtual or home visit.
--- simplified: Whether a follow-up was planned after a positive screening is not asked.
+-- simplified: The follow-up plan after a positive screening is not evaluated.
 
--- initial population: People of 12 years or more at the start of the period with a visit in it
+-- initial population: Patients aged 12 or older at the start of the period with a visit in the
+--   period
 SELECT patient_key FROM people
 WHERE age_before >= 12 AND patient_key IN (SELECT patient_key FROM outpatient)
 

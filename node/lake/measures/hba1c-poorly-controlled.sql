@@ -4,10 +4,10 @@
 -- counts: people
 -- good: low
 -- simplified: A visit is any outpatient, virtual or home visit.
--- simplified: Frailty, advanced illness and long stays in nursing homes do not exclude anybody.
+-- simplified: Frailty, advanced illness and long-term nursing home care are not exclusions.
 
--- initial population: People of 18 to 75 years at the start of the period, with diabetes and a
---   visit in the period
+-- initial population: Patients aged 18 to 75 at the start of the period, with diabetes and a visit
+--   in the period
 SELECT patient_key FROM people
 WHERE age_before BETWEEN 18 AND 75
   AND patient_key IN (SELECT patient_key FROM illness WHERE {diabetes})

@@ -1,12 +1,13 @@
 -- title: Influenza immunisation
 -- version: 1
--- source: Own definition in the manner of CMS147, Influenza Immunization
+-- source: Medulla definition based on CMS147, Influenza Immunization
 -- counts: people
 -- good: high
--- simplified: A vaccination that somebody only told of counts when it is recorded as one.
+-- simplified: A patient-reported vaccination is included if it is recorded as an immunisation.
 
--- initial population: People of half a year or more at the start of the period with a visit
---   between three months before it and its third month: the season of a calendar year
+-- initial population: Patients aged 6 months or older at the start of the period with a visit
+--   between three months before the period and its third month (the influenza season, for a
+--   calendar year)
 SELECT patient_key FROM people
 WHERE birth_date <= {start - 6 months}
   AND patient_key IN (

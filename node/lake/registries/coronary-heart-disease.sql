@@ -1,11 +1,12 @@
 -- title: Coronary heart disease
 -- version: 1
--- source: Own definition
+-- source: Medulla definition
 -- counts: people
 
--- initial population: People who were seen in the period or the year before, and were alive at
---   its end
+-- initial population: Patients who had an encounter in the period or the year before, and were
+--   alive at its end
 SELECT patient_key FROM seen
 
--- numerator: It is among their diagnoses and problems, and was not over before the period
+-- numerator: The condition is recorded as a diagnosis or problem and had not resolved before the
+--   period
 SELECT patient_key FROM illness WHERE {coronary-heart-disease}

@@ -1,11 +1,11 @@
--- title: Stroke, and what remained of one
+-- title: Stroke and its sequelae
 -- version: 1
--- source: Own definition
+-- source: Medulla definition
 -- counts: people
 
--- initial population: People who were seen in the period or the year before, and were alive at
---   its end
+-- initial population: Patients who had an encounter in the period or the year before, and were
+--   alive at its end
 SELECT patient_key FROM seen
 
--- numerator: They ever had one
+-- numerator: Any history of stroke
 SELECT patient_key FROM diagnosis WHERE {stroke} AND began_at < {end}
