@@ -74,6 +74,6 @@ mod tests {
         create(&folder.path().join("other"), b"four", PUBLIC).unwrap();
         assert!(replace(&folder.path().join("no/where"), b"", PUBLIC).is_err());
         let names = fs::read_dir(folder.path()).unwrap().count();
-        assert_eq!(names, 2, "nothing else is left");
+        assert_eq!(names, 2, "no other file remains");
     }
 }

@@ -67,19 +67,19 @@ impl Zone {
 
     /// Converts a wall-clock time in this zone to UTC.
     fn wall(self, time: NaiveDateTime) -> Result<DateTime<Utc>, String> {
-        let shown = time.format("%Y-%m-%d %H:%M");
+        let formatted = time.format("%Y-%m-%d %H:%M");
         match self.read(&time) {
             MappedLocalTime::Single(at) => Ok(at),
             MappedLocalTime::Ambiguous(first, _) => {
                 let offset = self.of(first).format("%:z").to_string();
                 Err(format!(
-                    "{shown} occurs twice because of a clock change: add an offset, as in \
-                     {shown}{offset}"
+                    "{formatted} occurs twice because of a clock change: add an offset, as in \
+                     {formatted}{offset}"
                 ))
             }
-            MappedLocalTime::None => {
-                Err(format!("{shown} does not exist because clocks are put forward at that time"))
-            }
+            MappedLocalTime::None => Err(format!(
+                "{formatted} does not exist because clocks are put forward at that time"
+            )),
         }
     }
 }
@@ -257,8 +257,8 @@ mod tests {
         let wrong = ["", "T", "soon", "2026-13-01", "26-01-31", "01/31/2026", "2 moons ago", "ago"];
         let more = ["2026-01-31 25:00", "2026-01-31 08:00+99", "2026-01-31T08:00:00ZZ", "é ago"];
         for text in wrong.into_iter().chain(more) {
-            let said = typed(text).unwrap_err();
-            assert!(said.contains("2026-01-31 08:00"), "{text}: {said}");
+            let message = typed(text).unwrap_err();
+            assert!(message.contains("2026-01-31 08:00"), "{text}: {message}");
         }
     }
 
@@ -279,6 +279,6 @@ mod tests {
             assert_eq!(format_in_zone(BERLIN, other), other);
         }
         let again = typed("2026-07-03 01:04:05+02:00");
-        assert_eq!(again.as_deref(), Ok("2026-07-02T23:04:05Z"), "what is shown can be typed");
+        assert_eq!(again.as_deref(), Ok("2026-07-02T23:04:05Z"), "a formatted time is valid input");
     }
 }

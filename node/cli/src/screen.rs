@@ -103,15 +103,15 @@ impl Screen {
     /// Escapes control characters in a line and applies the colours from [`Screen::paint`].
     fn render_line(self, line: &str) -> String {
         let line = escape_controls(line);
-        let mut shown = String::with_capacity(line.len());
+        let mut rendered = String::with_capacity(line.len());
         for character in line.chars() {
             match MARKS.iter().find(|(mark, _)| *mark == character) {
-                Some((_, sequence)) if self.has_colours => shown.push_str(sequence),
+                Some((_, sequence)) if self.has_colours => rendered.push_str(sequence),
                 Some(_) => {}
-                None => shown.push(character),
+                None => rendered.push(character),
             }
         }
-        shown
+        rendered
     }
 
     /// Prints the result as JSON if JSON output is enabled. Call this last.
@@ -153,16 +153,16 @@ static STDOUT_ERROR: OnceLock<ErrorKind> = OnceLock::new();
 /// feed, and characters that reorder or break a line, are written as JSON escapes, so JSON text
 /// keeps its meaning.
 fn escape_controls(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+    let mut rendered = String::with_capacity(text.len());
     for character in text.chars() {
         let is_control = character.is_control() && !matches!(character, '\n' | '\t');
         if is_control || changes_layout(character) {
-            shown.extend(["\\u".to_owned(), format!("{:04x}", u32::from(character))]);
+            rendered.extend(["\\u".to_owned(), format!("{:04x}", u32::from(character))]);
         } else {
-            shown.push(character);
+            rendered.push(character);
         }
     }
-    shown
+    rendered
 }
 
 /// Returns whether the character is a Unicode bidirectional control, line separator or paragraph
@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn colours_are_used_on_terminals_or_on_request() {
         let usual = |name: &str, value: &str| {
-            Colours::from_environment(&|asked| (asked == name).then(|| value.to_owned()))
+            Colours::from_environment(&|requested| (requested == name).then(|| value.to_owned()))
         };
         assert_eq!(usual("NO_COLOR", "1"), Colours::Never);
         assert_eq!(usual("TERM", "dumb"), Colours::Never);

@@ -348,8 +348,8 @@ mod tests {
         ];
         for (text, name, expected) in cases {
             let settings = read(&[(PROFILES_FILE, text)], &[("MEDULLA_PROFILE", name)]);
-            let said = settings.files(&[]).unwrap_err().line().unwrap();
-            assert!(said.contains(expected), "{said}");
+            let message = settings.files(&[]).unwrap_err().line().unwrap();
+            assert!(message.contains(expected), "{message}");
         }
     }
 }

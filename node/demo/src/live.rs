@@ -21,7 +21,7 @@ const BAR_WIDTH: u64 = 6;
 /// Subscribes to a node's alerts and prints them.
 pub(crate) struct AlertFeed {
     task: JoinHandle<()>,
-    shown: Arc<Mutex<PrintedAlerts>>,
+    printed: Arc<Mutex<PrintedAlerts>>,
 }
 
 #[derive(Debug, Default)]
@@ -41,24 +41,24 @@ impl AlertFeed {
         progress: Arc<Progress>,
     ) -> Result<Self, Failure> {
         let mut events = Events::open(api, "/api/v1/alerts/watch").await?;
-        let shown = Arc::new(Mutex::new(PrintedAlerts::default()));
-        let told = Arc::clone(&shown);
+        let printed = Arc::new(Mutex::new(PrintedAlerts::default()));
+        let shared = Arc::clone(&printed);
         let task = tokio::spawn(async move {
             while let Some(event) = events.next().await {
-                let mut told = told.lock().unwrap_or_else(PoisonError::into_inner);
-                if told.should_print(&event) {
+                let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
+                if shared.should_print(&event) {
                     progress.say(&line(&screen, &event));
                 }
             }
         });
-        Ok(Self { task, shown })
+        Ok(Self { task, printed })
     }
 
     /// Starts a new hour. Returns the number of alerts in the previous hour that were not printed.
     pub(crate) fn next_hour(&self) -> usize {
-        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
-        let more = shown.this_hour.saturating_sub(ALERTS_SHOWN_MAX);
-        shown.this_hour = 0;
+        let mut printed = self.printed.lock().unwrap_or_else(PoisonError::into_inner);
+        let more = printed.this_hour.saturating_sub(ALERTS_SHOWN_MAX);
+        printed.this_hour = 0;
         more
     }
 
@@ -131,16 +131,16 @@ mod tests {
 
     #[test]
     fn alerts_are_printed_once_and_limited_per_hour() {
-        let mut shown = PrintedAlerts::default();
+        let mut printed = PrintedAlerts::default();
         let event = |id: usize, status: &str| {
             let id = format!("news2-{id}");
             json!({"patient": "N.N1", "id": id, "status": status})
         };
-        assert!(shown.should_print(&event(1, "active")));
-        assert!(!shown.should_print(&event(1, "escalated")), "the same alert");
-        assert!(!shown.should_print(&event(2, "resolved")));
-        assert!(!shown.should_print(&json!({"lagged": true})));
-        let news = (3..20).filter(|id| shown.should_print(&event(*id, "active"))).count();
+        assert!(printed.should_print(&event(1, "active")));
+        assert!(!printed.should_print(&event(1, "escalated")), "the same alert");
+        assert!(!printed.should_print(&event(2, "resolved")));
+        assert!(!printed.should_print(&json!({"lagged": true})));
+        let news = (3..20).filter(|id| printed.should_print(&event(*id, "active"))).count();
         assert_eq!(news, ALERTS_SHOWN_MAX - 1);
     }
 
@@ -148,7 +148,7 @@ mod tests {
     fn an_hour_shows_every_ward() {
         let screen = Screen::coloured(true, node_cli::screen::Colours::Never);
         let census = parse_ward_counts(&json!({"wards": {"ICU1": 3, "MED1": 0, "OPD": 0}}));
-        assert_eq!(census.len(), 1, "empty wards are left out");
+        assert_eq!(census.len(), 1, "empty wards are omitted");
         let line = hour_line(&screen, "08:00", &census, 40);
         assert!(line.contains("ICU1") && line.contains("3/4") && line.contains("MED1"), "{line}");
     }

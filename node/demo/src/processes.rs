@@ -101,9 +101,9 @@ impl Processes {
     /// Formats the addresses of all nodes for display.
     pub(crate) fn format_addresses(&self) -> String {
         let nodes = self.nodes.iter();
-        let shown =
+        let reported =
             nodes.map(|node| format!("{} mllp={} http={}", node.name, node.mllp, node.http));
-        shown.collect::<Vec<_>>().join(", ")
+        reported.collect::<Vec<_>>().join(", ")
     }
 
     fn api(&self) -> Result<Api, Failure> {
@@ -151,8 +151,8 @@ impl Processes {
         let api = self.api()?;
         let Some(victim) = self.nodes.last_mut() else { return Err(Failure::failed("no node")) };
         let nodes = api.list("/api/v1/nodes", &[], "nodes").await?;
-        let shown = nodes.iter().find(|node| node["node"] == victim.name[..]);
-        let shards = shown.and_then(|node| node["shards"].as_u64()).unwrap_or(0);
+        let reported = nodes.iter().find(|node| node["node"] == victim.name[..]);
+        let shards = reported.and_then(|node| node["shards"].as_u64()).unwrap_or(0);
         // Dropping the handle kills the process.
         drop(victim.process.take());
         Ok((victim.name.clone(), shards))

@@ -42,16 +42,16 @@ pub(super) async fn show(
     let table = json!({ "table": files::MAPPING });
     api.post("/api/v1/sources/diary".to_owned(), &table).await?;
     screen.say("\none patient, from every kind of source:");
-    let mut shown = Table::new(&["from", "format", "became", "bytes"]);
+    let mut overview = Table::new(&["from", "format", "became", "bytes"]);
     let files = files::files(now);
     for file in &files {
         let became = send(api, mllp, file).await?;
         let digest = hex::encode(Sha256::digest(&file.bytes));
         verify_original(api, &digest, file).await?;
         let digest = digest.get(..DIGEST_SHOWN).unwrap_or_default().to_owned();
-        shown.row([file.source.to_owned(), file.kind.to_owned(), became, digest]);
+        overview.row([file.source.to_owned(), file.kind.to_owned(), became, digest]);
     }
-    shown.print(screen);
+    overview.print(screen);
     let count = files.len();
     let good = screen.paint(Colour::Green, "sources traced");
     screen.say(format!("{good}: the original bytes of all {count} sources were retrieved"));

@@ -17,9 +17,9 @@ const UNACKNOWLEDGED_ONE_IN: u32 = 9;
 pub(crate) async fn configure_call_lists(url: &str) -> Result<(), Failure> {
     let api = Api::new(url, Some(PEOPLE[0].to_owned()), "TREAT".to_owned())?;
     let path = format!("/api/v1/facilities/{FACILITY}/call-lists");
-    let step = |after_minutes: u32, whom: &str| {
+    let step = |after_minutes: u32, recipient: &str| {
         let way = "screen";
-        json!({ "after_minutes": after_minutes, "whom": whom, "way": way })
+        json!({ "after_minutes": after_minutes, "whom": recipient, "way": way })
     };
     let steps = [step(0, "Nurse in charge"), step(5, "Doctor on call"), step(15, "Emergency team")];
     api.post(path.clone(), &json!({ "steps": steps })).await?;

@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn json_output_has_the_documented_keys() {
-        let shown = summary().json(&verified(true));
+        let rendered = summary().json(&verified(true));
         let keys = [
             "patients",
             "messages",
@@ -182,7 +182,7 @@ mod tests {
             "seconds",
         ];
         for key in keys {
-            assert!(shown.get(key).is_some(), "{key}");
+            assert!(rendered.get(key).is_some(), "{key}");
         }
     }
 

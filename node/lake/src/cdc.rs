@@ -62,8 +62,8 @@ impl LakeRefresher {
     /// # Errors
     /// Returns [`LakeError::Unfinished`] if no lake writer is running.
     pub async fn refresh(&self) -> Result<i64, LakeError> {
-        let (told, done) = oneshot::channel();
-        self.0.send(told).await.map_err(|_| LakeError::Unfinished)?;
+        let (reply, done) = oneshot::channel();
+        self.0.send(reply).await.map_err(|_| LakeError::Unfinished)?;
         done.await.map_err(|_| LakeError::Unfinished)
     }
 }
@@ -74,8 +74,8 @@ pub type RefreshRequests = mpsc::Receiver<oneshot::Sender<i64>>;
 /// Creates the channel for refresh requests.
 #[must_use]
 pub fn refresh_channel() -> (LakeRefresher, RefreshRequests) {
-    let (ask, asked) = mpsc::channel(REFRESH_REQUESTS_MAX);
-    (LakeRefresher(ask), asked)
+    let (request_sender, refresh_requests) = mpsc::channel(REFRESH_REQUESTS_MAX);
+    (LakeRefresher(request_sender), refresh_requests)
 }
 
 /// The folders and optional features of a lake.
@@ -188,7 +188,11 @@ impl Harvester {
     }
 
     /// Writes until the node stops.
-    pub async fn run(mut self, asked: &mut RefreshRequests, stopped: impl Future<Output = ()>) {
+    pub async fn run(
+        mut self,
+        refresh_requests: &mut RefreshRequests,
+        stopped: impl Future<Output = ()>,
+    ) {
         tokio::pin!(stopped);
         loop {
             let written = tokio::select! {
@@ -206,12 +210,12 @@ impl Harvester {
             };
             let first = tokio::select! {
                 () = tokio::time::sleep(Duration::from_millis(rest)) => None,
-                Some(first) = asked.recv() => Some(first),
+                Some(first) = refresh_requests.recv() => Some(first),
                 () = &mut stopped => return,
             };
             if let Some(first) = first {
                 let mut waiting = vec![first];
-                while let Ok(one) = asked.try_recv() {
+                while let Ok(one) = refresh_requests.try_recv() {
                     waiting.push(one);
                 }
                 let version = match self.catch_up().await {

@@ -159,7 +159,7 @@ impl DeltaLog {
     ///
     /// # Errors
     /// Returns [`LakeError`] if the log cannot be read or written.
-    pub fn open(files: Files, shape: &Shape, (id, at): (&str, i64)) -> Result<Self, LakeError> {
+    pub fn open(files: Files, shape: &Shape, id: &str, at: i64) -> Result<Self, LakeError> {
         let schema_string = shape.delta_schema();
         let protection = (PROPERTY.to_owned(), shape.protection.label().to_owned());
         let configuration = BTreeMap::from([protection]);

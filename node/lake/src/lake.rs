@@ -89,7 +89,7 @@ impl Lake {
         let mut opened = BTreeMap::new();
         for shape in shapes {
             let name = shape.name.clone();
-            opened.insert(name, Table::open(&files, shape, (&new_id(rng), at))?);
+            opened.insert(name, Table::open(&files, shape, &new_id(rng), at)?);
         }
         // Empty the tables that are no longer written, because neither corrections nor erasures
         // would reach them (KEY-1).
@@ -99,7 +99,7 @@ impl Lake {
             former.empty(at)?;
             former.destroy_history()?;
         }
-        let snapshots = Table::open(&files, tables::lake_snapshot(), (&new_id(rng), at))?;
+        let snapshots = Table::open(&files, tables::lake_snapshot(), &new_id(rng), at)?;
         let (mut plan, mut status) = position::read(&files)?.unwrap_or_default();
         let batches = opened.values().chain([&snapshots]).filter_map(|one| one.state().batch());
         let last_batch = batches.max().unwrap_or(0);

@@ -54,11 +54,11 @@ fn shape(table: &Table) -> Shape {
     let mut columns: Vec<(&str, ColumnKind)> =
         table.fields.iter().map(|field| (field.name, kind(field.kind))).collect();
     columns.extend([("committed_version", ColumnKind::Whole), (CONTEXT_KEYS, ColumnKind::Text)]);
-    let area = match IDENTIFYING_TABLES.contains(&table.name) {
+    let (area, protection) = match IDENTIFYING_TABLES.contains(&table.name) {
         true => (PEOPLE, Protection::Identifying),
         false => (FINDINGS, Protection::Row),
     };
-    Shape::new(area, &name(table.name), Period::Month, &columns)
+    Shape::new(area, protection, &name(table.name), Period::Month, &columns)
 }
 
 const fn kind(of: Kind) -> ColumnKind {

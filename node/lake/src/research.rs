@@ -252,12 +252,12 @@ const TABLES: [(&str, Period, KeptColumns); 13] = [
 /// deceased.
 fn person() -> Shape {
     let columns = [("birth_year", Whole), ("sex", Text), ("is_deceased", Flag)];
-    Shape::new((FINDINGS, Protection::Row), "person", Period::Ever, &columns)
+    Shape::new(FINDINGS, Protection::Row, "person", Period::Ever, &columns)
 }
 
 fn shape((name, period, columns): (&str, Period, KeptColumns)) -> Shape {
     let columns: Vec<_> = columns.iter().map(|(name, kind, _)| (*name, *kind)).collect();
-    Shape::new((FINDINGS, Protection::Row), name, period, &columns)
+    Shape::new(FINDINGS, Protection::Row, name, period, &columns)
 }
 
 /// A summary of an export.
@@ -291,7 +291,8 @@ pub fn copy(
     to: Files,
     dates: Dates,
     secret: &[u8],
-    (rng, now): (&dyn Rng, Timestamp),
+    rng: &dyn Rng,
+    now: Timestamp,
 ) -> Result<ExportSummary, LakeError> {
     let filter = research_filter(from, now)?;
     record_export(from, now)?;
@@ -355,8 +356,8 @@ impl Copier {
             let bytes = files.get(path)?.ok_or_else(missing)?;
             for rows in parquet_file::read(bytes, None)? {
                 let mask = self.filter.mask(protection, &rows)?;
-                let shown = mask.values().set_indices();
-                waiting.extend(shown.filter_map(|at| read(self, &rows, at)));
+                let visible = mask.values().set_indices();
+                waiting.extend(visible.filter_map(|at| read(self, &rows, at)));
                 if waiting.len() >= RESEARCH_ROWS_AT_ONCE {
                     self.write(to, std::mem::take(&mut waiting))?;
                 }

@@ -111,10 +111,10 @@ impl Cell {
 /// Builds an Arrow array from cells that are all of the given kind.
 fn array(kind: ColumnKind, cells: &[&Cell]) -> ArrayRef {
     macro_rules! values {
-        ($array:ty, $kind:ident, $value:ident => $shown:expr) => {
+        ($array:ty, $kind:ident, $value:ident => $converted:expr) => {
             cells
                 .iter()
-                .map(|cell| if let Cell::$kind($value) = cell { Some($shown) } else { None })
+                .map(|cell| if let Cell::$kind($value) = cell { Some($converted) } else { None })
                 .collect::<$array>()
         };
     }

@@ -130,7 +130,8 @@ impl Shape {
     /// Creates a schema with the given columns.
     #[must_use]
     pub fn new(
-        (area, protection): (&str, Protection),
+        area: &str,
+        protection: Protection,
         name: &str,
         period: Period,
         columns: &[(&str, ColumnKind)],

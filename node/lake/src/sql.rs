@@ -8,11 +8,13 @@
 //! | `warehouse` | sends queries to the program and returns the results |
 //! | `web` | `POST /api/v1/sql`: authorisation, purpose of use, audit record |
 //! | `redact` | removes text that could identify a person from a query |
+//! | `spreadsheet` | formats results as CSV |
 //! | `limits` | named constants for all limits |
 
 pub mod limits;
 pub mod program;
 pub mod protocol;
 mod redact;
+pub mod spreadsheet;
 pub mod warehouse;
 pub mod web;

@@ -84,8 +84,8 @@ impl Table {
     ///
     /// # Errors
     /// Returns [`LakeError`] if its log cannot be read or written.
-    pub fn open(files: &Files, shape: Shape, made: (&str, i64)) -> Result<Self, LakeError> {
-        let log = DeltaLog::open(files.within(&shape.folder()), &shape, made)?;
+    pub fn open(files: &Files, shape: Shape, id: &str, at: i64) -> Result<Self, LakeError> {
+        let log = DeltaLog::open(files.within(&shape.folder()), &shape, id, at)?;
         Ok(Self { shape, log, keys: RowKeyCache::default() })
     }
 
@@ -95,7 +95,7 @@ impl Table {
         let mut tables = Vec::new();
         for area in AREAS {
             for name in files.list_folders(area)? {
-                let mut shape = Shape::new((area, Protection::Internal), &name, Period::Ever, &[]);
+                let mut shape = Shape::new(area, Protection::Internal, &name, Period::Ever, &[]);
                 if except.contains(&shape.folder()) {
                     continue;
                 }
@@ -154,10 +154,10 @@ impl Table {
     }
 
     fn write(&mut self, mut change: TableChange, mark: BatchMark) -> Result<(), LakeError> {
-        let said: RowKeys = change.keep_last().into_iter().collect();
+        let changed_keys: RowKeys = change.keep_last().into_iter().collect();
         let mut actions = Vec::new();
         for path in self.affected_files(&change)? {
-            self.rewrite(&path, &change, &said, mark, &mut actions)?;
+            self.rewrite(&path, &change, &changed_keys, mark, &mut actions)?;
         }
         change.rows.sort_by_key(|row| row.day);
         let mut folders: BTreeMap<Option<String>, Vec<Row>> = BTreeMap::new();
@@ -285,7 +285,7 @@ impl Table {
         &mut self,
         path: &str,
         change: &TableChange,
-        said: &RowKeys,
+        changed_keys: &RowKeys,
         mark: BatchMark,
         actions: &mut Vec<Action>,
     ) -> Result<(), LakeError> {
@@ -298,7 +298,7 @@ impl Table {
                 && people.is_some_and(|people| {
                     !people.is_null(at) && change.erased.contains(people.value(at))
                 });
-            !is_erased && !said.has(keys.value(at))
+            !is_erased && !changed_keys.has(keys.value(at))
         };
         let kept: BooleanArray = (0..rows.num_rows()).map(|at| Some(is_kept(at))).collect();
         if kept.true_count() == rows.num_rows() {

@@ -51,7 +51,7 @@ pub fn patient() -> Shape {
         ("merged_into_key", Text),
         ("committed_version", Whole),
     ];
-    Shape::new((PEOPLE, Protection::Identifying), "patient", Period::Ever, &columns)
+    Shape::new(PEOPLE, Protection::Identifying, "patient", Period::Ever, &columns)
 }
 
 /// Returns the schema of `person`: one row per patient record. Its `patient_key` is that of the
@@ -67,7 +67,7 @@ pub fn person() -> Shape {
         ("is_deceased", Flag),
         ("committed_version", Whole),
     ];
-    Shape::new((POPULATION, Protection::Row), "person", Period::Ever, &columns)
+    Shape::new(POPULATION, Protection::Row, "person", Period::Ever, &columns)
 }
 
 /// Returns the schema of `encounter`: one row per inpatient stay or visit.
@@ -82,7 +82,7 @@ pub fn encounter() -> Shape {
         ("end_at", Instant),
         ("committed_version", Whole),
     ];
-    Shape::new((FINDINGS, Protection::Row), "encounter", Period::Month, &columns)
+    Shape::new(FINDINGS, Protection::Row, "encounter", Period::Month, &columns)
 }
 
 /// Returns the schema of `stay`: one row per period of an encounter spent in one location.
@@ -99,7 +99,7 @@ pub fn stay() -> Shape {
         ("end_at", Instant),
         ("committed_version", Whole),
     ];
-    Shape::new((FINDINGS, Protection::Row), "stay", Period::Month, &columns)
+    Shape::new(FINDINGS, Protection::Row, "stay", Period::Month, &columns)
 }
 
 /// Returns the schema of `observation`: one row per measured or reported value.
@@ -127,7 +127,7 @@ pub fn observation() -> Shape {
         ("committed_version", Whole),
         (CONTEXT_KEYS, Text),
     ];
-    Shape::new((FINDINGS, Protection::Row), "observation", Period::Day, &columns)
+    Shape::new(FINDINGS, Protection::Row, "observation", Period::Day, &columns)
 }
 
 /// Returns the schema of `device_observation`: values of Observations without a patient, from
@@ -152,7 +152,7 @@ pub fn score() -> Shape {
         ("is_complete", Flag),
         ("committed_version", Whole),
     ];
-    Shape::new((FINDINGS, Protection::Record), "fact_score", Period::Day, &columns)
+    Shape::new(FINDINGS, Protection::Record, "fact_score", Period::Day, &columns)
 }
 
 /// Returns the schema of `model_result`: predictions of models in shadow mode for patients in beds,
@@ -171,7 +171,7 @@ pub fn model_result() -> Shape {
         ("features", Text),
         ("committed_version", Whole),
     ];
-    Shape::new((FINDINGS, Protection::Record), "model_result", Period::Day, &columns)
+    Shape::new(FINDINGS, Protection::Record, "model_result", Period::Day, &columns)
 }
 
 /// Returns the schema of `fact_alert`: one row per alert, in its current state.
@@ -196,7 +196,7 @@ pub fn alert() -> Shape {
         ("calls", Whole),
         ("committed_version", Whole),
     ];
-    Shape::new((FINDINGS, Protection::Record), "fact_alert", Period::Month, &columns)
+    Shape::new(FINDINGS, Protection::Record, "fact_alert", Period::Month, &columns)
 }
 
 /// Returns the schema of `fact_census_hour`: the occupancy of each ward at each full hour.
@@ -210,7 +210,7 @@ pub fn census_hour() -> Shape {
         ("beds", Whole),
         ("committed_version", Whole),
     ];
-    Shape::new((OPERATIONS, Protection::Public), "fact_census_hour", Period::Day, &columns)
+    Shape::new(OPERATIONS, Protection::Public, "fact_census_hour", Period::Day, &columns)
 }
 
 /// Returns the schema of `access`: one row per audit record.
@@ -229,7 +229,7 @@ pub fn access() -> Shape {
         ("place", Whole),
         ("committed_version", Whole),
     ];
-    Shape::new((ACCESSES, Protection::AuditLog), "access", Period::Day, &columns)
+    Shape::new(ACCESSES, Protection::AuditLog, "access", Period::Day, &columns)
 }
 
 /// Returns the schema of `raw_message`: messages as received. The payload is encrypted with a
@@ -246,7 +246,7 @@ pub fn raw_message() -> Shape {
         ("payload", Bytes),
         ("committed_version", Whole),
     ];
-    Shape::new((RAW, Protection::Record), "raw_message", Period::Day, &columns)
+    Shape::new(RAW, Protection::Record, "raw_message", Period::Day, &columns)
 }
 
 /// Returns the schema of `lake_snapshot`, which records which versions of all tables are
@@ -261,7 +261,7 @@ pub fn lake_snapshot() -> Shape {
         ("delta_version", Whole),
         ("rows", Whole),
     ];
-    Shape::new((ABOUT, Protection::Public), LAKE_SNAPSHOT, Period::Day, &columns)
+    Shape::new(ABOUT, Protection::Public, LAKE_SNAPSHOT, Period::Day, &columns)
 }
 
 /// Returns the schemas of all built-in tables except `lake_snapshot`.
@@ -296,7 +296,7 @@ pub fn shape() -> Shape {
         ("reason", Text),
         ("committed_version", Whole),
     ];
-    Shape::new((FINDINGS, Protection::Row), LAKE_ERROR, Period::Ever, &columns)
+    Shape::new(FINDINGS, Protection::Row, LAKE_ERROR, Period::Ever, &columns)
 }
 
 /// The name of the table that lists input which could not be turned into rows.

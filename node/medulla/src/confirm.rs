@@ -80,9 +80,9 @@ pub(crate) fn ask(matches: &ArgMatches, is_certain: bool) -> Result<(), Failure>
         return Ok(());
     }
     let mut stream = std::io::stderr();
-    let asked = write!(stream, "{loss}.\nGo on? Type yes: ").and_then(|()| stream.flush());
+    let prompted = write!(stream, "{loss}.\nGo on? Type yes: ").and_then(|()| stream.flush());
     let mut answer = String::new();
-    let read = asked.and_then(|()| std::io::stdin().lock().read_line(&mut answer));
+    let read = prompted.and_then(|()| std::io::stdin().lock().read_line(&mut answer));
     match read {
         Ok(_) if answer.trim().eq_ignore_ascii_case("yes") => Ok(()),
         Ok(_) | Err(_) => Err(Failure::failed("nothing was done")),
@@ -115,8 +115,8 @@ mod tests {
             ("cert dev --renew --out c", "keys in c are replaced"),
         ];
         for (line, expected) in cases {
-            let said = lost(line).unwrap_or_default();
-            assert!(said.contains(expected), "{line}: {said}");
+            let warning = lost(line).unwrap_or_default();
+            assert!(warning.contains(expected), "{line}: {warning}");
         }
     }
 

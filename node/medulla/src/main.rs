@@ -33,12 +33,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let words: Vec<_> = std::env::args_os().collect();
-    let asked = Invocation::read(&words, &variable);
-    let colours = asked.arguments.color.unwrap_or_else(|| Colours::from_environment(&variable));
-    let screen = Screen::coloured(asked.arguments.json, colours);
-    node_cli::local_time::set(asked.arguments.utc, variable("TZ").as_deref());
+    let invocation = Invocation::read(&words, &variable);
+    let colours =
+        invocation.arguments.color.unwrap_or_else(|| Colours::from_environment(&variable));
+    let screen = Screen::coloured(invocation.arguments.json, colours);
+    node_cli::local_time::set(invocation.arguments.utc, variable("TZ").as_deref());
     confidential::keep_confidential(screen);
-    let result = start(asked, colours).and_then(|command| run(command, screen));
+    let result = start(invocation, colours).and_then(|command| run(command, screen));
     // Regardless of the result, the store's client library must be stopped before the process
     // exits.
     node_app::stop_store_client();
@@ -51,10 +52,10 @@ fn main() -> ExitCode {
 }
 
 /// Performs the setup that precedes every command.
-fn start(asked: Invocation, colours: Colours) -> Result<Command, Failure> {
-    start_log(&asked, colours)?;
-    let nodes = asked.nodes();
-    let Invocation { arguments, matches, settings } = asked;
+fn start(invocation: Invocation, colours: Colours) -> Result<Command, Failure> {
+    start_log(&invocation, colours)?;
+    let nodes = invocation.nodes();
+    let Invocation { arguments, matches, settings } = invocation;
     let mut stated = match nodes.is_empty() {
         true => node_cli::settings::SettingsLayer::default(),
         false => settings.files(&nodes)?,
@@ -69,8 +70,8 @@ fn start(asked: Invocation, colours: Colours) -> Result<Command, Failure> {
     Ok(arguments.command)
 }
 
-fn start_log(asked: &Invocation, colours: Colours) -> Result<(), Failure> {
-    let arguments = &asked.arguments;
+fn start_log(invocation: &Invocation, colours: Colours) -> Result<(), Failure> {
+    let arguments = &invocation.arguments;
     let filter = arguments.log.as_deref().unwrap_or(arguments.command.default_log_filter());
     let filter =
         EnvFilter::try_new(filter).map_err(|error| Failure::usage(format!("--log: {error}")))?;
@@ -79,15 +80,16 @@ fn start_log(asked: &Invocation, colours: Colours) -> Result<(), Failure> {
         .with_ansi(colours.are_on(&std::io::stderr()));
     // Regardless of the filter, never log events that contain the content of calls between nodes
     // (PHI-1).
-    let wanted = filter_fn(|what| node_app::may_be_logged(what) && !is_span_of_actor(what));
+    let wanted =
+        filter_fn(|metadata| node_app::may_be_logged(metadata) && !is_span_of_actor(metadata));
     tracing_subscriber::registry().with(lines.with_filter(wanted.and(filter))).init();
     Ok(())
 }
 
 /// Returns whether this is ractor's per-actor span. The span records only an internal actor number,
 /// but would be allocated for every loaded patient and entered for every command.
-fn is_span_of_actor(what: &tracing::Metadata<'_>) -> bool {
-    what.is_span() && what.target() == "ractor::actor"
+fn is_span_of_actor(metadata: &tracing::Metadata<'_>) -> bool {
+    metadata.is_span() && metadata.target() == "ractor::actor"
 }
 
 fn run(command: Command, screen: Screen) -> Result<(), Failure> {

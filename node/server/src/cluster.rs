@@ -181,8 +181,8 @@ pub async fn shard(command: ShardCommand, screen: Screen) -> Result<(), Failure>
     match command {
         ShardCommand::List { remote } => list_shards(&remote.api(PURPOSE)?, screen).await,
         ShardCommand::Show { shard, remote } => {
-            let shown = remote.api(PURPOSE)?.get(format!("/api/v1/shards/{shard}")).await?;
-            show_shard(screen, &shown)
+            let response = remote.api(PURPOSE)?.get(format!("/api/v1/shards/{shard}")).await?;
+            show_shard(screen, &response)
         }
         ShardCommand::Move { shard, node, why, remote } => {
             let body = json!({ "to": node, "reason": why.reason });
@@ -296,10 +296,10 @@ async fn wait_drained(api: &Api, node: &str) -> Result<(), Failure> {
     for _ in 0..DRAIN_SECONDS_MAX * 1_000 / DRAIN_POLL_MS {
         let nodes = api.list("/api/v1/nodes", &[], "nodes").await?;
         let nodes: Vec<Node> = nodes.iter().map(read).collect::<Result<_, _>>()?;
-        let found = nodes
-            .iter()
-            .find(|shown| shown.node == node || shown.id.is_some_and(|id| id.to_string() == node));
-        if found.is_none_or(|shown| shown.shards == Some(0)) {
+        let found = nodes.iter().find(|response| {
+            response.node == node || response.id.is_some_and(|id| id.to_string() == node)
+        });
+        if found.is_none_or(|response| response.shards == Some(0)) {
             return Ok(());
         }
         tokio::time::sleep(std::time::Duration::from_millis(DRAIN_POLL_MS)).await;
@@ -370,10 +370,10 @@ fn format_event(event: &ClusterEvent) -> String {
     format!("{}  {}  {more}", time(at.as_str()), what.replace('-', " "))
 }
 
-fn show_shard(screen: Screen, shown: &Value) -> Result<(), Failure> {
+fn show_shard(screen: Screen, response: &Value) -> Result<(), Failure> {
     let mut table = Table::new(&["", ""]);
     for (name, value) in
-        shown.as_object().into_iter().flatten().filter(|(name, _)| *name != "story")
+        response.as_object().into_iter().flatten().filter(|(name, _)| *name != "story")
     {
         let members = value.as_object().into_iter().flatten();
         let members =
@@ -382,7 +382,7 @@ fn show_shard(screen: Screen, shown: &Value) -> Result<(), Failure> {
         table.row([name.clone(), if members.is_empty() { plain(value) } else { members }]);
     }
     table.print(&screen);
-    let story = read::<Shard>(shown)?.story.unwrap_or_default();
+    let story = read::<Shard>(response)?.story.unwrap_or_default();
     if !story.is_empty() {
         let mut table = Table::new(&["at", "what", "node", "from", "why", "by", "reason"]);
         for ShardEvent { at, what, node, from, why, by, reason, .. } in story {
@@ -391,6 +391,6 @@ fn show_shard(screen: Screen, shown: &Value) -> Result<(), Failure> {
         }
         table.print(&screen);
     }
-    screen.result(shown);
+    screen.result(response);
     Ok(())
 }

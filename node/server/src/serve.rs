@@ -257,8 +257,9 @@ pub fn addresses(node: &Node) -> String {
         ("rpc", node.rpc_address()),
         ("dicom", node.dicom_address()),
     ];
-    let shown = named.iter().filter_map(|(name, address)| Some(format!("{name}={}", (*address)?)));
-    shown.collect::<Vec<_>>().join(" ")
+    let formatted =
+        named.iter().filter_map(|(name, address)| Some(format!("{name}={}", (*address)?)));
+    formatted.collect::<Vec<_>>().join(" ")
 }
 
 /// Requires TLS and authentication, except with `--insecure-dev`, which requires loopback

@@ -203,9 +203,9 @@ async fn collect(
     let columns: Vec<usize> = (0..width).collect();
     while let Some(batch) = batches.next().await {
         let (batch, room) = (batch?, rows_max - rows.len());
-        let shown = batch.slice(0, batch.num_rows().min(room));
-        patients.add(shown.columns().get(width..).unwrap_or_default())?;
-        rows.extend(results::rows(&shown.project(&columns)?)?);
+        let returned = batch.slice(0, batch.num_rows().min(room));
+        patients.add(returned.columns().get(width..).unwrap_or_default())?;
+        rows.extend(results::rows(&returned.project(&columns)?)?);
         if batch.num_rows() > room {
             return Ok((rows, true));
         }

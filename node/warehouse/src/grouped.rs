@@ -299,9 +299,9 @@ impl Groups {
 
     /// Checks an expression, including its subqueries.
     fn expression(&self, expression: Expr, input: &Part) -> Result<Expr> {
-        let judged = expression.transform_up(|one| match one {
-            Expr::ScalarSubquery(asked) => {
-                Ok(Transformed::yes(Expr::ScalarSubquery(self.check_subquery(asked, None)?)))
+        let validated = expression.transform_up(|one| match one {
+            Expr::ScalarSubquery(nested) => {
+                Ok(Transformed::yes(Expr::ScalarSubquery(self.check_subquery(nested, None)?)))
             }
             Expr::Exists(mut exists) => {
                 exists.subquery = self.check_subquery(exists.subquery, None)?;
@@ -317,8 +317,8 @@ impl Groups {
             }
             other => Ok(Transformed::no(other)),
         })?;
-        self.check_keys(&judged.data, input)?;
-        Ok(judged.data)
+        self.check_keys(&validated.data, input)?;
+        Ok(validated.data)
     }
 
     fn check_keys(&self, expression: &Expr, input: &Part) -> Result<()> {
@@ -328,14 +328,14 @@ impl Groups {
 
     /// Checks a subquery. It may return per-person rows only if it is used to select people by
     /// their keys.
-    fn check_subquery(&self, mut asked: Subquery, outer: Option<Facts>) -> Result<Subquery> {
-        if !asked.outer_ref_columns.is_empty() {
+    fn check_subquery(&self, mut nested: Subquery, outer: Option<Facts>) -> Result<Subquery> {
+        if !nested.outer_ref_columns.is_empty() {
             return Err(not_allowed(
                 "correlated subqueries are not allowed for this purpose of use: use JOIN",
             ));
         }
-        let columns = columns_of(&asked.subquery);
-        let part = self.input(&asked.subquery)?;
+        let columns = columns_of(&nested.subquery);
+        let part = self.input(&nested.subquery)?;
         if part.person.is_some() {
             let is_chosen = outer.is_some_and(|outer| outer.is_of_one)
                 && columns.iter().all(|column| part.of(column).is_of_one);
@@ -344,8 +344,8 @@ impl Groups {
             }
         }
         let plan = Projection::try_new(columns, Arc::new(part.plan))?;
-        asked.subquery = Arc::new(LogicalPlan::Projection(plan));
-        Ok(asked)
+        nested.subquery = Arc::new(LogicalPlan::Projection(plan));
+        Ok(nested)
     }
 }
 

@@ -137,8 +137,8 @@ fn main() -> ExitCode {
     match command {
         Command::Sql(sql) => runtime.block_on(Box::pin(run_sql_command(&engine, sql))),
         Command::Serve(_) => {
-            let (told, lines) = mpsc::channel(QUERIES_QUEUED_MAX);
-            let reading = ThreadSpawner.spawn_thread("questions", Box::new(move || read(&told)));
+            let (sender, lines) = mpsc::channel(QUERIES_QUEUED_MAX);
+            let reading = ThreadSpawner.spawn_thread("questions", Box::new(move || read(&sender)));
             if let Err(error) = reading {
                 return report_failure(&error);
             }
@@ -241,9 +241,9 @@ async fn run_sql_command(engine: &Engine, sql: Sql) -> ExitCode {
     }
 }
 
-fn read(told: &mpsc::Sender<String>) {
+fn read(sender: &mpsc::Sender<String>) {
     for line in io::stdin().lock().lines().map_while(Result::ok) {
-        if !line.trim().is_empty() && told.blocking_send(line).is_err() {
+        if !line.trim().is_empty() && sender.blocking_send(line).is_err() {
             return;
         }
     }

@@ -3,6 +3,7 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "JSON has a fixed set of value types")]
 
 use node_lake::sql::protocol::Answer;
+use node_lake::sql::spreadsheet::to_csv;
 use serde_json::{Map, Value};
 
 /// The output format of a query result.
@@ -64,28 +65,9 @@ fn table(answer: &Answer) -> String {
     text
 }
 
-/// Quotes a CSV cell so that spreadsheets do not interpret it as a formula.
-fn cell(text: &str) -> String {
-    let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']);
-    format!("\"{}{}\"", if is_formula { "'" } else { "" }, text.replace('"', "\"\""))
-}
-
 fn csv(answer: &Answer) -> String {
-    let mut text = String::from("\u{feff}");
-    let mut line = |cells: Vec<String>| {
-        text.push_str(&cells.join(","));
-        text.push_str("\r\n");
-    };
-    line(answer.columns.iter().map(|column| cell(&column.name)).collect());
-    for row in &answer.rows {
-        let value = |value: &Value| match value {
-            Value::Null => String::new(),
-            Value::String(text) => cell(text),
-            other => other.to_string(),
-        };
-        line(row.iter().map(value).collect());
-    }
-    text
+    let columns: Vec<&str> = answer.columns.iter().map(|column| column.name.as_str()).collect();
+    to_csv(&columns, &answer.rows)
 }
 
 fn json(answer: &Answer) -> String {

@@ -62,12 +62,12 @@ fn values(column: &ArrayRef) -> Result<Vec<Value>, ArrowError> {
         ResultColumnType::Truth => column.as_boolean().iter().map(Value::from).collect(),
         ResultColumnType::Text | ResultColumnType::Time | ResultColumnType::Date => {
             let options = FormatOptions::default();
-            let shown = ArrayFormatter::try_new(column, &options)?;
+            let formatter = ArrayFormatter::try_new(column, &options)?;
             // Use `logical_nulls`, because a column of the type NULL has no validity bitmap.
             let nulls = column.logical_nulls();
             let value = |at: usize| match nulls.as_ref().is_some_and(|nulls| nulls.is_null(at)) {
                 true => Ok(Value::Null),
-                false => shown.value(at).try_to_string().map(Value::String),
+                false => formatter.value(at).try_to_string().map(Value::String),
             };
             (0..column.len()).map(value).collect::<Result<_, _>>()?
         }

@@ -19,7 +19,7 @@ pub type ReplySink = Arc<dyn Fn(&Reply) + Send + Sync>;
 type PendingQueries = Arc<Mutex<BTreeMap<u64, oneshot::Sender<()>>>>;
 
 /// Serves queries until the input channel closes.
-pub async fn serve(engine: Arc<Engine>, mut lines: mpsc::Receiver<String>, tell: ReplySink) {
+pub async fn serve(engine: Arc<Engine>, mut lines: mpsc::Receiver<String>, sink: ReplySink) {
     let (room, open) = (Arc::new(Semaphore::new(QUERIES_RUNNING_MAX)), PendingQueries::default());
     let held = || open.lock().unwrap_or_else(PoisonError::into_inner);
     while let Some(line) = lines.recv().await {
@@ -31,26 +31,26 @@ pub async fn serve(engine: Arc<Engine>, mut lines: mpsc::Receiver<String>, tell:
                         "too many queries are pending, or this query id is already in use"
                             .to_owned();
                     let refusal = Refusal { id: question.id, code: ErrorCode::Overloaded, message };
-                    tell(&Reply::Refused(refusal));
+                    sink(&Reply::Refused(refusal));
                     continue;
                 }
                 let (end, ended) = oneshot::channel();
                 held().insert(question.id, end);
                 let (engine, room) = (Arc::clone(&engine), Arc::clone(&room));
-                let (open, tell) = (Arc::clone(&open), Arc::clone(&tell));
+                let (open, sink) = (Arc::clone(&open), Arc::clone(&sink));
                 tokio::spawn(async move {
                     let reply = tokio::select! {
                         reply = execute_query(&engine, &room, &question) => reply,
                         _ = ended => error_reply(question.id, &WarehouseError::Cancelled),
                     };
                     open.lock().unwrap_or_else(PoisonError::into_inner).remove(&question.id);
-                    tell(&reply);
+                    sink(&reply);
                 });
             }
             Ok(Request::Cancel(id)) => drop(held().remove(&id).map(|end| end.send(()))),
             Err(error) => {
                 let message = format!("this line is not a valid request: {error}");
-                tell(&Reply::Refused(Refusal { id: 0, code: ErrorCode::BadRequest, message }));
+                sink(&Reply::Refused(Refusal { id: 0, code: ErrorCode::BadRequest, message }));
             }
         }
     }

@@ -84,12 +84,12 @@ fn only_select_error() -> WarehouseError {
 }
 
 fn to_parse_error(error: &DataFusionError) -> WarehouseError {
-    let told = match error.find_root() {
+    let detail = match error.find_root() {
         DataFusionError::SQL(error, _) => error.to_string(),
         other => other.strip_backtrace(),
     };
-    let told = told.trim_start_matches("sql parser error: ");
-    WarehouseError::Text(format!("cannot parse the statement: {told}"))
+    let detail = detail.trim_start_matches("sql parser error: ");
+    WarehouseError::Text(format!("cannot parse the statement: {detail}"))
 }
 
 /// Converts a planning error into an error that refers to the query text.

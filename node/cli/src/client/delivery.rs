@@ -205,7 +205,7 @@ mod tests {
         assert_eq!(delivered.reason.as_deref(), Some("MED-FHIR-002 x"));
         let all = batch.replace("201 Created", "422");
         let kept = answer(200, Some(("x-medulla-quarantine", "7")), &all).fate;
-        assert_eq!(kept, DeliveryOutcome::Quarantined("422".to_owned()), "nothing of it was taken");
+        assert_eq!(kept, DeliveryOutcome::Quarantined("422".to_owned()), "no part was ingested");
         let waiting = answer(200, None, &batch.replace("\"422\"", "\"429\""));
         assert_eq!(waiting.fate, DeliveryOutcome::Failed("MED-FHIR-002".to_owned()));
     }

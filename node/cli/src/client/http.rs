@@ -219,8 +219,8 @@ impl Http {
                 body.map_err(|error| TransportError::Unreachable(error.to_string()))?.to_bytes();
             Ok(HttpResponse { status: parts.status.as_u16(), headers: parts.headers, body })
         };
-        let patience = Duration::from_secs(RESPONSE_SECONDS_MAX);
-        tokio::time::timeout(patience, work).await.unwrap_or(Err(TransportError::Late))
+        let time_limit = Duration::from_secs(RESPONSE_SECONDS_MAX);
+        tokio::time::timeout(time_limit, work).await.unwrap_or(Err(TransportError::Late))
     }
 
     /// Sends a request. The caller reads the response body.

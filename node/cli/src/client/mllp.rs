@@ -91,12 +91,12 @@ impl Mllp {
     }
 
     async fn exchange(&mut self, message: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let patience = Duration::from_secs(ACK_SECONDS_MAX);
+        let time_limit = Duration::from_secs(ACK_SECONDS_MAX);
         let has_framing = message.iter().any(|byte| matches!(*byte, START_BLOCK | END_BLOCK));
         let is_answered_once =
             Header::salvage(message).is_none_or(|header| ack::expects_single_ack(&header));
         if has_framing || !is_answered_once {
-            let worst = worst(timeout(patience, self.exchange_alone(message)).await??);
+            let worst = worst(timeout(time_limit, self.exchange_alone(message)).await??);
             if worst.is_none() && is_answered_once {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
@@ -106,7 +106,7 @@ impl Mllp {
             Some(stream) => stream,
             None => connect(&self.address, self.is_tls).await?,
         };
-        let (stream, answer) = timeout(patience, exchange(stream, message)).await??;
+        let (stream, answer) = timeout(time_limit, exchange(stream, message)).await??;
         self.stream = Some(stream);
         Ok(Some(answer))
     }
@@ -178,11 +178,11 @@ pub(crate) fn verdict(answer: &[u8]) -> Verdict {
     let plain: Vec<u8> = answer.iter().copied().filter(|byte| *byte != 0).collect();
     let text = String::from_utf8_lossy(&plain);
     let mut segments = text.split(['\r', '\n']);
-    let Some(said) = segments.find(|segment| segment.starts_with("MSA")) else {
+    let Some(msa) = segments.find(|segment| segment.starts_with("MSA")) else {
         return Verdict::Refused("no MSA in the answer".to_owned());
     };
-    let separator = said.chars().nth(3).unwrap_or('|');
-    let mut fields = said.split(separator);
+    let separator = msa.chars().nth(3).unwrap_or('|');
+    let mut fields = msa.split(separator);
     let code = code_in(&text).unwrap_or_else(|| "no code".to_owned());
     match fields.nth(1).unwrap_or_default() {
         "AA" | "CA" if fields.nth(1).is_some_and(|note| note.contains("duplicate")) => {

@@ -69,8 +69,8 @@ impl TransitKey {
             let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await.map_err(failed)?;
             Ok::<_, RootError>((status, body.to_bytes()))
         };
-        let patience = Duration::from_secs(RESPONSE_SECONDS_MAX);
-        let (status, body) = tokio::time::timeout(patience, work)
+        let time_limit = Duration::from_secs(RESPONSE_SECONDS_MAX);
+        let (status, body) = tokio::time::timeout(time_limit, work)
             .await
             .map_err(|_| failed("the request timed out"))??;
         if status == StatusCode::BAD_REQUEST && path.starts_with("decrypt/") {

@@ -124,15 +124,16 @@ pub async fn run(command: AccountCommand, screen: Screen) -> Result<(), Failure>
     match command {
         AccountCommand::AtNode(command) => site_accounts::run(command, screen).await,
         AccountCommand::Add { name, role, facility, tenant, record, practitioner, file } => {
-            let links = (record.unwrap_or_default(), practitioner.unwrap_or_default());
+            let (record, practitioner) =
+                (record.unwrap_or_default(), practitioner.unwrap_or_default());
             let Some(to) = file.to else {
                 let rights =
                     Rights { roles: role, facilities: facility, tenant, ..Rights::default() };
-                return add(&file.directory, name, rights, links, screen);
+                return add(&file.directory, name, rights, record, practitioner, screen);
             };
             let rights = json!({
                 "roles": role, "facilities": facility, "tenant": tenant,
-                "record": links.0, "practitioner": links.1,
+                "record": record, "practitioner": practitioner,
             });
             site_accounts::add(&to, &name, rights, screen).await
         }
@@ -151,7 +152,8 @@ fn add(
     file: &Path,
     name: String,
     rights: Rights,
-    (record, practitioner): (String, String),
+    record: String,
+    practitioner: String,
     screen: Screen,
 ) -> Result<(), Failure> {
     let mut directory = read(file)?;
@@ -187,15 +189,15 @@ fn list(file: &Path, screen: Screen) -> Result<(), Failure> {
     let systems = directory.certificate.iter();
     let systems = systems.map(|one| ("certificate", &one.name, &one.rights));
     let mut table = Table::new(&["kind", "name", "roles", "facilities"]);
-    let mut shown = Vec::new();
+    let mut entries = Vec::new();
     for (kind, name, rights) in people.chain(clients).chain(systems) {
         let (roles, facilities) = (rights.roles.join(" "), rights.facilities.join(" "));
         table.row([kind.to_owned(), name.clone(), roles, facilities]);
-        shown.push(json!({ "kind": kind, "name": name, "roles": rights.roles,
+        entries.push(json!({ "kind": kind, "name": name, "roles": rights.roles,
                            "facilities": rights.facilities }));
     }
     table.print(&screen);
-    screen.result(&json!({ "identities": shown }));
+    screen.result(&json!({ "identities": entries }));
     Ok(())
 }
 

@@ -402,7 +402,7 @@ mod tests {
         let mut forged = answer.clone();
         forged.leaf_hash = hex::encode(actors_audit::leaf_hash(b"too"));
         assert!(!is_proven(&forged, 2, 1));
-        assert!(!is_signed_by_another(&forged), "it is wrong, whoever is asked");
+        assert!(!is_signed_by_another(&forged), "verification must fail on any node");
         let mut other_key = answer;
         other_key.public_key = hex::encode(HeadSigner::new(&[8; 32]).public());
         assert!(!is_proven(&other_key, 2, 1));
@@ -414,12 +414,12 @@ mod tests {
     fn offline_and_live_reports_have_the_documented_keys() {
         let problems = vec!["x".to_owned()];
         let report = OfflineReport { problems, ..OfflineReport::default() };
-        let shown = offline_json(&report);
+        let rendered = offline_json(&report);
         for key in ["records", "shards", "ok", "first_bad"] {
-            assert!(shown.get(key).is_some(), "{key}");
+            assert!(rendered.get(key).is_some(), "{key}");
         }
-        assert_eq!(shown["ok"], json!(false));
-        let known: Verification = read(&shown).unwrap();
+        assert_eq!(rendered["ok"], json!(false));
+        let known: Verification = read(&rendered).unwrap();
         assert!(!known.ok && known.reports.is_empty());
     }
 }

@@ -181,12 +181,12 @@ async fn members(api: &Api, question: &str) -> Result<(BTreeSet<String>, Value),
              JOIN patient p ON p.patient_key = r.patient_key \
              WHERE p.patient_id > '{after}' ORDER BY 1"
         );
-        let mut asked = json!({ "query": query });
+        let mut request = json!({ "query": query });
         if !version.is_null() {
-            asked["version"] = version;
+            request["version"] = version;
         }
         let answer =
-            api.post("/api/v1/sql".to_owned(), &asked).await.map_err(explain_query_failure)?;
+            api.post("/api/v1/sql".to_owned(), &request).await.map_err(explain_query_failure)?;
         // If the lake is behind or incomplete, fail instead of warning: the cohort is stored, and
         // later users would not see the warning.
         let behind = (answer["is_fresh"] == false).then(|| super::sql::BEHIND.to_owned());

@@ -61,8 +61,8 @@ pub async fn run(command: DeviceCommand, screen: Screen) -> Result<(), Failure> 
             }
             let answer = remote.api(PURPOSE)?.post(path, &body).await?;
             let joined: api::device::Associated = read(&answer)?;
-            let whom = format_association(joined.association.flatten().as_ref());
-            screen.say(format!("{} measures {whom}", joined.device));
+            let description = format_association(joined.association.flatten().as_ref());
+            screen.say(format!("{} measures {description}", joined.device));
             answer
         }
     };

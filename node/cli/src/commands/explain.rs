@@ -106,7 +106,7 @@ mod tests {
             assert_eq!(found, code.as_str());
             assert!(page.contains("## What to do") && !gist(page).is_empty(), "{code}");
         }
-        assert_eq!(PAGES.len(), ErrorCode::ALL.len(), "and nothing else is in the folder");
+        assert_eq!(PAGES.len(), ErrorCode::ALL.len(), "every page belongs to an error code");
     }
 
     #[test]
@@ -121,8 +121,8 @@ mod tests {
 
     #[test]
     fn unknown_code_suggests_the_nearest_match() {
-        let said = |wanted| find(wanted).unwrap_err().line().unwrap();
-        assert!(said("MED-FIHR-006").contains("did you mean MED-FHIR-006?"));
-        assert!(said("").contains("lists all") && said("é").contains("lists all"));
+        let error_for = |wanted| find(wanted).unwrap_err().line().unwrap();
+        assert!(error_for("MED-FIHR-006").contains("did you mean MED-FHIR-006?"));
+        assert!(error_for("").contains("lists all") && error_for("é").contains("lists all"));
     }
 }

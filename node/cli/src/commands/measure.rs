@@ -72,12 +72,12 @@ pub async fn run(command: MeasureCommand, screen: Screen) -> Result<(), Failure>
     match command {
         MeasureCommand::List => list(Kind::Measure, &screen),
         MeasureCommand::Show { measure } => show(&definition(Kind::Measure, &measure)?, &screen),
-        MeasureCommand::Run(asked) => {
-            let RunArguments { measure, by, count } = *asked;
+        MeasureCommand::Run(request) => {
+            let RunArguments { measure, by, count } = *request;
             let measure = definition(Kind::Measure, &measure)?;
             return PopulationQuery::new(measure, count, &screen)?.count(by, &screen).await;
         }
-        MeasureCommand::Gaps(asked) => return gaps(*asked, &screen).await,
+        MeasureCommand::Gaps(request) => return gaps(*request, &screen).await,
     }
     Ok(())
 }
@@ -136,29 +136,29 @@ pub(super) fn show(definition: &Definition, screen: &Screen) {
 const GAP_COLUMNS: [&str; 8] =
     ["patient", "family", "given", "birth_date", "phone", "unit", "facility", "until"];
 
-async fn gaps(asked: GapsArguments, screen: &Screen) -> Result<(), Failure> {
-    let measure = definition(Kind::Measure, &asked.measure)?;
-    let asked = PopulationQuery::new(measure, asked.count, screen)?;
+async fn gaps(request: GapsArguments, screen: &Screen) -> Result<(), Failure> {
+    let measure = definition(Kind::Measure, &request.measure)?;
+    let request = PopulationQuery::new(measure, request.count, screen)?;
     let query = format!(
         "{} SELECT p.patient_id, p.family, p.given, p.birth_date, p.phone, m.unit, m.facility, \
          substr(CAST(m.counted_at AS VARCHAR), 1, 10) \
          FROM m JOIN patient p ON p.patient_key = m.patient_key \
          WHERE m.is_gap ORDER BY 2, 3, 1, 8",
-        asked.source(asked.period)?
+        request.source(request.period)?
     );
-    let answer = asked.ask(&query).await.map_err(explain_hidden_identities)?;
+    let answer = request.ask(&query).await.map_err(explain_hidden_identities)?;
     let rows = answer["rows"].as_array().into_iter().flatten();
     let rows: Vec<Vec<Value>> = rows.filter_map(|row| row.as_array().cloned()).collect();
-    if asked.has_csv {
+    if request.has_csv {
         spreadsheet::write(&GAP_COLUMNS, &rows);
     } else if !screen.is_json {
-        screen.say(asked.head());
+        screen.say(request.head());
         spreadsheet::table(&GAP_COLUMNS, &rows).print(screen);
         screen.say(format!("care gaps: {}", rows.len()));
     }
-    let mut told = ResultNotices::default();
-    told.collect_from(&answer);
-    told.print_notices(screen);
+    let mut notices = ResultNotices::default();
+    notices.collect_from(&answer);
+    notices.print_notices(screen);
     screen.result(&json!({
         "rows": spreadsheet::objects(&GAP_COLUMNS, &rows), "version": answer["version"],
     }));

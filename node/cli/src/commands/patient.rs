@@ -35,7 +35,7 @@ pub enum PatientCommand {
     Timeline {
         /// The patient and the time to query.
         #[command(flatten)]
-        asked: PatientArguments,
+        selection: PatientArguments,
         /// Only events from this time onwards
         #[arg(long, value_name = "T", value_parser = local_time::argument)]
         since: Option<String>,
@@ -46,7 +46,7 @@ pub enum PatientCommand {
     Explain {
         /// The patient and the time to query.
         #[command(flatten)]
-        asked: PatientArguments,
+        selection: PatientArguments,
         /// Only this model, for example news2
         #[arg(long, value_name = "M")]
         model: Option<String>,
@@ -157,23 +157,24 @@ pub struct MergeArguments {
 /// Fails if the node is unreachable, rejects a request or returns an unexpected response.
 pub async fn run(command: PatientCommand, screen: Screen) -> Result<(), Failure> {
     match command {
-        PatientCommand::Show(asked) => {
-            let parameters = [("as-of", asked.as_of), ("known-at", asked.known_at)];
-            let path = with_query(&path(&asked.id, ""), &parameters);
-            let view = asked.remote.api()?.get(path).await?;
+        PatientCommand::Show(selection) => {
+            let parameters = [("as-of", selection.as_of), ("known-at", selection.known_at)];
+            let path = with_query(&path(&selection.id, ""), &parameters);
+            let view = selection.remote.api()?.get(path).await?;
             finish(&screen, &view, || patient_view::print(&screen, &view));
         }
-        PatientCommand::Timeline { asked, since } => {
-            let parameters = [("from", since), ("to", asked.as_of), ("known-at", asked.known_at)];
-            let path = with_query(&path(&asked.id, "/timeline"), &parameters);
-            let view = asked.remote.api()?.get(path).await?;
+        PatientCommand::Timeline { selection, since } => {
+            let parameters =
+                [("from", since), ("to", selection.as_of), ("known-at", selection.known_at)];
+            let path = with_query(&path(&selection.id, "/timeline"), &parameters);
+            let view = selection.remote.api()?.get(path).await?;
             finish(&screen, &view, || timeline(&screen, &view));
         }
-        PatientCommand::Explain { asked, model } => {
+        PatientCommand::Explain { selection, model } => {
             let parameters =
-                [("model", model), ("as-of", asked.as_of), ("known-at", asked.known_at)];
-            let path = with_query(&path(&asked.id, "/explain"), &parameters);
-            let view = asked.remote.api()?.get(path).await?;
+                [("model", model), ("as-of", selection.as_of), ("known-at", selection.known_at)];
+            let path = with_query(&path(&selection.id, "/explain"), &parameters);
+            let view = selection.remote.api()?.get(path).await?;
             finish(&screen, &view, || explanation::print(&screen, &view));
         }
         PatientCommand::Scores { id, no_organ_support, remote } => {
@@ -269,9 +270,9 @@ fn timeline(screen: &Screen, view: &Value) {
     for item in view.items {
         let text = item.text;
         let value = item.value.as_ref().map(plain).unwrap_or_default();
-        let is_told = text.contains(&value);
+        let is_in_text = text.contains(&value);
         let value = quantity(&value, item.unit.as_deref().unwrap_or_default());
-        let what = if value.is_empty() || is_told { text } else { format!("{text} {value}") };
+        let what = if value.is_empty() || is_in_text { text } else { format!("{text} {value}") };
         let source = format!("{} {}", item.source, item.position);
         table.row([
             format_optional_time(Some(&item.at)),

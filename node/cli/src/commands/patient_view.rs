@@ -88,13 +88,13 @@ fn values(screen: &Screen, values: &[Measured]) {
             if one.future_dated { screen.paint(Colour::Yellow, "future") } else { String::new() };
         let value = quantity(&one.value, &one.unit);
         let value = format!("{}{value}", one.comparator.as_deref().unwrap_or_default());
-        let said = [
+        let details = [
             meaning(screen, one),
             one.usual.as_ref().map(format_reference_range).unwrap_or_default(),
         ];
-        let said = said.into_iter().filter(|_| has_meaning);
+        let details = details.into_iter().filter(|_| has_meaning);
         let rest = [age(one.age_seconds), one.source.clone(), note];
-        table.row([one.measure.clone(), value].into_iter().chain(said).chain(rest));
+        table.row([one.measure.clone(), value].into_iter().chain(details).chain(rest));
     }
     table.print(screen);
 }

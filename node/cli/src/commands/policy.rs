@@ -122,12 +122,12 @@ fn check_file(file: &Path, directory: &Path, screen: Screen) -> Result<(), Failu
         screen.note(format!("{}: {word}: {finding}", file.display()));
     }
     let wrong = findings.iter().filter(|finding| finding.is_wrong).count();
-    let shown = |finding: &PolicyWarning| {
+    let describe = |finding: &PolicyWarning| {
         let PolicyWarning { line, column, text, is_wrong } = finding;
         json!({ "line": line, "column": column, "text": text, "wrong": is_wrong })
     };
     screen.say(format!("{count} policies parsed; anything that no policy permits is denied"));
-    let findings: Vec<Value> = findings.iter().map(shown).collect();
+    let findings: Vec<Value> = findings.iter().map(describe).collect();
     screen.result(&json!({ "ok": wrong == 0, "policies": count, "findings": findings }));
     match wrong {
         0 => Ok(()),

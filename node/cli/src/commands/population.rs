@@ -156,7 +156,7 @@ impl PopulationQuery {
 
     /// Queries the node for the counts of each group.
     async fn groups(&self, by: &GroupArguments) -> Result<(GroupCounts, ResultNotices), Failure> {
-        let (mut counts, mut told) = (GroupCounts(Vec::new()), ResultNotices::default());
+        let (mut counts, mut notices) = (GroupCounts(Vec::new()), ResultNotices::default());
         let is_by_month =
             by.by.contains(&GroupDimension::Month) && self.definition.counts == Counts::People;
         if !is_by_month {
@@ -164,8 +164,8 @@ impl PopulationQuery {
             let query = build_count_query(&self.source(self.period)?, &groups);
             let answer = self.ask(&query).await.map_err(explain_hidden_identities)?;
             counts.read(&answer, groups.len());
-            told.collect_from(&answer);
-            return Ok((counts, told));
+            notices.collect_from(&answer);
+            return Ok((counts, notices));
         }
         if by.by.len() > 1 {
             return Err(Failure::usage(
@@ -178,9 +178,9 @@ impl PopulationQuery {
             let before = counts.0.len();
             counts.read(&answer, 0);
             counts.0.iter_mut().skip(before).for_each(|group| group.of = vec![json!(month)]);
-            told.collect_from(&answer);
+            notices.collect_from(&answer);
         }
-        Ok((counts, told))
+        Ok((counts, notices))
     }
 
     /// Counts each group and prints the result.
@@ -188,9 +188,10 @@ impl PopulationQuery {
         if by.area_characters.is_some() && !by.by.contains(&GroupDimension::Area) {
             return Err(Failure::usage("--area-characters requires --by area"));
         }
-        let (mut counts, told) = self.groups(&by).await?;
+        let (mut counts, notices) = self.groups(&by).await?;
         let has_areas = by.by.contains(&GroupDimension::Area);
-        let left_out = told.left_out + if has_areas { counts.suppress_small_groups() } else { 0 };
+        let left_out =
+            notices.left_out + if has_areas { counts.suppress_small_groups() } else { 0 };
         let names: Vec<&str> = by.by.iter().map(|by| by.label()).collect();
         let (columns, rows) = counts.to_table(&names, self.definition.kind);
         if self.has_csv {
@@ -202,12 +203,12 @@ impl PopulationQuery {
         if left_out > 0 {
             screen.note(format!("{left_out} groups of too few people are not shown"));
         }
-        told.print_notices(screen);
+        notices.print_notices(screen);
         let rows = spreadsheet::objects(&columns, &rows);
         let mut result = json!({
             "name": self.definition.name, "title": self.definition.title,
             "period": self.period.to_string(), "groups_left_out": left_out,
-            "version": told.version,
+            "version": notices.version,
         });
         if by.by == [GroupDimension::Area] {
             let code = |row: &Value| plain(&row["area"]);
@@ -420,7 +421,7 @@ mod tests {
             rows[0],
             [json!("A"), json!(36), json!(35), json!(2), json!(3), json!(10), json!(33.3)]
         );
-        assert_eq!(rows[1][6], json!(null), "nobody is left to count");
+        assert_eq!(rows[1][6], json!(null), "no patients remain");
         assert_eq!(
             [percent(1, 8), percent(1, 2000), percent(1, 1)],
             [json!(12.5), json!(0.1), json!(100.0)]

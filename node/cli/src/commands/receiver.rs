@@ -63,7 +63,7 @@ const PURPOSE: &str = "HOPERAT";
 ///
 /// Fails if the node is unreachable, rejects a request or returns an unexpected response.
 pub async fn run(command: ReceiverCommand, screen: Screen) -> Result<(), Failure> {
-    let (remote, path, said) = match command {
+    let (remote, path, confirmation) = match command {
         ReceiverCommand::List { remote } => {
             let answer = remote.api(PURPOSE)?.get("/api/v1/receivers").await?;
             let known: ReceiverList = read(&answer)?;
@@ -85,7 +85,7 @@ pub async fn run(command: ReceiverCommand, screen: Screen) -> Result<(), Failure
     let answer = remote.api(PURPOSE)?.post(path, &json!({})).await?;
     let step: ReceiverStep = read(&answer)?;
     let what = step.number.map_or_else(String::new, |number| format!("message {number} for "));
-    screen.say(format!("{what}{} {said}", step.receiver));
+    screen.say(format!("{what}{} {confirmation}", step.receiver));
     screen.result(&answer);
     Ok(())
 }

@@ -56,8 +56,8 @@ pub async fn run(command: RegistryCommand, screen: Screen) -> Result<(), Failure
         RegistryCommand::Show { registry } => {
             show(&definition(Kind::Registry, &registry)?, &screen);
         }
-        RegistryCommand::Run(asked) => {
-            let RunArguments { registry, by, count } = *asked;
+        RegistryCommand::Run(request) => {
+            let RunArguments { registry, by, count } = *request;
             let registry = definition(Kind::Registry, &registry)?;
             return PopulationQuery::new(registry, count, &screen)?.count(by, &screen).await;
         }

@@ -61,8 +61,7 @@ pub(crate) fn run(
     let secret = secret(key, &*environment.rng)?;
     let now = Timestamp::from_unix_micros(environment.clock.wall_unix_micros());
     let within = |folder: &Path| Files::new(Arc::clone(&environment.disk), folder);
-    let means = (&*environment.rng, now);
-    let copied = copy(&within(lake), within(output), dates, &secret, means);
+    let copied = copy(&within(lake), within(output), dates, &secret, &*environment.rng, now);
     let copied = copied.map_err(|error| Failure::failed(error.to_string()))?;
     let mut table = Table::new(&["table", "rows"]);
     for (name, rows) in &copied.rows {

@@ -66,7 +66,7 @@ fn differences<'a>(
     let differing = then.iter().filter(|(name, resource)| {
         now.get(*name).is_none_or(|present| content(present) != content(resource))
     });
-    let judged = differing.map(|(name, _)| {
+    let classified = differing.map(|(name, _)| {
         let present = now.get(name).map(|present| at(present, "/meta/versionId"));
         let is_usual = present.is_none() || changed.iter().any(|which| which == "all");
         // The patient's latest consent decision applies, so a Consent is restored only if it is
@@ -74,7 +74,7 @@ fn differences<'a>(
         let is_restored = changed.contains(name) || (is_usual && !name.starts_with("Consent/"));
         Difference { name, present, is_restored }
     });
-    judged.collect()
+    classified.collect()
 }
 
 /// Runs the command.

@@ -71,7 +71,8 @@ fn path(name: &str, step: &str) -> String {
 /// only once.
 async fn change(
     api: &Api,
-    (path, body): (String, Value),
+    path: String,
+    body: Value,
     screen: Screen,
     words: &str,
 ) -> Result<(), Failure> {
@@ -87,7 +88,7 @@ async fn change(
 
 /// Runs the command.
 pub(super) async fn run(command: SiteAccountCommand, screen: Screen) -> Result<(), Failure> {
-    let (remote, step, words) = match command {
+    let (remote, (route, body), words) = match command {
         SiteAccountCommand::Lock { name, remote } => {
             (remote, (path(&name, "/lock"), json!({ "locked": true })), "locked out")
         }
@@ -108,7 +109,7 @@ pub(super) async fn run(command: SiteAccountCommand, screen: Screen) -> Result<(
         }
         SiteAccountCommand::Me { remote } => return me(&remote.api(PURPOSE)?, screen).await,
     };
-    change(&remote.api(PURPOSE)?, step, screen, words).await
+    change(&remote.api(PURPOSE)?, route, body, screen, words).await
 }
 
 async fn me(api: &Api, screen: Screen) -> Result<(), Failure> {
@@ -133,13 +134,13 @@ pub(super) async fn add(
     let mut body = rights;
     body["password"] = Value::from(secret::ask("password", screen)?);
     let api = Api::new(to, None, PURPOSE.to_owned())?;
-    change(&api, (path(name, ""), body), screen, "added on all nodes").await
+    change(&api, path(name, ""), body, screen, "added on all nodes").await
 }
 
 /// Runs `medulla account remove --to URL`.
 pub(super) async fn remove(to: &str, name: &str, screen: Screen) -> Result<(), Failure> {
     let api = Api::new(to, None, PURPOSE.to_owned())?;
-    change(&api, (path(name, "/remove"), json!({})), screen, "removed").await
+    change(&api, path(name, "/remove"), json!({}), screen, "removed").await
 }
 
 /// Runs `medulla account list --to URL`.

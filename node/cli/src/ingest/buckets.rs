@@ -225,7 +225,7 @@ mod tests {
         let (paths, buckets) = split_paths_and_buckets(&named, Some(&config)).unwrap();
         assert_eq!(paths, [PathBuf::from("./drop")]);
         assert_eq!(buckets[0].place().to_string(), "s3://drop/lab");
-        assert!(split_paths_and_buckets(&named, None).is_err(), "nobody says where the store is");
+        assert!(split_paths_and_buckets(&named, None).is_err(), "no object store is configured");
         assert!(split_paths_and_buckets(&[PathBuf::from("s3://A")], Some(&config)).is_err());
     }
 
@@ -275,10 +275,10 @@ mod tests {
         };
         let reasons = "refused/b.json.reasons.txt";
         assert_eq!(names().await, ["c.json.part", "refused/b.json", reasons, "sent/a.json"]);
-        let told = bucket.get(reasons).await.unwrap();
-        assert!(String::from_utf8_lossy(&told).contains("MED-FHIR-"), "{told:?}");
+        let report = bucket.get(reasons).await.unwrap();
+        assert!(String::from_utf8_lossy(&report).contains("MED-FHIR-"), "{report:?}");
         send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap();
-        assert_eq!(names().await.len(), 4, "nothing is taken twice");
+        assert_eq!(names().await.len(), 4, "no object is ingested twice");
         bucket.put("inner/a.json", Bytes::from(good)).await.unwrap();
         send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap();
         let stall = send_waiting(&bucket, &mut unread, &pipeline, screen).await.unwrap_err();

@@ -95,7 +95,7 @@ fn folders_are_read_in_order_and_by_kind() {
         [message(3), message(1), message(2), "PID|1||4\r".to_owned(), message(5), message(6)];
     assert_eq!(texts, expected);
     let lines: Vec<u64> = seen.fhir.iter().map(|(_, line, _)| *line).collect();
-    assert_eq!(lines, [0, 2, 0], "the number of a line is its place in the file");
+    assert_eq!(lines, [0, 2, 0], "line numbers refer to the original file");
     let skipped = seen.files.iter().filter(|(_, kind)| matches!(kind, Kind::Skipped(_)));
     assert_eq!(skipped.count(), 2);
 }

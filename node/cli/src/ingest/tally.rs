@@ -245,7 +245,7 @@ mod tests {
         }
         tally.message("b (fhir)", &DeliveryOutcome::Failed("HTTP 500".to_owned()));
         tally.count_rejected_entry("MED-FHIR-002");
-        let shown = tally.json(1.5);
+        let summary = tally.json(1.5);
         let expected = [
             ("files", 2),
             ("messages", 5),
@@ -257,11 +257,11 @@ mod tests {
             ("entries_refused", 1),
         ];
         for (key, value) in expected {
-            assert_eq!(shown[key], json!(value), "{key}");
+            assert_eq!(summary[key], json!(value), "{key}");
         }
-        assert_eq!(shown["codes"]["MED-HL7-009"], json!(1));
-        assert_eq!(shown["codes"]["failed: HTTP 500"], json!(1));
-        assert_eq!(shown["seconds"], json!(1.5));
+        assert_eq!(summary["codes"]["MED-HL7-009"], json!(1));
+        assert_eq!(summary["codes"]["failed: HTTP 500"], json!(1));
+        assert_eq!(summary["seconds"], json!(1.5));
     }
 
     #[test]
@@ -281,6 +281,6 @@ mod tests {
         assert!(Tally::default().is_all_accepted(), "an empty folder");
         let mut tally = Tally::default();
         tally.skip("a", "not data");
-        assert!(!tally.is_all_accepted(), "nothing was sent of what was named");
+        assert!(!tally.is_all_accepted(), "none of the given files was sent");
     }
 }

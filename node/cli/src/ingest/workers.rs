@@ -59,17 +59,17 @@ impl Pipeline {
             for _ in 0..self.concurrency {
                 let (sender, receiver) = mpsc::channel(WAITING_MAX);
                 lanes.push(sender);
-                let address = (address.clone(), self.targets.is_tls);
-                workers.spawn(send_hl7(address, receiver, Arc::clone(&self.tally)));
+                let (address, is_tls) = (address.clone(), self.targets.is_tls);
+                workers.spawn(send_hl7(address, is_tls, receiver, Arc::clone(&self.tally)));
             }
         }
         let (documents, queue) = mpsc::channel(WAITING_MAX);
         if let Some(http) = &self.targets.fhir {
             let queue = Arc::new(tokio::sync::Mutex::new(queue));
             for _ in 0..self.concurrency {
-                let http = (http.clone(), self.targets.about.clone());
+                let (http, about) = (http.clone(), self.targets.about.clone());
                 let queue = Arc::clone(&queue);
-                workers.spawn(send_fhir(http, queue, Arc::clone(&self.tally)));
+                workers.spawn(send_fhir(http, about, queue, Arc::clone(&self.tally)));
             }
         }
         let mut feeder = Feeder {
@@ -225,7 +225,8 @@ impl Sink for Feeder {
 }
 
 async fn send_hl7(
-    (address, is_tls): (String, bool),
+    address: String,
+    is_tls: bool,
     mut items: Receiver<Item>,
     tally: Arc<Mutex<Tally>>,
 ) {
@@ -239,7 +240,8 @@ async fn send_hl7(
 }
 
 async fn send_fhir(
-    (http, about): (Http, FileDefaults),
+    http: Http,
+    about: FileDefaults,
     queue: Arc<tokio::sync::Mutex<Receiver<Item>>>,
     tally: Arc<Mutex<Tally>>,
 ) {

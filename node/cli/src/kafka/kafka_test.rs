@@ -96,9 +96,9 @@ async fn topic_messages_are_delivered_to_the_node_once() {
     // The offsets are committed, so the next consumer starts after these messages.
     let mut config = client(&brokers);
     let consumer: BaseConsumer = config.set("group.id", "medulla").create().unwrap();
-    let mut asked = TopicPartitionList::new();
-    asked.add_partition_range("lab", 0, 2);
-    let reached = consumer.committed_offsets(asked, Duration::from_secs(30)).unwrap();
+    let mut requested = TopicPartitionList::new();
+    requested.add_partition_range("lab", 0, 2);
+    let reached = consumer.committed_offsets(requested, Duration::from_secs(30)).unwrap();
     let reached = reached.elements().into_iter().filter_map(|one| match one.offset() {
         Offset::Offset(offset) => Some(offset),
         Offset::Beginning

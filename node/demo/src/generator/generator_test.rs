@@ -45,7 +45,7 @@ fn same_seed_generates_the_same_hospital() {
     assert_eq!(one.oracle, same.oracle);
     assert_ne!(one.messages, other.messages);
     let later = generate(plan(6, 30, 7), NOON.plus_micros(3_600_000_000));
-    assert_eq!(one.oracle, later.oracle, "another end moves the day, nothing else");
+    assert_eq!(one.oracle, later.oracle, "a different end time only shifts the day");
     assert_eq!(one.messages.len(), later.messages.len());
     let times = |generated: &Generated| {
         generated.messages.iter().map(|one| (one.sent_at, one.line)).collect::<Vec<_>>()
@@ -69,7 +69,7 @@ fn decoder_accepts_valid_messages_and_rejects_malformed_ones() {
     for bytes in hl7_of(&generated, Expected::Quarantined).filter(|bytes| !is_reused(bytes)) {
         codes.insert(read(bytes).unwrap_err().code);
     }
-    assert!(codes.len() >= 6, "several kinds of damage: {codes:?}");
+    assert!(codes.len() >= 6, "several kinds of corruption: {codes:?}");
     let first: BTreeSet<&[u8]> = hl7_of(&generated, Expected::Taken).collect();
     assert!(hl7_of(&generated, Expected::Repeated).all(|again| first.contains(again)));
 }
@@ -148,8 +148,8 @@ fn oracle_agrees_with_the_decoded_messages() {
         for hour in 1..=24 {
             let truth = generated.oracle.census(hour * 3_600);
             total += truth.values().sum::<u64>();
-            let said = census_of(&stays, generated.calendar.instant(hour * 3_600));
-            assert_eq!(truth, said, "{seed} {hour}");
+            let computed = census_of(&stays, generated.calendar.instant(hour * 3_600));
+            assert_eq!(truth, computed, "{seed} {hour}");
         }
         assert!(total > 500, "the wards fill: {total}");
     }

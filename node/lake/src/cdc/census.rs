@@ -52,6 +52,13 @@ impl Backlog {
     }
 }
 
+/// The time range for which census rows are due.
+struct CensusRange {
+    since: Timestamp,
+    now: Timestamp,
+    is_new_hour: bool,
+}
+
 impl Harvester {
     /// Adds the census of hospitals that changed, and of all hospitals at each full hour. Returns
     /// the backlog that remains once these rows are durable.
@@ -70,18 +77,20 @@ impl Harvester {
                 owed.add(start_of(previous.unwrap_or(i64::MAX).min(hour(now) - 1)));
             }
             let Some(since) = owed.take_due_start(now) else { continue };
-            let (range, batch) = ((since, now, is_new_hour), (version, &mut *changes));
-            let rejection = match self.hourly_rows(snapshot, hospital, range, batch).await {
-                Ok(true) => continue,
-                Ok(false) => {
-                    let reason = format!("a change reaches back more than {CENSUS_ROWS_MAX} rows");
-                    Rejection::new(CENSUS, Source::Census, reason)
-                }
-                Err(error) if error.is_corrupt_source() => {
-                    Rejection::corrupt(CENSUS, Source::Census, &error)
-                }
-                Err(error) => return Err(error),
-            };
+            let range = CensusRange { since, now, is_new_hour };
+            let rejection =
+                match self.hourly_rows(snapshot, hospital, range, version, changes).await {
+                    Ok(true) => continue,
+                    Ok(false) => {
+                        let reason =
+                            format!("a change reaches back more than {CENSUS_ROWS_MAX} rows");
+                        Rejection::new(CENSUS, Source::Census, reason)
+                    }
+                    Err(error) if error.is_corrupt_source() => {
+                        Rejection::corrupt(CENSUS, Source::Census, &error)
+                    }
+                    Err(error) => return Err(error),
+                };
             let key = self.names.row(&[hospital.key(), "census"]);
             let row = rejection.into_row(key, 0, Arc::from(""), version);
             changes.entry(LAKE_ERROR.to_owned()).or_default().rows.push(row);
@@ -95,8 +104,9 @@ impl Harvester {
         &self,
         snapshot: &dyn Snapshot,
         hospital: &EntityId,
-        (since, now, is_new_hour): (Timestamp, Timestamp, bool),
-        (version, changes): (i64, &mut Changes),
+        CensusRange { since, now, is_new_hour }: CensusRange,
+        version: i64,
+        changes: &mut Changes,
     ) -> Result<bool, LakeError> {
         let state = load::load::<Facility>(snapshot, hospital).await?.state;
         let (rows, is_complete) =

@@ -104,11 +104,16 @@ impl Harvester {
         version: i64,
         changes: &mut Changes,
     ) -> Result<(), LakeError> {
-        let (range, batch) = ((entity, part), (version, &mut *changes));
         let read = match entity.kind() {
-            EntityKind::Patient => Box::pin(self.patient(snapshot, range, batch)).await,
-            EntityKind::Facility => Box::pin(self.facility(snapshot, range, batch)).await,
-            EntityKind::Device => Box::pin(self.device(snapshot, range, batch)).await,
+            EntityKind::Patient => {
+                Box::pin(self.patient(snapshot, entity, part, version, changes)).await
+            }
+            EntityKind::Facility => {
+                Box::pin(self.facility(snapshot, entity, part, version, changes)).await
+            }
+            EntityKind::Device => {
+                Box::pin(self.device(snapshot, entity, part, version, changes)).await
+            }
         };
         let Err(error) = read else { return Ok(()) };
         if !error.is_corrupt_source() {
@@ -127,8 +132,10 @@ impl Harvester {
     async fn patient(
         &mut self,
         snapshot: &dyn Snapshot,
-        (patient, part): (&EntityId, JournalPart),
-        (version, changes): (i64, &mut Changes),
+        patient: &EntityId,
+        part: JournalPart,
+        version: i64,
+        changes: &mut Changes,
     ) -> Result<(), LakeError> {
         let mut reader = JournalReader::within(patient, part);
         let mut rows: Vec<JournalRow<PatientEvent>> = Vec::new();
@@ -188,8 +195,10 @@ impl Harvester {
     async fn facility(
         &mut self,
         snapshot: &dyn Snapshot,
-        (facility, part): (&EntityId, JournalPart),
-        (version, changes): (i64, &mut Changes),
+        facility: &EntityId,
+        part: JournalPart,
+        version: i64,
+        changes: &mut Changes,
     ) -> Result<(), LakeError> {
         let mut reader = JournalReader::within(facility, part);
         let mut touched = Touched::default();
@@ -214,8 +223,10 @@ impl Harvester {
     async fn device(
         &mut self,
         snapshot: &dyn Snapshot,
-        (device, part): (&EntityId, JournalPart),
-        (version, changes): (i64, &mut Changes),
+        device: &EntityId,
+        part: JournalPart,
+        version: i64,
+        changes: &mut Changes,
     ) -> Result<(), LakeError> {
         let mut reader = JournalReader::within(device, part);
         let (mut touched, mut has_association) = (Touched::default(), false);

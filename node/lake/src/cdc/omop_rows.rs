@@ -77,14 +77,22 @@ pub(super) async fn map_with_references(
     }
 }
 
+/// The values that all OMOP rows of one resource share.
+#[derive(Clone, Copy)]
+pub(super) struct RowMetadata<'a> {
+    pub(super) row_key: i64,
+    pub(super) order: u64,
+    pub(super) day: Day,
+    pub(super) patient: &'a Arc<str>,
+    pub(super) version: i64,
+    pub(super) context: &'a str,
+}
+
 /// Replaces the rows of a resource in the OMOP tables.
 pub(super) fn replace_omop_rows(
     resource_type: &str,
     mapped: Mapped,
-    row_key: i64,
-    order: u64,
-    day: Day,
-    (patient, version, context): (&Arc<str>, i64, &str),
+    RowMetadata { row_key, order, day, patient, version, context }: RowMetadata<'_>,
     changes: &mut Changes,
 ) {
     for table in omop::of_type(resource_type) {

@@ -233,12 +233,12 @@ impl Writer<'_> {
         let (names, version) = (self.names, self.version);
         let record = Arc::clone(&self.whereabouts.patient);
         let about = joined.into.as_ref().unwrap_or(&record);
-        let row = |record: &Arc<str>, order, said: Vec<Cell>| {
-            let cells = std::iter::once(Cell::text(&**record)).chain(said);
+        let row = |record: &Arc<str>, order, specific_cells: Vec<Cell>| {
+            let cells = std::iter::once(Cell::text(&**record)).chain(specific_cells);
             let (key, patient) = (record_row(names, record), Arc::clone(about));
             Row { day: Day::default(), key, order, patient, cells: cells.collect() }
         };
-        let said = vec![
+        let specific_cells = vec![
             birth_date.unwrap_or(Cell::Empty),
             person.sex.value.map_or(Cell::Empty, |of| Cell::text(sex(of))),
             Cell::text(postal_code.unwrap_or_default()),
@@ -246,7 +246,7 @@ impl Writer<'_> {
             Cell::Flag(deceased_at.is_some()),
             Cell::Whole(version),
         ];
-        let own = row(&record, order, said);
+        let own = row(&record, order, specific_cells);
         // These rows use order 0, so that they lose to a row that a merged record writes for itself
         // in the same batch.
         let others = joined.others.iter().map(|other| row(other, 0, Vec::new()));

@@ -64,7 +64,7 @@ impl Harvester {
             let view = View::of(&patient, Timeline::Present);
             for model in self.models.iter().filter(|model| model.is_for(&person)) {
                 let values = features(model, &view, now, &person);
-                let said = model.predict(&values);
+                let prediction = model.predict(&values);
                 let name = self.names.entity(&stay.patient);
                 let fingerprint = model.fingerprint().to_hex();
                 let at = now.unix_micros().to_string();
@@ -83,8 +83,8 @@ impl Harvester {
                             Status::Trial => "trial",
                             Status::Usable => "usable",
                         }),
-                        Cell::Number(said.probability),
-                        Cell::Number(said.calibrated),
+                        Cell::Number(prediction.probability),
+                        Cell::Number(prediction.calibrated),
                         Cell::text(Value::from(values).to_string()),
                         Cell::Whole(version),
                     ],

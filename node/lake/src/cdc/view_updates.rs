@@ -218,16 +218,10 @@ impl Harvester {
                 let reason = "the mapping needs too many referenced resources".to_owned();
                 Rejection::new(&shape::name(table), Source::Resource, reason)
             }));
-            let shared = (target.patient, target.version, context.as_str());
-            omop_rows::replace_omop_rows(
-                name.0,
-                mapped,
-                target.row_key,
-                target.order,
-                target.day,
-                shared,
-                changes,
-            );
+            let Target { row_key, order, day, patient, version, .. } = *target;
+            let metadata =
+                omop_rows::RowMetadata { row_key, order, day, patient, version, context: &context };
+            omop_rows::replace_omop_rows(name.0, mapped, metadata, changes);
         }
         for view in self.views.iter().filter(|view| view.resource() == name.0) {
             let parts = resource.iter().map(|resource| (target.patient, resource));

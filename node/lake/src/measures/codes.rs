@@ -145,7 +145,10 @@ mod tests {
                 once.dedup();
                 assert_eq!(once.len(), codes.len(), "{name}: {system} has a code twice");
                 let is_word = |code: &String| code.chars().all(|sign| !sign.is_uppercase());
-                assert!(system != WORDS || codes.iter().all(is_word), "{name}: words are small");
+                assert!(
+                    system != WORDS || codes.iter().all(is_word),
+                    "{name}: words must be lowercase"
+                );
             }
         }
     }

@@ -160,13 +160,13 @@ impl RowFilter {
         };
         // Files are sorted by patient, so cache the last lookup.
         let mut last: Option<(&str, Option<&Restriction>)> = None;
-        let mut shown = Vec::with_capacity(rows.num_rows());
+        let mut visibility = Vec::with_capacity(rows.num_rows());
         for at in 0..rows.num_rows() {
             let restriction = text(patients, at).and_then(|patient| {
                 let known = last.filter(|(key, _)| *key == patient);
                 last.insert(known.unwrap_or_else(|| (patient, self.restriction(patient)))).1
             });
-            shown.push(match restriction {
+            visibility.push(match restriction {
                 _ if self.withheld_rows.contains(&keys.value(at)) => false,
                 None => true,
                 Some(Restriction::All) => false,
@@ -180,7 +180,7 @@ impl RowFilter {
                 }
             });
         }
-        Ok(shown.into())
+        Ok(visibility.into())
     }
 }
 

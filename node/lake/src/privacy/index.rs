@@ -48,7 +48,7 @@ pub fn shape() -> Shape {
         ("marks", Text),
         ("committed_version", Whole),
     ];
-    Shape::new((PRIVACY, Protection::Internal), PATIENT_ACCESS, Period::Ever, &columns)
+    Shape::new(PRIVACY, Protection::Internal, PATIENT_ACCESS, Period::Ever, &columns)
 }
 
 /// The consents and security labels of a record. They are used for research exports, which are made

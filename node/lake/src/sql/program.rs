@@ -32,10 +32,10 @@ pub trait StartWarehouse: Send + Sync + 'static {
     fn start(&self) -> io::Result<RunningProgram>;
 }
 
-/// The installed warehouse executable and its settings.
+/// The warehouse executable and its settings.
 #[derive(Debug, Clone)]
 pub struct InstalledProgram {
-    /// The path of the executable.
+    /// The preferred path of the executable. If it does not exist, `PATH` is searched for its name.
     pub program: PathBuf,
     /// The folder of the lake.
     pub lake: PathBuf,
@@ -45,13 +45,11 @@ pub struct InstalledProgram {
     pub threads: usize,
 }
 
-/// Searches for the program in the folder of the running executable, then in the folders of `PATH`.
-#[must_use]
-pub fn find(running: Option<&Path>, path: Option<&OsStr>) -> Option<PathBuf> {
-    let beside = running.and_then(Path::parent).map(Path::to_path_buf);
-    let folders = path.map(|path| std::env::split_paths(path).collect::<Vec<_>>());
-    let places = beside.into_iter().chain(folders.unwrap_or_default());
-    places.map(|folder| folder.join(PROGRAM)).find(|program| program.is_file())
+/// Returns `preferred` if it exists, or else the first file with its name in the folders of `path`.
+fn find(preferred: &Path, path: Option<&OsStr>) -> Option<PathBuf> {
+    let name = preferred.file_name()?;
+    let on_path = path.into_iter().flat_map(std::env::split_paths).map(|folder| folder.join(name));
+    std::iter::once(preferred.to_path_buf()).chain(on_path).find(|program| program.is_file())
 }
 
 /// A child process that is killed when dropped.
@@ -68,7 +66,9 @@ impl Drop for KillOnDrop {
 
 impl StartWarehouse for InstalledProgram {
     fn start(&self) -> io::Result<RunningProgram> {
-        let mut child = Command::new(&self.program)
+        // Search at every start, so that installing the program needs no restart of the node.
+        let program = find(&self.program, std::env::var_os("PATH").as_deref());
+        let mut child = Command::new(program.ok_or(io::ErrorKind::NotFound)?)
             .arg("serve")
             .arg("--lake")
             .arg(&self.lake)
@@ -87,5 +87,21 @@ impl StartWarehouse for InstalledProgram {
             answers: Box::new(pipe::Receiver::from_owned_fd(answers)?),
             process: Box::new(process),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn preferred_location_takes_precedence_over_path() {
+        let (own, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (preferred, path) = (own.path().join(PROGRAM), Some(other.path().as_os_str()));
+        assert_eq!(find(&preferred, path), None);
+        for installed in [other.path().join(PROGRAM), preferred.clone()] {
+            std::fs::write(&installed, "").unwrap();
+            assert_eq!(find(&preferred, path), Some(installed));
+        }
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn without_literals(text: &str) -> String {
     let Ok(tokens) = Tokenizer::new(&PostgreSqlDialect {}, text).tokenize() else {
         return "?".to_owned();
     };
-    let mut shown = String::new();
+    let mut redacted = String::new();
     for (at, token) in tokens.iter().enumerate() {
         let is_called = matches!(tokens.get(at + 1), Some(Token::LParen));
         let piece = match token {
@@ -37,15 +37,15 @@ pub(super) fn without_literals(text: &str) -> String {
                 if is_plain { sign } else { "?".to_owned() }
             }
         };
-        if shown.len() + piece.len() > AUDIT_TEXT_BYTES_MAX {
-            shown.push_str("...");
+        if redacted.len() + piece.len() > AUDIT_TEXT_BYTES_MAX {
+            redacted.push_str("...");
             break;
         }
-        if piece != " " || !shown.ends_with(' ') {
-            shown.push_str(&piece);
+        if piece != " " || !redacted.ends_with(' ') {
+            redacted.push_str(&piece);
         }
     }
-    shown.trim().to_owned()
+    redacted.trim().to_owned()
 }
 
 fn is_schema_name(name: &str) -> bool {

@@ -21,8 +21,9 @@ use crate::cdc::LakeRefresher;
 pub enum WarehouseQueryError {
     /// The program is not installed.
     #[error(
-        "SQL needs the program {PROGRAM} in the same folder as medulla or on PATH: it is not \
-         installed"
+        "SQL needs the program {PROGRAM}, which is not installed on the node (next to medulla or \
+         on PATH): run `cargo install --locked --path node/warehouse` in a checkout, or install \
+         the Debian package; the node needs no restart"
     )]
     NotInstalled,
     /// The program cannot be started.
@@ -76,14 +77,14 @@ impl ProgramConnection {
 /// A guard that cancels the query when dropped, unless its reply has arrived.
 struct CancelOnDrop {
     id: u64,
-    talk: ProgramConnection,
+    connection: ProgramConnection,
 }
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
-        let mut waiting = self.talk.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.connection.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let is_open = waiting.as_mut().is_some_and(|open| open.remove(&self.id).is_some());
-        if is_open && self.talk.requests.try_send(Request::Cancel(self.id)).is_err() {
+        if is_open && self.connection.requests.try_send(Request::Cancel(self.id)).is_err() {
             tracing::debug!("cannot cancel an abandoned query; it runs until its time limit");
         }
     }
@@ -92,17 +93,22 @@ impl Drop for CancelOnDrop {
 /// The warehouse of one lake.
 pub struct Warehouse {
     program: Option<Arc<dyn StartWarehouse>>,
-    freshener: LakeRefresher,
-    talk: tokio::sync::Mutex<Option<ProgramConnection>>,
+    refresher: LakeRefresher,
+    connection: tokio::sync::Mutex<Option<ProgramConnection>>,
     next: AtomicU64,
 }
 
 impl Warehouse {
-    /// Creates a warehouse for the lake that `freshener` refreshes. Without a program, every query
+    /// Creates a warehouse for the lake that `refresher` refreshes. Without a program, every query
     /// fails with `NotInstalled`.
     #[must_use]
-    pub fn new(program: Option<Arc<dyn StartWarehouse>>, freshener: LakeRefresher) -> Self {
-        Self { program, freshener, talk: tokio::sync::Mutex::default(), next: AtomicU64::new(1) }
+    pub fn new(program: Option<Arc<dyn StartWarehouse>>, refresher: LakeRefresher) -> Self {
+        Self {
+            program,
+            refresher,
+            connection: tokio::sync::Mutex::default(),
+            next: AtomicU64::new(1),
+        }
     }
 
     /// Runs a query. Dropping the future cancels the query.
@@ -114,20 +120,25 @@ impl Warehouse {
         &self,
         mut question: Question,
     ) -> Result<Answer, WarehouseQueryError> {
-        let talk = self.connect().await?;
+        let connection = self.connect().await?;
         question.id = self.next.fetch_add(1, Ordering::Relaxed);
-        let patience = Duration::from_secs(question.seconds_max)
+        let time_limit = Duration::from_secs(question.seconds_max)
             .saturating_add(Duration::from_millis(REPLY_GRACE_MS));
-        let (tell, told) = oneshot::channel();
-        let asked = CancelOnDrop { id: question.id, talk: talk.clone() };
-        match &mut *talk.waiting.lock().unwrap_or_else(PoisonError::into_inner) {
-            Some(open) => drop(open.insert(question.id, tell)),
+        let (reply_sender, reply_receiver) = oneshot::channel();
+        let pending = CancelOnDrop { id: question.id, connection: connection.clone() };
+        match &mut *connection.waiting.lock().unwrap_or_else(PoisonError::into_inner) {
+            Some(open) => drop(open.insert(question.id, reply_sender)),
             None => return Err(WarehouseQueryError::Ended),
         }
-        talk.requests.send(Request::Ask(question)).await.map_err(|_| WarehouseQueryError::Ended)?;
-        let reply =
-            tokio::time::timeout(patience, told).await.map_err(|_| WarehouseQueryError::Silent)?;
-        drop(asked);
+        connection
+            .requests
+            .send(Request::Ask(question))
+            .await
+            .map_err(|_| WarehouseQueryError::Ended)?;
+        let reply = tokio::time::timeout(time_limit, reply_receiver)
+            .await
+            .map_err(|_| WarehouseQueryError::Silent)?;
+        drop(pending);
         match reply.map_err(|_| WarehouseQueryError::Ended)? {
             Reply::Answer(answer) => Ok(answer),
             Reply::Refused(refusal) => {
@@ -141,12 +152,12 @@ impl Warehouse {
     pub(crate) async fn refresh(&self) -> Result<Option<i64>, WarehouseQueryError> {
         self.connect().await?;
         let wait = Duration::from_millis(FRESH_WAIT_MS);
-        Ok(tokio::time::timeout(wait, self.freshener.refresh()).await.ok().and_then(Result::ok))
+        Ok(tokio::time::timeout(wait, self.refresher.refresh()).await.ok().and_then(Result::ok))
     }
 
     async fn connect(&self) -> Result<ProgramConnection, WarehouseQueryError> {
-        let mut talk = self.talk.lock().await;
-        if let Some(known) = talk.as_ref().filter(|known| !known.has_exited()) {
+        let mut connection = self.connection.lock().await;
+        if let Some(known) = connection.as_ref().filter(|known| !known.has_exited()) {
             return Ok(known.clone());
         }
         let program = self.program.as_ref().ok_or(WarehouseQueryError::NotInstalled)?;
@@ -172,7 +183,7 @@ impl Warehouse {
             drop(waiting.lock().unwrap_or_else(PoisonError::into_inner).take());
             drop(process);
         });
-        Ok(talk.insert(started).clone())
+        Ok(connection.insert(started).clone())
     }
 }
 
@@ -205,8 +216,8 @@ async fn read(answers: Box<dyn AsyncRead + Send + Unpin>, waiting: &PendingRepli
             Reply::Refused(refusal) => refusal.id,
         };
         let mut waiting = waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        let asked = waiting.as_mut().and_then(|open| open.remove(&id));
-        if asked.is_some_and(|asked| asked.send(reply).is_err()) {
+        let pending = waiting.as_mut().and_then(|open| open.remove(&id));
+        if pending.is_some_and(|pending| pending.send(reply).is_err()) {
             tracing::debug!("a result arrived after its query was dropped");
         }
     }

@@ -39,14 +39,14 @@ pub fn paths(warehouse: Arc<Warehouse>, places: LakeLayout, tenant: TenantId) ->
         if gateway.tenant != tenant {
             return Routes::new();
         }
-        let desk = LakeApiState {
+        let state = LakeApiState {
             gateway: gateway.clone(),
             warehouse: Arc::clone(&warehouse),
             places: places.clone(),
             counted: Arc::clone(&counted),
             index: Arc::clone(&index),
         };
-        routes().with_state(desk)
+        routes().with_state(state)
     })
 }
 
@@ -63,16 +63,16 @@ fn routes() -> Routes<LakeApiState> {
         .restricted("/api/v1/day", get(day::get_day))
 }
 
-async fn post_sql(State(desk): State<LakeApiState>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(handle_sql_request(&desk, &asked, body)).await.map(Disclosed::into_inner))
+async fn post_sql(State(state): State<LakeApiState>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(handle_sql_request(&state, &head, body)).await.map(Disclosed::into_inner))
 }
 
 async fn handle_sql_request(
-    desk: &LakeApiState,
-    asked: &RequestHead,
+    state: &LakeApiState,
+    head: &RequestHead,
     body: Body,
 ) -> Result<Disclosed<SqlAnswer>, ApiError> {
-    asked.only(&[])?;
+    head.only(&[])?;
     let body = to_bytes(body, QUERY_BYTES_MAX).await;
     let body =
         body.map_err(|_| ApiError::bad_request("the request body is too long or was truncated"))?;
@@ -80,27 +80,27 @@ async fn handle_sql_request(
         ApiError::bad_request(format!("the body must be {{\"query\": \"SELECT ...\"}}: {error}"))
     })?;
     let operation = format!("sql {}", without_literals(&request.query));
-    let looked = Box::pin(run_authorised_query(desk, asked, &request, &operation)).await;
-    if looked.is_err() {
-        let record = desk.record(&asked.caller, operation, authorisation::outcome(&looked));
-        desk.gateway.runtime.record(record, Vec::new()).await.map_err(ApiError::from)?;
+    let result = Box::pin(run_authorised_query(state, head, &request, &operation)).await;
+    if result.is_err() {
+        let record = state.record(&head.caller, operation, authorisation::outcome(&result));
+        state.gateway.runtime.record(record, Vec::new()).await.map_err(ApiError::from)?;
     }
-    let (disclosure, answer) = looked?;
+    let (disclosure, answer) = result?;
     Ok(disclosure.release(answer).await?)
 }
 
 /// Runs a query over the rows that the caller may see.
 async fn run_authorised_query(
-    desk: &LakeApiState,
-    asked: &RequestHead,
+    state: &LakeApiState,
+    head: &RequestHead,
     request: &SqlRequest,
     operation: &str,
 ) -> Result<(Disclosure, SqlAnswer), ApiError> {
-    let caller = &asked.caller;
-    desk.check(caller)?;
+    let caller = &head.caller;
+    state.check(caller)?;
     let version = match (&request.as_of, request.version) {
         (None, version) => version,
-        (Some(at), None) => Some(as_of::version_at(desk, at).await?),
+        (Some(at), None) => Some(as_of::version_at(state, at).await?),
         (Some(_), Some(_)) => {
             return Err(ApiError::bad_request("specify either version or as_of, not both"));
         }
@@ -108,15 +108,15 @@ async fn run_authorised_query(
     let failed = |error: WarehouseQueryError| ApiError::new(error.code(), error.to_string());
     // Refresh the lake even when an earlier version is queried, because the current consents and
     // labels apply to every version.
-    let newest = desk.warehouse.refresh().await.map_err(failed)?;
-    if newest.is_none() && desk.gateway.security.is_some() {
+    let newest = state.warehouse.refresh().await.map_err(failed)?;
+    if newest.is_none() && state.gateway.security.is_some() {
         let reason = "the lake is behind and may lack consents and labels; retry later";
         return Err(ApiError::new(ErrorCode::Inconsistent, reason));
     }
     if version.zip(newest).is_some_and(|(version, newest)| version > newest) {
         return Err(invalid_query("the lake does not have that version yet"));
     }
-    let (decisions, filter) = Box::pin(Decisions::make(desk, caller)).await?;
+    let (decisions, filter) = Box::pin(Decisions::make(state, caller)).await?;
     let question = Question {
         id: 0,
         query: request.query.clone(),
@@ -124,15 +124,15 @@ async fn run_authorised_query(
         version: version.or(newest.filter(|newest| *newest > 0)),
         rows_max: request.limit.unwrap_or(RESULT_ROWS_MAX).min(RESULT_ROWS_MAX),
         seconds_max: QUERY_SECONDS_MAX,
-        hidden_areas: desk.hidden_areas(caller),
+        hidden_areas: state.hidden_areas(caller),
         people_a_group_min: authorisation::needs_no_identity(caller).then_some(GROUP_SIZE_MIN),
         filter: Some(Box::new(filter)),
         principal: caller.principal.as_str().to_owned(),
     };
-    let mut answer = desk.warehouse.run_query(question).await.map_err(failed)?;
+    let mut answer = state.warehouse.run_query(question).await.map_err(failed)?;
     let operation = format!("{operation} [returned {}]", answer.rows.len());
-    let mut disclosure = Disclosure::new(&desk.gateway, caller, (desk.entity(), &operation));
-    decisions.disclose(desk, std::mem::take(&mut answer.patients), &mut disclosure).await?;
+    let mut disclosure = Disclosure::new(&state.gateway, caller, (state.entity(), &operation));
+    decisions.disclose(state, std::mem::take(&mut answer.patients), &mut disclosure).await?;
     Ok((disclosure, to_api_answer(answer, version.or(newest).is_some())))
 }
 

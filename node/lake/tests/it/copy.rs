@@ -33,7 +33,8 @@ fn row(key: i64, patient: &str) -> Row {
 fn open(files: Files, seed: u64) -> Lake {
     let columns = [("text", ColumnKind::Text)];
     let shape = Shape::new(
-        ("findings", node_lake::protection::Protection::Row),
+        "findings",
+        node_lake::protection::Protection::Row,
         "things",
         Period::Day,
         &columns,
@@ -47,7 +48,7 @@ fn write(lake: &mut Lake, number: i64, change: TableChange) {
     lake.compact_and_vacuum(at(number)).unwrap();
 }
 
-fn said(rows: Vec<Row>) -> TableChange {
+fn upsert(rows: Vec<Row>) -> TableChange {
     TableChange { rows, ..TableChange::default() }
 }
 
@@ -105,7 +106,7 @@ async fn replica_matches_the_lake_and_has_no_erased_patients() {
     assert!(copied.bucket.list_all().await.unwrap().is_empty(), "there is no lake yet");
     let mut lake = open(files, 1);
     for number in 1..=25 {
-        write(&mut lake, number, said(vec![row(number, "gone"), row(100 + number, "here")]));
+        write(&mut lake, number, upsert(vec![row(number, "gone"), row(100 + number, "here")]));
         if number % 4 == 0 {
             copier.sync_pending().await.unwrap();
             copied.check().await;
@@ -128,9 +129,9 @@ async fn pending_changes_are_recovered_after_a_restart() {
     let copied = Copied::new();
     let (mut copier, files) = copied.copier();
     let mut lake = open(files, 1);
-    write(&mut lake, 1, said(vec![row(1, "gone"), row(2, "here")]));
+    write(&mut lake, 1, upsert(vec![row(1, "gone"), row(2, "here")]));
     copier.sync_pending().await.unwrap();
-    write(&mut lake, 2, said(vec![row(3, "gone"), row(4, "here")]));
+    write(&mut lake, 2, upsert(vec![row(3, "gone"), row(4, "here")]));
     let erased = [Arc::from("gone")].into();
     write(&mut lake, 3, TableChange { erased, ..TableChange::default() });
     drop((copier, lake));
@@ -141,7 +142,7 @@ async fn pending_changes_are_recovered_after_a_restart() {
     let mut lake = open(files, 2);
     copier.sync_pending().await.unwrap();
     copied.check().await;
-    write(&mut lake, 4, said(vec![row(5, "here")]));
+    write(&mut lake, 4, upsert(vec![row(5, "here")]));
     copier.sync_pending().await.unwrap();
     copied.check().await;
 }
@@ -151,10 +152,10 @@ async fn two_lakes_never_share_a_bucket_prefix() {
     let (one, mut other) = (Copied::new(), Copied::new());
     other.bucket = one.bucket.clone();
     let (mut copier, files) = one.copier();
-    write(&mut open(files, 1), 1, said(vec![row(1, "here")]));
+    write(&mut open(files, 1), 1, upsert(vec![row(1, "here")]));
     copier.sync_pending().await.unwrap();
     let (mut second, files) = other.copier();
-    write(&mut open(files, 2), 1, said(vec![row(1, "there")]));
+    write(&mut open(files, 2), 1, upsert(vec![row(1, "there")]));
     assert!(matches!(second.sync_pending().await, Err(CopyError::Foreign)));
     one.check().await;
     // Unrelated objects in the bucket are not overwritten either.

@@ -1,6 +1,6 @@
 //! Integration tests of the lake, from the perspective of its readers.
 
-#![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod complete;
 mod copy;

@@ -45,8 +45,8 @@ async fn a_research_copy_omits_opt_outs_and_labelled_rows() {
     world.put(["a", "b", "c"].map(|id| condition(&format!("of-{id}"), id, "I10"))).await;
     world.put([labelled, refusal]).await;
     world.harvest().await;
-    let (lake, means) = (world.files("lake"), (&RealRng as _, world.gateway.runtime.now()));
-    let copied = copy(&lake, world.files("copy"), Dates::Years, b"secret", means).unwrap();
+    let (lake, now) = (world.files("lake"), world.gateway.runtime.now());
+    let copied = copy(&lake, world.files("copy"), Dates::Years, b"secret", &RealRng, now).unwrap();
     assert_eq!((copied.people, copied.rows["view_condition"]), (2, 2));
     assert_eq!(copies_of(&lake).unwrap().len(), 1);
 }
@@ -178,8 +178,8 @@ async fn a_research_copy_omits_what_refers_to_a_labelled_stay() {
     world.put([patient("a"), restricted(stay), found, measured]).await;
     world.put([condition("d", "a", "I10"), value("p", "subject", "Patient/a")]).await;
     world.harvest().await;
-    let (lake, means) = (world.files("lake"), (&RealRng as _, world.gateway.runtime.now()));
-    let copied = copy(&lake, world.files("copy"), Dates::Years, b"secret", means).unwrap();
+    let (lake, now) = (world.files("lake"), world.gateway.runtime.now());
+    let copied = copy(&lake, world.files("copy"), Dates::Years, b"secret", &RealRng, now).unwrap();
     assert_eq!((copied.rows["view_condition"], copied.rows["observation"]), (1, 1));
 }
 

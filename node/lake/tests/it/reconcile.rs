@@ -31,9 +31,9 @@ async fn filled() -> World {
 }
 
 async fn reconciler(world: &World) -> Reconciler {
-    let (harvester, (fresh, mut asked)) = (world.open().await, refresh_channel());
+    let (harvester, (fresh, mut requests)) = (world.open().await, refresh_channel());
     let reconciler = Reconciler::new(&harvester, fresh);
-    tokio::spawn(async move { harvester.run(&mut asked, std::future::pending()).await });
+    tokio::spawn(async move { harvester.run(&mut requests, std::future::pending()).await });
     reconciler
 }
 

@@ -28,9 +28,9 @@ fn files(folder: &Path) -> Files {
 }
 
 /// Returns a row with the given cells, and the canary in all other text columns.
-fn row(shape: &Shape, key: i64, patient: &str, said: &[(&str, Cell)]) -> Row {
+fn row(shape: &Shape, key: i64, patient: &str, overrides: &[(&str, Cell)]) -> Row {
     let cells = shape.columns.iter().map(|column| {
-        let own = said.iter().find(|(name, _)| *name == column.name);
+        let own = overrides.iter().find(|(name, _)| *name == column.name);
         let is_text = column.kind == node_lake::shape::ColumnKind::Text;
         let other = || match is_text {
             true => Cell::text(format!("{CANARY} {key}")),
@@ -76,7 +76,7 @@ fn lake(folder: &Path) {
 }
 
 fn copied(from: &Path, to: &Path, dates: Dates, secret: &[u8]) -> ExportSummary {
-    copy(&files(from), files(to), dates, secret, (&RealRng, AT)).unwrap()
+    copy(&files(from), files(to), dates, secret, &RealRng, AT).unwrap()
 }
 
 /// Reads all rows of a table in an export.
@@ -85,7 +85,7 @@ fn all(
     name: &str,
     period: node_lake::shape::Period,
 ) -> Vec<arrow_array::RecordBatch> {
-    let shape = Shape::new(("findings", node_lake::protection::Protection::Row), name, period, &[]);
+    let shape = Shape::new("findings", node_lake::protection::Protection::Row, name, period, &[]);
     let columns = ["patient_key", "effective_at", "code", "unit", "birth_year", "sex", "value"];
     read_since(&files(folder), &shape, Day(0), &columns).unwrap()
 }
@@ -95,9 +95,13 @@ fn research_export_has_clinical_data_and_no_identities() {
     use node_lake::shape::Period;
     let (from, to) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     lake(from.path());
-    let told = copied(from.path(), to.path(), Dates::Shifted, b"one");
+    let summary = copied(from.path(), to.path(), Dates::Shifted, b"one");
     let rows = [("observation".to_owned(), 2), ("person".to_owned(), 2)];
-    assert_eq!(told, ExportSummary { rows: rows.into(), people: 2 }, "an age in years is left out");
+    assert_eq!(
+        summary,
+        ExportSummary { rows: rows.into(), people: 2 },
+        "an age in years is omitted"
+    );
     let found = all(to.path(), "observation", Period::Day);
     let found: Vec<_> =
         found.iter().flat_map(|rows| (0..rows.num_rows()).map(move |at| (rows, at))).collect();
@@ -106,7 +110,7 @@ fn research_export_has_clinical_data_and_no_identities() {
         .map(|(rows, at)| instant(rows, "effective_at", *at).unwrap().unix_micros())
         .collect();
     times.sort_unstable();
-    assert_eq!(times[1] - times[0], 3 * MICROS_PER_DAY, "all dates of a person move alike");
+    assert_eq!(times[1] - times[0], 3 * MICROS_PER_DAY, "a person's dates shift equally");
     assert!(times[1] < AT.unix_micros() + 3 * MICROS_PER_DAY);
     assert!(found.iter().all(|(rows, at)| text(rows, "unit", *at) == "mm[Hg]"));
     let people = all(to.path(), "person", Period::Ever);
@@ -116,8 +120,8 @@ fn research_export_has_clinical_data_and_no_identities() {
         .collect();
     years.sort_unstable();
     assert_eq!(years, [None, Some(1961)], "few are older than 89");
-    let shown = format!("{found:?} {people:?}");
-    assert!(!shown.contains(CANARY), "{shown}");
+    let dump = format!("{found:?} {people:?}");
+    assert!(!dump.contains(CANARY), "{dump}");
 }
 
 #[test]

@@ -18,12 +18,12 @@ const MINUTE_MS: i64 = 60_000;
 
 fn shape() -> Shape {
     let columns = [("text", ColumnKind::Text), ("number", ColumnKind::Number)];
-    Shape::new(("findings", Protection::Row), "things", Period::Day, &columns)
+    Shape::new("findings", Protection::Row, "things", Period::Day, &columns)
 }
 
 fn open(folder: &Path) -> Table {
     let files = Files::new(Arc::new(RealDisk), folder);
-    Table::open(&files, shape(), ("6a1f0e0c-0000-4000-8000-000000000000", 0)).unwrap()
+    Table::open(&files, shape(), "6a1f0e0c-0000-4000-8000-000000000000", 0).unwrap()
 }
 
 fn row(day: i32, key: i64, order: u64, patient: &str, text: &str) -> Row {
@@ -31,7 +31,7 @@ fn row(day: i32, key: i64, order: u64, patient: &str, text: &str) -> Row {
     Row { day: Day(day), key, order, patient: patient.into(), cells }
 }
 
-fn said(rows: Vec<Row>) -> TableChange {
+fn upsert(rows: Vec<Row>) -> TableChange {
     TableChange { rows, ..TableChange::default() }
 }
 
@@ -45,15 +45,15 @@ fn later_row_replaces_an_earlier_row_with_the_same_key() {
     let mut table = open(folder.path());
     let rows =
         vec![row(1, 7, 1, "a", "first"), row(1, 8, 1, "a", "stays"), row(1, 7, 2, "a", "second")];
-    table.apply(said(rows), mark(1)).unwrap();
-    assert_eq!(table.state().rows(), 2, "of one batch the last one counts");
-    table.apply(said(vec![row(1, 7, 3, "a", "third")]), mark(2)).unwrap();
+    table.apply(upsert(rows), mark(1)).unwrap();
+    assert_eq!(table.state().rows(), 2, "the last row of a batch wins");
+    table.apply(upsert(vec![row(1, 7, 3, "a", "third")]), mark(2)).unwrap();
     assert_eq!(table.state().rows(), 2);
     // Apply the same batch again, as after a crash.
-    table.apply(said(vec![row(1, 9, 3, "a", "again")]), mark(2)).unwrap();
+    table.apply(upsert(vec![row(1, 9, 3, "a", "again")]), mark(2)).unwrap();
     assert_eq!(table.state().rows(), 2);
     // The row moves to another day. The earlier row is found because its key is marked as moved.
-    let mut moved = said(vec![row(5, 7, 4, "a", "fourth")]);
+    let mut moved = upsert(vec![row(5, 7, 4, "a", "fourth")]);
     moved.moved.insert(7);
     table.apply(moved, mark(3)).unwrap();
     assert_eq!(table.state().rows(), 2);
@@ -61,7 +61,7 @@ fn later_row_replaces_an_earlier_row_with_the_same_key() {
     table.apply(gone, mark(4)).unwrap();
     assert_eq!(table.state().rows(), 1);
     let again = open(folder.path());
-    assert_eq!(again.state(), table.state(), "the log says all");
+    assert_eq!(again.state(), table.state(), "the log restores the state");
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn erasure_leaves_no_data_of_the_patient() {
             row(1, number * 10, 1, "gone", "secret words"),
             row(2, number * 10 + 1, 1, "here", "kept"),
         ];
-        table.apply(said(rows), mark(number)).unwrap();
+        table.apply(upsert(rows), mark(number)).unwrap();
     }
     table.merge(Day(2), 4 * MINUTE_MS).unwrap();
     let erased: BTreeSet<_> = [Arc::from("gone")].into();
@@ -88,7 +88,7 @@ fn erasure_leaves_no_data_of_the_patient() {
             files += 1;
         }
     }
-    assert!(files > 0, "others stay");
+    assert!(files > 0, "other rows remain");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn many_batches_become_few_files_and_every_version_stays_readable() {
     let mut table = open(folder.path());
     let mut versions = Vec::new();
     for number in 1..=45 {
-        let version = table.apply(said(vec![row(1, number, 1, "a", "x")]), mark(number)).unwrap();
+        let version = table.apply(upsert(vec![row(1, number, 1, "a", "x")]), mark(number)).unwrap();
         versions.push(version);
         table.merge(Day(1), number * MINUTE_MS).unwrap();
     }

@@ -23,9 +23,9 @@ fn bench_delegates_to_a_separate_program() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let folder = folder.path();
     let alone = bench(folder, &["bench", "observe", "--in-process"]);
-    let said = text(&alone.stderr);
-    assert_eq!(alone.status.code(), Some(1), "{said}");
-    assert!(said.contains("cargo install --locked --path node/bench"), "{said}");
+    let message = text(&alone.stderr);
+    assert_eq!(alone.status.code(), Some(1), "{message}");
+    assert!(message.contains("cargo install --locked --path node/bench"), "{message}");
     let help = bench(folder, &["bench", "--help"]);
     assert_eq!(help.status.code(), Some(0));
     assert!(text(&help.stdout).contains("medulla bench all --compare --quick"));

@@ -53,8 +53,8 @@ fn node_output_contains_no_patient_data_phi_1() {
     assert!(metrics.body.contains("medulla_http_requests_total"), "{}", metrics.body);
     assert_eq!(hits_in(metrics.body.as_bytes()), Vec::<&str>::new(), "metrics");
     let remote = ["--purpose", "TREAT", "--to", &node.http, "--json"];
-    let shown = medulla(&[&["patient", "show", "ZZCANARY1"][..], &remote].concat());
-    assert!(text(&shown.stdout).contains("ZZCANARY family"), "{}", text(&shown.stderr));
+    let printed = medulla(&[&["patient", "show", "ZZCANARY1"][..], &remote].concat());
+    assert!(text(&printed.stdout).contains("ZZCANARY family"), "{}", text(&printed.stderr));
     let copy = folder.join("copy");
     let (data, copy) = (folder.join("data"), copy.to_str().unwrap());
     let saved = medulla(&["backup", "--data", data.to_str().unwrap(), "--out", copy, "--json"]);

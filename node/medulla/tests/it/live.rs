@@ -47,8 +47,8 @@ fn send(node: &Served, folder: &std::path::Path, message: &str) {
 /// Counts the console user's audit records for the patient.
 fn looks(node: &Served) -> usize {
     let path = "/api/v1/audit/records?user=dev:anonymous&patient=NORTH.4711&limit=500";
-    let told: Value = serde_json::from_str(&body(node, path)).unwrap();
-    let records = told["records"].as_array().unwrap();
+    let response: Value = serde_json::from_str(&body(node, path)).unwrap();
+    let records = response["records"].as_array().unwrap();
     records.iter().filter(|record| record["entity"] == "patient/NORTH.4711").count()
 }
 
@@ -61,7 +61,7 @@ fn open_chart_updates_live_and_is_audited_as_one_access() {
     let chart = body(&node, "/console/patient/NORTH.4711");
     let (_, rest) = chart.split_once("data-view=\"").unwrap();
     let view = rest.split('"').next().unwrap();
-    assert_eq!(looks(&node), before + 1, "all that a page asks is one access");
+    assert_eq!(looks(&node), before + 1, "a page's requests are one access");
 
     let at = format!("/console/live?at=/console/patient/NORTH.4711&view={view}");
     let mut lines = BufReader::new(ask(&node, &at)).lines().map(Result::unwrap);
@@ -71,5 +71,5 @@ fn open_chart_updates_live_and_is_audited_as_one_access() {
     assert!(lines.any(|line| line.starts_with("data: {") && line.contains("141")));
     assert_eq!(looks(&node), before + 1, "the page is still the same access");
     body(&node, "/console/patient/NORTH.4711");
-    assert_eq!(looks(&node), before + 2, "who opens it again looks again");
+    assert_eq!(looks(&node), before + 2, "reopening is a new access");
 }

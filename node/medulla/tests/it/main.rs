@@ -1,7 +1,7 @@
 //! End-to-end tests of the `medulla` binary: exit codes, error messages, JSON on the last line of
 //! standard output, and the complete path from an ingested file to a query result.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail like tests")]
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod bench;
 mod canary;
@@ -107,7 +107,7 @@ fn a_small_demo_is_exact_and_verified() {
     let result = last_json(&output);
     assert_eq!((&result["census_exact"], &result["audit_verified"]), (&json!(true), &json!(true)));
     assert!(result["observations"].as_u64().unwrap() > 50, "{result}");
-    assert!(text(&output.stderr).contains("census exact"), "people see it too");
+    assert!(text(&output.stderr).contains("census exact"), "the text output has it too");
     let again = medulla(&["demo", "--data", data]);
     assert_eq!(again.status.code(), Some(2), "a used directory is refused");
 
@@ -137,7 +137,7 @@ fn test_restore_is_timed_and_leaves_no_files() {
     assert!(!Path::new(&tried).exists(), "it held patients");
 
     std::fs::create_dir(&tried).unwrap();
-    assert_eq!(restore().status.code(), Some(2), "what is there is not deleted");
+    assert_eq!(restore().status.code(), Some(2), "existing files are not deleted");
     std::fs::remove_dir(&tried).unwrap();
     let manifest = format!("{copy}/store/MANIFEST");
     std::fs::write(&manifest, std::fs::read(&manifest).unwrap().split_last().unwrap().1).unwrap();
@@ -162,9 +162,9 @@ fn invalid_usage_reports_the_reason_and_exits_with_code_2() {
     ];
     for (arguments, expected) in cases {
         let output = medulla(arguments);
-        let said = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{arguments:?}: {said}");
-        assert!(said.contains(expected), "{arguments:?}: {said}");
+        let message = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{arguments:?}: {message}");
+        assert!(message.contains(expected), "{arguments:?}: {message}");
     }
     let unreachable = medulla(&["alert", "list", "--to", "http://127.0.0.1:1"]);
     assert_eq!(unreachable.status.code(), Some(1));
@@ -191,7 +191,7 @@ fn ingested_file_can_be_queried() {
     let files = files.to_str().unwrap();
 
     let first = medulla(&["ingest", files, "--to", &mllp, "--to", &fhir, "--json"]);
-    assert_eq!(first.status.code(), Some(1), "two wait in quarantine: {}", text(&first.stderr));
+    assert_eq!(first.status.code(), Some(1), "two are quarantined: {}", text(&first.stderr));
     let counts = last_json(&first);
     let expected = [
         ("files", 3),
@@ -287,20 +287,20 @@ fn output_and_input_failures_set_the_exit_code() {
     let (code, copy, _) = shell("medulla patient copy 77");
     let copy: Value = serde_json::from_str(&copy).unwrap();
     assert_eq!((code, &copy["resourceType"]), (Some(0), &json!("Bundle")));
-    let (code, _, said) = shell("medulla patient copy 77 > /dev/full");
-    assert!(code == Some(1) && said.contains("not complete"), "{code:?} {said}");
+    let (code, _, message) = shell("medulla patient copy 77 > /dev/full");
+    assert!(code == Some(1) && message.contains("not complete"), "{code:?} {message}");
     assert_eq!(shell("medulla patient copy 78 --out none.json").0, Some(1));
     assert!(!folder.path().join("none.json").exists(), "no file, and no empty one");
-    let (code, shown, said) = shell("medulla audit export | head -n 1");
-    assert_eq!((code, shown.lines().count()), (Some(0), 1), "{said}");
-    assert!(!said.contains("panic") && !said.contains("error"), "{said}");
-    let (code, shown, _) = shell("TZ=Europe/Berlin medulla patient timeline 77");
-    assert!(code == Some(0) && shown.contains("2026-01-02 04:04:05+01:00"), "{shown}");
-    let (code, _, said) =
+    let (code, printed, message) = shell("medulla audit export | head -n 1");
+    assert_eq!((code, printed.lines().count()), (Some(0), 1), "{message}");
+    assert!(!message.contains("panic") && !message.contains("error"), "{message}");
+    let (code, printed, _) = shell("TZ=Europe/Berlin medulla patient timeline 77");
+    assert!(code == Some(0) && printed.contains("2026-01-02 04:04:05+01:00"), "{printed}");
+    let (code, _, message) =
         shell("unset MEDULLA_PURPOSE; HOME=$PWD medulla patient show 77 --profile tset");
-    assert!(code == Some(2) && said.contains("profiles.toml"), "{said}");
-    let (code, _, said) = shell("medulla patient show 77 --as-of soon");
-    assert!(code == Some(2) && said.contains("'2026-01-31 08:00'"), "{said}");
+    assert!(code == Some(2) && message.contains("profiles.toml"), "{message}");
+    let (code, _, message) = shell("medulla patient show 77 --as-of soon");
+    assert!(code == Some(2) && message.contains("'2026-01-31 08:00'"), "{message}");
 }
 
 #[test]

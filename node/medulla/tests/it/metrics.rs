@@ -90,8 +90,8 @@ fn dashboards_and_rules_use_only_exported_metrics() {
     std::fs::write(&file, format!("{ADMISSION}{VITALS}")).unwrap();
     let sent = ["ingest", file.to_str().unwrap(), "--to", &format!("mllp://{}", node.mllp)];
     assert_eq!(medulla(&sent).status.code(), Some(0));
-    let asked = medulla(&["patient", "show", "77", "--purpose", "TREAT", "--to", &node.http]);
-    assert_eq!(asked.status.code(), Some(0), "{}", text(&asked.stderr));
+    let queried = medulla(&["patient", "show", "77", "--purpose", "TREAT", "--to", &node.http]);
+    assert_eq!(queried.status.code(), Some(0), "{}", text(&queried.stderr));
 
     // A cluster node accepts messages shortly before its lease is confirmed, so poll until it
     // reports that it is ready.
@@ -110,15 +110,16 @@ fn dashboards_and_rules_use_only_exported_metrics() {
         assert!(page.lines().any(|line| line == wanted), "{wanted}\n{page}");
     }
     let samples = page.lines().filter(|line| !line.starts_with('#'));
-    let told: BTreeSet<&str> = samples.filter_map(|line| line.split(['{', ' ']).next()).collect();
+    let exported: BTreeSet<&str> =
+        samples.filter_map(|line| line.split(['{', ' ']).next()).collect();
     let metrics = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/metrics");
     for name in ["rules.yml", "cluster.json", "patients-and-messages.json"] {
         let file = std::fs::read_to_string(metrics.join(name)).unwrap();
-        let asked = asked_for(&file);
-        assert!(asked.len() > 10, "{name} asks for {asked:?}");
+        let queried = asked_for(&file);
+        assert!(queried.len() > 10, "{name} queries {queried:?}");
         // Only nodes with outbound receivers export outbound metrics.
-        let is_told = |name: &&&str| !name.starts_with("medulla_outbound_");
-        let missing: Vec<_> = asked.difference(&told).filter(is_told).collect();
-        assert!(missing.is_empty(), "{name} asks for {missing:?}, which no node tells");
+        let is_exported = |name: &&&str| !name.starts_with("medulla_outbound_");
+        let missing: Vec<_> = queried.difference(&exported).filter(is_exported).collect();
+        assert!(missing.is_empty(), "{name} queries {missing:?}, which no node exports");
     }
 }

@@ -61,10 +61,13 @@ fn paging_system_receives_the_recipient_to_call() {
 
     let calls = ["503 Busy", "200 OK"].map(|status| call(&pager, status));
     let names: BTreeSet<&String> = calls.iter().map(|(name, _)| name).collect();
-    assert_eq!(names.len(), 1, "one call, told again");
-    let (_, told) = &calls[1];
-    assert_eq!((&told["whom"], &told["condition"]), (&"Sister".into(), &"critical-lactate".into()));
-    assert!(!told.to_string().contains("Fontaine"), "nobody is named (PHI-1)");
+    assert_eq!(names.len(), 1, "the same call is retried");
+    let (_, payload) = &calls[1];
+    assert_eq!(
+        (&payload["whom"], &payload["condition"]),
+        (&"Sister".into(), &"critical-lactate".into())
+    );
+    assert!(!payload.to_string().contains("Fontaine"), "no patient is identified (PHI-1)");
 
     let list = ["alert", "list", "--json", "--to", &node.http];
     let mut lists = (0..10_000).map(|_| last_json(&medulla(&list)));

@@ -46,11 +46,11 @@ fn put(kind: &str, id: &str, mut resource: Value) -> Value {
     json!({ "resource": resource, "request": { "method": "PUT", "url": format!("{kind}/{id}") } })
 }
 
-fn condition(id: &str, says: &str) -> Value {
+fn condition(id: &str, description: &str) -> Value {
     put(
         "Condition",
         id,
-        json!({ "subject": { "reference": "Patient/ada" }, "code": { "text": says } }),
+        json!({ "subject": { "reference": "Patient/ada" }, "code": { "text": description } }),
     )
 }
 
@@ -58,10 +58,10 @@ fn condition(id: &str, says: &str) -> Value {
 fn conditions(node: &Served) -> Vec<String> {
     let copy = done(&["patient", "copy", "ada", "--purpose", "TREAT", "--to", &node.http]);
     let entries = copy["entry"].as_array().unwrap().iter();
-    let mut said: Vec<_> =
+    let mut texts: Vec<_> =
         entries.filter_map(|it| it["resource"]["code"]["text"].as_str()).collect();
-    said.sort_unstable();
-    said.into_iter().map(str::to_owned).collect()
+    texts.sort_unstable();
+    texts.into_iter().map(str::to_owned).collect()
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn one_patient_is_restored_to_the_time_before_a_mistake_key_1() {
     let earlier = Served::start(then.as_ref());
     assert_eq!(conditions(&earlier), ["asthma", "gout"]);
     let erased = medulla(&["patient", "show", "bo", "--purpose", "TREAT", "--to", &earlier.http]);
-    assert!(!erased.status.success(), "an erasure reaches the time before it");
+    assert!(!erased.status.success(), "erasure also applies to earlier states");
 
     done(&["patient", "copy", "ada", "--purpose", "TREAT", "--to", &earlier.http, "--out", &copy]);
     let back = ["patient", "restore", &copy, "--purpose", "TREAT", "--to", &node.http];

@@ -38,7 +38,7 @@ pub(crate) struct Site {
 }
 
 /// Runs a command with lines on its standard input.
-fn told(arguments: &[&str], lines: &str) -> Output {
+fn run_with_input(arguments: &[&str], lines: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_medulla"));
     // Unset the home directory, because logins would be saved there.
     command.env_remove("HOME").env_remove("XDG_CONFIG_HOME");
@@ -87,7 +87,7 @@ impl Site {
             if !facility.is_empty() {
                 arguments.extend(["--facility", facility]);
             }
-            done(&told(&arguments, &format!("{PASSWORD}\n")));
+            done(&run_with_input(&arguments, &format!("{PASSWORD}\n")));
         }
         let mut known: Directory =
             toml::from_str(&std::fs::read_to_string(&directory).unwrap()).unwrap();
@@ -125,8 +125,8 @@ impl Site {
     pub(crate) fn run(&self, who: &str, arguments: &[&str]) -> Output {
         let (proof, authority) = (self.path(who), self.path("certificates/authority.pem"));
         let option = if who.ends_with(".pem") { "--identity" } else { "--token" };
-        let shown = [option, &proof, "--authority", &authority, "--json"];
-        medulla(&[&shown, arguments, &["--to", &self.node.http]].concat())
+        let common_options = [option, &proof, "--authority", &authority, "--json"];
+        medulla(&[&common_options, arguments, &["--to", &self.node.http]].concat())
     }
 
     /// Sends a plain HTTP request and returns the status and body.
@@ -201,7 +201,7 @@ impl Site {
         let (out, authority) = (self.path(name), self.path("certificates/authority.pem"));
         let arguments = ["login", "--name", name, "--out", &out, "--authority", &authority];
         let arguments = [&arguments[..], &["--to", &self.node.http, "--json"]].concat();
-        done(&told(&arguments, &format!("{PASSWORD}\n{code}\n")));
+        done(&run_with_input(&arguments, &format!("{PASSWORD}\n{code}\n")));
         out
     }
 
@@ -324,14 +324,17 @@ fn unknown_role_is_rejected_with_a_list_of_valid_roles() {
     let directory = path.to_str().unwrap();
     for role in ["clinican", "doctor"] {
         let arguments = ["account", "add", "ada", "--role", role, "--directory", directory];
-        let refused = told(&arguments, &format!("{PASSWORD}\n"));
-        let said = text(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(2), "{said}");
-        assert!(said.contains(role) && said.contains("clinician, labelled-records"), "{said}");
+        let refused = run_with_input(&arguments, &format!("{PASSWORD}\n"));
+        let message = text(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(2), "{message}");
+        assert!(
+            message.contains(role) && message.contains("clinician, labelled-records"),
+            "{message}"
+        );
     }
     std::fs::write(&path, "roles = [\"doctor\"]\n").unwrap();
     let arguments = ["account", "add", "ada", "--role", "doctor", "--directory", directory];
-    assert_eq!(told(&arguments, &format!("{PASSWORD}\n")).status.code(), Some(0));
+    assert_eq!(run_with_input(&arguments, &format!("{PASSWORD}\n")).status.code(), Some(0));
     let policy = folder.path().join("site.cedar");
     std::fs::write(
         &policy,
@@ -340,8 +343,8 @@ fn unknown_role_is_rejected_with_a_list_of_valid_roles() {
     .unwrap();
     let checked =
         medulla(&["policy", "check", policy.to_str().unwrap(), "--directory", directory, "--json"]);
-    let said = text(&checked.stderr);
-    assert_eq!(checked.status.code(), Some(1), "{said}");
-    assert!(said.contains("line 2") && said.contains("purpos"), "{said}");
+    let message = text(&checked.stderr);
+    assert_eq!(checked.status.code(), Some(1), "{message}");
+    assert!(message.contains("line 2") && message.contains("purpos"), "{message}");
     assert_eq!(last_json(&checked)["ok"], json!(false));
 }

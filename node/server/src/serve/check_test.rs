@@ -36,8 +36,8 @@ fn every_error_is_reported_with_its_line() {
         ("f:3: mllp is \"127.0.0.1:70000\"", "65535"),
     ];
     for (start, part) in expected {
-        let is_told = found.iter().any(|line| line.starts_with(start) && line.contains(part));
-        assert!(is_told, "{start}: {found:#?}");
+        let is_reported = found.iter().any(|line| line.starts_with(start) && line.contains(part));
+        assert!(is_reported, "{start}: {found:#?}");
     }
     assert!(found.iter().all(|line| line.starts_with("f:")), "{found:#?}");
 }

@@ -290,7 +290,7 @@ mod tests {
         assert!(section(false, "", "").config().unwrap().is_none());
         assert!(section(true, "", peer).config().unwrap().is_some());
         assert!(section(false, "http://127.0.0.1:1", peer).config().unwrap().is_some());
-        assert!(section(false, "", peer).config().unwrap().is_some(), "a node that is in one");
+        assert!(section(false, "", peer).config().unwrap().is_some(), "already a cluster member");
         let wrong = [
             section(true, "", ""),
             section(true, "http://127.0.0.1:1", peer),
@@ -326,8 +326,8 @@ mod tests {
             |id, name: &str| check_id_is_next(id, &json!(name), &nodes).map_err(|it| it.may_repeat);
         assert_eq!(turn(3, "c"), Ok(()));
         assert_eq!(turn(4, "d"), Err(true), "it waits for the third");
-        assert_eq!(turn(2, "b"), Ok(()), "it asks again");
-        assert_eq!(turn(2, "c"), Err(false), "that id is another's for ever");
+        assert_eq!(turn(2, "b"), Ok(()), "the request is retried");
+        assert_eq!(turn(2, "c"), Err(false), "node ids are never reused");
     }
 
     #[test]

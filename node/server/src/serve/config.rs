@@ -436,24 +436,24 @@ mod tests {
         let node = ServeConfig::parse(&text).unwrap().node().unwrap();
         assert_eq!(node.http.as_deref(), Some("127.0.0.1:1"));
         assert_eq!(node.rpc.as_deref(), Some("127.0.0.1:2"));
-        assert_eq!(ServeConfig::default().node().unwrap().rpc, None, "RPC is asked for");
+        assert_eq!(ServeConfig::default().node().unwrap().rpc, None, "RPC is opt-in");
         assert_eq!((node.runtime.shards, node.ingest.body_bytes_max), (4, 9));
     }
 
     #[test]
     fn public_url_must_be_a_valid_url() {
-        let told = |url: &str| {
+        let with_url = |url: &str| {
             ServeConfig::parse(&format!("public_url = {url:?}"))
                 .unwrap()
                 .node()
                 .map(|it| it.public_url)
         };
         for url in ["https://m.example", "https://m.example/", "https://m.example/fhir/"] {
-            assert_eq!(told(url).unwrap().as_deref(), Some("https://m.example"), "{url}");
+            assert_eq!(with_url(url).unwrap().as_deref(), Some("https://m.example"), "{url}");
         }
-        assert_eq!(told("").unwrap(), None);
+        assert_eq!(with_url("").unwrap(), None);
         for wrong in ["m.example", "ftp://m.example", "https://", "https://m.example/?a=b"] {
-            assert!(told(wrong).is_err(), "{wrong}");
+            assert!(with_url(wrong).is_err(), "{wrong}");
         }
     }
 

@@ -140,8 +140,8 @@ async fn send(client: &HttpClient, request: Request<Full<Bytes>>) -> Result<Valu
         let body = body.map_err(|error| error.to_string())?.to_bytes();
         serde_json::from_slice::<Value>(&body).map_err(|_| "not JSON".to_owned())
     };
-    let patience = Duration::from_secs(ANSWER_SECONDS_MAX);
-    tokio::time::timeout(patience, work).await.map_err(|_| "request timed out".to_owned())?
+    let time_limit = Duration::from_secs(ANSWER_SECONDS_MAX);
+    tokio::time::timeout(time_limit, work).await.map_err(|_| "request timed out".to_owned())?
 }
 
 #[cfg(test)]
@@ -177,7 +177,7 @@ mod tests {
         let mut directory: Directory = toml::from_str(&text).unwrap();
         let sets = KeySets::default();
         sets.fill(&mut directory).unwrap();
-        assert!(directory.provider[0].keys.keys.is_empty(), "nobody fetched them yet");
+        assert!(directory.provider[0].keys.keys.is_empty(), "the keys are not fetched yet");
         let fetched = fetch(&plain_client(), &url).await.unwrap();
         lock(&sets.0).insert(url, Some(fetched));
         sets.fill(&mut directory).unwrap();

@@ -1,11 +1,10 @@
 //! The `[lake]` configuration section: whether and where history is exported to the data lake.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 use node_app::config::lake::LakeConfig;
 use node_cli::failure::Failure;
-use node_lake::sql::program::find;
+use node_lake::sql::program::PROGRAM;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -82,7 +81,7 @@ impl LakeSection {
     /// Returns the settings, whether or not the lake is written.
     pub(crate) fn settings(&self) -> Result<LakeConfig, Failure> {
         let (folder, bucket) = folder_or_bucket("[lake] folder", &self.folder)?;
-        let running = std::env::current_exe().ok();
+        let running = std::env::current_exe().unwrap_or_default();
         Ok(LakeConfig {
             folder,
             bucket,
@@ -90,10 +89,7 @@ impl LakeSection {
             models: folder_only("[lake] models", &self.models)?,
             has_omop: self.omop,
             history_hours: self.history_hours,
-            program: find(
-                running.as_deref(),
-                node_cli::environment::variable("PATH").map(OsString::from).as_deref(),
-            ),
+            program: Some(running.with_file_name(PROGRAM)),
             memory_mb: self.sql_memory_mb,
             threads: self.sql_threads,
         })

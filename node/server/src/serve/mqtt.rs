@@ -101,7 +101,7 @@ mod tests {
         let broker = section.config("north", true).unwrap();
         assert_eq!(broker.address, "127.0.0.1:1883");
         assert_eq!(broker.client_id, "medulla-north-gateway");
-        assert!(section.config("north", false).is_err(), "plain text is for development");
+        assert!(section.config("north", false).is_err(), "plaintext is for development only");
         let with = |change: fn(&mut MqttSection)| {
             let mut section = section.clone();
             change(&mut section);

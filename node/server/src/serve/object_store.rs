@@ -84,7 +84,7 @@ mod tests {
         assert_eq!(config.secret_key, Secret::new("canary"));
         assert!(!format!("{config:?}").contains("canary"));
         assert!(ObjectStoreSection::default().config(false).unwrap().is_none());
-        assert!(section.config(false).is_err(), "plain text is for development");
+        assert!(section.config(false).is_err(), "plaintext is for development only");
         let with = |change: fn(&mut ObjectStoreSection)| {
             let mut section = section.clone();
             change(&mut section);

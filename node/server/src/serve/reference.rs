@@ -48,13 +48,13 @@ pub(super) fn text() -> String {
     let mut page = BEGIN.to_owned();
     table(&mut page, "", &plain, &limits);
     for (name, section) in sections {
-        let said = description(section);
-        put(&mut page, format_args!("\n## `[{name}]`\n\n{said}\n"));
+        let documentation = description(section);
+        put(&mut page, format_args!("\n## `[{name}]`\n\n{documentation}\n"));
         table(&mut page, &format!("{name}."), &properties(section), &limits);
     }
     for (name, section) in repeated {
-        let said = description(section);
-        put(&mut page, format_args!("\n## `[[{name}]]`\n\n{said}\n"));
+        let documentation = description(section);
+        put(&mut page, format_args!("\n## `[[{name}]]`\n\n{documentation}\n"));
         let item = section.get("items").unwrap_or(&Value::Null);
         table(&mut page, &format!("{name}."), &properties(item), &limits);
     }
@@ -91,8 +91,9 @@ fn table(page: &mut String, above: &str, keys: &[Property<'_>], limits: &Map<Str
     for (key, schema) in keys {
         let limit = limits.get(&format!("{above}{key}")).and_then(Value::as_str);
         let default = schema.get("default").unwrap_or(&Value::Null);
-        let (kind, limit, said) = (kind(schema), limit.unwrap_or_default(), description(schema));
-        put(page, format_args!("| `{key}` | {kind} | `{default}` | {limit} | {said} |\n"));
+        let (kind, limit, documentation) =
+            (kind(schema), limit.unwrap_or_default(), description(schema));
+        put(page, format_args!("| `{key}` | {kind} | `{default}` | {limit} | {documentation} |\n"));
     }
 }
 
@@ -106,8 +107,8 @@ fn kind(schema: &Value) -> &str {
 }
 
 fn description(schema: &Value) -> String {
-    let said = schema.get("description").and_then(Value::as_str).unwrap_or_default();
-    said.replace('\n', " ").replace('|', "\\|")
+    let documentation = schema.get("description").and_then(Value::as_str).unwrap_or_default();
+    documentation.replace('\n', " ").replace('|', "\\|")
 }
 
 /// Appends formatted text. Writing to a `String` cannot fail.

@@ -115,8 +115,8 @@ impl SpanExporter {
     async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         let interval = Duration::from_millis(SEND_INTERVAL_MS);
         loop {
-            let asked = tokio::time::timeout(interval, stopping.wait_for(|stop| *stop));
-            let is_last = asked.await.is_ok();
+            let stop_request = tokio::time::timeout(interval, stopping.wait_for(|stop| *stop));
+            let is_last = stop_request.await.is_ok();
             self.export_queued().await;
             if is_last {
                 return;

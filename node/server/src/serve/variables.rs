@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn invalid_variable_is_reported_and_changes_nothing() {
         let mut config = ServeConfig::default();
-        for (name, text, said) in [
+        for (name, text, expected) in [
             ("RUNTIME_SHARD", "4", "did you mean MEDULLA_SERVE_RUNTIME_SHARDS?"),
             ("RUNTIME_SHARDS", "many", "a whole number"),
             ("RUNTIME_SHARDS", "70000", "70000"),
@@ -130,7 +130,7 @@ mod tests {
         ] {
             let refused =
                 apply_variable(&mut config, &format!("{PREFIX}{name}"), text).unwrap_err();
-            assert!(refused.contains(said), "{name}: {refused}");
+            assert!(refused.contains(expected), "{name}: {refused}");
         }
         assert_eq!(config, ServeConfig::default());
     }

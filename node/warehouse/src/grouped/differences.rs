@@ -122,7 +122,11 @@ impl Fold for Input {
         let mut hasher = DefaultHasher::new();
         person.hash(&mut hasher);
         let [first, second, ..] = hasher.finish().to_le_bytes();
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a residue")]
+        #[expect(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "the remainder is small"
+        )]
         let amount = (value * SCALE).round().rem_euclid(f64::from(MODULUS)) as u32;
         let linear = residue(amount * u32::from(nonzero(&hasher)));
         value.to_bits().hash(&mut hasher);

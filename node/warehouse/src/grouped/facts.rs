@@ -92,11 +92,11 @@ impl Part {
             }
             other => {
                 let mut found = false;
-                let looked = other.apply_children(|child| {
+                let visited = other.apply_children(|child| {
                     found |= self.uses_key(child);
                     Ok(if found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
                 });
-                found || looked.is_err()
+                found || visited.is_err()
             }
         }
     }

@@ -70,12 +70,12 @@ impl Groups {
                 }
             }
         }
-        let (shown, name) = (by.len() + values.len(), |number| format!("__people_{number}"));
+        let (visible, name) = (by.len() + values.len(), |number| format!("__people_{number}"));
         let counts = people.into_iter().enumerate().map(|(at, count)| count.alias(name(at)));
         let all: Vec<Expr> = values.into_iter().chain(counts).collect();
         let plan = LogicalPlan::Aggregate(Aggregate::try_new(Arc::new(input.plan), by, all)?);
         let mut columns = columns_of(&plan);
-        let counts = columns.split_off(shown);
+        let counts = columns.split_off(visible);
         let people_min = i64::try_from(self.people_min).unwrap_or(i64::MAX);
         let enough =
             EnoughPeople::new(people_min, self.suppressed_counter(), Arc::clone(&self.history));

@@ -65,8 +65,8 @@ impl ScalarUDFImpl for EnoughPeople {
         Ok(DataType::Boolean)
     }
 
-    fn invoke_with_args(&self, asked: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let arguments = ColumnarValue::values_to_arrays(&asked.args)?;
+    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let arguments = ColumnarValue::values_to_arrays(&call.args)?;
         let (sketches, counts): (Vec<_>, Vec<_>) =
             arguments.iter().partition(|one| *one.data_type() == DataType::Utf8View);
         let counts: Option<Vec<_>> =

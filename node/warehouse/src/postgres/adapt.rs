@@ -283,19 +283,19 @@ fn rewrite_scalar_subquery(query: &mut Query, catalogue: &Catalogue) -> Option<E
         return expression("NULL");
     }
     let SetExpr::Select(select) = &mut *query.body else { return None };
-    let [SelectItem::UnnamedExpr(shown) | SelectItem::ExprWithAlias { expr: shown, .. }] =
+    let [SelectItem::UnnamedExpr(selected) | SelectItem::ExprWithAlias { expr: selected, .. }] =
         select.projection.as_mut_slice()
     else {
         return None;
     };
-    let is_mixed = match shown {
+    let is_mixed = match selected {
         Expr::Function(call) => {
             AGGREGATE_FUNCTIONS.contains(&call.name.to_string().to_lowercase().as_str())
         }
         _ => false,
     };
     if !is_mixed {
-        *shown = expression(&format!("max({shown})"))?;
+        *selected = expression(&format!("max({selected})"))?;
         query.order_by = None;
         query.limit_clause = None;
     }
@@ -322,12 +322,12 @@ fn make_select_names_unique(select: &mut Select) {
     let has_all = select.projection.iter().any(is_wild);
     let mut seen = Vec::new();
     for (at, item) in select.projection.iter_mut().enumerate() {
-        let (shown, name) = match item {
+        let (selected, name) = match item {
             SelectItem::UnnamedExpr(one) => (one.clone(), default_column_name(one)),
             SelectItem::ExprWithAlias { expr, alias } => (expr.clone(), alias.value.clone()),
             _ => continue,
         };
-        let is_column = matches!(shown, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
+        let is_column = matches!(selected, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
         let is_named = matches!(item, SelectItem::ExprWithAlias { .. });
         let is_again = seen.contains(&name);
         seen.push(name.clone());
@@ -336,14 +336,14 @@ fn make_select_names_unique(select: &mut Select) {
                 '"',
                 format!("{UNIQUE_ALIAS_PREFIX}{at}{UNIQUE_ALIAS_PREFIX}{name}"),
             );
-            *item = SelectItem::ExprWithAlias { expr: shown, alias };
+            *item = SelectItem::ExprWithAlias { expr: selected, alias };
         }
     }
 }
 
 /// Returns the name that PostgreSQL gives to a column without an alias.
-pub(super) fn default_column_name(shown: &Expr) -> String {
-    match shown {
+pub(super) fn default_column_name(selected: &Expr) -> String {
+    match selected {
         Expr::Identifier(name) => name.value.clone(),
         Expr::CompoundIdentifier(parts) => {
             parts.last().map_or_else(String::new, |name| name.value.clone())

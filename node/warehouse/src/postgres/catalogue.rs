@@ -50,13 +50,13 @@ pub(super) struct Catalogue {
 }
 
 /// Maps a type name of the lake's engine to a PostgreSQL type OID and an Arrow data type.
-fn type_of(told: &str) -> (i64, DataType) {
+fn type_of(type_name: &str) -> (i64, DataType) {
     let utc = || DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into()));
-    match told {
-        told if told.starts_with("Timestamp") => (1184, utc()),
-        told if told.starts_with("Int") => (20, DataType::Int64),
-        told if told.starts_with("Float") => (701, DataType::Float64),
-        told if told.starts_with("Date") => (1082, DataType::Date32),
+    match type_name {
+        type_name if type_name.starts_with("Timestamp") => (1184, utc()),
+        type_name if type_name.starts_with("Int") => (20, DataType::Int64),
+        type_name if type_name.starts_with("Float") => (701, DataType::Float64),
+        type_name if type_name.starts_with("Date") => (1082, DataType::Date32),
         "Boolean" => (16, DataType::Boolean),
         _ => (25, DataType::Utf8View),
     }
@@ -80,7 +80,8 @@ impl Catalogue {
         let catalog = Arc::new(MemoryCatalogProvider::new());
         let public = MemorySchemaProvider::new();
         for (name, columns) in &tables {
-            let field = |(name, told): &(String, String)| Field::new(name, type_of(told).1, true);
+            let field =
+                |(name, type_name): &(String, String)| Field::new(name, type_of(type_name).1, true);
             let schema = Schema::new(columns.iter().map(field).collect::<Vec<_>>());
             let empty: Arc<dyn TableProvider> = Arc::new(EmptyTable::new(Arc::new(schema)));
             public.register_table(name.clone(), empty)?;
@@ -184,8 +185,8 @@ impl Rows<'_> {
     fn columns(&self) -> Vec<Value> {
         let mut rows = Vec::new();
         for ((table, columns), oid) in self.tables.iter().zip(FIRST_TABLE..) {
-            for ((name, told), number) in columns.iter().zip(1..) {
-                let (kind, _) = type_of(told);
+            for ((name, type_name), number) in columns.iter().zip(1..) {
+                let (kind, _) = type_of(type_name);
                 let named = TYPES.iter().find(|(oid, ..)| *oid == kind);
                 let (short, long) = named.map_or(("text", "text"), |one| (one.1, one.2));
                 let attribute = json!({

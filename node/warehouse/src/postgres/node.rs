@@ -115,7 +115,7 @@ impl Node {
             request = request.header(AUTHORIZATION, format!("Bearer {}", login.token));
         }
         let request = request.body(Full::from(body)).map_err(|error| broken(error.to_string()))?;
-        let asked = async {
+        let exchange = async {
             let response = self.client.request(request).await;
             let response =
                 response.map_err(|error| broken(format!("cannot reach the node: {error}")))?;
@@ -125,14 +125,14 @@ impl Node {
                 body.map_err(|error| broken(format!("cannot read the node's response: {error}")))?;
             Ok((status, body.to_bytes()))
         };
-        let answered = tokio::time::timeout(Duration::from_secs(NODE_SECONDS_MAX), asked).await;
+        let answered = tokio::time::timeout(Duration::from_secs(NODE_SECONDS_MAX), exchange).await;
         let late = || broken("the node did not respond in time".to_owned());
         let (status, body) = answered.map_err(|_| late())??;
         if status == 200 {
             return serde_json::from_slice(&body).map_err(|error| broken(error.to_string()));
         }
-        let told: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let message = told.pointer("/error/message").or_else(|| told.get("message"));
+        let parsed: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let message = parsed.pointer("/error/message").or_else(|| parsed.get("message"));
         let message = message
             .and_then(Value::as_str)
             .map_or_else(|| format!("the node responded with status {status}"), str::to_owned);

@@ -82,8 +82,8 @@ impl Session {
 
     /// Logs a user in if the node accepts the token.
     pub(super) async fn log_in(&self, login: Login, database: &str) -> Result<(), QueryFailure> {
-        let told = self.node.run_query(&login, LAKE_COLUMNS).await?;
-        let catalogue = Catalogue::new(database, &login.user, &told.rows);
+        let response = self.node.run_query(&login, LAKE_COLUMNS).await?;
+        let catalogue = Catalogue::new(database, &login.user, &response.rows);
         let catalogue = catalogue.map_err(|error| bad_request(error.to_string()))?;
         self.open
             .set(LoggedInState { login, catalogue })
@@ -100,8 +100,8 @@ impl Session {
         statement: &str,
         types: &[Option<Type>],
     ) -> Result<Prepared, QueryFailure> {
-        if let Some(asked) = parse_session_command(statement) {
-            return Ok(prepare_session_command(asked));
+        if let Some(command) = parse_session_command(statement) {
+            return Ok(prepare_session_command(command));
         }
         let catalogue = &self.open()?.catalogue;
         let parsed = Parser::parse_sql(&PostgreSqlDialect {}, statement);
@@ -159,7 +159,7 @@ impl Session {
         let open = self.open()?;
         let columns = prepared.columns.clone();
         match &prepared.source {
-            Source::Formality(asked) => Ok(Outcome::Formality(asked.clone())),
+            Source::Formality(command) => Ok(Outcome::Formality(command.clone())),
             Source::Known(rows) => Ok(Outcome::Rows(NodeResult::local(columns, rows.clone()))),
             Source::Unplanned(statement, reason) => {
                 let mut statement = (**statement).clone();
@@ -173,8 +173,8 @@ impl Session {
             Source::Node(statement) => {
                 let mut statement = (**statement).clone();
                 substitute_parameters(&mut statement, parameters);
-                let told = self.node.run_query(&open.login, &statement.to_string()).await?;
-                Ok(Outcome::Rows(told.complete()?))
+                let response = self.node.run_query(&open.login, &statement.to_string()).await?;
+                Ok(Outcome::Rows(response.complete()?))
             }
             Source::Catalogue(statement) => {
                 let mut statement = (**statement).clone();
@@ -199,9 +199,9 @@ impl Session {
     }
 }
 
-fn prepare_session_command(asked: SessionCommand) -> Prepared {
-    let SessionCommand::Show(name) = &asked else {
-        let source = Source::Formality(asked);
+fn prepare_session_command(command: SessionCommand) -> Prepared {
+    let SessionCommand::Show(name) = &command else {
+        let source = Source::Formality(command);
         return Prepared { source, parameters: Vec::new(), columns: Vec::new() };
     };
     let name = name.trim_end_matches(';').trim_matches('"');

@@ -107,8 +107,8 @@ mod tests {
 
     #[test]
     fn show_extracts_the_setting_name() {
-        let asked = parse_session_command("SHOW TRANSACTION ISOLATION LEVEL");
-        assert_eq!(asked, Some(SessionCommand::Show("transaction isolation level".to_owned())));
+        let command = parse_session_command("SHOW TRANSACTION ISOLATION LEVEL");
+        assert_eq!(command, Some(SessionCommand::Show("transaction isolation level".to_owned())));
         assert_eq!(parse_session_command("SELECT 1"), None);
     }
 }

@@ -86,7 +86,7 @@ fn binary(holds: ResultColumnType, value: &Value) -> Option<Vec<u8>> {
     if value.is_null() {
         return None;
     }
-    let told = value.as_str().unwrap_or_default();
+    let content = value.as_str().unwrap_or_default();
     Some(match holds {
         ResultColumnType::Text => text(holds, value)?,
         ResultColumnType::Whole => value.as_i64()?.to_be_bytes().into(),
@@ -95,12 +95,12 @@ fn binary(holds: ResultColumnType, value: &Value) -> Option<Vec<u8>> {
         ResultColumnType::Time => {
             // A timestamp without a time zone is in UTC.
             let parse = chrono::DateTime::parse_from_rfc3339;
-            let zoned = format!("{told}Z");
-            let at = parse(told).or_else(|_| parse(&zoned)).ok()?.timestamp_micros();
+            let zoned = format!("{content}Z");
+            let at = parse(content).or_else(|_| parse(&zoned)).ok()?.timestamp_micros();
             (at - MICROS_TO_2000).to_be_bytes().into()
         }
         ResultColumnType::Date => {
-            let day = chrono::DateTime::parse_from_rfc3339(&format!("{told}T00:00:00Z")).ok()?;
+            let day = chrono::DateTime::parse_from_rfc3339(&format!("{content}T00:00:00Z")).ok()?;
             let days = day.timestamp().div_euclid(86_400) - DAYS_TO_2000;
             i32::try_from(days).ok()?.to_be_bytes().into()
         }
@@ -111,11 +111,11 @@ fn binary(holds: ResultColumnType, value: &Value) -> Option<Vec<u8>> {
 pub(super) fn literal(kind: &Type, format: FieldFormat, bytes: Option<&[u8]>) -> Option<String> {
     let Some(bytes) = bytes else { return Some("NULL".to_owned()) };
     let quoted = |text: &str| format!("'{}'", text.replace('\'', "''"));
-    let told = match format {
+    let content = match format {
         FieldFormat::Text => std::str::from_utf8(bytes).ok()?.to_owned(),
         FieldFormat::Binary => decode_binary_parameter(kind, bytes)?,
     };
-    let is_number = || told.trim().parse::<f64>().is_ok_and(f64::is_finite);
+    let is_number = || content.trim().parse::<f64>().is_ok_and(f64::is_finite);
     Some(match *kind {
         Type::INT2
         | Type::INT4
@@ -127,16 +127,16 @@ pub(super) fn literal(kind: &Type, format: FieldFormat, bytes: Option<&[u8]>) ->
             if !is_number() {
                 return None;
             }
-            told.trim().to_owned()
+            content.trim().to_owned()
         }
-        Type::BOOL => match told.trim().to_lowercase().as_str() {
+        Type::BOOL => match content.trim().to_lowercase().as_str() {
             "t" | "true" | "1" | "on" | "yes" => "TRUE".to_owned(),
             "f" | "false" | "0" | "off" | "no" => "FALSE".to_owned(),
             _ => return None,
         },
-        Type::DATE => format!("DATE {}", quoted(&told)),
-        Type::TIMESTAMP | Type::TIMESTAMPTZ => format!("TIMESTAMP {}", quoted(&told)),
-        _ => quoted(&told),
+        Type::DATE => format!("DATE {}", quoted(&content)),
+        Type::TIMESTAMP | Type::TIMESTAMPTZ => format!("TIMESTAMP {}", quoted(&content)),
+        _ => quoted(&content),
     })
 }
 

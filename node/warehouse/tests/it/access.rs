@@ -183,8 +183,8 @@ async fn no_query_returns_a_patient_who_denies_the_caller_access() {
              (SELECT 1 FROM view_condition c WHERE c.patient_key = p.patient_key)",
         ] {
             let all = hospital.rows(("dana", purpose), query).await[0][0].as_u64().unwrap();
-            let shown = hospital.rows(("rex", purpose), query).await;
-            assert_eq!(shown, json!([[all.saturating_sub(1)]]), "{query}");
+            let visible = hospital.rows(("rex", purpose), query).await;
+            assert_eq!(visible, json!([[all.saturating_sub(1)]]), "{query}");
             assert!(all == 8 || query.contains("omop"), "{query}");
         }
     }
@@ -354,9 +354,9 @@ async fn a_cohort_returns_only_what_its_query_would() {
         let (_, found) = hospital.send((who, purpose), "/fhir/Group", &Value::Null).await;
         let text = found["entry"].to_string();
         let words = ["load", "Patient/p0", "Patient/p2", "Patient/p3", "select 4711"];
-        let shown = words.into_iter().filter(|word| text.contains(word));
-        let shown: Vec<&str> = shown.map(|word| word.trim_start_matches("select ")).collect();
-        assert_eq!(shown, expected, "{who}: {found}");
+        let visible = words.into_iter().filter(|word| text.contains(word));
+        let visible: Vec<&str> = visible.map(|word| word.trim_start_matches("select ")).collect();
+        assert_eq!(visible, expected, "{who}: {found}");
     }
     let members = "SELECT patient_id FROM view_group_member ORDER BY 1";
     assert_eq!(hospital.rows(("rex", "TREAT"), members).await, json!([["p3"]]));

@@ -18,15 +18,9 @@ const PERIOD: &str = "2019-01-01..2019-12-30";
 /// The number of encounters in the initial population, numerator, denominator and exclusions.
 type Counts = [u64; 4];
 
-/// Returns the corpus folder, if one is configured.
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-#[expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
-fn corpus() -> Option<PathBuf> {
-    let folder = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if folder.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    folder
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    PathBuf::from(std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set"))
 }
 
 /// Returns the bundle and the expected counts of each patient, by file name.
@@ -69,9 +63,10 @@ fn transaction(bundle: &Value) -> Value {
     json!({ "resourceType": "Bundle", "type": "transaction", "entry": entries })
 }
 
+#[schema_testing::requires(corpus)]
 #[tokio::test(flavor = "multi_thread")]
 async fn corpus_patients_are_in_the_expected_populations() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     let mut expected: BTreeMap<String, Counts> = BTreeMap::new();
     let patients = patients(folder);

@@ -119,7 +119,7 @@ async fn attempts_to_bypass_suppression_are_denied() {
         "SELECT unit, count(*) FROM stay GROUP BY ROLLUP (unit)",
     ] {
         let error = research(&lake, query).await.map(|answer| answer.rows);
-        let error = error.err().unwrap_or_else(|| panic!("{query} was answered"));
+        let error = error.err().unwrap_or_else(|| panic!("{query} was not rejected"));
         assert_eq!(error.code(), ErrorCode::AccessDenied, "{query}: {error}");
     }
     let people = research(&lake, "SELECT count(*) FROM patient").await.unwrap_err();
@@ -167,15 +167,15 @@ async fn a_difference_between_queries_reveals_no_individual() {
     let engine = Engine::open(lake.path(), 256, 2).unwrap();
     let is_shown = async |principal: &str, query: &str, version| {
         let (principal, people_a_group_min) = (principal.to_owned(), Some(5));
-        let asked = Question { principal, people_a_group_min, version, ..question(query) };
-        !engine.run_query(&asked).await.unwrap().rows.is_empty()
+        let request = Question { principal, people_a_group_min, version, ..question(query) };
+        !engine.run_query(&request).await.unwrap().rows.is_empty()
     };
     let all = "SELECT sum(value) FROM observation";
     let most = "SELECT avg(value + 1) FROM observation WHERE value < 100";
     assert!(is_shown("ada", all, None).await);
-    assert!(is_shown("ada", all, None).await, "a repeated query says nothing new");
+    assert!(is_shown("ada", all, None).await, "a repeated query reveals nothing new");
     assert!(!is_shown("ada", most, None).await);
-    assert!(!is_shown("ada", all, Some(100)).await, "one value came after that version");
+    assert!(!is_shown("ada", all, Some(100)).await, "one value is newer than that version");
     let wards = "SELECT unit_of_care, sum(value) FROM observation GROUP BY 1";
     assert!(!is_shown("ada", wards, None).await, "the rest would be the two people of ward B");
     let stays = "SELECT avg(date_part('epoch', end_at)) FROM stay";
@@ -196,8 +196,8 @@ async fn a_subquery_for_each_person_does_not_disguise_a_difference() {
     for (all, function) in [(total, "sum"), (per_person("max"), "max")] {
         let engine = Engine::open(lake.path(), 256, 2).unwrap();
         let is_shown = async |query: &str| {
-            let asked = Question { people_a_group_min: Some(5), ..question(query) };
-            !engine.run_query(&asked).await.unwrap().rows.is_empty()
+            let request = Question { people_a_group_min: Some(5), ..question(query) };
+            !engine.run_query(&request).await.unwrap().rows.is_empty()
         };
         assert!(is_shown(&all).await, "{function}");
         assert!(

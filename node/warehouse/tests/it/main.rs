@@ -1,6 +1,6 @@
 //! Integration tests of the warehouse as used by people, nodes and SQL clients.
 
-#![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod access;
 mod corpus;

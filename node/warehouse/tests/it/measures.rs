@@ -60,9 +60,9 @@ async fn check(measure: &Definition) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn patients_are_in_the_expected_populations() {
     let all = measures::built_in().iter().filter(|one| one.kind == Kind::Measure);
-    let asked: Vec<_> = all.map(|measure| tokio::spawn(check(measure))).collect();
+    let tasks: Vec<_> = all.map(|measure| tokio::spawn(check(measure))).collect();
     let mut checked = 0;
-    for measure in asked {
+    for measure in tasks {
         checked += measure.await.unwrap();
     }
     assert!(checked > 90, "{checked}");

@@ -58,8 +58,8 @@ impl Node {
         let files = Files::new(Arc::new(RealDisk), folder.path());
         let places = LakeLayout { lake: files, views: None, models: None, has_omop: true };
         let harvester = Harvester::open(gateway.clone(), places.clone(), 24).await.unwrap();
-        let (fresh, mut asked) = refresh_channel();
-        tokio::spawn(async move { harvester.run(&mut asked, std::future::pending()).await });
+        let (fresh, mut requests) = refresh_channel();
+        tokio::spawn(async move { harvester.run(&mut requests, std::future::pending()).await });
         let program = program.map(|program| {
             let (program, lake) = (PathBuf::from(program), folder.path().to_path_buf());
             Arc::new(InstalledProgram { program, lake, memory_mb: 64, threads: 2 }) as _
@@ -99,8 +99,8 @@ impl Node {
     /// Returns the operation and outcome of each query in the audit log.
     pub(crate) async fn questions(&self) -> Vec<(String, AuditOutcome)> {
         let snapshot = self.gateway.runtime.snapshot().await.unwrap();
-        let desk = self.gateway.facility("query");
-        let entries = trail::of_entity(&*snapshot, &desk, 100).await.unwrap();
+        let query_entity = self.gateway.facility("query");
+        let entries = trail::of_entity(&*snapshot, &query_entity, 100).await.unwrap();
         entries.into_iter().map(|entry| (entry.record.operation, entry.record.outcome)).collect()
     }
 }
@@ -130,11 +130,11 @@ async fn omop_tables_reflect_stored_resources() {
         let (status, answer) = node.send("PUT", &path, "TREAT", resource).await;
         assert_eq!(status, 201, "{answer}");
     }
-    let told = "SELECT year_of_birth, condition_source_value, condition_start_date, \
+    let statement = "SELECT year_of_birth, condition_source_value, condition_start_date, \
                 value_as_number \
                 FROM omop_person p JOIN omop_condition_occurrence c ON c.person_id = p.person_id \
                 LEFT JOIN omop_measurement m ON m.person_id = p.person_id";
-    let (status, answer) = node.sql("HOPERAT", told).await;
+    let (status, answer) = node.sql("HOPERAT", statement).await;
     assert_eq!((status, &answer["rows"]), (200, &json!([[1961, "I10", "2026-02-03", 72.0]])));
     let (status, answer) = node.send("DELETE", "/fhir/Observation/o1", "TREAT", &json!({})).await;
     assert!(status < 300, "{answer}");
@@ -164,12 +164,12 @@ async fn queries_include_acknowledged_writes_and_are_audited() {
     assert_eq!(status, 400, "{answer}");
     let mut questions = node.questions().await;
     questions.sort_by(|a, b| a.0.cmp(&b.0));
-    let told = "sql select count(*) as ? from patient where family = ? [returned 1]";
+    let statement = "sql select count(*) as ? from patient where family = ? [returned 1]";
     let expected = [
         ("sql select ?", AuditOutcome::Denied(ErrorCode::PurposeRefused)),
         ("sql select ? from patient", AuditOutcome::Rejected(ErrorCode::QueryText)),
-        (told, AuditOutcome::Done),
-        (told, AuditOutcome::Done),
+        (statement, AuditOutcome::Done),
+        (statement, AuditOutcome::Done),
         ("sql select patient_key from encounter", AuditOutcome::Denied(ErrorCode::AccessDenied)),
     ];
     assert_eq!(questions, expected.map(|(text, outcome)| (text.to_owned(), outcome)));
@@ -203,23 +203,38 @@ async fn purpose_hiding_identities_sees_no_patient_table_or_day_view() {
         let tables = known["tables"].as_array().unwrap();
         assert!(tables.iter().any(|table| table["name"] == "stay"), "{known}");
         assert_eq!(tables.iter().any(|table| table["name"] == "patient"), has_people);
-        let (told, day) = node.send("GET", "/api/v1/day", purpose, &json!({})).await;
-        assert_eq!(told, status, "{day}");
+        let (statement, day) = node.send("GET", "/api/v1/day", purpose, &json!({})).await;
+        assert_eq!(statement, status, "{day}");
     }
     let expected = [AuditOutcome::Done, AuditOutcome::Denied(ErrorCode::PurposeRefused)];
-    let asked = node.questions().await;
-    assert!(asked.iter().all(|(operation, _)| operation == "hospital-day"), "{asked:?}");
-    assert!(expected.iter().all(|outcome| asked.iter().any(|(_, one)| one == outcome)));
+    let requests = node.questions().await;
+    assert!(requests.iter().all(|(operation, _)| operation == "hospital-day"), "{requests:?}");
+    assert!(expected.iter().all(|outcome| requests.iter().any(|(_, one)| one == outcome)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_reports_a_missing_warehouse_program() {
-    for program in [None, Some("/nowhere/medulla-warehouse")] {
+    for program in [None, Some("/nowhere/missing-warehouse")] {
         let node = Node::start(program).await;
         let (status, answer) = node.sql("HOPERAT", "SELECT 1").await;
         assert_eq!(status, 501);
         assert!(answer.to_string().contains("is not installed"), "{answer}");
+        for remedy in ["cargo install --locked --path node/warehouse", "Debian package"] {
+            assert!(answer.to_string().contains(remedy), "{answer}");
+        }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn installing_the_warehouse_program_needs_no_restart() {
+    let folder = TempDir::new().unwrap();
+    // A different name prevents a match with an installation on `PATH`.
+    let program = folder.path().join("late-warehouse");
+    let node = Node::start(program.to_str()).await;
+    assert_eq!(node.sql("HOPERAT", "SELECT 1").await.0, 501);
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_medulla-warehouse"), &program).unwrap();
+    let (status, result) = node.sql("HOPERAT", "SELECT 1").await;
+    assert_eq!((status, &result["rows"]), (200, &json!([[1]])), "{result}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,7 +29,7 @@ fn system(name: &str) -> &str {
         "cvx" => "http://hl7.org/fhir/sid/cvx",
         "rxnorm" => "http://www.nlm.nih.gov/research/umls/rxnorm",
         "atc" => "http://www.whocc.no/atc",
-        other => panic!("{other} is no system"),
+        other => panic!("unknown code system {other}"),
     }
 }
 
@@ -108,7 +108,7 @@ fn resources(id: &str, words: &[&str]) -> Vec<Value> {
                 "category": [{ "coding": [{ "code": words[4] }] }], "authoredOn": words[3],
                 "doNotPerform": words.contains(&"forbidden") })]
         }
-        other => panic!("{other} is nothing that happens"),
+        other => panic!("unknown event {other}"),
     }
 }
 
@@ -120,7 +120,7 @@ fn value(key: i64, person: &str, words: &[&str]) -> Row {
         None => words[3].trim_matches('-'),
     };
     let at = time(words[4]);
-    let said = [
+    let fields = [
         ("effective_at", Cell::Instant(at)),
         ("system", Cell::text(system("loinc"))),
         ("code", Cell::text(words[1])),
@@ -129,19 +129,19 @@ fn value(key: i64, person: &str, words: &[&str]) -> Row {
         ("value_text", Cell::text(text)),
         ("unit", number.map_or(Cell::Empty, |_| Cell::text(words[3]))),
     ];
-    row(&tables::observation(), at, key, person, &said)
+    row(&tables::observation(), at, key, person, &fields)
 }
 
 fn person(key: i64, name: &str, words: &[&str]) -> Row {
     let born = Day::of(time(words[2]));
-    let said = [
+    let fields = [
         (tables::RECORD_KEY, Cell::text(name)),
         ("birth_date", Cell::Date(born)),
         ("sex", Cell::text(words[3])),
         ("postal_code", Cell::text("89073")),
         ("is_deceased", Cell::Flag(false)),
     ];
-    row(&tables::person(), hour(0, 0), key, name, &said)
+    row(&tables::person(), hour(0, 0), key, name, &fields)
 }
 
 fn viewed(views: &[ViewTable], key: i64, person: &str, resource: &Value) -> Vec<(String, Row)> {

@@ -84,7 +84,7 @@ async fn only_select_statements_are_accepted() {
 #[tokio::test]
 async fn errors_give_the_position_and_suggest_names() {
     let lake = filled();
-    for (wrong, told) in [
+    for (wrong, expected_error) in [
         (
             "SELECT *\nFROM observatoin",
             "there is no table observatoin at line 2, column 6; did you mean observation?",
@@ -94,7 +94,7 @@ async fn errors_give_the_position_and_suggest_names() {
             "there is no column famly at line 1, column 8; did you mean family?",
         ),
     ] {
-        assert_eq!(ask(&lake, question(wrong)).await.unwrap_err().to_string(), told);
+        assert_eq!(ask(&lake, question(wrong)).await.unwrap_err().to_string(), expected_error);
     }
     let error = ask(&lake, question("SELECT (1 FROM stay")).await.unwrap_err().to_string();
     assert!(error.starts_with("cannot parse the statement: "), "{error}");
@@ -110,7 +110,7 @@ async fn errors_give_the_position_and_suggest_names() {
 #[tokio::test]
 async fn results_are_truncated_at_the_row_limit() {
     let lake = filled();
-    let asked = Question { rows_max: 10, ..question("SELECT row_key FROM observation") };
-    let answer = ask(&lake, asked).await.unwrap();
+    let request = Question { rows_max: 10, ..question("SELECT row_key FROM observation") };
+    let answer = ask(&lake, request).await.unwrap();
     assert_eq!((answer.rows.len(), answer.is_cut), (10, true));
 }

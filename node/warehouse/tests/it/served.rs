@@ -40,18 +40,18 @@ fn an_expensive_query_fails_and_the_next_one_succeeds() {
     let Reply::Refused(refusal) = next() else { panic!("this cannot fit") };
     assert_eq!((refusal.id, refusal.code), (1, ErrorCode::QueryLimit), "{}", refusal.message);
     say(&mut to, &Request::Ask(Question { id: 2, ..question("SELECT count(*) FROM stay") }));
-    let Reply::Answer(answer) = next() else { panic!("the program lives on") };
+    let Reply::Answer(answer) = next() else { panic!("the program keeps running") };
     assert_eq!((answer.id, answer.rows), (2, vec![vec![json!(8)]]));
     let endless = "SELECT count(*) FROM generate_series(1, 100000000000) a WHERE a.value % 7 = 3";
     say(&mut to, &Request::Ask(Question { id: 3, ..question(endless) }));
     say(&mut to, &Request::Cancel(3));
-    let Reply::Refused(refusal) = next() else { panic!("nobody waits for it") };
+    let Reply::Refused(refusal) = next() else { panic!("the query was cancelled") };
     assert_eq!((refusal.id, refusal.code), (3, ErrorCode::CallCancelled));
     say(&mut to, &Request::Ask(Question { id: 4, seconds_max: 1, ..question(endless) }));
-    let Reply::Refused(refusal) = next() else { panic!("its time is over") };
+    let Reply::Refused(refusal) = next() else { panic!("the query timed out") };
     assert_eq!((refusal.id, refusal.code), (4, ErrorCode::QueryTooLong));
     to.write_all(b"{\"ask\": 1}\n").unwrap();
-    let Reply::Refused(refusal) = next() else { panic!("this is no question") };
+    let Reply::Refused(refusal) = next() else { panic!("the request is invalid") };
     assert_eq!(refusal.code, ErrorCode::BadRequest);
     drop(to);
     assert!(program.wait().unwrap().success());
@@ -60,17 +60,17 @@ fn an_expensive_query_fails_and_the_next_one_succeeds() {
 #[test]
 fn queries_run_from_the_command_line() {
     let lake = filled();
-    let asked = |arguments: &[&str]| {
+    let run_sql = |arguments: &[&str]| {
         let output = Command::new(PROGRAM).arg("sql").args(arguments).output().unwrap();
         (output.status.success(), output.stdout, String::from_utf8(output.stderr).unwrap())
     };
     let folder = lake.path().to_str().unwrap();
     let query = "SELECT unit, count(*) AS stays FROM stay GROUP BY unit ORDER BY unit";
-    let (is_fine, shown, notes) = asked(&["--lake", folder, "--at", "100", query]);
+    let (is_fine, printed, notes) = run_sql(&["--lake", folder, "--at", "100", query]);
     assert!(is_fine, "{notes}");
-    assert_eq!(shown, b"unit  stays\n----  -----\nA         6\nB         2\n");
+    assert_eq!(printed, b"unit  stays\n----  -----\nA         6\nB         2\n");
     assert_eq!(notes, "version 100\n");
-    let (is_fine, _, notes) = asked(&["--lake", "/nowhere/at/all", query]);
+    let (is_fine, _, notes) = run_sql(&["--lake", "/nowhere/at/all", query]);
     assert!(!is_fine);
     assert_eq!(notes, "medulla-warehouse: there is no lake in /nowhere/at/all\n");
 }

@@ -38,14 +38,14 @@ async fn connect(address: SocketAddr, database: &str) -> Result<Client, tokio_po
 }
 
 /// Runs one or more statements and returns the rows.
-async fn rows(client: &Client, asked: &str) -> Vec<Vec<Option<String>>> {
-    let told = client.simple_query(asked).await;
-    let told = told.unwrap_or_else(|error| panic!("{asked}\n{error:?}"));
+async fn rows(client: &Client, request: &str) -> Vec<Vec<Option<String>>> {
+    let response = client.simple_query(request).await;
+    let response = response.unwrap_or_else(|error| panic!("{request}\n{error:?}"));
     let row = |message: &SimpleQueryMessage| {
         let SimpleQueryMessage::Row(row) = message else { return None };
         Some((0..row.len()).map(|at| row.get(at).map(str::to_owned)).collect())
     };
-    told.iter().filter_map(row).collect()
+    response.iter().filter_map(row).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,21 +90,21 @@ async fn queries_support_parameters_and_types() {
     let none = client.query(registry, &[&"female"]).await.unwrap();
     assert_eq!(none[0].get::<_, i64>("people"), 0);
     let error = client.query("SELECT famly FROM patient", &[]).await.unwrap_err();
-    let told = error.as_db_error().unwrap().message().to_owned();
-    assert!(told.ends_with("did you mean family?"), "{told}");
+    let response = error.as_db_error().unwrap().message().to_owned();
+    assert!(response.ends_with("did you mean family?"), "{response}");
     let error = client.simple_query("DROP TABLE patient").await.unwrap_err();
     assert!(error.as_db_error().is_some(), "{error:?}");
-    let asked = node.questions().await;
-    let of_people = asked.iter().filter(|(text, _)| text.contains("from public.patient")).count();
-    assert_eq!(of_people, 1, "each question is one record: {asked:?}");
+    let request = node.questions().await;
+    let of_people = request.iter().filter(|(text, _)| text.contains("from public.patient")).count();
+    assert_eq!(of_people, 1, "one audit record per query: {request:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_database_is_the_purpose_of_use() {
     let (_node, address) = server().await;
     let error = connect(address, "postgres").await.err().unwrap();
-    let told = error.as_db_error().unwrap().message().to_owned();
-    assert!(told.contains("the database name must be a purpose of use"), "{told}");
+    let response = error.as_db_error().unwrap().message().to_owned();
+    assert!(response.contains("the database name must be a purpose of use"), "{response}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

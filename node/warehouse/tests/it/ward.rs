@@ -35,9 +35,10 @@ pub(crate) fn row(
     at: Timestamp,
     key: i64,
     patient: &str,
-    said: &[(&str, Cell)],
+    overrides: &[(&str, Cell)],
 ) -> Row {
-    let cell = |name: &str| said.iter().find(|(of, _)| *of == name).map(|(_, cell)| cell.clone());
+    let cell =
+        |name: &str| overrides.iter().find(|(of, _)| *of == name).map(|(_, cell)| cell.clone());
     let cells = shape.columns.iter().map(|column| cell(&column.name).unwrap_or(Cell::Empty));
     Row { day: Day::of(at), key, order: 1, patient: patient.into(), cells: cells.collect() }
 }
@@ -101,8 +102,8 @@ pub(crate) fn question(query: &str) -> Question {
     Question { query: query.to_owned(), rows_max: 1000, seconds_max: 60, ..Question::default() }
 }
 
-pub(crate) async fn ask(folder: &TempDir, asked: Question) -> Result<Answer, WarehouseError> {
-    Engine::open(folder.path(), 256, 2).unwrap().run_query(&asked).await
+pub(crate) async fn ask(folder: &TempDir, request: Question) -> Result<Answer, WarehouseError> {
+    Engine::open(folder.path(), 256, 2).unwrap().run_query(&request).await
 }
 
 /// Runs a query and returns its rows.

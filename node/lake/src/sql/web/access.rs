@@ -28,10 +28,10 @@ pub(super) struct Decisions {
 }
 
 async fn blocking<T: Send + 'static>(
-    desk: &LakeApiState,
+    api_state: &LakeApiState,
     work: impl FnOnce() -> Result<T, LakeError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let done = desk.gateway.offload.run(work).await;
+    let done = api_state.gateway.offload.run(work).await;
     Ok(done.map_err(|_| ApiError::overloaded("access decisions", 1_000))??)
 }
 
@@ -39,37 +39,41 @@ impl Decisions {
     /// Makes the access decisions for all patients. The lake must already contain the writes that
     /// the decisions should reflect.
     pub(super) async fn make(
-        desk: &LakeApiState,
+        api_state: &LakeApiState,
         caller: &Caller,
     ) -> Result<(Self, RowFilter), ApiError> {
-        let (lake, cache) = (desk.places.lake.clone(), Arc::clone(&desk.index));
-        let index = blocking(desk, move || {
+        let (lake, cache) = (api_state.places.lake.clone(), Arc::clone(&api_state.index));
+        let index = blocking(api_state, move || {
             let mut cache = cache.lock().unwrap_or_else(PoisonError::into_inner);
             let index = Index::read(&lake, cache.clone())?;
             Ok(Arc::clone(cache.insert(index)))
         })
         .await?;
         let sets: Vec<&[String]> = index.facilities.values().map(Vec::as_slice).collect();
-        let access = QueryAccess::new(&desk.gateway, caller, desk.granted_to(caller), &sets);
+        let access =
+            QueryAccess::new(&api_state.gateway, caller, api_state.granted_to(caller), &sets);
         let mut decisions = Self { access, index, permits: BTreeMap::new() };
-        let only = decisions.by_facility(desk).await?;
+        let only = decisions.by_facility(api_state).await?;
         let hides_identity = needs_no_identity(caller);
         let withheld_rows = decisions.withheld_groups();
         let mut filter = RowFilter { only, withheld_rows, hides_identity, ..RowFilter::default() };
-        Box::pin(decisions.by_record(desk, &mut filter)).await?;
+        Box::pin(decisions.by_record(api_state, &mut filter)).await?;
         Ok((decisions, filter))
     }
 
     /// Returns the patients that the caller may see based on their facilities, or `None` if the
     /// caller may see all of them.
-    async fn by_facility(&self, desk: &LakeApiState) -> Result<Option<BTreeSet<String>>, ApiError> {
+    async fn by_facility(
+        &self,
+        api_state: &LakeApiState,
+    ) -> Result<Option<BTreeSet<String>>, ApiError> {
         let allowed = self.index.facilities.iter().filter(|(_, set)| self.access.allows(set));
         let allowed: BTreeSet<String> = allowed.map(|(text, _)| text.clone()).collect();
         if allowed.len() == self.index.facilities.len() {
             return Ok(None);
         }
         let index = Arc::clone(&self.index);
-        blocking(desk, move || {
+        blocking(api_state, move || {
             let mut only = BTreeSet::new();
             index.for_each(|entry| {
                 if allowed.contains(entry.facilities) {
@@ -97,14 +101,14 @@ impl Decisions {
     /// current state.
     async fn by_record(
         &mut self,
-        desk: &LakeApiState,
+        api_state: &LakeApiState,
         filter: &mut RowFilter,
     ) -> Result<(), ApiError> {
         let Self { access, index, permits } = self;
         if index.marked.is_empty() {
             return Ok(());
         }
-        let (gateway, index): (_, &Index) = (&desk.gateway, &**index);
+        let (gateway, index): (_, &Index) = (&api_state.gateway, &**index);
         // A patient's consent can withhold a label that the policies allow.
         let mut groups: Vec<(&String, &Vec<i64>)> = index.groups.iter().collect();
         groups.retain(|(_, rows)| rows.iter().any(|row| !filter.withheld_rows.contains(row)));
@@ -151,7 +155,7 @@ impl Decisions {
     /// trail.
     pub(super) async fn disclose(
         &self,
-        desk: &LakeApiState,
+        api_state: &LakeApiState,
         keys: BTreeSet<String>,
         disclosure: &mut Disclosure,
     ) -> Result<(), ApiError> {
@@ -159,7 +163,7 @@ impl Decisions {
             return Ok(());
         }
         let index = Arc::clone(&self.index);
-        let found = blocking(desk, move || {
+        let found = blocking(api_state, move || {
             let mut found = Vec::with_capacity(keys.len());
             index.for_each(|entry| {
                 if keys.contains(entry.key) {
@@ -173,7 +177,7 @@ impl Decisions {
         for [key, id, facilities] in found {
             let permit = self.permits.get(&key).cloned().or_else(|| {
                 let facilities = self.index.facilities.get(&facilities)?;
-                self.access.check_unmarked(&desk.gateway.patient(&id), facilities)
+                self.access.check_unmarked(&api_state.gateway.patient(&id), facilities)
             });
             disclosure.add(&permit.ok_or_else(revoked)?);
         }

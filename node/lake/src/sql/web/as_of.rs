@@ -17,13 +17,13 @@ use crate::tables::lake_snapshot;
 ///
 /// # Errors
 /// Fails if `at` is not a valid time, or is earlier than the lake's history.
-pub(super) async fn version_at(desk: &LakeApiState, at: &Time) -> Result<i64, ApiError> {
+pub(super) async fn version_at(state: &LakeApiState, at: &Time) -> Result<i64, ApiError> {
     let reason = "as_of is not a time, for example 2026-01-31T08:00:00Z";
     let at = read(at.as_str()).ok_or_else(|| ApiError::bad_request(reason))?;
     // A time in the future resolves to the latest version.
-    let at = at.min(desk.gateway.runtime.now());
-    let lake = desk.places.lake.clone();
-    let found = desk.gateway.offload.run(move || latest_version_at(&lake, at)).await;
+    let at = at.min(state.gateway.runtime.now());
+    let lake = state.places.lake.clone();
+    let found = state.gateway.offload.run(move || latest_version_at(&lake, at)).await;
     let found = found.map_err(|_| ApiError::overloaded("versions", 1_000))?;
     let found = found.map_err(|error| ApiError::new(error.code(), error.to_string()))?;
     found.ok_or_else(|| invalid_query("the lake does not go back to that time"))

@@ -54,9 +54,9 @@ impl LakeApiState {
         self.gateway.facility(DESK)
     }
 
-    fn may_read(&self, caller: &Caller, desk: &str) -> bool {
-        let entity = self.gateway.facility(desk);
-        self.gateway.is_allowed(caller, AuditAction::Read, (&entity, desk))
+    fn may_read(&self, caller: &Caller, entity_key: &str) -> bool {
+        let entity = self.gateway.facility(entity_key);
+        self.gateway.is_allowed(caller, AuditAction::Read, (&entity, entity_key))
     }
 
     /// Checks that the caller may query across all patients.
@@ -117,8 +117,8 @@ impl LakeApiState {
 }
 
 /// Returns the audit outcome for the result of a read access.
-pub(crate) fn outcome<T>(looked: &Result<T, ApiError>) -> AuditOutcome {
-    match looked {
+pub(crate) fn outcome<T>(result: &Result<T, ApiError>) -> AuditOutcome {
+    match result {
         Ok(_) => AuditOutcome::Done,
         Err(error)
             if [ErrorCode::PurposeRefused, ErrorCode::AccessDenied].contains(&error.code) =>

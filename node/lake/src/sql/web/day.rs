@@ -26,28 +26,28 @@ const DAY_CACHE_MICROS: i64 = MICROS_PER_MINUTE;
 pub(crate) struct DayCache(Mutex<Option<(Timestamp, Arc<api::HospitalDay>)>>);
 
 /// Handles `GET /api/v1/day`.
-pub(crate) async fn get_day(State(desk): State<LakeApiState>, asked: RequestHead) -> Response {
-    let day = Box::pin(day(&desk, &asked)).await;
+pub(crate) async fn get_day(State(state): State<LakeApiState>, head: RequestHead) -> Response {
+    let day = Box::pin(day(&state, &head)).await;
     finish(day.as_deref().map_err(Clone::clone))
 }
 
-async fn day(desk: &LakeApiState, asked: &RequestHead) -> Result<Arc<api::HospitalDay>, ApiError> {
-    asked.only(&[])?;
-    let looked = match check(desk, asked) {
-        Ok(()) => load_cached_day(desk).await,
+async fn day(state: &LakeApiState, head: &RequestHead) -> Result<Arc<api::HospitalDay>, ApiError> {
+    head.only(&[])?;
+    let result = match check(state, head) {
+        Ok(()) => load_cached_day(state).await,
         Err(refused) => Err(refused),
     };
-    let outcome = authorisation::outcome(&looked);
-    let record = desk.record(&asked.caller, "hospital-day".to_owned(), outcome);
-    desk.gateway.audit_access_once(&asked.caller, record).await?;
-    looked
+    let outcome = authorisation::outcome(&result);
+    let record = state.record(&head.caller, "hospital-day".to_owned(), outcome);
+    state.gateway.audit_access_once(&head.caller, record).await?;
+    result
 }
 
 /// Checks access. A purpose of use that hides identities is denied, because the counts of a ward
 /// with a single patient would identify that patient.
-fn check(desk: &LakeApiState, asked: &RequestHead) -> Result<(), ApiError> {
-    desk.check(&asked.caller)?;
-    if authorisation::needs_no_identity(&asked.caller) {
+fn check(state: &LakeApiState, head: &RequestHead) -> Result<(), ApiError> {
+    state.check(&head.caller)?;
+    if authorisation::needs_no_identity(&head.caller) {
         let reason = "the daily overview includes wards with few patients, which this purpose of \
             use may not see";
         return Err(ApiError::new(ErrorCode::PurposeRefused, reason));
@@ -55,15 +55,15 @@ fn check(desk: &LakeApiState, asked: &RequestHead) -> Result<(), ApiError> {
     Ok(())
 }
 
-async fn load_cached_day(desk: &LakeApiState) -> Result<Arc<api::HospitalDay>, ApiError> {
-    let mut counted = desk.counted.0.lock().await;
-    let now = desk.gateway.runtime.now();
+async fn load_cached_day(state: &LakeApiState) -> Result<Arc<api::HospitalDay>, ApiError> {
+    let mut counted = state.counted.0.lock().await;
+    let now = state.gateway.runtime.now();
     let is_new = |at: &Timestamp| (0..DAY_CACHE_MICROS).contains(&now.micros_since(*at));
     if let Some((_, day)) = counted.as_ref().filter(|(at, _)| is_new(at)) {
         return Ok(Arc::clone(day));
     }
-    let lake = desk.places.lake.clone();
-    let day = desk.gateway.offload.run(move || HospitalDay::count(&lake, now)).await;
+    let lake = state.places.lake.clone();
+    let day = state.gateway.offload.run(move || HospitalDay::count(&lake, now)).await;
     let day = day.map_err(|_| ApiError::overloaded("the hospital's day", 1_000))?;
     let day = day.map_err(|error| ApiError::new(error.code(), error.to_string()))?;
     let day = Arc::new(day.to_api());
@@ -180,12 +180,12 @@ mod tests {
         let wards = BTreeMap::from([(place("ICU1"), ward), empty]);
         let (as_of, alarms, diagnoses) = (hour, vec![], 0);
         let day = HospitalDay { as_of, beds: curve, arrivals: none, wards, alarms, diagnoses };
-        let told = day.to_api();
-        assert_eq!(told.as_of, Some(Time("2026-11-23T12:00:00Z".to_owned())));
-        assert_eq!((told.patients, told.wards.len()), (3, 1), "a ward that is not used is none");
-        assert_eq!((told.beds.past.len(), told.beds.past.last()), (400, Some(&35)));
-        assert_eq!((told.beds.ahead.len(), told.arrivals.ahead.len()), (24, 0));
-        let first = told.beds.ahead.first().unwrap();
+        let overview = day.to_api();
+        assert_eq!(overview.as_of, Some(Time("2026-11-23T12:00:00Z".to_owned())));
+        assert_eq!((overview.patients, overview.wards.len()), (3, 1), "unused wards are omitted");
+        assert_eq!((overview.beds.past.len(), overview.beds.past.last()), (400, Some(&35)));
+        assert_eq!((overview.beds.ahead.len(), overview.arrivals.ahead.len()), (24, 0));
+        let first = overview.beds.ahead.first().unwrap();
         assert!(first.low <= first.expected && first.expected <= first.high);
     }
 }

@@ -29,20 +29,20 @@ const ROWS: [(&str, &str); 13] = [
 ];
 
 /// Handles `GET /api/v1/sql/tables`.
-pub(super) async fn get_tables(State(desk): State<LakeApiState>, asked: RequestHead) -> Response {
-    finish(list_tables(&desk, &asked).await)
+pub(super) async fn get_tables(State(state): State<LakeApiState>, head: RequestHead) -> Response {
+    finish(list_tables(&state, &head).await)
 }
 
-async fn list_tables(desk: &LakeApiState, asked: &RequestHead) -> Result<SqlTables, ApiError> {
-    asked.only(&[])?;
-    let mut hidden = desk.hidden_areas(&asked.caller);
+async fn list_tables(state: &LakeApiState, head: &RequestHead) -> Result<SqlTables, ApiError> {
+    head.only(&[])?;
+    let mut hidden = state.hidden_areas(&head.caller);
     // Under a purpose of use that hides identities, measures can read the population tables but a
     // query cannot name them, so do not list them.
-    hidden.extend(needs_no_identity(&asked.caller).then(|| tables::POPULATION.to_owned()));
-    let of_site = desk.places.views.clone();
+    hidden.extend(needs_no_identity(&head.caller).then(|| tables::POPULATION.to_owned()));
+    let of_site = state.places.views.clone();
     // The site's view definitions are files, so read them on a blocking thread.
     let read = move || views::all(of_site.as_ref());
-    let views = desk.gateway.offload.run(read).await;
+    let views = state.gateway.offload.run(read).await;
     let views = views.map_err(|_| ApiError::overloaded("tables", 1_000))?;
     let own = tables::all().into_iter().map(|shape| {
         let about = ROWS.iter().find(|(name, _)| *name == shape.name);
@@ -52,11 +52,11 @@ async fn list_tables(desk: &LakeApiState, asked: &RequestHead) -> Result<SqlTabl
         let about = format!("A resource of the type {}, or a part of one", view.resource());
         (about, view.shape)
     });
-    let omop = desk.places.has_omop.then(omop::shapes).into_iter().flatten();
+    let omop = state.places.has_omop.then(omop::shapes).into_iter().flatten();
     let omop = omop.map(|shape| ("A table of the OMOP common data model".to_owned(), shape));
     let all = own.chain(made).chain(omop).filter(|(_, shape)| {
         !hidden.contains(&shape.area)
-            && shape.protection.is_available(needs_no_identity(&asked.caller))
+            && shape.protection.is_available(needs_no_identity(&head.caller))
     });
     let mut tables: Vec<SqlTable> = all.map(|(about, shape)| to_api_table(about, &shape)).collect();
     tables.sort_by(|one, other| one.name.cmp(&other.name));

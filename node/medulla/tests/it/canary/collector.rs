@@ -14,7 +14,7 @@ pub(super) struct Collector {
 }
 
 impl Collector {
-    #[expect(clippy::disallowed_methods, reason = "a collector is no part of a node")]
+    #[expect(clippy::disallowed_methods, reason = "the test collector runs outside the node")]
     pub(super) fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());

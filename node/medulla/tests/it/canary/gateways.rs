@@ -165,8 +165,8 @@ pub(super) fn broken(node: &Served) {
     for message in messages {
         let answer = send(node, &message);
         assert!(answer.contains("MSA|"), "{answer}");
-        let told = answer.split('\r').filter(|line| line.starts_with("ERR"));
-        told.for_each(|line| assert!(hits_in(line.as_bytes()).is_empty(), "{line}"));
+        let error_segments = answer.split('\r').filter(|line| line.starts_with("ERR"));
+        error_segments.for_each(|line| assert!(hits_in(line.as_bytes()).is_empty(), "{line}"));
     }
     let half = "{\"resourceType\": \"Patient\", \"id\": \"ZZCANARY13\", \"name\": ZZCANARY";
     let wrong_date = patient().to_string().replace(BORN, "ZZCANARY");

@@ -33,7 +33,7 @@ pub(super) fn wait_for_refused_purpose(lake: &Path) {
         let purposes = texts(lake, &tables::access(), "purpose");
         purposes.iter().any(|purpose| purpose == "other" || !hits_in(purpose.as_bytes()).is_empty())
     };
-    assert!((0..600).any(has_it), "the lake has no refused access");
+    assert!((0..600).any(has_it), "the lake has no denied access");
 }
 
 /// Returns the columns that contain canary values, in folders that must not contain patient data.

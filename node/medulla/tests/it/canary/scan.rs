@@ -36,7 +36,7 @@ pub(super) fn hits_under(folder: &Path) -> Vec<String> {
             found.extend(hits.iter().map(|hit| format!("{hit} in {}", path.display())));
         }
     }
-    assert!(files > 10, "there are files to look at");
+    assert!(files > 10, "there are files to scan");
     found
 }
 
