@@ -78,11 +78,11 @@ fn strictest(stances: impl Iterator<Item = ConsentDecision>) -> ConsentDecision 
 /// Returns whether a provision denies the caller by name, role or facility, now or in the future,
 /// for any purpose.
 fn is_denied_by(rule: &Provision, look: &ConsentQuery<'_>, is_named: bool) -> bool {
-    let is_meant = rule.actors.iter().any(|actor| look.matches_actor(actor));
-    if rule.until <= look.now || !(rule.actors.is_empty() || is_meant) {
+    let matches_caller = rule.actors.iter().any(|actor| look.matches_actor(actor));
+    if rule.until <= look.now || !(rule.actors.is_empty() || matches_caller) {
         return false;
     }
-    let is_named = is_named || is_meant;
+    let is_named = is_named || matches_caller;
     let is_excepted = |one: &Provision| {
         let is_whole =
             one.purposes.is_empty() && one.labels.is_empty() && one.resource_types.is_empty();
@@ -148,7 +148,7 @@ mod tests {
         Provision { stance, actors, purposes, ..Provision::default() }
     }
 
-    fn says(
+    fn evaluate(
         consents: &[Provision],
         who: &str,
         purpose: &str,
@@ -168,15 +168,18 @@ mod tests {
     fn exceptions_override_their_rule_and_denials_override_permits() {
         use ConsentDecision::{Deny, Permit, Unstated};
         let research = rule(Deny, "", "HRESCH");
-        assert_eq!(says(std::slice::from_ref(&research), "ada", "HRESCH", None), Deny);
-        assert_eq!(says(std::slice::from_ref(&research), "ada", "TREAT", None), Unstated);
+        assert_eq!(evaluate(std::slice::from_ref(&research), "ada", "HRESCH", None), Deny);
+        assert_eq!(evaluate(std::slice::from_ref(&research), "ada", "TREAT", None), Unstated);
         let but_ada = Provision { exceptions: vec![rule(Permit, "ada", "")], ..rule(Deny, "", "") };
-        assert_eq!(says(std::slice::from_ref(&but_ada), "ada", "TREAT", None), Permit);
-        assert_eq!(says(std::slice::from_ref(&but_ada), "https://idp#ada", "TREAT", None), Permit);
-        assert_eq!(says(std::slice::from_ref(&but_ada), "eve", "TREAT", None), Deny);
-        assert_eq!(says(&[but_ada, research], "ada", "HRESCH", None), Deny);
+        assert_eq!(evaluate(std::slice::from_ref(&but_ada), "ada", "TREAT", None), Permit);
+        assert_eq!(
+            evaluate(std::slice::from_ref(&but_ada), "https://idp#ada", "TREAT", None),
+            Permit
+        );
+        assert_eq!(evaluate(std::slice::from_ref(&but_ada), "eve", "TREAT", None), Deny);
+        assert_eq!(evaluate(&[but_ada, research], "ada", "HRESCH", None), Deny);
         for place in ["NORTH", "clinician"] {
-            assert_eq!(says(&[rule(Deny, place, "")], "ada", "TREAT", None), Deny, "{place}");
+            assert_eq!(evaluate(&[rule(Deny, place, "")], "ada", "TREAT", None), Deny, "{place}");
         }
     }
 
@@ -192,11 +195,11 @@ mod tests {
             (Permit, Some("Condition"), Permit),
             (Permit, None, Unstated),
         ];
-        for (stance, asked, wanted) in cells {
+        for (stance, requested, wanted) in cells {
             assert_eq!(
-                says(&[of_type(stance)], "ada", "TREAT", asked),
+                evaluate(&[of_type(stance)], "ada", "TREAT", requested),
                 wanted,
-                "{stance:?} {asked:?}"
+                "{stance:?} {requested:?}"
             );
         }
     }
@@ -251,9 +254,9 @@ mod tests {
             until: at(until),
             ..rule(ConsentDecision::Deny, "", "")
         };
-        assert_eq!(says(&[timed(1_000, 1_001)], "ada", "TREAT", None), ConsentDecision::Deny);
+        assert_eq!(evaluate(&[timed(1_000, 1_001)], "ada", "TREAT", None), ConsentDecision::Deny);
         assert_eq!(
-            says(&[timed(0, 1_000), timed(1_001, 9_000)], "ada", "TREAT", None),
+            evaluate(&[timed(0, 1_000), timed(1_001, 9_000)], "ada", "TREAT", None),
             ConsentDecision::Unstated
         );
     }

@@ -123,12 +123,16 @@ fn events_after_the_cutoff_time_are_ignored() {
 /// duplicate of an event from another.
 #[test]
 fn systems_may_use_the_same_message_ids() {
-    let told = |text, source| {
+    let from_source = |text, source| {
         let mut movement = movement(text, 1);
         movement.provenance.source = SourceId::new(source);
         movement
     };
-    let both = [told("transfer@2>B", "X"), told("transfer@2>C", "Y"), movement("admit@1>A", 0)];
+    let both = [
+        from_source("transfer@2>B", "X"),
+        from_source("transfer@2>C", "Y"),
+        movement("admit@1>A", 0),
+    ];
     assert_eq!(show(&fold_encounter(&both, None)), "Open C 1-?");
     let taken_back = [&both[..], &[movement("cancel-transfer@3", 2)]].concat();
     assert_eq!(show(&fold_encounter(&taken_back, None)), "Open B 1-?");

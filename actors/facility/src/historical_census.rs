@@ -19,7 +19,7 @@ use crate::state::State;
 #[derive(Debug, Clone)]
 pub struct HistoricalCensus {
     facility: EntityId,
-    asked: CensusQuery,
+    census_query: CensusQuery,
     state: State,
 }
 
@@ -34,7 +34,7 @@ impl HistoricalCensus {
     /// not a historical census query.
     #[must_use]
     pub fn new(facility: EntityId, read: &Read) -> Option<Self> {
-        let asked = match read {
+        let census_query = match read {
             Read::Census { at } => CensusQuery::At((*at)?),
             Read::CensusSeries { from, to, step_micros } => {
                 CensusQuery::Series(series_of(*from, *to, *step_micros).ok()?)
@@ -45,7 +45,7 @@ impl HistoricalCensus {
             | Read::ResourceVersion(..)
             | Read::Resources { .. } => return None,
         };
-        Some(Self { facility, asked, state: State::default() })
+        Some(Self { facility, census_query, state: State::default() })
     }
 
     /// Applies the next journal event.
@@ -56,7 +56,7 @@ impl HistoricalCensus {
             Event::StayNoted { encounter, stay } => {
                 evolve(&mut self.state, event);
                 let site = Site(&self.facility);
-                let (first, last) = self.asked.interval();
+                let (first, last) = self.census_query.interval();
                 let is_there = visits(site, stay)
                     .iter()
                     .any(|visit| visit.from <= last && visit.to.is_none_or(|to| to > first));
@@ -80,7 +80,7 @@ impl HistoricalCensus {
     #[must_use]
     pub fn to_reply(&self) -> Reply {
         let site = Site(&self.facility);
-        match &self.asked {
+        match &self.census_query {
             CensusQuery::At(at) => Reply::Census(census(site, &self.state, Some(*at))),
             CensusQuery::Series(series) => {
                 Reply::CensusSeries(census_series(site, &self.state, series))

@@ -5,6 +5,7 @@
 //! send the complete encounter with each notice.
 
 pub mod board;
+pub mod booking;
 pub mod census;
 pub mod command;
 pub mod decide;

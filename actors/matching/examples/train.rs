@@ -87,7 +87,7 @@ fn main() {
         invent(Plan { copies_max: 5, seed: 102, ..plan }),
     ];
     let (mut person, mut strangers) = (Vec::new(), Vec::new());
-    for set in sets.iter().filter(|set| !set.is_empty()) {
+    for set in &sets {
         let features: Vec<Features> =
             set.iter().map(|record| Features::from(&record.row.person())).collect();
         person.push(shares(&features, true_pairs(set)));

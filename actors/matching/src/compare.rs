@@ -147,12 +147,12 @@ fn names(a: &Features, b: &Features) -> FieldAgreements {
         [compare_family(&a.family, &b.given), compare_given(&a.given, &b.family)],
         Agreement::Different,
     );
-    let says = |seen: &FieldAgreements| -> i32 {
+    let weight_of = |seen: &FieldAgreements| -> i32 {
         seen.iter().map(|(.., one)| one.strangers - one.person).sum()
     };
     // Missing names are no evidence of a swap.
     let agrees = crossed[..2].iter().any(|(_, agreement, _)| *agreement <= Agreement::Close);
-    if agrees && says(&crossed) > says(&straight) { crossed } else { straight }
+    if agrees && weight_of(&crossed) > weight_of(&straight) { crossed } else { straight }
 }
 
 fn in_order(a: &Features, [family, given]: [Agreement; 2], order: Agreement) -> FieldAgreements {
@@ -182,10 +182,10 @@ fn allow_for_address_change(seen: &mut FieldAgreements) {
     if moved >= stayed {
         return;
     }
-    let mut said = false;
+    let mut has_evidence = false;
     for (_, _, one) in seen.iter_mut().filter(|(field, ..)| is_address(*field)) {
         one.person = one.strangers
-            + if std::mem::replace(&mut said, true) { 0 } else { ADDRESS_CHANGE_SURPRISAL };
+            + if std::mem::replace(&mut has_evidence, true) { 0 } else { ADDRESS_CHANGE_SURPRISAL };
     }
 }
 

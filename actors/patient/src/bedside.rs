@@ -23,13 +23,13 @@ fn encounter_at(state: &State, at: Timestamp) -> Option<&Encounter> {
 
 fn diagnoses(state: &State, withheld: &Withheld) -> Option<Comorbidities> {
     const REFUTED: [&str; 2] = ["refuted", "entered-in-error"];
-    let is_meant = |meta: &&ResourceMeta| {
+    let is_relevant = |meta: &&ResourceMeta| {
         meta.key.resource_type == "Condition"
             && !meta.deleted
             && !REFUTED.contains(&meta.status.as_str())
             && !withheld.hides(&meta.key)
     };
-    let known: Vec<&ResourceMeta> = state.resources.values().filter(is_meant).collect();
+    let known: Vec<&ResourceMeta> = state.resources.values().filter(is_relevant).collect();
     // If the record has no diagnoses at all, comorbidities are unknown rather than absent.
     let codes = known.iter().flat_map(|meta| &meta.codes);
     (!known.is_empty())

@@ -19,6 +19,7 @@ mod not_duplicate;
 mod observations;
 mod pending_decision;
 mod person;
+mod preview;
 mod reads;
 mod resources;
 mod scores;
@@ -39,6 +40,7 @@ use crate::command::{Command, Reply, Timer};
 use crate::state::State;
 
 pub use erase::LEGAL_HOLD;
+pub use preview::{ReportPreview, preview_report};
 
 /// The reason a command is rejected, before the audit description is added.
 #[derive(Debug, Clone, PartialEq, Eq)]

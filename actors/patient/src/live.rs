@@ -94,10 +94,10 @@ fn newest_values<'a>(
 ) -> Option<Timestamp> {
     if state.links.is_empty() {
         for (measure, values) in &state.measures {
-            let is_shown = |value: &&MeasuredValue| {
+            let is_visible = |value: &&MeasuredValue| {
                 !value.future_dated && value.effective_at != Timestamp::MIN
             };
-            newest[*measure as usize] = values.iter().rfind(is_shown);
+            newest[*measure as usize] = values.iter().rfind(is_visible);
         }
     } else {
         let view = View::of(state, Timeline::Present);

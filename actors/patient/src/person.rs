@@ -2,8 +2,9 @@
 //! date of any precision. Also formats instants for error messages.
 
 use actors_risk::Person;
+use chrono::{DateTime, Datelike, NaiveDate, Utc};
 use schema_types::patient::Demographics;
-use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, Timestamp};
+use schema_types::time::Timestamp;
 
 /// Returns the patient's attributes at `as_of` (UTC). A birth date without a month or day is taken
 /// as the earliest possible date, because an adult mistaken for a child would not be monitored.
@@ -20,60 +21,46 @@ pub fn person_at(demographics: &Demographics, as_of: Timestamp) -> Person {
 pub fn age_months(demographics: &Demographics, as_of: Timestamp) -> Option<u32> {
     let birth_date = demographics.birth_date.value.as_ref()?.expose();
     let years = age_years(birth_date, as_of)?;
-    let mut parts = birth_date.splitn(3, '-').skip(1);
-    let month: i64 = parts.next().map_or(Some(1), |part| part.parse().ok())?;
-    let day: i64 = parts.next().map_or(Some(1), |part| part.parse().ok())?;
-    let today = civil_from_days(as_of.unix_micros().div_euclid(MICROS_PER_DAY));
-    let since_birthday = (today.1 - month - i64::from(today.2 < day)).rem_euclid(12);
-    u32::try_from(since_birthday).ok().map(|months| years * 12 + months)
+    let (_, month, day) = date_parts(birth_date)?;
+    let today = to_utc(as_of);
+    let months = i64::from(today.month()) - i64::from(month) - i64::from(today.day() < day);
+    u32::try_from(months.rem_euclid(12)).ok().map(|months| years * 12 + months)
 }
 
+/// Compares the fields instead of building a date, so that a patient whose birth date does not
+/// exist, such as 30 February, still has an age.
 fn age_years(birth_date: &str, as_of: Timestamp) -> Option<u32> {
-    let mut parts = birth_date.splitn(3, '-');
-    let year: i64 = parts.next()?.parse().ok()?;
-    let month: i64 = parts.next().map_or(Some(1), |part| part.parse().ok())?;
-    let day: i64 = parts.next().map_or(Some(1), |part| part.parse().ok())?;
-    let today = civil_from_days(as_of.unix_micros().div_euclid(MICROS_PER_DAY));
-    let had_birthday = (today.1, today.2) >= (month, day);
-    let years = today.0.checked_sub(year)?.checked_sub(i64::from(!had_birthday))?;
-    u32::try_from(years).ok()
+    let (year, month, day) = date_parts(birth_date)?;
+    let today = to_utc(as_of);
+    let had_birthday = (today.month(), today.day()) >= (month, day);
+    u32::try_from(today.year().checked_sub(year)?.checked_sub(i32::from(!had_birthday))?).ok()
+}
+
+/// Splits a date into year, month and day. A missing month or day is 1.
+fn date_parts(date: &str) -> Option<(i32, u32, u32)> {
+    let mut parts = date.splitn(3, '-');
+    let year = parts.next()?.parse().ok()?;
+    let mut next = || parts.next().map_or(Some(1), |part| part.parse().ok());
+    Some((year, next()?, next()?))
+}
+
+/// Converts an instant, saturating at the ends of chrono's range.
+fn to_utc(at: Timestamp) -> DateTime<Utc> {
+    let micros = at.unix_micros();
+    let limit = if micros < 0 { DateTime::<Utc>::MIN_UTC } else { DateTime::<Utc>::MAX_UTC };
+    DateTime::from_timestamp_micros(micros).unwrap_or(limit)
 }
 
 /// Formats an instant in UTC, to the minute: `2026-01-31 08:05 UTC`.
 pub(crate) fn minute_text(at: Timestamp) -> String {
-    let (year, month, day) = civil_from_days(at.unix_micros().div_euclid(MICROS_PER_DAY));
-    let minutes = at.unix_micros().rem_euclid(MICROS_PER_DAY) / MICROS_PER_MINUTE;
-    format!("{year}-{month:02}-{day:02} {:02}:{:02} UTC", minutes / 60, minutes % 60)
+    to_utc(at).format("%Y-%m-%d %H:%M UTC").to_string()
 }
 
-/// Converts days since 1970-01-01 to a year, month and day in the proleptic Gregorian calendar,
-/// using 400-year eras that start on 1 March.
-const fn civil_from_days(days: i64) -> (i64, i64, i64) {
-    const DAYS_PER_ERA: i64 = 146_097;
-    const EPOCH_TO_ERA_DAYS: i64 = 719_468;
-    let shifted = days + EPOCH_TO_ERA_DAYS;
-    let era = shifted.div_euclid(DAYS_PER_ERA);
-    let day_of_era = shifted.rem_euclid(DAYS_PER_ERA);
-    let year_of_era =
-        (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    let year = era * 400 + year_of_era + if month <= 2 { 1 } else { 0 };
-    (year, month, day)
-}
-
-/// Converts a full date to days since 1970-01-01, the inverse of [`civil_from_days`]. Returns
-/// `None` for a partial or invalid date.
+/// Converts a full date to days since 1970-01-01. Returns `None` for a partial or invalid date.
 pub(crate) fn days_of(date: &str) -> Option<i64> {
-    let parts: Vec<i64> = date.splitn(3, '-').map(str::parse).collect::<Result<_, _>>().ok()?;
-    let [year, month @ 1..=12, day @ 1..=31] = parts[..] else { return None };
-    let (year, from_march) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let day_of_year = (153 * from_march + 2) / 5 + day - 1;
-    let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let days = era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + day_of_year - 719_468;
-    (civil_from_days(days) == (parts[0], month, day)).then_some(days)
+    let (year, month, day) = date_parts(date).filter(|_| date.split('-').count() == 3)?;
+    let date = NaiveDate::from_ymd_opt(year, month, day)?;
+    Some((date - DateTime::UNIX_EPOCH.date_naive()).num_days())
 }
 
 #[cfg(test)]
@@ -125,18 +112,13 @@ mod tests {
     }
 
     #[test]
-    fn calendar_has_its_leap_days() {
-        let cases = [
-            (0, (1970, 1, 1)),
-            (-1, (1969, 12, 31)),
-            (59, (1970, 3, 1)),
-            (11_016, (2000, 2, 29)),
-            (11_017, (2000, 3, 1)),
-            (20_514, (2026, 3, 2)),
-        ];
-        for (days, expected) in cases {
-            assert_eq!(civil_from_days(days), expected, "{days}");
-        }
+    fn age_handles_leap_days_and_extreme_instants() {
+        let march_first = Timestamp::from_unix_seconds(1_772_323_200); // 2026-03-01
+        assert_eq!(age_years("2000-02-29", march_first.plus_micros(-1)), Some(25));
+        assert_eq!(age_years("2000-02-29", march_first), Some(26));
+        assert_eq!(age_years("2000-02-30", march_first), Some(26));
+        assert_eq!(age_years("2000", Timestamp::from_unix_micros(i64::MIN)), None);
+        assert!(age_years("2000", Timestamp::from_unix_micros(i64::MAX)).is_some());
     }
 
     #[test]

@@ -99,11 +99,11 @@ pub fn rows(person: &Demographics) -> Vec<SearchIndexEntry> {
     let phone = person.phone.value.as_ref().map(|phone| digits(phone.expose()));
     let phone = phone.filter(|digits| !digits.is_empty());
     found.extend(phone.map(|phone| row(BY_PHONE, SearchEntryValue::Whole(clipped(&phone)), 0)));
-    let is_somebody = !found.is_empty()
+    let has_demographics = !found.is_empty()
         || !person.identifiers.is_empty()
         || person.sex.value.is_some()
         || person.address.value.is_some();
-    if is_somebody {
+    if has_demographics {
         found.push(row(
             ALL_PATIENTS_PARAMETER,
             SearchEntryValue::Whole(Phi::new(String::new())),

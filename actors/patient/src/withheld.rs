@@ -283,12 +283,12 @@ impl Withheld {
         }
     }
 
-    /// Returns whether an alert is shown. `is_of_shown` is whether it is based only on visible
+    /// Returns whether an alert is shown. `is_of_visible` is whether it is based only on visible
     /// data.
-    fn shows_alert(&self, alert: &Alert, is_of_shown: bool) -> bool {
+    fn shows_alert(&self, alert: &Alert, is_of_visible: bool) -> bool {
         // A payer provides no emergency care, so does not see even critical alerts.
         let is_needed = self.needless != Some(WithheldData::Findings);
-        is_needed && (is_of_shown && !self.is_whole || alert.severity == Severity::Critical)
+        is_needed && (is_of_visible && !self.is_whole || alert.severity == Severity::Critical)
     }
 
     /// Returns the record as if the withheld data had never been received.
@@ -297,8 +297,8 @@ impl Withheld {
         if self.is_empty() {
             return state.clone();
         }
-        let is_shown = |value: &&MeasuredValue| !self.hides_observation(&value.observation);
-        let shown = |series: &Series| series.iter().filter(is_shown).cloned().collect::<Series>();
+        let is_visible = |value: &&MeasuredValue| !self.hides_observation(&value.observation);
+        let shown = |series: &Series| series.iter().filter(is_visible).cloned().collect::<Series>();
         let mut clean = state.clone();
         let measures = state.measures.iter().map(|(measure, series)| (*measure, shown(series)));
         clean.measures = measures.filter(|(_, series)| !series.is_empty()).collect();
@@ -324,13 +324,13 @@ impl Withheld {
         let (scores, plans) = (clean.scores.clone(), clean.plans.clone());
         let joined = clean.links.values().flat_map(|link| link.plans.values()).cloned();
         let plans: Vec<KeptPlan> = plans.into_values().chain(joined).collect();
-        let is_shown = |alert: &Alert| {
-            let has_shown_trigger =
+        let is_visible = |alert: &Alert| {
+            let has_visible_trigger =
                 alert.observation.as_ref().is_none_or(|id| !self.hides_observation(id));
-            let is_of_shown = match &alert.condition {
-                AlertCondition::Score(model) => scores.contains_key(model) && has_shown_trigger,
+            let is_of_visible = match &alert.condition {
+                AlertCondition::Score(model) => scores.contains_key(model) && has_visible_trigger,
                 AlertCondition::CriticalValue(_) | AlertCondition::FlaggedResult(_) => {
-                    has_shown_trigger
+                    has_visible_trigger
                 }
                 AlertCondition::DeviceSilent(_) => true,
                 AlertCondition::OverdueResult(label) => {
@@ -339,13 +339,13 @@ impl Withheld {
                 }
                 AlertCondition::PersonalLimit(measure) => {
                     let mut limits = plans.iter().flat_map(|kept| &kept.plan.limits);
-                    limits.any(|limit| limit.measure == *measure) && has_shown_trigger
+                    limits.any(|limit| limit.measure == *measure) && has_visible_trigger
                 }
             };
-            self.shows_alert(alert, is_of_shown)
+            self.shows_alert(alert, is_of_visible)
         };
-        clean.alerts.retain(|_, alert| is_shown(alert));
-        clean.resolved_alerts.retain(|alert| is_shown(alert));
+        clean.alerts.retain(|_, alert| is_visible(alert));
+        clean.resolved_alerts.retain(|alert| is_visible(alert));
         if self.hides_identity() {
             let sex = clean.demographics.sex.clone();
             clean.demographics = Demographics { sex, ..Demographics::default() };

@@ -21,6 +21,7 @@ mod mews;
 mod news2;
 mod part;
 mod qsofa;
+pub mod questionnaire;
 pub mod reference;
 mod shock_index;
 mod sirs;

@@ -183,14 +183,14 @@ impl Ward {
             let then = now - back * DAY;
             let Ok(ward) = Self::learn(stays, then) else { break };
             let day = usize::try_from(DAY).unwrap_or(0);
-            let Some(said) =
+            let Some(prediction) =
                 ward.forecast_hours(&WhatIf { beds: 0, arrivals: 1.0, hours: day }).pop()
             else {
                 break;
             };
             let came = stays.iter().filter(|stay| stay.is_in_bed_at(then + DAY)).count();
             trial.days += 1;
-            let range = said.low..=said.high;
+            let range = prediction.low..=prediction.high;
             trial.within += u32::from(range.contains(&u32::try_from(came).unwrap_or(u32::MAX)));
         }
         trial

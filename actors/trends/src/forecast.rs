@@ -149,11 +149,12 @@ pub fn forecast(series: &Series, horizon: usize) -> Result<Forecast, ForecastErr
     let mut panel = trial.panel.refit(values);
     values.iter().for_each(|value| panel.observe(*value));
     let spreads = Spread::by_step(&trial.errors[best]);
-    let mut said = Vec::new();
+    let mut predictions = Vec::new();
     let points = spreads.iter().enumerate().map(|(at, spread)| {
-        panel.ahead(at + 1, &mut said);
-        let expected = series.clamp_to_bounds(said[best]);
-        let bound = |error: f64| series.clamp_to_bounds(said[best] + error * trial.usual_change);
+        panel.ahead(at + 1, &mut predictions);
+        let expected = series.clamp_to_bounds(predictions[best]);
+        let bound =
+            |error: f64| series.clamp_to_bounds(predictions[best] + error * trial.usual_change);
         let (low80, high80) = spread.bounds(LEVEL_80);
         let (low95, high95) = spread.bounds(LEVEL_95);
         Point {

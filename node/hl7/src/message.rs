@@ -107,7 +107,7 @@ pub async fn receive(
     {
         return answered;
     }
-    let attempt = Box::pin(intake::ingest_message(gateway, caller, (raw, channel), "")).await;
+    let attempt = Box::pin(intake::ingest_message(gateway, caller, raw, channel, "")).await;
     conclude(gateway, caller, raw, channel, attempt).await
 }
 
@@ -156,19 +156,27 @@ async fn conclude(
         Ok(IntakeOutcome::Accepted(changes)) => (Disposition::Accepted, None, changes),
         Ok(IntakeOutcome::Duplicate) => (Disposition::Duplicate, None, Vec::new()),
         Err(failure) => {
-            let failed = (header.as_ref(), failure, kept);
-            let (disposition, failure) =
-                Box::pin(handle_failed_message(gateway, caller, raw, channel, failed)).await;
+            let handling = Box::pin(handle_failed_message(
+                gateway,
+                caller,
+                raw,
+                channel,
+                header.as_ref(),
+                failure,
+                kept,
+            ));
+            let (disposition, failure) = handling.await;
             (disposition, Some(failure), Vec::new())
         }
     };
     count(gateway, header.as_ref(), &disposition, kept);
     let is_repeat = disposition == Disposition::Duplicate;
-    let said = AckContent { failure: failure.as_ref(), warnings: &warnings, kept, is_repeat };
+    let ack_content =
+        AckContent { failure: failure.as_ref(), warnings: &warnings, kept, is_repeat };
     ProcessedMessage {
         disposition,
         answer: failure.as_ref().map_or(AckCode::Accept, |failure| failure.answer),
-        reply: acknowledgement::reply(gateway, header.as_ref(), &said),
+        reply: acknowledgement::reply(gateway, header.as_ref(), &ack_content),
         control_id: header.map(|header| header.control_id).unwrap_or_default(),
         changes: Phi::new(changes),
     }
@@ -176,8 +184,8 @@ async fn conclude(
 
 /// Adds a message to its sender's traffic statistics. A message that must be resent is not counted
 /// yet.
-fn count(gateway: &Gateway, header: Option<&Header>, became: &Disposition, kept: Option<u64>) {
-    let kept = match became {
+fn count(gateway: &Gateway, header: Option<&Header>, outcome: &Disposition, kept: Option<u64>) {
+    let kept = match outcome {
         Disposition::Accepted | Disposition::Duplicate => kept,
         Disposition::Quarantined { id, .. } => Some(*id),
         Disposition::Refused { .. } => return,
@@ -187,12 +195,12 @@ fn count(gateway: &Gateway, header: Option<&Header>, became: &Disposition, kept:
     // contain patient data (PHI-1).
     let is_type = |kind: &&str| kind.len() == 3 && kind.bytes().all(|one| one.is_ascii_uppercase());
     let kind = header.map(|header| header.message_type.as_str()).filter(is_type);
-    let came = Arrival {
+    let arrival = Arrival {
         kind: kind.unwrap_or_default(),
         sent_at: header.and_then(|header| header.sent_at),
         kept,
     };
-    traffic::record_arrival(gateway, source.as_str(), &came);
+    traffic::record_arrival(gateway, source.as_str(), &arrival);
 }
 
 /// Quarantines a message that failed permanently. If it cannot be quarantined, it is rejected so
@@ -202,7 +210,9 @@ async fn handle_failed_message(
     caller: &Caller,
     raw: &[u8],
     channel: &'static str,
-    (header, failure, kept): (Option<&Header>, MessageFailure, Option<u64>),
+    header: Option<&Header>,
+    failure: MessageFailure,
+    kept: Option<u64>,
 ) -> (Disposition, MessageFailure) {
     if failure.is_transient {
         return (Disposition::Refused { code: failure.code }, failure);

@@ -36,7 +36,7 @@ pub(super) fn after_association(
     }
     let recorded_since = from.plus_micros(-CLOCK_STEP_MICROS);
     let others = owners_during(state, (from, to)).into_iter().filter(|holder| *holder != owner);
-    others.map(|holder| first_request(context, holder, (from, to), (recorded_since, 0))).collect()
+    others.map(|holder| first_request(context, holder, (from, to), recorded_since, 0)).collect()
 }
 
 /// Requests the values that were dated using the previous clock offset while `step` was pending.
@@ -47,9 +47,9 @@ pub(super) fn after_clock_step(
     offset_micros: i64,
 ) -> Vec<Effect> {
     let period = (step.earliest, step.latest.plus_micros(1));
-    let shift = (step.since, state.clock_offset_micros.saturating_sub(offset_micros));
+    let shift = state.clock_offset_micros.saturating_sub(offset_micros);
     let holders = owners_during(state, period).into_iter();
-    holders.map(|holder| first_request(context, holder, period, shift)).collect()
+    holders.map(|holder| first_request(context, holder, period, step.since, shift)).collect()
 }
 
 /// Returns every entity that owns values in a period; `None` stands for the device itself.
@@ -64,7 +64,8 @@ fn first_request(
     context: &Context<'_>,
     holder: Option<&EntityId>,
     (from, to): (Timestamp, Timestamp),
-    (recorded_since, shift_micros): (Timestamp, i64),
+    recorded_since: Timestamp,
+    shift_micros: i64,
 ) -> Effect {
     let holder = holder.unwrap_or(context.entity).clone();
     let before_sequence = u64::MAX;

@@ -63,7 +63,7 @@ fn dev_1_late_samples_go_to_the_patient_associated_at_that_time() {
     let observations =
         [("a", 150), ("b", 199), ("c", 200), ("d", 99)].map(|(id, time)| observation(id, time));
     let decision = harness.record_with(summary, observations.to_vec());
-    let told: Vec<(EntityId, Vec<String>)> = notices(&decision)
+    let notified: Vec<(EntityId, Vec<String>)> = notices(&decision)
         .into_iter()
         .map(|(to, notice)| {
             let PatientNotice::DeviceObservations { device: from, observations } = notice else {
@@ -76,7 +76,7 @@ fn dev_1_late_samples_go_to_the_patient_associated_at_that_time() {
         .collect();
     let expected =
         [(patient("p1"), vec!["a".into(), "b".into()]), (patient("p2"), vec!["c".into()])];
-    assert_eq!(told, expected);
+    assert_eq!(notified, expected);
     let kept = decision.effects.iter().filter_map(|effect| match effect {
         Effect::PutResource { body: ResourceBody::Observation(kept), .. } => Some(kept.id.as_str()),
         Effect::PutResource { .. }
@@ -87,7 +87,7 @@ fn dev_1_late_samples_go_to_the_patient_associated_at_that_time() {
         | Effect::ClearIndex(_)
         | Effect::Erase => None,
     });
-    assert_eq!(kept.collect::<Vec<_>>(), ["d"], "DEV-4: nobody was measured, nothing is lost");
+    assert_eq!(kept.collect::<Vec<_>>(), ["d"], "DEV-4: values without a patient are retained");
 }
 
 #[test]

@@ -81,10 +81,10 @@ fn dev_5_new_patient_is_notified_of_existing_inactivity() {
     let mut harness = Harness::default();
     listening(&mut harness);
     harness.record(batch(Some(1), 100));
-    assert_eq!(notices(&fire(&mut harness, 130, 130)), [], "nobody is measured");
+    assert_eq!(notices(&fire(&mut harness, 130, 130)), [], "no patient is associated");
     assert_eq!(harness.state.silent_since, Some(at(130)));
-    let told = notices(&harness.associate("p1", 200));
-    assert_eq!(told.last(), Some(&(patient("p1"), silence(true, 130))));
+    let sent = notices(&harness.associate("p1", 200));
+    assert_eq!(sent.last(), Some(&(patient("p1"), silence(true, 130))));
 }
 
 #[test]

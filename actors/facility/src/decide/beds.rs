@@ -34,9 +34,9 @@ pub(super) fn decide_set_bed_status(
         );
         return Err(Rejection::invalid(ErrorCode::EntityLimit, reason, audit));
     }
-    let said = (at, restrictiveness(status));
+    let reported = (at, restrictiveness(status));
     let known = state.beds.get(&bed).map(|(status, at)| (*at, restrictiveness(*status)));
-    if known.is_some_and(|known| known >= said) {
+    if known.is_some_and(|known| known >= reported) {
         return Ok(unchanged_decision(Reply::Done { changed: false }, audit));
     }
     Ok(single_event_decision(Event::BedStatusSet { bed, status, at }, audit))

@@ -83,7 +83,11 @@ fn fac_4_two_patients_in_one_bed_are_a_conflict() {
     assert_eq!(entry(&mut harness, "B1").occupancy, occupied);
     harness.run(stay_changed("c", 1, vec![admitted(30, "MED1")]));
     let without = harness.board().without_bed;
-    assert_eq!(without.get("MED1"), Some(&vec![occupant("c", Some(30))]), "nobody is left out");
+    assert_eq!(
+        without.get("MED1"),
+        Some(&vec![occupant("c", Some(30))]),
+        "every patient is listed"
+    );
     harness.assert_replay();
 }
 

@@ -61,7 +61,7 @@ fn fac_2_only_inpatients_in_a_ward_of_this_facility_count() {
         (one(Register, Emergency, "MED1^R1^B1"), 0, "emergency"),
         (one(Register, Inpatient, "MED1^R1^B1"), 1, "registered as inpatient"),
         (one(PreAdmit, Inpatient, "MED1^R1^B1"), 0, "planned"),
-        (one(Admit, Inpatient, ""), 0, "nobody knows where"),
+        (one(Admit, Inpatient, ""), 0, "unknown location"),
         (elsewhere, 0, "another facility"),
         (unnamed, 1, "no facility named"),
         (then(one(Register, Outpatient, "ED"), ToInpatient, Inpatient, "MED1^R1^B1"), 1, "A06"),

@@ -17,10 +17,10 @@ use crate::support::{Harness, patient};
 
 const OCCUPANCY_ROWS: usize = 1_011;
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let folder = std::env::var("MEDULLA_CORPUS").ok()?;
-    Some(PathBuf::from(folder).join("adt-stream"))
+#[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+fn corpus() -> PathBuf {
+    let folder = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
+    PathBuf::from(folder).join("adt-stream")
 }
 
 fn text(path: PathBuf) -> String {
@@ -147,19 +147,17 @@ fn wrong_cells(harness: &mut Harness, truth: &BTreeMap<(Timestamp, String), u32>
     truth.iter().filter(|(cell, count)| cells.get(*cell) != Some(count)).count()
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn fac_2_every_hour_and_ward_of_the_recorded_stream_is_exact() {
-    let Some(folder) = corpus() else {
-        eprintln!("skipped: MEDULLA_CORPUS is not set");
-        return;
-    };
+    let folder = corpus();
     let arrival = messages(&text(folder.join("adt-stream.hl7.gz")));
     let truth = truth(&text(folder.join("true-occupancy.tsv.gz")));
     assert_eq!(truth.len(), OCCUPANCY_ROWS);
     let orders = [arrival.clone(), shuffled(&arrival, 7), shuffled(&arrival, 101)];
     for (index, order) in orders.iter().enumerate() {
-        let told = notices(order);
-        for notices in [told.clone(), shuffled(&told, 13)] {
+        let in_order = notices(order);
+        for notices in [in_order.clone(), shuffled(&in_order, 13)] {
             let mut harness = Harness::default();
             for notice in notices {
                 harness.run(notice);

@@ -27,7 +27,7 @@ struct Life {
     /// The origin of a transfer that can still be cancelled.
     before: Option<String>,
     phase: Phase,
-    said: Vec<Movement>,
+    reported: Vec<Movement>,
     /// The patient's true location from each given second onwards.
     truth: Vec<(i64, Option<String>)>,
 }
@@ -43,9 +43,9 @@ enum Phase {
 
 impl Life {
     fn say(&mut self, kind: MovementKind, location: &str, class: EncounterClass) {
-        let mut said = movement(kind, self.now, location);
-        said.class = class;
-        self.said.push(said);
+        let mut reported = movement(kind, self.now, location);
+        reported.class = class;
+        self.reported.push(reported);
         self.truth.push((self.now, self.place.clone()));
     }
 
@@ -84,7 +84,8 @@ impl Life {
                 self.say(MovementKind::Update, &here, inpatient);
             }
             (Phase::Discharged, 0 | 1) => {
-                let last = self.said.iter().rev().find_map(|said| said.location.clone());
+                let last =
+                    self.reported.iter().rev().find_map(|reported| reported.location.clone());
                 let was_inpatient = last.is_some_and(|location| location.ward != "ED");
                 if was_inpatient && let Some(place) = self.last_place() {
                     self.phase = Phase::Inpatient;
@@ -121,8 +122,8 @@ impl Life {
 fn life() -> impl Strategy<Value = Life> {
     let steps = vec((any::<u8>(), 0_usize..3, 0_u8..6, 1_i64..60), 0..10);
     (0_i64..80, steps).prop_map(|(begin, steps)| {
-        let (said, truth, phase) = (Vec::new(), Vec::new(), Phase::Away);
-        let mut life = Life { now: begin, place: None, before: None, phase, said, truth };
+        let (reported, truth, phase) = (Vec::new(), Vec::new(), Phase::Away);
+        let mut life = Life { now: begin, place: None, before: None, phase, reported, truth };
         for (choice, ward, number, pause) in steps {
             let ward = WARDS.get(ward).unwrap_or(&"MED1");
             life.step(choice, &format!("{ward}^R1^B{number}"));
@@ -134,8 +135,8 @@ fn life() -> impl Strategy<Value = Life> {
 
 impl std::fmt::Debug for Life {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let said = self.said.iter().map(|one| (one.at, one.kind.label(), &one.location));
-        formatter.debug_list().entries(said).finish()
+        let reported = self.reported.iter().map(|one| (one.at, one.kind.label(), &one.location));
+        formatter.debug_list().entries(reported).finish()
     }
 }
 
@@ -152,7 +153,7 @@ fn hospital() -> impl Strategy<Value = (Vec<Life>, Vec<Command>)> {
     vec(life(), 0..8)
         .prop_flat_map(|lives| {
             let arrivals: Vec<_> =
-                lives.iter().map(|life| Just(life.said.clone()).prop_shuffle()).collect();
+                lives.iter().map(|life| Just(life.reported.clone()).prop_shuffle()).collect();
             (Just(()), arrivals).prop_map(move |((), arrivals)| {
                 let all: Vec<Command> = arrivals
                     .iter()
@@ -173,8 +174,8 @@ fn hospital() -> impl Strategy<Value = (Vec<Life>, Vec<Command>)> {
 impl Life {
     fn copy(&self) -> Self {
         let (place, before) = (self.place.clone(), self.before.clone());
-        let (said, truth) = (self.said.clone(), self.truth.clone());
-        Self { now: self.now, place, before, phase: self.phase, said, truth }
+        let (reported, truth) = (self.reported.clone(), self.truth.clone());
+        Self { now: self.now, place, before, phase: self.phase, reported, truth }
     }
 }
 
@@ -218,12 +219,12 @@ proptest! {
         let board = harness.board();
         for (bed, entry) in &board.beds {
             let name = format!("{}^{}^{}", bed.ward, bed.room, bed.bed);
-            let shown = match &entry.occupancy {
+            let actual = match &entry.occupancy {
                 Occupancy::Free(_) => 0,
                 Occupancy::Occupied(_) => 1,
                 Occupancy::Conflict(occupants) => occupants.len(),
             };
-            prop_assert_eq!(shown, beds.remove(&name).unwrap_or(0), "{}", name);
+            prop_assert_eq!(actual, beds.remove(&name).unwrap_or(0), "{}", name);
         }
         prop_assert_eq!(beds.len(), 0, "every occupied bed is on the board");
         harness.assert_replay();
@@ -269,9 +270,9 @@ proptest! {
         prop_assert_eq!(harness.census(None), now);
         for before in series.iter().cloned() {
             let read = Read::Census { at: before.at };
-            let told = harness.run(Command::Read(read.clone())).reply;
-            let told = if told == Reply::InJournal { harness.past(&read) } else { told };
-            prop_assert_eq!(told, Reply::Census(before));
+            let result = harness.run(Command::Read(read.clone())).reply;
+            let result = if result == Reply::InJournal { harness.past(&read) } else { result };
+            prop_assert_eq!(result, Reply::Census(before));
         }
         let (from, to, step_micros) = (at(0), at(END_SECONDS), 7_000_000);
         let read = Read::CensusSeries { from, to, step_micros };

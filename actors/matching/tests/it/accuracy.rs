@@ -43,21 +43,19 @@ fn check(name: &str, records: &[Labelled], least: &Least) {
     assert!(found.keys_most <= actors_matching::limits::BLOCKING_KEYS_MAX);
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn febrl_duplicates_are_found() {
     let records = febrl::people("febrl-dataset1.csv.gz");
-    if !records.is_empty() {
-        check("febrl", &records, &Least { pairs: 0.99, closed: 0.99, blocking: 0.995 });
-    }
+    check("febrl", &records, &Least { pairs: 0.99, closed: 0.99, blocking: 0.995 });
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn febrl_duplicates_are_found_with_untyped_identifiers() {
     let mut records = febrl::people("febrl-dataset1.csv.gz");
-    if !records.is_empty() {
-        records.iter_mut().for_each(|record| record.row.is_number_typed = false);
-        check("febrl, untyped", &records, &Least { pairs: 0.99, closed: 0.99, blocking: 0.995 });
-    }
+    records.iter_mut().for_each(|record| record.row.is_number_typed = false);
+    check("febrl, untyped", &records, &Least { pairs: 0.99, closed: 0.99, blocking: 0.995 });
 }
 
 #[test]

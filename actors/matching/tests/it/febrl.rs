@@ -6,13 +6,10 @@ use std::path::PathBuf;
 
 use crate::people::{Labelled, Row};
 
-/// Returns the records of a data set, or nothing if the corpus is not available.
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
+/// Returns the records of a data set in the corpus.
+#[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
 pub(crate) fn people(name: &str) -> Vec<Labelled> {
-    let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return Vec::new();
-    };
+    let corpus = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
     let path = PathBuf::from(corpus).join("patient-matching").join(name);
     let mut text = String::new();
     let file = std::fs::File::open(path).unwrap();

@@ -120,13 +120,13 @@ pub(crate) fn invent(plan: Plan) -> Vec<Labelled> {
             None => person(dice),
         };
         last = Some(row.clone());
-        let shown = seen(dice, &row, plan.has_more);
-        records.push(Labelled { of, row: shown.clone() });
+        let observed = seen(dice, &row, plan.has_more);
+        records.push(Labelled { of, row: observed.clone() });
         if !dice.percent(plan.copied_percent) {
             continue;
         }
         for _ in 0..=dice.below(plan.copies_max).min(dice.below(plan.copies_max)) {
-            let row = poor_copy(dice, &shown, plan.mistakes_max);
+            let row = poor_copy(dice, &observed, plan.mistakes_max);
             records.push(Labelled { of, row });
         }
     }

@@ -7,7 +7,7 @@ use schema_types::ids::EncounterId;
 use schema_types::patient::{DemographicsPatch, PatientNotice, Registration};
 use schema_types::privacy::AccessMarks;
 
-use super::observations::{self, Origin};
+use super::observations::{self, Batch, Origin};
 use super::pending_decision::PendingDecision;
 use super::{CommandError, DecideResult, identity, merged_parts, person, resources, scores, visit};
 use crate::command::AdtReport;
@@ -16,6 +16,20 @@ use crate::evolve::is_rewritable;
 use crate::limits::{ENCOUNTERS_MAX, MOVEMENTS_MAX};
 
 pub(super) fn decide_apply_adt(draft: &mut PendingDecision<'_>, report: AdtReport) -> DecideResult {
+    match record_report(draft, report)? {
+        (Some(batch), age_changed) => observations::finish(draft, batch, age_changed),
+        (None, true) => scores::reinterpret(draft),
+        (None, false) => {}
+    }
+    Ok(())
+}
+
+/// Validates and records a report without scoring it. Returns the batch of its observations, if it
+/// has any, and whether the patient's age changed.
+pub(super) fn record_report(
+    draft: &mut PendingDecision<'_>,
+    report: AdtReport,
+) -> DecideResult<(Option<Batch>, bool)> {
     let registration =
         if report.registers { Registration::Registered } else { Registration::Provisional };
     let intent = AdtReport::intent_of(&report.operation);
@@ -34,7 +48,7 @@ pub(super) fn decide_apply_adt(draft: &mut PendingDecision<'_>, report: AdtRepor
         let is_own = draft.encounter(&encounter).is_some();
         match merged_parts::encounter_owner(draft, &encounter, visit).filter(|_| !is_own) {
             None => record_movement(draft, &encounter, movement)?,
-            Some((keeper, encounter)) => {
+            Some((owner, encounter)) => {
                 if draft.events().is_empty() {
                     // The `Notice` sent below takes its id from an event (ONCE-1), so emit an event
                     // that changes nothing.
@@ -43,7 +57,7 @@ pub(super) fn decide_apply_adt(draft: &mut PendingDecision<'_>, report: AdtRepor
                 }
                 let movement = Box::new(movement);
                 let notice = PatientNotice::Movement { encounter, movement };
-                draft.send(&keeper, Notice::Patient(notice));
+                draft.send(&owner, Notice::Patient(notice));
                 draft.changes().movements_recorded += 1;
             }
         }
@@ -60,10 +74,7 @@ pub(super) fn decide_apply_adt(draft: &mut PendingDecision<'_>, report: AdtRepor
         );
     }
     if report.observations.is_empty() {
-        if age_changed {
-            scores::reinterpret(draft);
-        }
-        return Ok(());
+        return Ok((None, age_changed));
     }
     let in_stay = |mut observation: Observation| {
         observation.encounter = stay.clone().or(observation.encounter);
@@ -71,8 +82,7 @@ pub(super) fn decide_apply_adt(draft: &mut PendingDecision<'_>, report: AdtRepor
     };
     let observations = report.observations.into_iter().map(in_stay).collect();
     let batch = observations::record_all(draft, observations, Origin::Message)?;
-    observations::finish(draft, batch, age_changed);
-    Ok(())
+    Ok((Some(batch), age_changed))
 }
 
 /// Records an ADT event unless it is a duplicate.

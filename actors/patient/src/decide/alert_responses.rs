@@ -198,8 +198,8 @@ pub(super) fn decide_call_outcome(
     delivered: bool,
 ) {
     let Ok(alert) = open_alert(draft, id) else { return };
-    let is_told = |one: &Call| one.number == call && is_waiting(one);
-    if alert.calls.iter().any(is_told) {
+    let is_pending_call = |one: &Call| one.number == call && is_waiting(one);
+    if alert.calls.iter().any(is_pending_call) {
         let (condition, at) = (alert.condition, draft.context.now);
         let how = AlertHandling::Told { call, delivered };
         draft.emit(Event::AlertHandled { condition, by: None, at, how });

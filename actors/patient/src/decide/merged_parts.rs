@@ -31,8 +31,8 @@ pub(super) struct Parts {
 pub(super) fn notify_survivor(draft: &mut PendingDecision<'_>) {
     let Some((into, _)) = draft.merged_into().cloned() else { return };
     let is_new = draft.base.merged_into.as_ref().map(|(before, _)| before) != Some(&into);
-    let is_told = |id: &EncounterId| is_new || draft.stays_touched.contains(id);
-    let own = draft.encounters().into_iter().filter(|(id, _)| is_told(id));
+    let needs_notice = |id: &EncounterId| is_new || draft.stays_touched.contains(id);
+    let own = draft.encounters().into_iter().filter(|(id, _)| needs_notice(id));
     let mut stays: EncounterEvents =
         own.map(|(id, stay)| (id.clone(), stay.movements.clone())).collect();
     let mut devices = (is_new || draft.changes_devices()).then(|| draft.devices().clone());

@@ -67,6 +67,17 @@ pub(super) fn decide_record_observations(
     draft: &mut PendingDecision<'_>,
     report: ObservationReport,
 ) -> DecideResult {
+    let (batch, age_changed) = record_report(draft, report)?;
+    finish(draft, batch, age_changed);
+    Ok(())
+}
+
+/// Validates and records a report without scoring it. Returns the batch of its observations and
+/// whether the patient's age changed.
+pub(super) fn record_report(
+    draft: &mut PendingDecision<'_>,
+    report: ObservationReport,
+) -> DecideResult<(Batch, bool)> {
     if !report.provisional && !is_known(draft.base) {
         return Err(CommandError::invalid(ErrorCode::PatientUnknown, "there is no such patient"));
     }
@@ -101,8 +112,7 @@ pub(super) fn decide_record_observations(
         }
     }
     let batch = record_all(draft, observations, Origin::Message)?;
-    finish(draft, batch, age_changed);
-    Ok(())
+    Ok((batch, age_changed))
 }
 
 /// Replaces a result's id with the id under which it is already stored. The stored result is found
@@ -128,11 +138,11 @@ fn use_existing_id(
         return;
     };
     let view = draft.view(Timeline::Present);
-    let mut meant = view.own(measure).iter().filter(|value| {
+    let mut candidates = view.own(measure).iter().filter(|value| {
         value.effective_at == observation.effective_at
             && value.provenance.source == observation.provenance.source
     });
-    if let (Some(value), None) = (meant.next(), meant.next()) {
+    if let (Some(value), None) = (candidates.next(), candidates.next()) {
         observation.id = value.observation.clone();
     }
 }

@@ -132,14 +132,14 @@ impl<'a> PendingDecision<'a> {
 
     /// Adds an event and folds it.
     pub(super) fn emit(&mut self, event: Event) {
-        let ground = ScoreBasis {
+        let basis = ScoreBasis {
             present: self.view(Timeline::Present),
             future: self.view(Timeline::Future),
             links: self.links(),
             demographics: self.demographics(),
             scores: &self.work.scores,
         };
-        for model in ground.invalidated_by(&event) {
+        for model in basis.invalidated_by(&event) {
             self.work.scores.remove(model);
         }
         self.touch(&event);

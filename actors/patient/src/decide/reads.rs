@@ -94,8 +94,8 @@ fn timeline(state: &State, from: Timestamp, to: Timestamp) -> Vec<TimelineItem> 
 }
 
 fn explain(state: &State, model: Option<ScoreModel>, as_of: Option<Timestamp>) -> Vec<Explanation> {
-    let is_asked = |one: &ScoreModel| model.is_none_or(|model| model == *one);
-    let models = ScoreModel::ALL.iter().copied().filter(is_asked);
+    let is_requested = |one: &ScoreModel| model.is_none_or(|model| model == *one);
+    let models = ScoreModel::ALL.iter().copied().filter(is_requested);
     let explanations = models.filter_map(|model| match as_of {
         None => {
             let result = state.scores.get(&model)?;

@@ -131,9 +131,9 @@ fn evolve_alert_handled(
             }
         }
         AlertHandling::Told { call, delivered } => {
-            let told = alert.calls.iter_mut().find(|one| one.number == *call);
-            if let Some(told) = told {
-                told.outcome =
+            let matching_call = alert.calls.iter_mut().find(|one| one.number == *call);
+            if let Some(matching_call) = matching_call {
+                matching_call.outcome =
                     if *delivered { CallOutcome::Delivered } else { CallOutcome::Failed };
             }
         }

@@ -25,8 +25,8 @@ pub(super) fn drop_invalidated(state: &mut State, event: &Event) {
             state.trend = Trend::default();
         }
         Event::ObservationRecorded { .. } | Event::ContributionReceived { .. } => {
-            let ground = ScoreBasis::of(state);
-            let gone = ground.values_removed_by(event).into_iter();
+            let basis = ScoreBasis::of(state);
+            let gone = basis.values_removed_by(event).into_iter();
             let counted = gone.filter(|(measure, value)| affects_trend(*measure, value, event));
             let spans: Vec<_> =
                 counted.map(|(measure, value)| span(state, measure, value)).collect();
@@ -61,12 +61,12 @@ pub(super) fn drop_invalidated(state: &mut State, event: &Event) {
 /// Returns whether a removed value affects the trend: NEWS2 uses its measure, and the event does
 /// not record the same value again.
 fn affects_trend(measure: Measure, value: &MeasuredValue, event: &Event) -> bool {
-    let is_said_again = matches!(event, Event::ObservationRecorded { observation, .. }
+    let is_restated = matches!(event, Event::ObservationRecorded { observation, .. }
         if observation.id == value.observation
             && observation.status != ObservationStatus::Withdrawn
             && observation.measured == Some((measure, value.value))
             && observation.effective_at == value.effective_at);
-    actors_risk::depends_on(ScoreModel::News2).contains(&measure) && !is_said_again
+    actors_risk::depends_on(ScoreModel::News2).contains(&measure) && !is_restated
 }
 
 /// Returns the interval in which results may depend on a value: until the measure's next value or

@@ -26,7 +26,7 @@ const STORY: &[&str] = &[
     "discharge@50",
 ];
 
-fn told_in(order: &[usize]) -> State {
+fn state_after(order: &[usize]) -> State {
     let mut world = World::new();
     for index in order {
         world.run(&patient("p1"), adt(STORY[*index], &format!("m{index}")));
@@ -48,10 +48,10 @@ proptest! {
         order in Just((0..STORY.len()).collect::<Vec<usize>>()).prop_shuffle(),
         repeats in prop::collection::vec(0..STORY.len(), 0..6),
     ) {
-        let in_order = told_in(&(0..STORY.len()).collect::<Vec<_>>());
+        let in_order = state_after(&(0..STORY.len()).collect::<Vec<_>>());
         let order: Vec<usize> = order.into_iter().chain(repeats).collect();
         prop_assert_eq!(
-            Patient::encode_state(&told_in(&order)),
+            Patient::encode_state(&state_after(&order)),
             Patient::encode_state(&in_order)
         );
     }
@@ -82,12 +82,12 @@ proptest! {
 
 #[test]
 fn adt_sequence_ends_in_the_expected_state() {
-    let state = told_in(&[0, 1, 2, 3, 4, 5, 6, 7]);
+    let state = state_after(&[0, 1, 2, 3, 4, 5, 6, 7]);
     let stay = &state.encounters[&EncounterId::new("V1")];
     assert_eq!(stay.status, EncounterStatus::Open);
     assert_eq!(stay.location.as_ref().unwrap().ward, "BB");
     assert_eq!(stay.started_at, Some(minute(5)));
-    let state = told_in(&[8, 7, 6, 5, 4, 3, 2, 1, 0]);
+    let state = state_after(&[8, 7, 6, 5, 4, 3, 2, 1, 0]);
     let stay = &state.encounters[&EncounterId::new("V1")];
     assert_eq!(stay.status, EncounterStatus::Discharged);
     assert_eq!((stay.started_at, stay.ended_at), (Some(minute(5)), Some(minute(50))));
@@ -100,7 +100,7 @@ fn each_facility_receives_the_full_encounter_with_rising_revisions() {
     let mut last_revision = 0;
     for (index, text) in ["admit@5>A", "transfer@9>BB", "discharge@40"].iter().enumerate() {
         let outcome = world.run(&patient("p1"), adt(text, &format!("m{index}")));
-        let mut told = Vec::new();
+        let mut notified = Vec::new();
         for effect in &outcome.effects {
             if let Effect::Send { to, notice: Notice::Facility(notice) } = effect {
                 let FacilityNotice::StayChanged { encounter, stay } = notice;
@@ -108,14 +108,14 @@ fn each_facility_receives_the_full_encounter_with_rising_revisions() {
                 assert_eq!(stay.patient, patient("p1"));
                 assert_eq!(stay.movements.len(), index + 1);
                 assert!(stay.revision > last_revision);
-                told.push((to.clone(), stay.revision));
+                notified.push((to.clone(), stay.revision));
             }
         }
         let facility = |key: &str| EntityId::new(tenant(), EntityKind::Facility, key);
         let expected =
             if index == 0 { vec![facility("F1")] } else { vec![facility("F1"), facility("F2")] };
-        assert_eq!(told.iter().map(|(to, _)| to.clone()).collect::<Vec<_>>(), expected);
-        last_revision = told[0].1;
+        assert_eq!(notified.iter().map(|(to, _)| to.clone()).collect::<Vec<_>>(), expected);
+        last_revision = notified[0].1;
     }
     let repeat = world.run(&patient("p1"), adt("admit@5>A", "m0"));
     assert_eq!((repeat.events, repeat.effects), (Vec::new(), Vec::new()), "a repeat");

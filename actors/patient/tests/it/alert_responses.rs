@@ -142,11 +142,11 @@ fn manual_escalation_is_never_rejected() {
 
     world.run(&patient("p1"), mute(minute(30), "known"));
     world.run(&patient("p1"), call());
-    assert_eq!(alert(&world).standing(), "escalated", "nobody is muted who needs help");
+    assert_eq!(alert(&world).standing(), "escalated", "calling the team unmutes the alert");
 
     world.run(&patient("p1"), take());
     let called = world.run(&patient("p1"), call());
-    assert_eq!(due(&called), None, "whoever has it keeps it");
+    assert_eq!(due(&called), None, "an acknowledged alert keeps its owner");
     let alert = alert(&world);
     assert_eq!((alert.standing(), alert.calls.len()), ("acknowledged", 3));
 }
@@ -172,18 +172,21 @@ fn call_list_determines_who_is_called_and_when() {
     assert!(listed(&mut world).events.is_empty(), "it has one");
     assert_eq!(due(&fire(&mut world, minute(2))), Some(minute(12)));
     assert_eq!(due(&fire(&mut world, minute(12))), None);
-    assert!(fire(&mut world, minute(40)).events.is_empty(), "nobody is left");
-    let told = alert(&world);
-    let whom: Vec<&str> = told.calls.iter().map(|call| call.whom.as_str()).collect();
+    assert!(fire(&mut world, minute(40)).events.is_empty(), "the call list is exhausted");
+    let paged = alert(&world);
+    let whom: Vec<&str> = paged.calls.iter().map(|call| call.whom.as_str()).collect();
     assert_eq!(whom, ["Sister", "Doctor on call", "Emergency team"]);
-    assert_eq!(next(&told), None);
+    assert_eq!(next(&paged), None);
 
     let note = |delivered| {
         let alert = AlertId::new(ID);
         Command::NoteCall { alert, call: 2, delivered }
     };
     assert_eq!(world.run(&patient("p1"), note(true)).events.len(), 1);
-    assert!(world.run(&patient("p1"), note(false)).events.is_empty(), "the first word counts");
+    assert!(
+        world.run(&patient("p1"), note(false)).events.is_empty(),
+        "only the first outcome is recorded"
+    );
     let outcomes: Vec<CallOutcome> = alert(&world).calls.iter().map(|call| call.outcome).collect();
     assert_eq!(
         outcomes,

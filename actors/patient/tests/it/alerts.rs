@@ -167,7 +167,7 @@ fn critical_value_alerts_and_one_normal_laboratory_value_resolves_it() {
     assert_eq!(alert.trigger.to_string(), "6.9");
     assert!(timer(&raised, "critical-potassium").is_some());
     world.observe(&id, vec![potassium("k0", "4.0", -5)]);
-    assert!(world.state(&id).alerts.contains_key(&condition), "a late good value says nothing");
+    assert!(world.state(&id).alerts.contains_key(&condition), "a late normal value has no effect");
     world.observe(&id, vec![potassium("k2", "6.8", 1)]);
     assert_eq!(world.state(&id).alerts[&condition].suppressed, 1);
     world.observe(&id, vec![potassium("k3", "4.4", 2)]);
@@ -181,7 +181,7 @@ fn critical_value_alerts_and_one_normal_laboratory_value_resolves_it() {
 fn inactive_device_alerts_until_it_sends_data() {
     let mut world = World::new();
     let id = patient("p1");
-    let told = |world: &mut World, silent, at| {
+    let report_silence = |world: &mut World, silent, at| {
         let device = device("m1");
         let notice = PatientNotice::DeviceSilence { device, silent, at: minute(at) };
         world.run(&patient("p1"), Command::Notice(notice))
@@ -193,19 +193,19 @@ fn inactive_device_alerts_until_it_sends_data() {
     };
     joined(&mut world, true, 0);
     assert_eq!(world.state(&id).devices[&device("m1")], minute(0));
-    told(&mut world, true, 5);
-    told(&mut world, true, 6);
+    report_silence(&mut world, true, 5);
+    report_silence(&mut world, true, 6);
     let state = world.state(&id);
     assert_eq!(state.alerts[&AlertCondition::DeviceSilent(device("m1"))].suppressed, 1);
-    told(&mut world, false, 7);
+    report_silence(&mut world, false, 7);
     assert!(world.state(&id).alerts.is_empty());
-    assert!(told(&mut world, false, 8).events.is_empty());
-    told(&mut world, true, 9);
+    assert!(report_silence(&mut world, false, 8).events.is_empty());
+    report_silence(&mut world, true, 9);
     joined(&mut world, false, -1);
     assert_eq!(world.state(&id).devices.len(), 1, "older than the association");
     joined(&mut world, false, 10);
     let state = world.state(&id);
-    assert!(state.alerts.is_empty() && state.devices.is_empty(), "nobody is measured by it");
+    assert!(state.alerts.is_empty() && state.devices.is_empty(), "no alert or device remains");
 }
 
 #[test]

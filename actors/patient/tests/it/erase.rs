@@ -47,7 +47,7 @@ fn stay(status: EncounterStatus) -> Command {
 fn refusal(world: &mut World) -> Option<(ErrorCode, String)> {
     match world.step(&patient("p1"), Command::Erase) {
         Ok(outcome) => {
-            assert!(outcome.events.is_empty(), "nothing is written about somebody erased");
+            assert!(outcome.events.is_empty(), "nothing is written for an erased patient");
             assert!(outcome.effects.contains(&Effect::Erase));
             assert_eq!(outcome.audit.action, AuditAction::Delete);
             None

@@ -87,7 +87,7 @@ fn pat_7_retired_record_does_not_page() {
     let separated = world.step(&b, Patient::notice_command(notice).unwrap()).unwrap();
     assert!(separated.indexed(&IndexEntry::OpenAlerts));
     assert!(separated.effects.iter().any(|effect| matches!(effect, Effect::SetTimer { .. })));
-    assert!(world.state(&b).alerts.contains_key(&critical), "it pages for what it learned");
+    assert!(world.state(&b).alerts.contains_key(&critical), "it pages for the values it received");
     let survivor = world.state(&a);
     assert!(survivor.alerts.is_empty(), "nothing of it is left there: {:?}", survivor.alerts);
 }
@@ -142,7 +142,7 @@ fn pat_7_value_that_is_severe_again_alerts_after_unmerge() {
     assert!(!world.state(&b).alerts.contains_key(&critical), "it is retired");
     world.now = minute(63);
     world.run(&a, unmerge(&b, 63));
-    assert!(world.state(&b).alerts.contains_key(&critical), "that value was somebody else's");
+    assert!(world.state(&b).alerts.contains_key(&critical), "the value was another patient's");
 }
 
 /// Regression test for a bug found by simulation: a score alert escalated although all its values
@@ -172,7 +172,7 @@ fn pat_2_alert_returns_when_the_resolving_value_is_removed() {
     world.run(&a, merge(&b, 60));
     assert!(!world.state(&a).alerts.contains_key(&critical), "a later value is good");
     world.run(&a, unmerge(&b, 61));
-    assert!(world.state(&a).alerts.contains_key(&critical), "that value was somebody else's");
+    assert!(world.state(&a).alerts.contains_key(&critical), "the value was another patient's");
 
     world.observe(&a, vec![potassium("a2", "4", 20)]);
     assert!(!world.state(&a).alerts.contains_key(&critical));
@@ -259,8 +259,8 @@ fn merge_chains_forward_and_withdraw_values() {
     let seen = |world: &World| {
         let state = world.state(&patient("c"));
         let values = &state.links[&patient("b")].contributions[&Measure::Creatinine];
-        let shown = values.iter().filter(|value| value.effective_at > minute(-1));
-        shown.map(|value| value.value.to_string()).collect::<Vec<_>>()
+        let visible = values.iter().filter(|value| value.effective_at > minute(-1));
+        visible.map(|value| value.value.to_string()).collect::<Vec<_>>()
     };
     assert_eq!(seen(&world), ["1.0", "1.1", "1.3"]);
     world.now = minute(6);
@@ -274,7 +274,7 @@ fn merge_chains_forward_and_withdraw_values() {
     world.now = minute(8);
     world.run(&c, unmerge(&b, 8));
     assert_eq!(without_alerts(world.state(&c)), without_alerts(alone));
-    assert!(world.state(&a).merged_into.is_some(), "the other link stands");
+    assert!(world.state(&a).merged_into.is_some(), "the other link remains");
 }
 
 #[test]
@@ -286,16 +286,16 @@ fn pat_8_displaced_old_value_returns_after_unmerge() {
     world.run(&b, merge(&a, 20 * DAY));
     world.run(&c, merge(&b, 20 * DAY));
     world.observe(&a, vec![value("new", Measure::BodyWeight, "80", 20 * DAY)]);
-    let shown = |world: &World| {
+    let visible = |world: &World| {
         let state = world.state(&patient("c"));
         let values = &state.links[&patient("b")].contributions[&Measure::BodyWeight];
         let held = values.iter().filter(|value| value.effective_at >= minute(0));
         held.map(|value| value.value.to_string()).collect::<Vec<_>>()
     };
-    assert_eq!(shown(&world), ["80"]);
+    assert_eq!(visible(&world), ["80"]);
     world.now = minute(20 * DAY + 1);
     world.run(&b, unmerge(&a, 20 * DAY + 1));
-    assert_eq!(shown(&world), ["70"]);
+    assert_eq!(visible(&world), ["70"]);
 }
 
 #[test]
@@ -324,7 +324,7 @@ fn pat_10_opposing_merges_resolve_identically_on_both_records() {
 
 #[test]
 fn record_merged_twice_follows_the_earlier_merge() {
-    let told = |order: [usize; 2]| {
+    let case = |order: [usize; 2]| {
         let (mut world, a, b, c) = (World::new(), patient("a"), patient("b"), patient("c"));
         world.observe(&c, vec![creatinine("c1", "1.0", 0)]);
         world.step(&a, merge(&c, 1)).unwrap();
@@ -337,7 +337,7 @@ fn record_merged_twice_follows_the_earlier_merge() {
         assert!(world.state(&b).links.is_empty());
         Patient::encode_state(&world.state(&a))
     };
-    assert_eq!(told([0, 0]), told([1, 0]));
+    assert_eq!(case([0, 0]), case([1, 0]));
 }
 
 #[test]
@@ -365,27 +365,27 @@ fn without_alerts(mut state: State) -> Vec<u8> {
 }
 
 #[derive(Debug, Clone)]
-struct Told {
+struct Case {
     to: bool,
     measure: usize,
     share: i64,
     at: i64,
 }
 
-fn told() -> impl Strategy<Value = Told> {
+fn case() -> impl Strategy<Value = Case> {
     (any::<bool>(), 0_usize..3, 0_i64..=100, 0_i64..3_000)
-        .prop_map(|(to, measure, share, at)| Told { to, measure, share, at })
+        .prop_map(|(to, measure, share, at)| Case { to, measure, share, at })
 }
 
-fn tell(world: &mut World, index: usize, told: &Told) {
+fn play(world: &mut World, index: usize, case: &Case) {
     let (measure, low, high) = [
         (Measure::Creatinine, 1, 6),
         (Measure::HeartRate, 50, 150),
         (Measure::RespiratoryRate, 10, 40),
-    ][told.measure];
-    let text = (low + (high - low) * told.share / 100).to_string();
-    let command = report(vec![value(&format!("o{index}"), measure, &text, told.at)]);
-    world.step(&patient(if told.to { "a" } else { "b" }), command).unwrap();
+    ][case.measure];
+    let text = (low + (high - low) * case.share / 100).to_string();
+    let command = report(vec![value(&format!("o{index}"), measure, &text, case.at)]);
+    world.step(&patient(if case.to { "a" } else { "b" }), command).unwrap();
 }
 
 #[test]
@@ -393,7 +393,7 @@ fn pat_8_late_older_value_leaves_no_trace_after_unmerge() {
     let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
     world.run(&a, adt("admit@0>A", "m1"));
     for (index, (share, at)) in [(90, 195), (0, 3)].into_iter().enumerate() {
-        tell(&mut world, index, &Told { to: false, measure: 2, share, at });
+        play(&mut world, index, &Case { to: false, measure: 2, share, at });
     }
     let (alone_a, alone_b) = (world.state(&a), world.state(&b));
     world.now = minute(3_000);
@@ -409,11 +409,11 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn pat_8_merge_and_unmerge_leave_no_trace(before in prop::collection::vec(told(), 0..12)) {
+    fn pat_8_merge_and_unmerge_leave_no_trace(before in prop::collection::vec(case(), 0..12)) {
         let (mut world, a, b) = (World::new(), patient("a"), patient("b"));
         world.run(&a, adt("admit@0>A", "m1"));
         for (index, one) in before.iter().enumerate() {
-            tell(&mut world, index, one);
+            play(&mut world, index, one);
         }
         let (alone_a, alone_b) = (world.state(&a), world.state(&b));
         world.now = minute(3_000);
@@ -439,7 +439,7 @@ proptest! {
     /// never been merged.
     #[test]
     fn pat_8_data_received_while_merged_remains_with_its_record(
-        all in prop::collection::vec(told(), 1..14),
+        all in prop::collection::vec(case(), 1..14),
         joined_at in any::<prop::sample::Index>(),
         order in prop::collection::vec(any::<prop::sample::Index>(), 0..40),
     ) {
@@ -451,11 +451,11 @@ proptest! {
         let mut order = order.into_iter();
         for (index, one) in all.iter().enumerate() {
             // Half of the ids are reused, producing corrections and ids that both records share.
-            tell(&mut never, index / 2, one);
+            play(&mut never, index / 2, one);
             if index == joined_at {
                 world.step(&a, merge(&b, 2_000)).unwrap();
             }
-            tell(&mut world, index / 2, one);
+            play(&mut world, index / 2, one);
             if let (Some(pick), false) = (order.next(), world.outbox.is_empty()) {
                 let length = world.outbox.len();
                 world.deliver(pick.index(length));
@@ -472,7 +472,7 @@ proptest! {
 
     #[test]
     fn pat_8_contributions_converge_however_late_they_come(
-        all in prop::collection::vec(told(), 1..12),
+        all in prop::collection::vec(case(), 1..12),
         order in prop::collection::vec(any::<prop::sample::Index>(), 40),
     ) {
         let (a, b) = (patient("a"), patient("b"));
@@ -483,7 +483,7 @@ proptest! {
             for (index, one) in all.iter().enumerate() {
                 world.now = world.now.plus_micros(1);
                 // Half of the ids are reused, producing corrections.
-                tell(world, index / 2, &Told { to: false, ..one.clone() });
+                play(world, index / 2, &Case { to: false, ..one.clone() });
             }
         }
         let [mut in_order, mut mixed] = worlds;

@@ -157,7 +157,7 @@ fn timely_measurement_that_arrives_late_resolves_the_alert() {
     home.until(on(2, 14));
     assert!(home.is_missing());
     home.run(report(vec![value("of-yesterday", SYSTOLIC, "120", on(1, 8))]));
-    assert!(home.is_missing(), "that is not what was missing");
+    assert!(home.is_missing(), "yesterday's value is not the overdue one");
     home.run(report(vec![value("of-this-morning", SYSTOLIC, "120", on(2, 9))]));
     assert!(!home.is_missing());
 }

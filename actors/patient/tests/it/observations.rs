@@ -71,7 +71,7 @@ fn correction_and_withdrawal_change_scores() {
     let mut withdrawn = value("x", RATE, "95", 5);
     withdrawn.status = ObservationStatus::Withdrawn;
     world.observe(&id, vec![withdrawn]);
-    assert_eq!(minimum(&world), ("0".into(), minute(0)), "back to what is left");
+    assert_eq!(minimum(&world), ("0".into(), minute(0)), "reverts to the remaining values");
     assert_eq!(world.state(&id).measures[&RATE].len(), 1);
 }
 
@@ -100,7 +100,7 @@ fn pat_4_future_values_do_not_displace_present_ones() {
     let at = TOLERANCE_MINUTES + 1;
     let outcome = world.observe(&id, vitals("later", at, "30", "140"));
     let state = world.state(&id);
-    assert_eq!(state.scores[&ScoreModel::News2], present, "the present result stands");
+    assert_eq!(state.scores[&ScoreModel::News2], present, "the current result is unchanged");
     let alert = &state.alerts[&AlertCondition::Score(ScoreModel::News2)];
     assert!(alert.future_dated);
     let is_of_the_future = |event: &Event| {
@@ -208,7 +208,7 @@ proptest! {
         times in prop::collection::vec(0_i64..20_000, 1..24),
         order in any::<prop::sample::Index>(),
     ) {
-        let told = |times: &[(usize, i64)]| {
+        let outcome_of = |times: &[(usize, i64)]| {
             let mut world = World::new();
             world.now = minute(20_000);
             for (index, at) in times {
@@ -225,11 +225,11 @@ proptest! {
             Patient::encode_state(&state)
         };
         let mut numbered: Vec<(usize, i64)> = times.into_iter().enumerate().collect();
-        let expected = told(&numbered);
+        let expected = outcome_of(&numbered);
         let turn = order.index(numbered.len());
         numbered.rotate_left(turn);
         numbered.reverse();
-        prop_assert_eq!(told(&numbered), expected);
+        prop_assert_eq!(outcome_of(&numbered), expected);
     }
 }
 
@@ -240,20 +240,20 @@ fn devices_are_notified_of_samples_from_other_interfaces() {
     let mut observation = value("o1", RATE, "80", 3);
     observation.device = Some(device("monitor-1"));
     let outcome = world.observe(&id, vec![observation.clone()]);
-    let told = |effect: &Effect| match effect {
+    let outcome_of = |effect: &Effect| match effect {
         Effect::Send { to, notice: Notice::Device(DeviceNotice::SamplesSeen { summary, .. }) } => {
             *to == device("monitor-1") && summary.samples == 1 && summary.stored_and_forwarded
         }
         _ => false,
     };
-    assert!(outcome.effects.iter().any(told));
+    assert!(outcome.effects.iter().any(outcome_of));
     observation.id = ObservationId::new("o2");
     let notice = PatientNotice::DeviceObservations {
         device: device("monitor-1"),
         observations: vec![observation],
     };
     let outcome = world.run(&patient("p2"), Command::Notice(notice));
-    assert!(!outcome.effects.iter().any(told), "the device knows what it sent itself");
+    assert!(!outcome.effects.iter().any(outcome_of), "a device is not notified of its own values");
     assert_eq!(world.state(&patient("p2")).observations_total, 1);
 }
 

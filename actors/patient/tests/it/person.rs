@@ -76,21 +76,21 @@ proptest! {
 
     #[test]
     fn pat_6_demographic_updates_converge_in_any_order(
-        said in prop::collection::btree_map(0_i64..20, 0_u8..6, 1..8),
+        updates in prop::collection::btree_map(0_i64..20, 0_u8..6, 1..8),
         turn in any::<prop::sample::Index>(),
     ) {
-        let said: Vec<(i64, u8)> = said.into_iter().collect();
-        let tell = |said: &[(i64, u8)]| {
+        let updates: Vec<(i64, u8)> = updates.into_iter().collect();
+        let apply = |updates: &[(i64, u8)]| {
             let mut world = World::new();
-            for (minutes, pick) in said {
+            for (minutes, pick) in updates {
                 world.run(&patient("p1"), state_at(*minutes, patch(*pick)));
             }
             Patient::encode_state(&world.state(&patient("p1")))
         };
-        let mut turned = said.clone();
-        turned.rotate_left(turn.index(said.len()));
+        let mut turned = updates.clone();
+        turned.rotate_left(turn.index(updates.len()));
         turned.reverse();
-        prop_assert_eq!(tell(&turned), tell(&said));
+        prop_assert_eq!(apply(&turned), apply(&updates));
     }
 }
 

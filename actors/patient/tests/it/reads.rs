@@ -147,8 +147,8 @@ fn phi_1_replies_and_rejections_do_not_print_the_person() {
     let mut world = World::new();
     let id = patient("CANARY-KEY");
     world.run(&id, adt("admit@0>A", "m1"));
-    let shown = world.run(&id, Command::Read(Read::State));
-    assert!(!format!("{shown:?}").contains("CANARY"));
+    let response = world.run(&id, Command::Read(Read::State));
+    assert!(!format!("{response:?}").contains("CANARY"));
     world.purpose = "";
     let refused = world.refused(&id, Command::Read(Read::State));
     assert!(!format!("{refused} {refused:?}").contains("CANARY"));

@@ -213,15 +213,15 @@ fn encounters_are_rewritten_as_a_whole() {
         assert_eq!(stay.status, expected, "{body}");
         assert!(stay.movements.len() <= 2);
         assert_eq!(stay.ended_at, end.map(minute), "{body}");
-        let told = outcome.effects.iter().any(|effect| matches!(effect, Effect::Send { .. }));
-        assert!(!told, "no place, no bed");
+        let notified = outcome.effects.iter().any(|effect| matches!(effect, Effect::Send { .. }));
+        assert!(!notified, "no place, no bed");
     }
 }
 
 #[test]
 fn pat_1_facility_that_an_encounter_left_is_notified() {
     let mut world = World::new();
-    let told = |world: &mut World, body: &str, facility: &str| {
+    let notified = |world: &mut World, body: &str, facility: &str| {
         let mut write = encounter(body, EncounterStatus::Open, None);
         let location = Location { facility: facility.into(), ..Location::default() };
         write.encounter.as_mut().unwrap().location = Some(location);
@@ -232,9 +232,9 @@ fn pat_1_facility_that_an_encounter_left_is_notified() {
         });
         keys.collect::<Vec<String>>()
     };
-    assert_eq!(told(&mut world, "1", "F1"), ["F1"]);
-    assert_eq!(told(&mut world, "2", "F2"), ["F1", "F2"]);
-    assert_eq!(told(&mut world, "3", "F2"), Vec::<String>::new(), "nothing moved");
+    assert_eq!(notified(&mut world, "1", "F1"), ["F1"]);
+    assert_eq!(notified(&mut world, "2", "F2"), ["F1", "F2"]);
+    assert_eq!(notified(&mut world, "3", "F2"), Vec::<String>::new(), "nothing moved");
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn late_values_are_evaluated_at_their_own_time() {
     let scores = recorded(&outcome.events, ScoreModel::News2);
     assert_eq!(scores.iter().map(|score| score.as_of).collect::<Vec<_>>(), [minute(30)]);
     let state = world.state(&id);
-    assert_eq!(state.scores[&ScoreModel::News2], current, "the newer one stands");
+    assert_eq!(state.scores[&ScoreModel::News2], current, "the newer one is retained");
     let alert = &state.alerts[&AlertCondition::Score(ScoreModel::News2)];
     assert_eq!((alert.observed_at, alert.raised_at), (minute(30), minute(60)));
 }

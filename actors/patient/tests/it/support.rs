@@ -7,6 +7,7 @@ use actors_core::{
     AuditNote, Context, Effect, Entity, IndexEntry, Notice, RecordFormat, Rejection,
 };
 use actors_patient::command::{ObservationReport, Reply};
+use actors_patient::decide::{ReportPreview, preview_report};
 use actors_patient::evolve::validate::validate;
 use actors_patient::person::person_at;
 use actors_patient::view::{Timeline, View, recompute_score};
@@ -101,6 +102,12 @@ impl World {
             sequence: u64::try_from(record.journal.len()).unwrap(),
         };
         let again = Patient::decide_in_form(&record.state, &context, command.clone(), self.form);
+        let mut preview = None;
+        let is_report = matches!(command, Command::ApplyAdt(_) | Command::RecordObservations(_));
+        if is_report && self.form == RecordFormat::NEWEST {
+            preview = preview_report(record.state.clone(), &context, command.clone());
+            assert_eq!(preview.is_some(), again.is_ok(), "the preview rejects the same reports");
+        }
         let decision = Patient::decide_in_form(&record.state, &context, command, self.form)?;
         let again = again.expect("the same decision");
         assert_eq!((&again.events, &again.effects), (&decision.events, &decision.effects), "pure");
@@ -111,6 +118,9 @@ impl World {
             record.journal.push(event.clone());
         }
         check(record);
+        if let Some(preview) = &preview {
+            check_preview(preview, &record.state, &decision.events);
+        }
         for effect in &decision.effects {
             if let Effect::Send { to, notice: notice @ Notice::Patient(_) } = effect {
                 self.outbox.push_back((id.clone(), to.clone(), notice.clone()));
@@ -174,6 +184,25 @@ impl Drop for World {
             assert_eq!(left, right, "DET-1");
         }
     }
+}
+
+/// Checks that the preview of a report agrees with the full decision.
+fn check_preview(preview: &ReportPreview, state: &State, events: &[Event]) {
+    assert_eq!(preview.demographics, state.demographics);
+    assert_eq!(preview.encounters, state.encounters);
+    assert_eq!(preview.marks, state.marks);
+    let encounters = events.iter().filter_map(|event| match event {
+        Event::MovementRecorded { encounter, .. } => Some(encounter.clone()),
+        Event::ObservationRecorded { observation, .. } => observation.encounter.clone(),
+        _ => None,
+    });
+    let mut affected: Vec<EncounterId> = Vec::new();
+    for encounter in encounters.rev() {
+        if !affected.contains(&encounter) {
+            affected.insert(0, encounter);
+        }
+    }
+    assert_eq!(preview.affected_encounters, affected);
 }
 
 /// Checks the invariants that apply after every command.

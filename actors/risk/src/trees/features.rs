@@ -128,7 +128,7 @@ pub fn features(
 ) -> Vec<Option<f64>> {
     let observed = Observed::new(history, as_of);
     let score = || evaluate(ScoreModel::News2, history, as_of, person);
-    let is_asked = model.features().contains(&Feature::News2);
-    let news2 = is_asked.then(score).flatten().and_then(|found| decimal_to_f64(found.minimum));
+    let is_required = model.features().contains(&Feature::News2);
+    let news2 = is_required.then(score).flatten().and_then(|found| decimal_to_f64(found.minimum));
     model.features().iter().map(|feature| feature.value(&observed, news2, person)).collect()
 }

@@ -10,15 +10,12 @@ use schema_types::score::{Band, Score, ScoreModel};
 
 use crate::chart::{Chart, decimal, part};
 
-/// Reads a vector file. Returns `None` if the corpus is unavailable.
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn vectors(name: &str) -> Option<String> {
-    let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return None;
-    };
+/// Reads a vector file.
+#[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+fn vectors(name: &str) -> String {
+    let corpus = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
     let path = PathBuf::from(corpus).join("risk-vectors").join(name);
-    Some(std::fs::read_to_string(path).unwrap())
+    std::fs::read_to_string(path).unwrap()
 }
 
 /// Parses each row into a map keyed by column name.
@@ -47,11 +44,10 @@ fn has_red(score: &Score) -> &'static str {
     if score.parts.iter().any(|part| part.points == Ok(3)) { "1" } else { "0" }
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn news2_vectors_with_every_part() {
-    let Some(text) = vectors("news2-vectors.tsv") else {
-        return;
-    };
+    let text = vectors("news2-vectors.tsv");
     let columns = [
         ("spo2_scale", Measure::OxygenScale),
         ("resp_rate", Measure::RespiratoryRate),
@@ -88,11 +84,10 @@ fn news2_vectors_with_every_part() {
     println!("news2: {} rows agree", rows.len());
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn news2_of_synthetic_ward_vitals() {
-    let Some(text) = vectors("synthetic-news-vitals.csv") else {
-        return;
-    };
+    let text = vectors("synthetic-news-vitals.csv");
     let columns = [
         ("resp", Measure::RespiratoryRate),
         ("sat", Measure::OxygenSaturation),
@@ -137,11 +132,10 @@ fn criteria_measure(name: &str) -> Measure {
     }
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn qsofa_and_sirs_vectors() {
-    let Some(text) = vectors("qsofa-sirs-sofa-vectors.tsv") else {
-        return;
-    };
+    let text = vectors("qsofa-sirs-sofa-vectors.tsv");
     let mut agreed = BTreeMap::new();
     let mut out_of_scope = 0;
     for row in rows(&text, '\t') {

@@ -1,8 +1,8 @@
 //! Tests of the risk models: table thresholds, test vectors, missing and stale inputs, and
 //! properties that hold for any input.
 
-#![expect(clippy::unwrap_used, reason = "a helper of a test may fail the test")]
-#![expect(clippy::print_stdout, reason = "tests say how many vectors agreed, or were skipped")]
+#![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
+#![expect(clippy::print_stdout, reason = "tests print how many vectors agreed")]
 
 mod alerts;
 mod bedside;

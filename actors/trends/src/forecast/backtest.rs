@@ -51,17 +51,19 @@ impl ForecastBacktest {
         // constant period.
         let least = least_change(values, period);
         let stride = stride((values.len() - from) * horizon, period);
-        let mut said = Vec::with_capacity(count);
+        let mut predictions = Vec::with_capacity(count);
         for (at, value) in values.iter().enumerate() {
             if at >= from && (values.len() - at).is_multiple_of(stride) {
                 let unit = change.size.max(least);
                 for (step, observed) in values[at..].iter().take(horizon).enumerate() {
                     let Some(observed) = observed else { continue };
-                    panel.ahead(step + 1, &mut said);
+                    panel.ahead(step + 1, &mut predictions);
                     known += 1.0;
-                    for ((said, sum), errors) in said.iter().zip(&mut sums).zip(&mut errors) {
-                        *sum += (observed - said).abs();
-                        errors[step].push((observed - said) / unit);
+                    for ((predictions, sum), errors) in
+                        predictions.iter().zip(&mut sums).zip(&mut errors)
+                    {
+                        *sum += (observed - predictions).abs();
+                        errors[step].push((observed - predictions) / unit);
                     }
                 }
             }

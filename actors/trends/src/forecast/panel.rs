@@ -69,15 +69,15 @@ impl Panel {
         self.models.iter().map(|(method, _)| *method).chain([Method::Mean])
     }
 
-    /// Fills `said` with each method's forecast for `steps` steps ahead.
-    pub(crate) fn ahead(&self, steps: usize, said: &mut Vec<f64>) {
-        said.clear();
-        said.extend(self.models.iter().map(|(_, model)| match model {
+    /// Fills `predictions` with each method's forecast for `steps` steps ahead.
+    pub(crate) fn ahead(&self, steps: usize, predictions: &mut Vec<f64>) {
+        predictions.clear();
+        predictions.extend(self.models.iter().map(|(_, model)| match model {
             Model::Naive(model) => model.ahead(steps),
             Model::Profile(model) => model.ahead(steps),
             Model::Smoothing(model) => model.ahead(steps),
         }));
         // The methods make different errors, which largely cancel out in their mean.
-        said.push(crate::statistics::mean(&said[1..]));
+        predictions.push(crate::statistics::mean(&predictions[1..]));
     }
 }

@@ -75,8 +75,8 @@ pub(super) fn series(
 fn times(grid: &Grid, column: usize, order: DayOrder) -> Result<Vec<ParsedTime>, TableError> {
     let name = || grid.names[column].clone();
     // A single unambiguous date determines the order for the entire column.
-    let shown = || grid.column(column).find_map(|(_, text)| infer_day_order(text));
-    let order = if order == DayOrder::AsShown { shown().unwrap_or(order) } else { order };
+    let inferred = || grid.column(column).find_map(|(_, text)| infer_day_order(text));
+    let order = if order == DayOrder::AsShown { inferred().unwrap_or(order) } else { order };
     let mut times: Vec<ParsedTime> = Vec::with_capacity(grid.rows.len());
     for (row, text) in grid.column(column) {
         let time = ParsedTime::parse(text, order).map_err(|odd| match odd {

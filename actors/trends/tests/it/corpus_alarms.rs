@@ -24,41 +24,40 @@ fn after_quiet(series: &Series) -> Series {
 }
 
 /// Returns, for each method, how many steps before the first peak the outbreak was detected.
-fn told_before(series: &Series, peak: NaiveDateTime) -> BTreeMap<Method, Option<usize>> {
+fn lead_times(series: &Series, peak: NaiveDateTime) -> BTreeMap<Method, Option<usize>> {
     let series = after_quiet(series);
     let peak = (0..series.values().len()).find(|at| series.time_of(*at) == peak).unwrap();
     let methods = [Method::C1, Method::C2, Method::C3, Method::Cusum];
-    let told = |settings: Settings| {
-        let told = methods.map(|method| {
+    let leads = |settings: Settings| {
+        let leads = methods.map(|method| {
             let alarms = method.alarms(&series, &settings).unwrap();
             let first = alarms.first().map(|alarm| alarm.at_index);
             (method, first.and_then(|first| peak.checked_sub(first)))
         });
         let least = settings.deviation_min;
-        println!("peak {}, deviation_min {least}: {told:?}", series.time_of(peak).date());
-        BTreeMap::from(told)
+        println!("peak {}, deviation_min {least}: {leads:?}", series.time_of(peak).date());
+        BTreeMap::from(leads)
     };
-    told(Settings { deviation_min: 0.5, ..Settings::default() });
-    told(Settings::default())
+    leads(Settings { deviation_min: 0.5, ..Settings::default() });
+    leads(Settings::default())
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn historical_outbreaks_are_detected_before_their_peak() {
-    let Some(influenza) = corpus("surveillance/outbreak-influenza_england_1978_school.csv") else {
-        return;
-    };
+    let influenza = corpus("surveillance/outbreak-influenza_england_1978_school.csv");
     let choice = TableOptions { count: Some("in_bed"), ..TableOptions::default() };
     let influenza = read(&influenza, &choice).unwrap();
-    let told = told_before(&influenza[0], date(1978, 1, 27));
-    assert!(told.values().all(|before| before.is_some_and(|before| before >= 4)));
+    let leads = lead_times(&influenza[0], date(1978, 1, 27));
+    assert!(leads.values().all(|before| before.is_some_and(|before| before >= 4)));
 
-    let zika = corpus("surveillance/outbreak-zika_yap_2007.csv").unwrap();
+    let zika = corpus("surveillance/outbreak-zika_yap_2007.csv");
     let zika = read(&zika, &TableOptions::default()).unwrap();
-    let told = told_before(&zika[0], date(2007, 5, 27));
-    assert!(told.values().all(|before| before.is_some_and(|before| before >= 1)));
+    let leads = lead_times(&zika[0], date(2007, 5, 27));
+    assert!(leads.values().all(|before| before.is_some_and(|before| before >= 1)));
 
     // The file has one column per transmission route; sum them by day.
-    let text = String::from_utf8(corpus("surveillance/outbreak-sars_canada_2003.csv").unwrap());
+    let text = String::from_utf8(corpus("surveillance/outbreak-sars_canada_2003.csv"));
     let text = text.unwrap();
     let mut rows = vec!["date,cases".to_owned()];
     for line in text.lines().skip(1) {
@@ -67,12 +66,12 @@ fn historical_outbreaks_are_detected_before_their_peak() {
     }
     let choice = TableOptions { doubled: DuplicateRows::AddUp, ..TableOptions::default() };
     let sars = read(rows.join("\n").as_bytes(), &choice).unwrap();
-    let told = told_before(&sars[0], date(2003, 3, 19));
-    assert!(told.values().all(|before| before.is_some_and(|before| before >= 2)));
+    let leads = lead_times(&sars[0], date(2003, 3, 19));
+    assert!(leads.values().all(|before| before.is_some_and(|before| before >= 2)));
 
     // The file has one row per pupil, with the day of onset. Day 1 is mapped to a fixed calendar
     // date.
-    let text = corpus("surveillance/outbreak-norovirus_derbyshire_2001_school.csv").unwrap();
+    let text = corpus("surveillance/outbreak-norovirus_derbyshire_2001_school.csv");
     let text = String::from_utf8(text).unwrap();
     let begun = text.lines().skip(1).filter_map(|line| line.split(',').nth(2)?.parse().ok());
     let days = begun.filter(|day| *day > 0).map(|day| date(2001, 5, 1) + Days::new(day));
@@ -84,8 +83,8 @@ fn historical_outbreaks_are_detected_before_their_peak() {
     };
     let text = format!("date,ill\n{}", rows.join("\n"));
     let norovirus = read(text.as_bytes(), &choice).unwrap();
-    let told = told_before(&norovirus[0], date(2001, 5, 17));
-    assert!(told.values().all(|before| before.is_some()));
+    let leads = lead_times(&norovirus[0], date(2001, 5, 17));
+    assert!(leads.values().all(|before| before.is_some()));
 }
 
 /// Uses ten years of random daily counts, with fewer cases at weekends, at three mean levels.
@@ -148,9 +147,10 @@ fn false_alarms_are_rare_in_weekly_series() {
 }
 
 /// Weekly deaths in the regions of England and Wales: the spring of 2020 stands out.
+#[schema_testing::requires(corpus)]
 #[test]
 fn excess_deaths_in_spring_2020_are_detected() {
-    let Some(bytes) = corpus("surveillance/ons-weekly-deaths.csv.gz") else { return };
+    let bytes = corpus("surveillance/ons-weekly-deaths.csv.gz");
     let text = String::from_utf8(bytes).unwrap();
     let regions = text.lines().filter(|line| line.starts_with("Region,") || line.contains("date"));
     let regions = regions.collect::<Vec<_>>().join("\n");

@@ -91,10 +91,11 @@ impl Reached {
 }
 
 /// Forecasts once a week over the last three years, each time from two years of daily values.
+#[schema_testing::requires(corpus)]
 #[test]
 fn intensive_care_beds_of_germany() {
     let path = "hospital-ops/rki-Intensivregister_Deutschland_Kapazitaeten.csv.gz";
-    let Some(bytes) = corpus(path) else { return };
+    let bytes = corpus(path);
     let choice = TableOptions {
         count: Some("intensivbetten_belegt"),
         area: Some("behandlungsgruppe_level_2"),
@@ -115,9 +116,10 @@ fn intensive_care_beds_of_germany() {
 }
 
 /// Forecasts three months ahead for each organisation, from two years of monthly values.
+#[schema_testing::requires(corpus)]
 #[test]
 fn emergency_admissions_in_england() {
-    let Some(bytes) = corpus("hospital-ops/nhs-ae-attendances.csv.gz") else { return };
+    let bytes = corpus("hospital-ops/nhs-ae-attendances.csv.gz");
     let choice = TableOptions {
         count: Some("admissions"),
         area: Some("org_code"),
@@ -140,10 +142,11 @@ fn emergency_admissions_in_england() {
 
 /// Forecasts four weeks ahead for each state, from two years of weekly values. The uncertain onset
 /// of an epidemic makes this the hardest case.
+#[schema_testing::requires(corpus)]
 #[test]
 fn influenza_admissions_in_the_united_states() {
     let path = "surveillance/cdc-target-hospital-admissions.csv.gz";
-    let Some(bytes) = corpus(path) else { return };
+    let bytes = corpus(path);
     let choice = TableOptions { area: Some("location_name"), ..TableOptions::default() };
     let mut reached = Reached::default();
     for state in read(&bytes, &choice).unwrap() {

@@ -1,8 +1,8 @@
 //! Tests of forecasts and alarms against known results and, if `MEDULLA_CORPUS` is set, against the
 //! public corpus.
 
-#![expect(clippy::print_stdout, reason = "the figures reached are for whoever runs the test")]
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::print_stdout, reason = "tests print the measured accuracy")]
+#![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
 
 mod alarms;
 mod corpus_alarms;
@@ -25,19 +25,16 @@ fn days(values: Vec<f64>) -> Series {
     Series::counts("cases", date(2024, 1, 1), Step::Day, values).unwrap()
 }
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus(path: &str) -> Option<Vec<u8>> {
-    let Some(folder) = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from) else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return None;
-    };
+#[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+fn corpus(path: &str) -> Vec<u8> {
+    let folder = PathBuf::from(std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set"));
     let bytes = std::fs::read(folder.join(path)).unwrap();
     if !path.ends_with(".gz") {
-        return Some(bytes);
+        return bytes;
     }
     let mut text = Vec::new();
     std::io::Read::read_to_end(&mut flate2::read::GzDecoder::new(&bytes[..]), &mut text).unwrap();
-    Some(text)
+    text
 }
 
 /// A deterministic pseudo-random number generator (xorshift).

@@ -32,19 +32,23 @@ pub(crate) struct AckContent<'a> {
 }
 
 /// Builds the acknowledgements that the sender requested, concatenated (see [`ack::messages`]).
-pub(crate) fn reply(gateway: &Gateway, header: Option<&Header>, said: &AckContent<'_>) -> Vec<u8> {
-    let first = said.warnings.first().map_or("", |warning| warning.reason);
+pub(crate) fn reply(
+    gateway: &Gateway,
+    header: Option<&Header>,
+    content: &AckContent<'_>,
+) -> Vec<u8> {
+    let first = content.warnings.first().map_or("", |warning| warning.reason);
     let first =
-        said.kept.map_or_else(|| first.to_owned(), |id| format!("{first}; quarantine {id}"));
-    let problems = problems(said, &first);
-    let outcome = said.failure.map_or(AckCode::Accept, |failure| failure.answer);
+        content.kept.map_or_else(|| first.to_owned(), |id| format!("{first}; quarantine {id}"));
+    let problems = problems(content, &first);
+    let outcome = content.failure.map_or(AckCode::Accept, |failure| failure.answer);
     let codes = ack::requested_acks(header, outcome);
     let mut reply = Vec::new();
     for (index, code) in codes.iter().enumerate() {
         let is_last = index + 1 == codes.len();
         let answer = Acknowledgement {
             code: *code,
-            note: if said.is_repeat { DUPLICATE_NOTE } else { "" },
+            note: if content.is_repeat { DUPLICATE_NOTE } else { "" },
             control_id: &control_id(gateway),
             at: gateway.runtime.now(),
             problems: if is_last { &problems } else { &[] },
@@ -56,8 +60,8 @@ pub(crate) fn reply(gateway: &Gateway, header: Option<&Header>, said: &AckConten
 
 /// Lists the failure and warnings for the acknowledgement. `first` is the reason text of the first
 /// warning.
-fn problems<'a>(said: &AckContent<'a>, first: &'a str) -> Vec<AckProblem<'a>> {
-    let failure = said.failure.map(|failure| AckProblem {
+fn problems<'a>(content: &AckContent<'a>, first: &'a str) -> Vec<AckProblem<'a>> {
+    let failure = content.failure.map(|failure| AckProblem {
         code: failure.code,
         position: failure.position,
         reason: &failure.reason,
@@ -65,11 +69,11 @@ fn problems<'a>(said: &AckContent<'a>, first: &'a str) -> Vec<AckProblem<'a>> {
     });
     let as_warning = |warning| AckProblem { is_warning: true, ..AckProblem::from(warning) };
     let mut named: Vec<AckProblem<'_>> =
-        said.warnings.iter().take(ACK_WARNINGS_MAX).map(as_warning).collect();
+        content.warnings.iter().take(ACK_WARNINGS_MAX).map(as_warning).collect();
     if let Some(problem) = named.first_mut() {
         problem.reason = first;
     }
-    let further = said.warnings.get(ACK_WARNINGS_MAX).map(|next| AckProblem {
+    let further = content.warnings.get(ACK_WARNINGS_MAX).map(|next| AckProblem {
         position: MessagePosition::default(),
         reason: "there are further warnings",
         ..as_warning(next)

@@ -47,11 +47,11 @@ pub async fn rehearse(
             return MessageDryRun { header, failure, ..MessageDryRun::default() };
         }
     };
-    let mut rehearsal = MessageDryRun::default();
-    let played = simulate_message(gateway, caller, raw, &reading, &mut rehearsal);
-    rehearsal.failure = played.await.err();
-    rehearsal.header = Some(reading.header);
-    rehearsal
+    let mut dry_result = MessageDryRun::default();
+    let played = simulate_message(gateway, caller, raw, &reading, &mut dry_result);
+    dry_result.failure = played.await.err();
+    dry_result.header = Some(reading.header);
+    dry_result
 }
 
 async fn simulate_message(
@@ -59,14 +59,14 @@ async fn simulate_message(
     caller: &Caller,
     raw: &[u8],
     reading: &ReadableMessage,
-    rehearsal: &mut MessageDryRun,
+    dry_result: &mut MessageDryRun,
 ) -> Result<(), MessageFailure> {
     let ReadableMessage { header, message, .. } = reading;
     let (digest, now) = (MessageDigest::of(raw), gateway.runtime.now());
     let decoded = reading.decode(gateway, digest, now)?;
     let knowledge = &reading.knowledge_with(&decoded.authorities);
     let DecodedMessage { payload, warnings, zone, .. } = decoded;
-    rehearsal.warnings = message.warnings().iter().cloned().chain(warnings).collect();
+    dry_result.warnings = message.warnings().iter().cloned().chain(warnings).collect();
     let snapshot = gateway.runtime.snapshot().await?;
     let facility = &header.sending_facility;
     let resolver = PatientResolver { gateway, snapshot: &*snapshot, knowledge, facility };
@@ -79,20 +79,19 @@ async fn simulate_message(
         may_defer_identity: false,
     };
     let mut plan = planner.plan(payload).await?;
-    let (received_at, is_rehearsal) = (now, true);
-    let at_hand =
-        MessageContext { gateway, caller, reading, digest, zone, received_at, is_rehearsal };
-    add_resources(&at_hand, &mut plan).await?;
+    let (received_at, is_dry_run) = (now, true);
+    let inputs = MessageContext { gateway, caller, reading, digest, zone, received_at, is_dry_run };
+    add_resources(&inputs, &mut plan).await?;
     let MessagePlan { steps, suspects, left, .. } = plan;
-    rehearsal.warnings.extend(left);
-    rehearsal.suspects = suspects;
+    dry_result.warnings.extend(left);
+    dry_result.suspects = suspects;
     let (source, records) = (&header.source, BTreeMap::new());
     let mut stage = DryRunner { caller, source, now, snapshot: &*snapshot, records };
     for step in steps {
         let PlannedCommand { patient, command, otherwise, writes, is_of_resources, .. } = step;
         let report = Box::new(command);
-        let own = writes.into_iter().filter(|made| made.owner == patient);
-        let writes = own.map(|made| made.write).collect();
+        let own = writes.into_iter().filter(|converted| converted.owner == patient);
+        let writes = own.map(|converted| converted.write).collect();
         let command = match is_of_resources {
             true => Command::ReportWithResources { report, writes },
             false => *report,
@@ -104,7 +103,7 @@ async fn simulate_message(
             }
             _ => first,
         };
-        rehearsal.acts.push(act);
+        dry_result.acts.push(act);
     }
     Ok(())
 }

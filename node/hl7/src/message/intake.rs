@@ -77,7 +77,8 @@ impl Attempt {
 pub(super) async fn ingest_message(
     gateway: &Gateway,
     caller: &Caller,
-    (raw, channel): (&[u8], &'static str),
+    raw: &[u8],
+    channel: &'static str,
     suffix: &str,
 ) -> Attempt {
     let reading = match ReadableMessage::of(gateway, raw, None).await {
@@ -88,9 +89,9 @@ pub(super) async fn ingest_message(
     let content = content_digest(raw);
     let sent = ReceivedMessage { raw, channel, digest, content, suffix };
     let intake = Intake { gateway, caller, reading: &reading, sent };
-    let mut odd = IntakeWarnings::default();
-    let result = intake.ingest_with_retries(&mut odd).await;
-    let IntakeWarnings { warnings, kept } = odd;
+    let mut issues = IntakeWarnings::default();
+    let result = intake.ingest_with_retries(&mut issues).await;
+    let IntakeWarnings { warnings, kept } = issues;
     Attempt { header: Some(reading.header), result, warnings, kept }
 }
 
@@ -157,7 +158,7 @@ impl Intake<'_> {
     /// this one, or a different message with the same control id.
     async fn ingest_with_retries(
         &self,
-        odd: &mut IntakeWarnings,
+        issues: &mut IntakeWarnings,
     ) -> Result<IntakeOutcome, MessageFailure> {
         let message = &self.reading.message;
         if self.reading.header.source.as_str().len() > SOURCE_BYTES_MAX {
@@ -178,10 +179,10 @@ impl Intake<'_> {
             let learned = self.discovered_rows(&incoming, received_at);
             let knowledge = self.reading.knowledge_with(&incoming.authorities);
             let DecodedMessage { payload, warnings: found, zone, .. } = incoming;
-            odd.warnings = message.warnings().iter().cloned().chain(found).collect();
+            issues.warnings = message.warnings().iter().cloned().chain(found).collect();
             // If the message will be quarantined as partially accepted, an identity conflict must
             // be detected first, so the identity check is not deferred to the actor.
-            may_defer_identity &= !odd.warnings.iter().any(Hl7Error::is_content_dropped);
+            may_defer_identity &= !issues.warnings.iter().any(Hl7Error::is_content_dropped);
             let mut plan = self.plan(payload, &knowledge, may_defer_identity).await?;
             if has_removed_items {
                 Box::pin(removed_results::skip_removed(self.gateway, &mut plan)).await?;
@@ -190,10 +191,10 @@ impl Intake<'_> {
                 Err(SubmitError::Precondition) => continue,
                 result => result?,
             }
-            odd.warnings.append(&mut plan.left);
-            odd.warnings.sort_by_key(|warning| !warning.is_content_dropped());
-            if odd.kept.is_none() {
-                odd.kept = self.quarantine_skipped(&odd.warnings).await?;
+            issues.warnings.append(&mut plan.left);
+            issues.warnings.sort_by_key(|warning| !warning.is_content_dropped());
+            if issues.kept.is_none() {
+                issues.kept = self.quarantine_skipped(&issues.warnings).await?;
             }
             let named = CommandContext { mark, suffix, learned };
             match self.submit(plan, &named, received_at).await {
@@ -252,10 +253,10 @@ impl Intake<'_> {
     ) -> Result<(), SubmitError> {
         let Self { gateway, caller, reading, sent } = self;
         let digest = sent.digest;
-        let is_rehearsal = false;
-        let at_hand =
-            MessageContext { gateway, caller, reading, digest, zone, received_at, is_rehearsal };
-        add_resources(&at_hand, plan).await
+        let is_dry_run = false;
+        let inputs =
+            MessageContext { gateway, caller, reading, digest, zone, received_at, is_dry_run };
+        add_resources(&inputs, plan).await
     }
 
     /// Returns the rows for new information about the source system and assigning authorities.
@@ -428,40 +429,39 @@ impl Intake<'_> {
     /// outcome is unknown.
     async fn submit_command(
         &self,
-        what: (&EntityId, &Command),
+        patient: &EntityId,
+        command: &Command,
         index: usize,
-        with: (&CommandContext, &CommandRows),
+        named: &CommandContext,
+        with: &CommandRows,
     ) -> Result<CommandEffect, SubmitError> {
-        match self.submit_once(what, index, with).await {
-            Err(error)
-                if error.should_resubmit()
-                    || matches!(error, SubmitError::EntityFailed | SubmitError::OutcomeUnknown) =>
-            {
-                match self.submit_once(what, index, with).await {
-                    // The first attempt applied the command.
-                    Ok(CommandEffect::Before) => Ok(CommandEffect::Now(Changes::default())),
-                    other => other,
-                }
-            }
+        let submit = || self.submit_once(patient, command, index, named, with);
+        match submit().await {
+            Err(SubmitError::EntityFailed | SubmitError::OutcomeUnknown) => {}
+            Err(error) if error.should_resubmit() => {}
+            other => return other,
+        }
+        match submit().await {
+            // The first attempt applied the command.
+            Ok(CommandEffect::Before) => Ok(CommandEffect::Now(Changes::default())),
             other => other,
         }
     }
 
     async fn submit_once(
         &self,
-        (patient, command): (&EntityId, &Command),
+        patient: &EntityId,
+        command: &Command,
         index: usize,
-        (named, with): (&CommandContext, &CommandRows),
+        named: &CommandContext,
+        with: &CommandRows,
     ) -> Result<CommandEffect, SubmitError> {
         let origin = self.origin(&[&*named.suffix, &with.continuation].concat(), index);
         let envelope =
             self.gateway.envelope(self.caller, &origin, patient.clone(), command.clone());
-        let report = if let Command::ReportWithResources { report, .. } = command {
-            report
-        } else {
-            command
-        };
-        let is_bulk = matches!(report, Command::RecordObservations(_));
+        let is_results = |command: &Command| matches!(command, Command::RecordObservations(_));
+        let is_bulk = is_results(command)
+            || matches!(command, Command::ReportWithResources { report, .. } if is_results(report));
         let urgency = if is_bulk { Urgency::Bulk } else { Urgency::Routine };
         let attachments = Attachments {
             once: true,

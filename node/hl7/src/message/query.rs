@@ -103,9 +103,9 @@ fn processed_query(
 }
 
 fn rejected_query(gateway: &Gateway, header: &Header, failure: MessageFailure) -> ProcessedMessage {
-    let said = AckContent { failure: Some(&failure), ..AckContent::default() };
+    let ack_content = AckContent { failure: Some(&failure), ..AckContent::default() };
     let disposition = Disposition::Refused { code: failure.code };
-    processed_query(header, failure.answer, disposition, reply(gateway, Some(header), &said))
+    processed_query(header, failure.answer, disposition, reply(gateway, Some(header), &ack_content))
 }
 
 /// The context in which one query is executed.

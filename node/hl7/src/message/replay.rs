@@ -123,8 +123,8 @@ async fn complete(
     if let Some(bytes) = repaired.filter(|bytes| content_digest(bytes) != content_digest(&raw)) {
         return ingest_repaired(gateway, caller, record, bytes).await;
     }
-    let rehearsal = Box::pin(rehearse(gateway, caller, &raw, None)).await;
-    if let Some(failure) = rehearsal.failure.or_else(|| first_skipped(&rehearsal.warnings)) {
+    let dry_result = Box::pin(rehearse(gateway, caller, &raw, None)).await;
+    if let Some(failure) = dry_result.failure.or_else(|| first_skipped(&dry_result.warnings)) {
         return Err(failure);
     }
     ingest_all(gateway, caller, &raw, &record.id, &format!("{COMPLETION}{}", record.id)).await
@@ -150,8 +150,9 @@ async fn ingest_all(
     for item in split(bytes) {
         match item {
             BatchItem::Message { bytes, .. } => {
-                let raw = (bytes.expose().as_slice(), "replay");
-                let attempt = Box::pin(ingest_message(gateway, caller, raw, suffix)).await;
+                let raw = bytes.expose().as_slice();
+                let attempt =
+                    Box::pin(ingest_message(gateway, caller, raw, "replay", suffix)).await;
                 is_new |= matches!(attempt.result?, IntakeOutcome::Accepted(_));
                 // This item preserves the skipped content, so it must remain open.
                 let is_kept_here = attempt.kept.is_some_and(|id| id.to_string() == item_id);

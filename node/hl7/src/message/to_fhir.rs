@@ -40,18 +40,18 @@ mod source_timestamp;
 mod tables;
 mod visit;
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
+use actors_core::Context;
+use actors_patient::Patient;
 use actors_patient::command::{AdtReport, Command};
-use actors_patient::{Event, Patient};
+use actors_patient::decide::{ReportPreview, preview_report};
 use actors_runtime::{SubmitError, load};
 use actors_store::Snapshot;
 use datatypes::Mapping;
 use encounter::EncounterSources;
 use futures::FutureExt as _;
 use node_gateway::context::{Caller, Gateway};
-use node_gateway::dry_run::DryRunner;
 use node_gateway::renewed_snapshot::RenewedSnapshot;
 use node_repository::write::derived::{self, DerivedWrite, DerivedWriter};
 use report::numbered_orders;
@@ -61,8 +61,7 @@ use schema_hl7::Hl7Error;
 use schema_hl7::message::{Message, Segment};
 use schema_hl7::time::SourceZone;
 use schema_types::clinical::{Observation, VisitName};
-use schema_types::ids::{EncounterId, EntityId, MessageDigest, SourceId};
-use schema_types::patient::PatientState;
+use schema_types::ids::{CommandId, EncounterId, EntityId, MessageDigest, SourceId};
 use schema_types::time::Timestamp;
 use serde_json::{Value, json};
 use visit::VisitDetails;
@@ -92,7 +91,7 @@ pub(super) struct MessageContext<'a> {
     pub(super) zone: SourceZone,
     pub(super) received_at: Timestamp,
     /// Whether this is a dry run, which stores nothing.
-    pub(super) is_rehearsal: bool,
+    pub(super) is_dry_run: bool,
 }
 
 /// Converts one message to FHIR resources.
@@ -105,13 +104,13 @@ struct ResourceBuilder<'a> {
     /// Whether OBR segments are reports. In other message types they are orders.
     has_reports: bool,
     mapping: Mapping<'a>,
-    maker: DerivedWriter,
+    writer: DerivedWriter,
     /// Errors for the content that could not be converted to a resource.
     left: Mutex<Vec<Hl7Error>>,
     /// The segments that have been converted or already reported.
     read: Mutex<ReadSegments>,
     /// Whether this is a dry run, which stores nothing.
-    is_rehearsal: bool,
+    is_dry_run: bool,
 }
 
 /// Adds the FHIR resources derived from a message to its commands.
@@ -119,42 +118,42 @@ struct ResourceBuilder<'a> {
 /// # Errors
 /// Returns [`SubmitError`] if the store cannot be read.
 pub(super) async fn add_resources(
-    at_hand: &MessageContext<'_>,
+    incoming: &MessageContext<'_>,
     plan: &mut MessagePlan,
 ) -> Result<(), SubmitError> {
-    let reading = at_hand.reading;
+    let reading = incoming.reading;
     let people = segments_by_pid(&reading.message);
     let (kind, trigger) = (&*reading.header.message_type, &*reading.header.trigger);
     let is_mapped =
-        at_hand.gateway.limits.hl7_maps.has_mappable_segments(kind, trigger, &reading.message)
+        incoming.gateway.limits.hl7_maps.has_mappable_segments(kind, trigger, &reading.message)
             && (kind != "ADT" || plan.is_by_person);
-    let maps = &at_hand.gateway.limits.hl7_maps;
+    let maps = &incoming.gateway.limits.hl7_maps;
     let is_extra = |one: Segment<'_>| one.is("NTE") || maps.is_processed_as_adt(kind, one.name());
     let needs_maps = is_mapped || plan.is_by_person && reading.message.segments().any(is_extra);
     // Both futures are large, and messages with only monitor values need neither.
     let stored = match merged_results::applies(plan) {
-        true => merged_results::locate(at_hand.gateway, plan).boxed().await?,
+        true => merged_results::locate(incoming.gateway, plan).boxed().await?,
         false => Vec::new(),
     };
     let read = match needs_maps || has_non_monitor_content(plan, &people) {
-        true => make_resources(at_hand, plan, &people, needs_maps).boxed().await?,
+        true => make_resources(incoming, plan, &people, needs_maps).boxed().await?,
         false => ReadSegments::new(),
     };
-    unread_segments::report(at_hand.gateway, reading, is_mapped, &read, plan);
+    unread_segments::report(incoming.gateway, reading, is_mapped, &read, plan);
     merged_results::route(plan, stored);
     Ok(())
 }
 
 async fn make_resources(
-    at_hand: &MessageContext<'_>,
+    incoming: &MessageContext<'_>,
     plan: &mut MessagePlan,
     people: &[Vec<Segment<'_>>],
     needs_maps: bool,
 ) -> Result<ReadSegments, SubmitError> {
-    let reading = at_hand.reading;
+    let reading = incoming.reading;
     // Converting a large message can outlast the lifetime of a store version.
-    let snapshot = RenewedSnapshot::begin(&at_hand.gateway.runtime).await?;
-    let resources = ResourceBuilder::of(at_hand, &snapshot);
+    let snapshot = RenewedSnapshot::begin(&incoming.gateway.runtime).await?;
+    let resources = ResourceBuilder::of(incoming, &snapshot);
     if plan.steps.is_empty() {
         resources.store_directory_resources(reading).await?;
     }
@@ -162,7 +161,7 @@ async fn make_resources(
         resources.resolve_fallback_patient(step).await?;
         resources.disambiguate_encounter_id(step).await?;
         resources.disambiguate_result_ids(step).await?;
-        let found = if let Command::ApplyAdt(report) = &step.command {
+        let (drafts, encounter) = if let Command::ApplyAdt(report) = &step.command {
             let Some(segments) = people.get(index) else { continue };
             step.named.pids.extend(segments.first().map(Segment::sequence));
             resources.convert_adt(&step.patient, report, segments).await?
@@ -173,8 +172,8 @@ async fn make_resources(
             continue;
         };
         let drafts = match needs_maps {
-            true => resources.add_mapped_resources(step, reading, found).await?,
-            false => found.0,
+            true => resources.add_mapped_resources(step, reading, drafts, encounter).await?,
+            false => drafts,
         };
         step.writes = resources.writes(&step.patient, drafts).await?;
     }
@@ -185,12 +184,12 @@ async fn make_resources(
 /// Returns whether a message contains more than results from patient monitors.
 fn has_non_monitor_content(plan: &MessagePlan, people: &[Vec<Segment<'_>>]) -> bool {
     let has_orders = || people.iter().any(|segments| !numbered_orders(segments).is_empty());
-    let says_more = |step: &PlannedCommand| {
+    let has_more = |step: &PlannedCommand| {
         let Command::RecordObservations(report) = &step.command else { return true };
         let names_stay = report.observations.iter().any(|one| one.encounter.is_some());
         names_stay || (!is_vital(&report.observations) && has_orders())
     };
-    plan.is_by_person && plan.steps.iter().any(says_more)
+    plan.is_by_person && plan.steps.iter().any(has_more)
 }
 
 /// Returns whether there are observations and all are vital signs, for which no FHIR report is
@@ -217,16 +216,10 @@ fn segments_of_pids<'m>(people: &[Vec<Segment<'m>>], pids: &[usize]) -> Vec<Segm
     pids.iter().filter_map(|pid| people.get(pid.checked_sub(1)?)).flatten().copied().collect()
 }
 
-/// The patient's state after the message, and the encounters that the message concerns.
-struct PredictedState {
-    state: PatientState,
-    stays: Vec<EncounterId>,
-}
-
 impl<'a> ResourceBuilder<'a> {
-    fn of(at_hand: &MessageContext<'a>, snapshot: &'a dyn Snapshot) -> Self {
-        let MessageContext { gateway, caller, reading, digest, zone, received_at, is_rehearsal } =
-            *at_hand;
+    fn of(incoming: &MessageContext<'a>, snapshot: &'a dyn Snapshot) -> Self {
+        let MessageContext { gateway, caller, reading, digest, zone, received_at, is_dry_run } =
+            *incoming;
         let header = &reading.header;
         let source = &header.source;
         Self {
@@ -243,44 +236,33 @@ impl<'a> ResourceBuilder<'a> {
                 zone,
                 directory: Default::default(),
             },
-            maker: DerivedWriter::new(gateway, caller, source.clone(), digest, received_at),
+            writer: DerivedWriter::new(gateway, caller, source.clone(), digest, received_at),
             left: Mutex::default(),
             read: Mutex::default(),
-            is_rehearsal,
+            is_dry_run,
         }
     }
 }
 
 impl ResourceBuilder<'_> {
-    /// Predicts the patient's state with a dry run of the command on the current state. Returns
-    /// `None` if the command will be rejected.
-    async fn predict_state(
+    /// Previews a report on the patient's current state. Returns `None` if it will be rejected.
+    async fn preview(
         &self,
         patient: &EntityId,
         command: Command,
-    ) -> Result<Option<PredictedState>, SubmitError> {
-        let Self { caller, source, received_at: now, snapshot, .. } = *self;
-        let records = BTreeMap::new();
-        let mut stage = DryRunner { caller, source, now, snapshot, records };
-        let played = stage.simulate_command(patient, command).await?;
-        let (Ok(events), Some((state, _))) = (played.events, stage.records.remove(patient)) else {
-            return Ok(None);
+    ) -> Result<Option<ReportPreview>, SubmitError> {
+        let loaded = load::load::<Patient>(self.snapshot, patient).await?;
+        let context = Context {
+            entity: patient,
+            now: self.received_at,
+            source: self.source,
+            command_id: &CommandId::new("preview"),
+            principal: &self.caller.principal,
+            purpose: &self.caller.purpose,
+            message: None,
+            sequence: loaded.sequence,
         };
-        let mut stays: Vec<EncounterId> = Vec::new();
-        for event in events {
-            let named = if let Event::MovementRecorded { encounter, .. } = event {
-                Some(encounter)
-            } else if let Event::ObservationRecorded { observation, .. } = event {
-                observation.encounter
-            } else {
-                None
-            };
-            if let Some(named) = named {
-                stays.retain(|stay| *stay != named);
-                stays.push(named);
-            }
-        }
-        Ok(Some(PredictedState { state, stays }))
+        Ok(preview_report(loaded.state, &context, command))
     }
 
     /// Disambiguates an encounter number that two patients share, such as a mother and child under
@@ -300,8 +282,8 @@ impl ResourceBuilder<'_> {
         };
         let Some(named) = named else { return Ok(()) };
         let place = ("Encounter", &*encounter_id(patient.key(), named.as_str()));
-        let keeper = derived::find_owner_entity(self.gateway, self.snapshot, place).await?;
-        let Some(other) = keeper.filter(|keeper| keeper != patient) else { return Ok(()) };
+        let holder = derived::find_owner_entity(self.gateway, self.snapshot, place).await?;
+        let Some(other) = holder.filter(|holder| holder != patient) else { return Ok(()) };
         let state = load::load::<Patient>(self.snapshot, patient).await?.state;
         let is_joined = state.links.contains_key(&other)
             || state.merged_into.as_ref().is_some_and(|(into, _)| *into == other);
@@ -331,22 +313,22 @@ impl ResourceBuilder<'_> {
         segments: &[Segment<'_>],
     ) -> Result<(Drafts, Option<String>), SubmitError> {
         let command = Command::ApplyAdt(Box::new(report.clone()));
-        let Some(known) = self.predict_state(patient, command).await? else {
+        let Some(state) = self.preview(patient, command).await? else {
             // The entire message will be rejected, so do not also report its individual segments.
             self.mark_all_read(segments.iter().map(|one| (one.name(), one.sequence())));
             return Ok((Drafts::new(patient, &[], false), None));
         };
-        let PredictedState { state, stays } = known;
+        let stays = &state.affected_encounters;
         let movement = report.movement.as_ref().map(|(id, _)| id);
         let named = || referenced_encounter(&state, movement, report.visit.as_ref());
         let stay = stays.last().cloned().or_else(named);
-        let shown_as = stay
+        let fhir_id = stay
             .as_ref()
             .map(|stay| encounter_id(patient.key(), stay.as_str()))
             .unwrap_or_default();
         let mut drafts = Drafts::new(patient, &report.labels, is_outdated_message(&state, report));
         let mut words = self.mapping.visit_details(segments);
-        words.diagnoses.extend(self.add_findings(&mut drafts, segments, &shown_as).await?);
+        words.diagnoses.extend(self.add_findings(&mut drafts, segments, &fhir_id).await?);
         for other in stays.iter().filter(|one| Some(*one) != stay.as_ref()) {
             let words = VisitDetails::default();
             self.stay(&mut drafts, patient, other, &state, words).await?;
@@ -358,10 +340,10 @@ impl ResourceBuilder<'_> {
             let known =
                 derived::load_stored_body(self.snapshot, patient, ("Patient", patient.key()))
                     .await?;
-            let context = self.maker.extract_context();
+            let context = self.writer.extract_context();
             let written = known.and_then(|known| Some((known.body?, known.version)));
             if let Some((body, version)) = written {
-                let made = person::patient(
+                let converted = person::patient(
                     &self.mapping,
                     body.clone(),
                     pid,
@@ -369,10 +351,10 @@ impl ResourceBuilder<'_> {
                     &state.demographics,
                     &context,
                 );
-                drafts.push(made.map(|made| Draft::over(made, Some(body), version)));
+                drafts.push(converted.map(|converted| Draft::over(converted, Some(body), version)));
             }
         }
-        Ok((drafts, stay.map(|_| format!("Encounter/{shown_as}"))))
+        Ok((drafts, stay.map(|_| format!("Encounter/{fhir_id}"))))
     }
 
     /// Adds the Encounter resource for an encounter, building on its stored version.
@@ -381,26 +363,27 @@ impl ResourceBuilder<'_> {
         drafts: &mut Drafts,
         patient: &EntityId,
         id: &EncounterId,
-        state: &PatientState,
+        state: &ReportPreview,
         words: VisitDetails,
     ) -> Result<(), SubmitError> {
         let stay = state.encounters.get(id).map(|stay| &**stay);
-        let shown_as = encounter_id(patient.key(), id.as_str());
-        let known = derived::load_stored_body(self.snapshot, patient, ("Encounter", &shown_as));
+        let fhir_id = encounter_id(patient.key(), id.as_str());
+        let known = derived::load_stored_body(self.snapshot, patient, ("Encounter", &fhir_id));
         let (before, version) = known.await?.map_or((None, 0), |one| (one.body, one.version));
         let (patient_key, is_late) = (patient.key(), drafts.is_late);
         let sources = EncounterSources { patient: patient_key, id, stay, words, is_late };
-        let context = self.maker.extract_context();
-        let mut made = encounter::build_encounter(&self.mapping, before.clone(), sources, &context);
-        made.insert("resourceType".to_owned(), Value::from("Encounter"));
-        made.insert("id".to_owned(), Value::from(shown_as));
+        let context = self.writer.extract_context();
+        let mut converted =
+            encounter::build_encounter(&self.mapping, before.clone(), sources, &context);
+        converted.insert("resourceType".to_owned(), Value::from("Encounter"));
+        converted.insert("id".to_owned(), Value::from(fhir_id));
         let subject = json!({ "reference": format!("Patient/{}", patient.key()) });
-        made.entry("subject").or_insert(subject);
+        converted.entry("subject").or_insert(subject);
         let is_marked = |key: &str| key == id.as_str();
         let marks = state.marks.iter().filter(|(key, _)| key.resource_type == "Encounter");
         let labels =
             marks.filter(|(key, _)| is_marked(&key.id)).flat_map(|(_, marks)| &marks.labels);
-        let mut draft = Draft::over(made, before, version);
+        let mut draft = Draft::over(converted, before, version);
         draft.label(labels);
         drafts.push(Some(draft));
         Ok(())
@@ -415,8 +398,8 @@ impl ResourceBuilder<'_> {
         let mut writes = Vec::new();
         for Draft { body, version, position, owner, .. } in drafts.into_changed(self).await? {
             let body = (owner.as_ref().unwrap_or(patient), Value::Object(body));
-            match self.maker.plan(self.snapshot, body, version).await {
-                Ok(made) => writes.push(made),
+            match self.writer.plan(self.snapshot, body, version).await {
+                Ok(converted) => writes.push(converted),
                 Err(error) if error.concerns_content() => {
                     let reason = "the segment does not convert to a valid resource and is skipped";
                     self.record_skipped([Hl7Error::data_type(
@@ -435,7 +418,7 @@ impl ResourceBuilder<'_> {
 
 /// Returns the encounter that a message refers to when it records no ADT event.
 fn referenced_encounter(
-    state: &PatientState,
+    state: &ReportPreview,
     named: Option<&EncounterId>,
     visit: Option<&VisitName>,
 ) -> Option<EncounterId> {
@@ -452,7 +435,7 @@ fn referenced_encounter(
 
 /// Returns whether the record has newer information about the patient or encounter than the
 /// message.
-fn is_outdated_message(state: &PatientState, report: &AdtReport) -> bool {
+fn is_outdated_message(state: &ReportPreview, report: &AdtReport) -> bool {
     let person = &state.demographics;
     let stated = [
         person.name.stated_at,
@@ -464,6 +447,6 @@ fn is_outdated_message(state: &PatientState, report: &AdtReport) -> bool {
     let Some((_, movement)) = &report.movement else {
         return stated.into_iter().any(|at| at > report.stated_at);
     };
-    let told = state.encounters.values().flat_map(|stay| &stay.movements);
-    told.into_iter().any(|one| one.stated_at > movement.stated_at)
+    let adt_events = state.encounters.values().flat_map(|stay| &stay.movements);
+    adt_events.into_iter().any(|one| one.stated_at > movement.stated_at)
 }

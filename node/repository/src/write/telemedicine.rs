@@ -4,6 +4,9 @@
 
 mod answers;
 mod booking;
+mod questionnaire;
+#[cfg(test)]
+mod questionnaire_test;
 mod visits;
 
 use actors_patient::command::WriteMode;
@@ -35,6 +38,14 @@ impl CompanionWrite {
     }
 }
 
+fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
+    value.get(name).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+fn text<'a>(value: &'a Value, name: &str) -> &'a str {
+    value[name].as_str().unwrap_or_default()
+}
+
 /// Returns the resource with its computed elements added, or `None` if it is stored as sent.
 pub(crate) fn with_computed_elements(resource: &Resource) -> Option<Resource> {
     let changed = schema_fhir::visit::with_length(resource.value())?;
@@ -52,7 +63,7 @@ pub(crate) async fn companions(
     (resource, former): (Option<&Value>, Option<&Value>),
 ) -> Result<Vec<PlannedWrite>, ApiError> {
     let Some(either) = resource.or(former) else { return Ok(Vec::new()) };
-    let following = match either["resourceType"].as_str() {
+    let writes = match either["resourceType"].as_str() {
         Some("QuestionnaireResponse") => {
             answers::observation_writes(exchange, snapshot, resource, former).await?
         }
@@ -62,8 +73,8 @@ pub(crate) async fn companions(
         }
         _ => return Ok(Vec::new()),
     };
-    let mut planned = Vec::with_capacity(following.len());
-    for one in following {
+    let mut planned = Vec::with_capacity(writes.len());
+    for one in writes {
         planned.push(plan_companion(exchange, snapshot, one).await?);
     }
     Ok(planned)
@@ -74,10 +85,10 @@ pub(crate) async fn companions(
 fn plan_companion<'a>(
     exchange: &'a Exchange,
     snapshot: &'a dyn Snapshot,
-    following: CompanionWrite,
+    write: CompanionWrite,
 ) -> BoxFuture<'a, Result<PlannedWrite, ApiError>> {
     Box::pin(async move {
-        let CompanionWrite { body, if_match, rows, preconditions } = following;
+        let CompanionWrite { body, if_match, rows, preconditions } = write;
         let resource = Resource::from_value(body)?;
         let problems = resource.validate();
         if !problems.is_empty() {
@@ -85,9 +96,9 @@ fn plan_companion<'a>(
         }
         let (digest, mode, resource) = (content_digest(&resource), WriteMode::Update, &resource);
         let prefix = "derived.";
-        let wanted =
+        let request =
             WriteRequest { index: 0, mode, if_match, resource, digest, prefix, claim: None };
-        let mut planned = plan_write(exchange, snapshot, wanted, None).await?;
+        let mut planned = plan_write(exchange, snapshot, request, None).await?;
         planned.rows.extend(rows);
         planned.preconditions.extend(preconditions);
         Ok(planned)

@@ -1,15 +1,14 @@
 //! Integration tests of the crate: local fixtures, the public corpus if it is available, and a
 //! short fuzz run.
 
-#![expect(clippy::print_stdout, reason = "the corpus table is for whoever runs the test")]
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::print_stdout, reason = "the corpus test prints a table of results")]
+#![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
 
 mod bundle;
 mod corpus;
 mod extract;
 mod fuzz;
 mod monitoring;
-mod questionnaire;
 mod render;
 mod validation;
 mod visit;

@@ -12,14 +12,11 @@ use crate::chart::decimal;
 
 /// Reads the SOFA vectors. Each row has the inputs as a flat JSON object, the total and the points
 /// per organ.
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn vectors() -> Option<String> {
-    let Ok(corpus) = std::env::var("MEDULLA_CORPUS") else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return None;
-    };
+#[expect(clippy::disallowed_methods, reason = "the corpus path is an environment variable")]
+fn vectors() -> String {
+    let corpus = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
     let path = PathBuf::from(corpus).join("risk-vectors/qsofa-sirs-sofa-vectors.tsv");
-    Some(std::fs::read_to_string(path).unwrap())
+    std::fs::read_to_string(path).unwrap()
 }
 
 fn with(mut inputs: Inputs, name: &str, value: &str) -> Inputs {
@@ -59,11 +56,10 @@ fn add_drug(given: &mut Vasoactives, name: &str, value: &str) {
     }
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn sofa_vectors_with_every_organ() {
-    let Some(text) = vectors() else {
-        return;
-    };
+    let text = vectors();
     let rows: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("sofa\t")).collect();
     for row in &rows {
         let [json, total, organs] = row.split('\t').collect::<Vec<_>>().try_into().unwrap();

@@ -55,7 +55,7 @@ fn drift_is_detected_only_when_the_population_changes() {
     // A sensor that is no longer connected.
     let found = counted(&[(None, 1_000)]).features[0].unwrap();
     assert!(found > DRIFT_CHANGED && found.is_finite(), "{found}");
-    assert_eq!(counted(&[(None, 499)]).features, [None], "too few to say");
+    assert_eq!(counted(&[(None, 499)]).features, [None], "insufficient data");
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn measure(label: &str) -> Measure {
 }
 
 /// Converts hours from the examples to microseconds. The values are always whole minutes.
-#[expect(clippy::cast_possible_truncation, reason = "some hundred hours")]
+#[expect(clippy::cast_possible_truncation, reason = "at most a few hundred hours")]
 fn micros(hours: &str) -> i64 {
     let hours: f64 = hours.parse().unwrap();
     (hours * (MICROS_PER_HOUR / MICROS_PER_MINUTE) as f64).round() as i64 * MICROS_PER_MINUTE
@@ -87,5 +87,8 @@ fn the_trainer_and_the_product_list_the_same_measures() {
         let (name, unit) = (measure.label(), measure.unit());
         expected += &format!("{name}\t{unit}\t{low}\t{high}\t{zero}\t{hours}\t{codes}\n");
     }
-    assert_eq!(MEASURES, expected, "deploy/models/measures.tsv must say what is here expected");
+    assert_eq!(
+        MEASURES, expected,
+        "deploy/models/measures.tsv must match the expected definitions"
+    );
 }

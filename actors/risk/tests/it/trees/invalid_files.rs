@@ -44,8 +44,8 @@ fn each_error_reports_its_line() {
         let text = TINY.replacen(right, wrong, 1);
         assert_eq!(refused(&text), ModelFileError { line, reason }, "{wrong}");
     }
-    let said = refused(&TINY.replacen("left 1 2", "left 0 2", 1)).to_string();
-    assert_eq!(said, "line 19: a split leads to itself or to a node before it");
+    let message = refused(&TINY.replacen("left 1 2", "left 0 2", 1)).to_string();
+    assert_eq!(message, "line 19: a split leads to itself or to a node before it");
 }
 
 #[test]

@@ -66,8 +66,8 @@ pub(super) fn to_cwe(writer: &MessageWriter, concept: &Value) -> String {
     if parts.is_empty() {
         return writer.components(&["", stated]);
     }
-    let is_said = items(concept, "coding").any(|coding| text(coding, "/display") == stated);
-    if !stated.is_empty() && !is_said {
+    let is_redundant = items(concept, "coding").any(|coding| text(coding, "/display") == stated);
+    if !stated.is_empty() && !is_redundant {
         parts.resize(8, String::new());
         parts.push(writer.escaped(stated));
     }

@@ -28,18 +28,18 @@ impl CommandRows {
 
     /// Adds the rows and preconditions of the resources, and returns their writes.
     fn add(&mut self, resources: &[DerivedWrite]) -> Vec<ResourceWrite> {
-        for made in resources {
-            self.rows.extend(made.rows.iter().cloned());
-            self.preconditions.extend(made.preconditions.iter().cloned());
+        for resource in resources {
+            self.rows.extend(resource.rows.iter().cloned());
+            self.preconditions.extend(resource.preconditions.iter().cloned());
         }
-        resources.iter().map(|made| made.write.clone()).collect()
+        resources.iter().map(|resource| resource.write.clone()).collect()
     }
 }
 
 /// Converts a version conflict into a precondition failure, so that the message is planned again.
 fn replan_on_version_conflict(error: SubmitError) -> SubmitError {
-    let is_outrun = error.code() == ErrorCode::FhirVersionConflict;
-    if is_outrun { SubmitError::Precondition } else { error }
+    let is_conflict = error.code() == ErrorCode::FhirVersionConflict;
+    if is_conflict { SubmitError::Precondition } else { error }
 }
 
 /// Derives the command id suffix of a follow-up commit from the resources that it writes. Its
@@ -69,12 +69,12 @@ impl Intake<'_> {
         }
         with.rows.extend(mark.cloned());
         let PlannedCommand { patient, command, otherwise, .. } = step;
-        let first = self.submit_command((&patient, &command), index, (named, &with)).await;
+        let first = self.submit_command(&patient, &command, index, named, &with).await;
         match (&first, &otherwise) {
             (Err(SubmitError::Rejected(rejection)), Some((code, patient, command)))
                 if rejection.code == *code =>
             {
-                self.submit_command((patient, command), index, (named, &with)).await
+                self.submit_command(patient, command, index, named, &with).await
             }
             _ => first,
         }
@@ -90,12 +90,12 @@ impl Intake<'_> {
     ) -> Result<CommandEffect, SubmitError> {
         let PlannedCommand { patient, command, writes, is_of_resources, .. } = step;
         let (own, mut rest): (Vec<_>, Vec<_>) =
-            writes.into_iter().partition(|made| made.owner == patient);
+            writes.into_iter().partition(|resource| resource.owner == patient);
         let mut with = plain.clone();
         with.rows.extend(mark.filter(|_| rest.is_empty()).cloned());
         let report = Box::new(command.clone());
         let whole = Command::ReportWithResources { report, writes: with.add(&own) };
-        let result = self.submit_command((&patient, &whole), index, (named, &with)).await;
+        let result = self.submit_command(&patient, &whole, index, named, &with).await;
         let (effect, is_stored) = match result.map_err(replan_on_version_conflict) {
             Ok(CommandEffect::Now(changes)) => (CommandEffect::Now(changes), true),
             // A concurrent copy of the message has already been stored completely.
@@ -107,7 +107,7 @@ impl Intake<'_> {
             Err(error @ SubmitError::Rejected(_)) if is_of_resources => return Err(error),
             // Rejected resources must not block an admission or a result.
             Err(SubmitError::Rejected(_) | SubmitError::TooLarge { .. }) => {
-                (self.submit_command((&patient, &command), index, (named, &plain)).await?, false)
+                (self.submit_command(&patient, &command, index, named, &plain).await?, false)
             }
             Err(error) => return Err(error),
         };
@@ -133,8 +133,8 @@ impl Intake<'_> {
         let header = &self.reading.header;
         let operation = format!("{}-{}", header.message_type, header.trigger).to_ascii_lowercase();
         let mut by_owner: BTreeMap<EntityId, Vec<DerivedWrite>> = BTreeMap::new();
-        for made in resources {
-            by_owner.entry(made.owner.clone()).or_default().push(made);
+        for resource in resources {
+            by_owner.entry(resource.owner.clone()).or_default().push(resource);
         }
         let mut pending: Vec<(EntityId, Vec<DerivedWrite>)> = by_owner.into_iter().collect();
         while let Some((owner, mut resources)) = pending.pop() {
@@ -143,7 +143,7 @@ impl Intake<'_> {
             let writes = with.add(&resources);
             with.continuation = continuation_name(&writes);
             let command = Command::StoreResources { operation: operation.clone(), writes };
-            match self.submit_command((&owner, &command), index, (named, &with)).await {
+            match self.submit_command(&owner, &command, index, named, &with).await {
                 Ok(_) => {}
                 Err(SubmitError::TooLarge { .. }) if resources.len() > 1 => {
                     let second_half = resources.split_off(resources.len() / 2);

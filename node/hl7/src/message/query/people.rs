@@ -207,12 +207,12 @@ impl QueryHandler<'_> {
         let has_more = found.len() > count;
         found.truncate(count);
         let next = found.last().filter(|_| has_more).map(|one| paging_key(&one.indexed.id));
-        let shown = search::authorise_matches(&searcher, found).await?;
-        if shown.is_empty() && next.is_none() {
+        let authorised = search::authorise_matches(&searcher, found).await?;
+        if authorised.is_empty() && next.is_none() {
             return self.audit_no_matches().await;
         }
-        let mut people = Vec::with_capacity(shown.len());
-        for one in shown {
+        let mut people = Vec::with_capacity(authorised.len());
+        for one in authorised {
             let stay = if has_stays { Some(self.state(&one.owner).await?) } else { None };
             people.push(ResponsePatient { patient: one.resource.clone(), stay });
         }
@@ -344,16 +344,16 @@ impl QueryHandler<'_> {
             }
         }
         drop(snapshot);
-        let mut shown = Vec::new();
+        let mut authorised = Vec::new();
         for patient in found {
             match search::read_visible_patient(searcher, patient.key()).await {
-                Ok(person) => shown.extend(person),
+                Ok(person) => authorised.extend(person),
                 // A caller without access must not learn that the patient exists.
                 Err(error) if error.code == ErrorCode::AccessDenied => {}
                 Err(error) => return Err(error.into()),
             }
         }
-        Ok(shown)
+        Ok(authorised)
     }
 
     /// Returns the single patient identified by QPD-3.
@@ -407,17 +407,21 @@ impl QueryHandler<'_> {
         };
         let authorities = self.requested_authorities(4);
         let known = identity::knowledge(self.gateway).await?;
-        let asked = self.question.numbers(3).first();
+        let requested = self.question.numbers(3).first();
         let is_other = |stated: &Value| {
             let text = |name| stated.get(name).and_then(Value::as_str).unwrap_or_default();
             let is_of = |names: &[String]| {
                 names.iter().any(|name| known.authorities.are_same(name, text("system")))
             };
-            let is_asked =
-                asked.is_some_and(|one| one.value == text("value") && is_of(&one.authority));
+            let is_requested =
+                requested.is_some_and(|one| one.value == text("value") && is_of(&one.authority));
             // If the query lists the queried identifier's own authority, that identifier is
             // returned too.
-            if authorities.is_empty() { !is_asked } else { authorities.iter().any(|by| is_of(by)) }
+            if authorities.is_empty() {
+                !is_requested
+            } else {
+                authorities.iter().any(|by| is_of(by))
+            }
         };
         let mut has_some = false;
         if let Some(numbers) = patient.get_mut("identifier").and_then(Value::as_array_mut) {

@@ -119,8 +119,8 @@ impl QueryResponse {
                 profile: self.profile,
             },
         );
-        let asked = writer.escaped(&header.control_id);
-        writer.segment("MSA", &[(1, self.code().as_str().to_owned()), (2, asked)]);
+        let query_id = writer.escaped(&header.control_id);
+        writer.segment("MSA", &[(1, self.code().as_str().to_owned()), (2, query_id)]);
         if let Some(refusal) = &self.refusal {
             write_error(&mut writer, refusal);
         }
@@ -140,15 +140,15 @@ impl QueryResponse {
 
     fn write_status(&self, writer: &mut MessageWriter, query: &Message) {
         let status = self.refusal.as_ref().map_or(self.status, |refusal| refusal.status);
-        let shown = self.people.len().max(self.vaccinations.len());
+        let returned = self.people.len().max(self.vaccinations.len());
         // The remaining count is only available if the total is.
-        let counts = self.total.map(|total| [total, shown, total.saturating_sub(shown)]);
+        let counts = self.total.map(|total| [total, returned, total.saturating_sub(returned)]);
         let counts = counts.map(|counts| counts.map(|count| count.to_string()));
-        let [total, shown, left] = counts.unwrap_or_default();
+        let [total, returned, left] = counts.unwrap_or_default();
         let tag = query.field("QPD", 2).raw().to_owned();
         let name = query.field("QPD", 1).raw().to_owned();
         let fields =
-            [(1, tag), (2, status.to_owned()), (3, name), (4, total), (5, shown), (6, left)];
+            [(1, tag), (2, status.to_owned()), (3, name), (4, total), (5, returned), (6, left)];
         writer.segment("QAK", &fields);
     }
 

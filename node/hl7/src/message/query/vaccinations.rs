@@ -42,13 +42,13 @@ impl QueryHandler<'_> {
         let limit = question.count.unwrap_or(CANDIDATES_DEFAULT).min(RESPONSE_RECORDS_MAX);
         if is_by_name {
             let mut likeness = PatientCriteria::default();
-            let asked = [
+            let criteria = [
                 ("family", question.text(4, 1)),
                 ("given", question.text(4, 2)),
                 ("birthdate", question.text(6, 1)),
                 ("gender", question.text(7, 1)),
             ];
-            let stated = asked.into_iter().filter(|(_, value)| !value.is_empty());
+            let stated = criteria.into_iter().filter(|(_, value)| !value.is_empty());
             stated.for_each(|(by, value)| likeness.add(by, value));
             let like = self.find_matching(&searcher, &likeness).await?;
             let Some(like) = like.filter(|like| like.len() <= limit) else {
@@ -58,8 +58,8 @@ impl QueryHandler<'_> {
                     ..self.audit_no_matches().await?
                 });
             };
-            let shown = search::authorise_matches(&searcher, like).await?;
-            found.extend(shown.into_iter().map(|one| one.resource.clone()));
+            let authorised = search::authorise_matches(&searcher, like).await?;
+            found.extend(authorised.into_iter().map(|one| one.resource.clone()));
         }
         if found.is_empty() {
             return Ok(QueryResponse {
@@ -100,8 +100,9 @@ impl QueryHandler<'_> {
         let id = person.get("id").and_then(Value::as_str).unwrap_or_default();
         let pairs = [("patient".to_owned(), id.to_owned())];
         let found = search::find_matching(searcher, "Immunization", &pairs, HISTORY_MAX).await?;
-        let shown = search::authorise_matches(searcher, found).await?;
-        let mut given: Vec<Value> = shown.into_iter().map(|one| one.resource.clone()).collect();
+        let authorised = search::authorise_matches(searcher, found).await?;
+        let mut given: Vec<Value> =
+            authorised.into_iter().map(|one| one.resource.clone()).collect();
         given.retain(|one| one.get("status").is_none_or(|status| status != "entered-in-error"));
         given.sort_by_key(|one| {
             one.get("occurrenceDateTime").and_then(Value::as_str).unwrap_or_default().to_owned()

@@ -123,8 +123,8 @@ impl Mapping<'_> {
         });
         let number = if index == 0 { value(7) } else { String::new() };
         let names = if number.is_empty() { Vec::new() } else { vec![format!("number\n{number}")] };
-        let made = self.intolerance(&allergen, &value(2), &value(4), reactions, more, &names);
-        Some(made?.with_action(Action::from_code(&value(6), Action::Create)))
+        let converted = self.intolerance(&allergen, &value(2), &value(4), reactions, more, &names);
+        Some(converted?.with_action(Action::from_code(&value(6), Action::Create)))
     }
 
     fn intolerance(
@@ -174,7 +174,9 @@ impl ResourceBuilder<'_> {
         let mut diagnoses = Vec::new();
         for segment in segments {
             let mapping = &self.mapping;
-            let plain = |made: Option<SegmentResource>| made.map(|made| (made, Value::Null));
+            let plain = |converted: Option<SegmentResource>| {
+                converted.map(|converted| (converted, Value::Null))
+            };
             let coded = || self.repetitions(segment).into_iter().enumerate();
             let all: Vec<(SegmentResource, Value)> = match segment.name().as_str() {
                 "DG1" => coded().filter_map(|one| mapping.diagnosis(segment, one, stay)).collect(),
@@ -195,8 +197,8 @@ impl ResourceBuilder<'_> {
             if all.is_empty() {
                 self.record_skipped(skipped_segment_warning(segment));
             }
-            for (made, role) in all {
-                let id = drafts.add_finding(self, made.at(segment), stay).await?;
+            for (converted, role) in all {
+                let id = drafts.add_finding(self, converted.at(segment), stay).await?;
                 if let (Some(id), Value::Object(mut entry)) = (id, role) {
                     let reference = json!({ "reference": format!("Condition/{id}") });
                     entry.shift_insert(0, "condition".to_owned(), reference);

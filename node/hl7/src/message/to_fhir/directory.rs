@@ -77,13 +77,13 @@ impl Mapping<'_> {
         };
         let kind = (!kind.is_empty()).then(|| json!({ "coding": [table_coding("0203", kind)] }));
         let system = self.system(namespace, universal);
-        let made = compact(json!({
+        let converted = compact(json!({
             "resourceType": "Practitioner",
             "id": derived_id(&[b"Practitioner", root.as_bytes(), number.as_bytes()]),
             "identifier": [{ "type": kind, "system": system, "value": number }],
             "name": [name],
         }))?;
-        Some(self.register_resource(made, &display))
+        Some(self.register_resource(converted, &display))
     }
 
     /// Converts a ward, room or bed to a Location reference. Each Location is part of the next
@@ -107,7 +107,7 @@ impl Mapping<'_> {
             .collect();
         let display = if display.is_empty() { facility.clone() } else { display.join(" ") };
         let value = identifier.get("value").and_then(Value::as_str).unwrap_or_default();
-        let made = compact(json!({
+        let converted = compact(json!({
             "resourceType": "Location",
             "id": derived_id(&[b"Location", value.as_bytes()]),
             "identifier": [identifier],
@@ -118,19 +118,19 @@ impl Mapping<'_> {
             "managingOrganization": self.facility_reference(facility),
             "partOf": self.place(&around),
         }))?;
-        Some(self.register_resource(made, &display))
+        Some(self.register_resource(converted, &display))
     }
 
     /// Returns a reference to the Organization for a facility name.
     pub(super) fn facility_reference(&self, facility: &str) -> Option<Value> {
         let system = authority_uri(facility);
-        let made = json!({
+        let converted = json!({
             "resourceType": "Organization",
             "id": resource_id(facility),
             "identifier": [{ "system": system, "value": facility }],
             "name": facility,
         });
-        (!facility.trim().is_empty()).then(|| self.register_resource(made, facility))
+        (!facility.trim().is_empty()).then(|| self.register_resource(converted, facility))
     }
 
     /// Converts a payer, given as an XON name and a CX identifier, to an Organization reference.
@@ -141,7 +141,7 @@ impl Mapping<'_> {
         if known_by.is_empty() {
             return None;
         }
-        let made = compact(json!({
+        let converted = compact(json!({
             "resourceType": "Organization",
             "id": derived_id(&[b"payor", known_by.as_bytes(), called.to_lowercase().as_bytes()]),
             "identifier": [identifier],
@@ -151,7 +151,7 @@ impl Mapping<'_> {
             }] }],
             "name": if called.is_empty() { known_by } else { &called },
         }))?;
-        Some(self.register_resource(made, if called.is_empty() { known_by } else { &called }))
+        Some(self.register_resource(converted, if called.is_empty() { known_by } else { &called }))
     }
 }
 

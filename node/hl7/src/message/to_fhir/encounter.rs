@@ -62,49 +62,49 @@ pub(super) fn build_encounter(
     context: &ExtractContext,
 ) -> Map<String, Value> {
     let EncounterSources { patient, id, stay, words, is_late } = sources;
-    let said = stored.clone().and_then(|stored| Resource::from_value(stored).ok());
-    let said = said.and_then(|resource| extract(&resource, context).encounter);
-    let mut made = match stored {
+    let specified = stored.clone().and_then(|stored| Resource::from_value(stored).ok());
+    let specified = specified.and_then(|resource| extract(&resource, context).encounter);
+    let mut converted = match stored {
         Some(Value::Object(stored)) => stored,
         Some(_) | None => Map::new(),
     };
     let (status, life) = status(stay);
     let is_leave = |status: Option<&Value>| status.and_then(Value::as_str) == Some("onleave");
-    let says_so = said.as_ref().is_some_and(|said| said.lifecycle == life)
-        && is_leave(made.get("status")) == (status == "onleave");
-    if !says_so && (stay.is_some() || said.is_none()) {
-        made.insert("status".to_owned(), Value::from(status));
+    let status_agrees = specified.as_ref().is_some_and(|specified| specified.lifecycle == life)
+        && is_leave(converted.get("status")) == (status == "onleave");
+    if !status_agrees && (stay.is_some() || specified.is_none()) {
+        converted.insert("status".to_owned(), Value::from(status));
     }
     let class = stay.map_or(EncounterClass::Unknown, |stay| stay.class);
-    let is_same_class = said.as_ref().is_some_and(|said| said.class == class);
+    let is_same_class = specified.as_ref().is_some_and(|specified| specified.class == class);
     let known = class_coding(class)
         .map(|(code, display)| json!({ "system": CLASSES, "code": code, "display": display }));
     match known {
-        Some(class) if !is_same_class => drop(made.insert("class".to_owned(), class)),
-        None if !made.contains_key("class") => {
+        Some(class) if !is_same_class => drop(converted.insert("class".to_owned(), class)),
+        None if !converted.contains_key("class") => {
             let unknown = || table_coding("0004", "U");
-            made.insert("class".to_owned(), words.class.clone().unwrap_or_else(unknown));
+            converted.insert("class".to_owned(), words.class.clone().unwrap_or_else(unknown));
         }
         Some(_) | None => {}
     }
     if let Some(stay) = stay {
-        set_period(&mut made, stay);
-        set_locations(mapping, &mut made, stay);
+        set_period(&mut converted, stay);
+        set_locations(mapping, &mut converted, stay);
     }
     let numbers = visit_number_from_id(mapping, patient, id)
         .into_iter()
         .filter(|_| words.identifiers.is_empty());
-    add_identifiers(mapping, &mut made, words.identifiers.iter().cloned().chain(numbers));
-    apply_visit_details(&mut made, words, is_late);
-    drop_late_start(&mut made);
-    made
+    add_identifiers(mapping, &mut converted, words.identifiers.iter().cloned().chain(numbers));
+    apply_visit_details(&mut converted, words, is_late);
+    drop_late_start(&mut converted);
+    converted
 }
 
 /// Removes the start of the period if it is after the end, which FHIR forbids (per-1). This can
 /// happen when messages arrive out of order and the discharge precedes the start in an earlier
 /// version. The start is then unknown, but the timeline keeps both events.
-fn drop_late_start(made: &mut Map<String, Value>) {
-    let Some(Value::Object(period)) = made.get_mut("period") else { return };
+fn drop_late_start(converted: &mut Map<String, Value>) {
+    let Some(Value::Object(period)) = converted.get_mut("period") else { return };
     let time = |name: &str| {
         let text =
             period.get(name)?.as_str().filter(|text| name == "start" || text.contains('T'))?;
@@ -117,8 +117,8 @@ fn drop_late_start(made: &mut Map<String, Value>) {
 
 /// Sets the start and end of the encounter. A stored time that denotes the same instant is left
 /// unchanged.
-fn set_period(made: &mut Map<String, Value>, stay: &Encounter) {
-    let mut period = match made.get("period") {
+fn set_period(converted: &mut Map<String, Value>, stay: &Encounter) {
+    let mut period = match converted.get("period") {
         Some(Value::Object(period)) => period.clone(),
         Some(_) | None => Map::new(),
     };
@@ -135,19 +135,19 @@ fn set_period(made: &mut Map<String, Value>, stay: &Encounter) {
     set("start", stay.started_at);
     set("end", stay.ended_at);
     if period.is_empty() {
-        made.shift_remove("period");
+        converted.shift_remove("period");
     } else {
-        made.insert("period".to_owned(), Value::Object(period));
+        converted.insert("period".to_owned(), Value::Object(period));
     }
 }
 
 /// Sets the locations from HL7 messages. If all locations were written through the FHIR API, they
 /// are left unchanged.
-fn set_locations(mapping: &Mapping<'_>, made: &mut Map<String, Value>, stay: &Encounter) {
+fn set_locations(mapping: &Mapping<'_>, converted: &mut Map<String, Value>, stay: &Encounter) {
     let is_by_fhir = |id: &str| id.starts_with("fhir-encounter/");
-    let told = stay.movements.iter().any(|one| !is_by_fhir(&one.message_id));
+    let has_adt_events = stay.movements.iter().any(|one| !is_by_fhir(&one.message_id));
     let places = location_periods(&stay.movements);
-    if !told || places.is_empty() {
+    if !has_adt_events || places.is_empty() {
         return;
     }
     let is_planned = stay.status == EncounterStatus::Planned;
@@ -165,9 +165,9 @@ fn set_locations(mapping: &Mapping<'_>, made: &mut Map<String, Value>, stay: &En
         }
         Some(json!({ "location": mapping.place(&one.place)?, "status": status, "period": period }))
     });
-    made.insert("location".to_owned(), listed.collect());
-    if let Some(facility) = facility.filter(|_| !made.contains_key("serviceProvider")) {
-        made.insert("serviceProvider".to_owned(), facility);
+    converted.insert("location".to_owned(), listed.collect());
+    if let Some(facility) = facility.filter(|_| !converted.contains_key("serviceProvider")) {
+        converted.insert("serviceProvider".to_owned(), facility);
     }
 }
 
@@ -188,13 +188,13 @@ fn visit_number_from_id(mapping: &Mapping<'_>, patient: &str, id: &EncounterId) 
 /// Adds the identifiers that are not yet present under any alias of their assigning authority.
 pub(super) fn add_identifiers(
     mapping: &Mapping<'_>,
-    made: &mut Map<String, Value>,
+    converted: &mut Map<String, Value>,
     identifiers: impl Iterator<Item = Value>,
 ) {
     let text = |one: &Value, name: &str| {
         one.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
     };
-    let mut known = match made.get("identifier") {
+    let mut known = match converted.get("identifier") {
         Some(Value::Array(known)) => known.clone(),
         Some(_) | None => Vec::new(),
     };
@@ -219,82 +219,85 @@ pub(super) fn add_identifiers(
         }
     }
     if !known.is_empty() {
-        made.insert("identifier".to_owned(), Value::Array(known));
+        converted.insert("identifier".to_owned(), Value::Array(known));
     }
 }
 
 /// Applies the remaining visit details in the message.
-fn apply_visit_details(made: &mut Map<String, Value>, words: VisitDetails, is_late: bool) {
-    overlay(made, words.elements, is_late);
+fn apply_visit_details(converted: &mut Map<String, Value>, words: VisitDetails, is_late: bool) {
+    overlay(converted, words.elements, is_late);
     if !words.hospitalization.is_empty() {
-        let mut hospitalization = match made.get("hospitalization") {
+        let mut hospitalization = match converted.get("hospitalization") {
             Some(Value::Object(known)) => known.clone(),
             Some(_) | None => Map::new(),
         };
         overlay(&mut hospitalization, words.hospitalization, is_late);
         if hospitalization.is_empty() {
-            made.shift_remove("hospitalization");
+            converted.shift_remove("hospitalization");
         } else {
-            made.insert("hospitalization".to_owned(), Value::Object(hospitalization));
+            converted.insert("hospitalization".to_owned(), Value::Object(hospitalization));
         }
     }
-    let mut participants = list(made, "participant");
+    let mut participants = list(converted, "participant");
     let role = |one: &Value| {
         let code = one.pointer("/type/0/coding/0/code");
         code.and_then(Value::as_str).unwrap_or_default().to_owned()
     };
     let person = |one: &Value| one.pointer("/individual/reference").cloned();
-    let is_said = |one: &Value| {
-        words.participants.iter().any(|said| role(said) == role(one) && person(said) == person(one))
+    let is_in_message = |one: &Value| {
+        words
+            .participants
+            .iter()
+            .any(|specified| role(specified) == role(one) && person(specified) == person(one))
     };
     if !is_late {
-        participants.retain(|one| !words.roles.contains(&role(one)) || is_said(one));
+        participants.retain(|one| !words.roles.contains(&role(one)) || is_in_message(one));
     }
-    for said in &words.participants {
-        let is_taken = participants
-            .iter()
-            .any(|one| role(one) == role(said) && (is_late || person(one) == person(said)));
+    for specified in &words.participants {
+        let is_taken = participants.iter().any(|one| {
+            role(one) == role(specified) && (is_late || person(one) == person(specified))
+        });
         if !is_taken {
-            participants.push(said.clone());
+            participants.push(specified.clone());
         }
     }
-    set_list(made, "participant", participants);
-    let mut diagnoses = list(made, "diagnosis");
-    for said in words.diagnoses {
-        let condition = said.pointer("/condition/reference");
+    set_list(converted, "participant", participants);
+    let mut diagnoses = list(converted, "diagnosis");
+    for specified in words.diagnoses {
+        let condition = specified.pointer("/condition/reference");
         let known =
             diagnoses.iter_mut().find(|one| one.pointer("/condition/reference") == condition);
         match known {
-            Some(known) if !is_late => *known = said,
+            Some(known) if !is_late => *known = specified,
             Some(_) => {}
-            None => diagnoses.push(said),
+            None => diagnoses.push(specified),
         }
     }
-    set_list(made, "diagnosis", diagnoses);
+    set_list(converted, "diagnosis", diagnoses);
 }
 
 /// Replaces elements. Values from an out-of-order message only fill in missing elements.
-fn overlay(made: &mut Map<String, Value>, said: Map<String, Value>, is_late: bool) {
-    for (name, value) in said {
-        if is_late && (value.is_null() || made.contains_key(&name)) {
+fn overlay(converted: &mut Map<String, Value>, specified: Map<String, Value>, is_late: bool) {
+    for (name, value) in specified {
+        if is_late && (value.is_null() || converted.contains_key(&name)) {
             continue;
         }
         if value.is_null() {
-            made.shift_remove(&name);
+            converted.shift_remove(&name);
         } else {
-            made.insert(name, value);
+            converted.insert(name, value);
         }
     }
 }
 
-fn list(made: &Map<String, Value>, name: &str) -> Vec<Value> {
-    made.get(name).and_then(Value::as_array).cloned().unwrap_or_default()
+fn list(converted: &Map<String, Value>, name: &str) -> Vec<Value> {
+    converted.get(name).and_then(Value::as_array).cloned().unwrap_or_default()
 }
 
-fn set_list(made: &mut Map<String, Value>, name: &str, items: Vec<Value>) {
+fn set_list(converted: &mut Map<String, Value>, name: &str, items: Vec<Value>) {
     if items.is_empty() {
-        made.shift_remove(name);
+        converted.shift_remove(name);
     } else {
-        made.insert(name.to_owned(), Value::Array(items));
+        converted.insert(name.to_owned(), Value::Array(items));
     }
 }

@@ -73,8 +73,8 @@ async fn complete(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitErr
         if missing.is_empty() {
             return Ok(());
         }
-        let is_made = create_encounters(gateway, patient, &state, &missing).await?;
-        if is_last || !is_made {
+        let is_created = create_encounters(gateway, patient, &state, &missing).await?;
+        if is_last || !is_created {
             return Ok(());
         }
     }
@@ -93,7 +93,7 @@ async fn create_encounters(
     let knowledge = identity::knowledge(gateway).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let (received_at, message) = (gateway.runtime.now(), MessageDigest::default());
-    let maker = ResourceBuilder {
+    let writer = ResourceBuilder {
         gateway,
         caller,
         source: &source,
@@ -106,22 +106,22 @@ async fn create_encounters(
             zone: SourceZone::UTC,
             directory: Mutex::new(BTreeMap::new()),
         },
-        maker: DerivedWriter::new(gateway, caller, source.clone(), message, received_at),
+        writer: DerivedWriter::new(gateway, caller, source.clone(), message, received_at),
         has_reports: false,
         left: Mutex::default(),
         read: Mutex::default(),
-        is_rehearsal: false,
+        is_dry_run: false,
     };
     let mut drafts = Drafts::new(patient, &[], false);
     for id in missing {
-        maker.stay(&mut drafts, patient, id, state, VisitDetails::default()).await?;
+        writer.stay(&mut drafts, patient, id, state, VisitDetails::default()).await?;
     }
     let mut attachments = Attachments::default();
     let mut writes = Vec::new();
-    for made in maker.writes(patient, drafts).await? {
-        writes.push(made.write);
-        attachments.rows.extend(made.rows);
-        attachments.preconditions.extend(made.preconditions);
+    for converted in writer.writes(patient, drafts).await? {
+        writes.push(converted.write);
+        attachments.rows.extend(converted.rows);
+        attachments.preconditions.extend(converted.preconditions);
     }
     if writes.is_empty() {
         return Ok(false);

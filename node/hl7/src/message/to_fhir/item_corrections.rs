@@ -18,28 +18,28 @@ use super::item_lookup::first_id;
 const VERSIONS_COMPARED_MAX: usize = 32;
 
 async fn changes_by_name<'a>(
-    maker: &ResourceBuilder<'_>,
+    writer: &ResourceBuilder<'_>,
     corrected: &'a CorrectedItems,
     resource_type: &str,
     name: &str,
     change: ItemChange,
 ) -> Result<Vec<LatestChange<'a>>, SubmitError> {
     let first = |record: &EntityId| first_id(record, resource_type, name);
-    let mut changes = corrected.named(maker.snapshot, resource_type, &first).await?;
+    let mut changes = corrected.named(writer.snapshot, resource_type, &first).await?;
     changes.retain(|(_, _, entry)| entry.change == change);
     Ok(changes)
 }
 
 /// Returns the removed items that share a name with an item.
 pub(super) async fn find_removed_items<'a>(
-    maker: &ResourceBuilder<'_>,
+    writer: &ResourceBuilder<'_>,
     corrected: &'a CorrectedItems,
     item: &Item<'_>,
 ) -> Result<Vec<LatestChange<'a>>, SubmitError> {
     let mut all = Vec::new();
     for name in &item.names {
         all.extend(
-            changes_by_name(maker, corrected, item.resource_type, name, ItemChange::Removed)
+            changes_by_name(writer, corrected, item.resource_type, name, ItemChange::Removed)
                 .await?,
         );
     }
@@ -49,20 +49,20 @@ pub(super) async fn find_removed_items<'a>(
 /// Returns the records and ids of the moved items that are known under `name`, which is one of the
 /// names of `item`.
 pub(super) async fn find_moved_items(
-    maker: &ResourceBuilder<'_>,
+    writer: &ResourceBuilder<'_>,
     corrected: &CorrectedItems,
     item: &Item<'_>,
     name: &str,
 ) -> Result<Vec<(EntityId, String)>, SubmitError> {
     let resource_type = item.resource_type;
     let mut found =
-        changes_by_name(maker, corrected, resource_type, name, ItemChange::Written).await?;
+        changes_by_name(writer, corrected, resource_type, name, ItemChange::Written).await?;
     // The name of a diagnosis without an identifier includes its encounter, which is not moved with
     // it. Such diagnoses are therefore also compared by content.
     if resource_type == "Condition" && name.starts_with("of\n") {
         for change @ (record, _, entry) in corrected.of_type(resource_type) {
             let known =
-                derived::load_stored_body(maker.snapshot, record, (resource_type, &entry.key.id));
+                derived::load_stored_body(writer.snapshot, record, (resource_type, &entry.key.id));
             if known.await?.and_then(|one| one.body).is_some_and(|one| is_diagnosis(item, &one)) {
                 found.push(change);
             }
@@ -82,18 +82,18 @@ fn is_diagnosis(item: &Item<'_>, moved: &Value) -> bool {
 /// deletes it in an encounter that began before the correction. `stay` is the id of that Encounter,
 /// or empty.
 pub(super) async fn is_resend(
-    maker: &ResourceBuilder<'_>,
+    writer: &ResourceBuilder<'_>,
     corrected: &CorrectedItems,
     item: &Item<'_>,
     stay: &str,
 ) -> Result<bool, SubmitError> {
-    let (snapshot, source) = (maker.snapshot, format!("{SOURCE_URI}{}", maker.sender()));
+    let (snapshot, source) = (writer.snapshot, format!("{SOURCE_URI}{}", writer.sender()));
     // The identifiers of a coverage or a relative do not identify an individual statement, so
     // identifiers are compared only for allergies and diagnoses.
     let is_numbered = matches!(item.resource_type, "AllergyIntolerance" | "Condition");
     let number = item.body.get("identifier").filter(|_| is_numbered);
     let is_deletion = item.body.contains_key("verificationStatus");
-    for (record, correction, entry) in find_removed_items(maker, corrected, item).await? {
+    for (record, correction, entry) in find_removed_items(writer, corrected, item).await? {
         let is_earlier_stay = stay.is_empty() || {
             let first = query::resource(snapshot, record, "Encounter", stay, Some(1)).await?;
             first.is_some_and(|first| first.meta.updated_at <= correction.at)

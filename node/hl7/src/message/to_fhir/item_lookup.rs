@@ -109,22 +109,22 @@ impl Items {
     /// Looks up an item without claiming it, for example as the target of a reference.
     pub(super) async fn find(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
         reach: LookupScope<'_>,
     ) -> Result<Lookup, SubmitError> {
-        self.lookup(maker, item, reach, false).await
+        self.lookup(writer, item, reach, false).await
     }
 
     /// Looks up the item that a segment refers to and claims it, so that later segments about other
     /// items do not match it.
     pub(super) async fn claim(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
         reach: LookupScope<'_>,
     ) -> Result<Lookup, SubmitError> {
-        let lookup = self.lookup(maker, item, reach, true).await?;
+        let lookup = self.lookup(writer, item, reach, true).await?;
         if let Lookup::Found(found) = &lookup
             && let Some(first) = found.first()
         {
@@ -139,13 +139,13 @@ impl Items {
     /// Returns `MED-PAT-010` if no id is free.
     pub(super) async fn create(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
     ) -> Result<Located, SubmitError> {
         let (resource_type, owner) = (item.resource_type, self.patient.clone());
         let name = item.names.first().map_or("", String::as_str);
         for id in item_id::sequence(&first_id(&owner, resource_type, name)) {
-            let known = match self.entry(maker, &owner, resource_type, &id).await? {
+            let known = match self.entry(writer, &owner, resource_type, &id).await? {
                 None => None,
                 Some(Entry { body: Some(_), .. }) => continue,
                 Some(Entry { located, .. }) => {
@@ -153,10 +153,10 @@ impl Items {
                     // cannot.
                     let known = located.known.clone();
                     let at = (resource_type, id.as_str());
-                    let keeper =
-                        derived::find_owner_entity(maker.gateway, maker.snapshot, at).await?;
+                    let holder =
+                        derived::find_owner_entity(writer.gateway, writer.snapshot, at).await?;
                     let change = self.corrected.latest(at).map(|(_, _, entry)| entry.change);
-                    if keeper.is_some_and(|keeper| keeper != owner)
+                    if holder.is_some_and(|holder| holder != owner)
                         || change == Some(ItemChange::Removed)
                     {
                         continue;
@@ -164,7 +164,7 @@ impl Items {
                     known
                 }
             };
-            let meta = item.meta(&maker.sender());
+            let meta = item.meta(&writer.sender());
             let located = Located { owner, id: id.clone(), known, meta };
             let body = Some(item.body.clone());
             let entry = Entry { located: located.clone(), body, claimed_by: None };
@@ -179,17 +179,18 @@ impl Items {
     /// merged one (PAT-15). Call this after a lookup has found nothing.
     pub(super) async fn check_not_removed(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
     ) -> Result<(), SubmitError> {
         let removed =
-            item_corrections::find_removed_items(maker, self.corrected(maker).await?, item).await?;
+            item_corrections::find_removed_items(writer, self.corrected(writer).await?, item)
+                .await?;
         for (record, correction, entry) in removed {
             // A standing order continues after the report of one collection was removed, so a
             // report on another collection is not rejected.
             let (id, version) = (&entry.key.id, Some(entry.previous_version));
             let old =
-                query::resource(maker.snapshot, record, item.resource_type, id, version).await?;
+                query::resource(writer.snapshot, record, item.resource_type, id, version).await?;
             let old = old.as_ref().and_then(stored::json);
             if !old
                 .as_ref()
@@ -205,11 +206,11 @@ impl Items {
     /// Returns the corrected items of the records. The first call loads the records.
     pub(super) async fn corrected(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
     ) -> Result<&CorrectedItems, SubmitError> {
         if self.records.is_empty() {
             (self.records, self.corrected) =
-                merged::records_and_corrections(maker.snapshot, &self.patient).await?;
+                merged::records_and_corrections(writer.snapshot, &self.patient).await?;
         }
         Ok(&self.corrected)
     }
@@ -217,10 +218,10 @@ impl Items {
     /// Returns whether a merged record has an allergy to the same substance that is not withdrawn.
     pub(super) async fn is_in_merged_record(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
     ) -> Result<bool, SubmitError> {
-        let ids = self.candidates(maker, item, LookupScope::NAMES).await?;
+        let ids = self.candidates(writer, item, LookupScope::NAMES).await?;
         let entry = |id| self.entries.get(&(item.resource_type.to_owned(), id))?.as_ref();
         let theirs =
             ids.into_iter().filter_map(entry).filter(|it| it.located.owner != self.patient);
@@ -240,12 +241,12 @@ impl Items {
 
     async fn lookup(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
         reach: LookupScope<'_>,
         is_claim: bool,
     ) -> Result<Lookup, SubmitError> {
-        let ids = self.candidates(maker, item, reach).await?;
+        let ids = self.candidates(writer, item, reach).await?;
         let entries = ids.into_iter().filter_map(|id| {
             let entry = self.entries.get(&(item.resource_type.to_owned(), id))?.as_ref()?;
             let claimed_by = entry.claimed_by.as_ref().filter(|_| is_claim);
@@ -254,7 +255,7 @@ impl Items {
         });
         let (located, candidates): (Vec<&Located>, Vec<Candidate<'_>>) = entries.unzip();
         let comparison =
-            Comparison { authorities: maker.mapping.authorities, sender: &maker.sender() };
+            Comparison { authorities: writer.mapping.authorities, sender: &writer.sender() };
         Ok(match comparison.decide(item, &candidates) {
             Decision::New => Lookup::New,
             Decision::Same(all) => {
@@ -267,11 +268,11 @@ impl Items {
     /// Returns the ids of the items that share a name or a number with an item.
     async fn candidates(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
         reach: LookupScope<'_>,
     ) -> Result<Vec<String>, SubmitError> {
-        self.corrected(maker).await?;
+        self.corrected(writer).await?;
         let (resource_type, mut ids) = (item.resource_type, Vec::new());
         let mut names = item.names.clone();
         if let Some(suffix) = reach.suffix {
@@ -280,20 +281,20 @@ impl Items {
         for name in names {
             for record in self.records.clone() {
                 for id in item_id::sequence(&first_id(&record, resource_type, &name)) {
-                    if self.entry(maker, &record, resource_type, &id).await?.is_none() {
+                    if self.entry(writer, &record, resource_type, &id).await?.is_none() {
                         break;
                     }
                     ids.push(id);
                 }
             }
-            ids.extend(self.moved_item_ids(maker, item, &name).await?);
+            ids.extend(self.moved_item_ids(writer, item, &name).await?);
             let used = self.named.get(&(resource_type.to_owned(), name));
             ids.extend(used.into_iter().flatten().cloned());
         }
         let numbers = item.numbers().filter(|(_, is_name)| *is_name && reach.searches);
         let numbers: Vec<&str> = numbers.map(|(number, _)| number.value).collect();
         for number in numbers {
-            ids.extend(self.search(maker, resource_type, number).await?);
+            ids.extend(self.search(writer, resource_type, number).await?);
         }
         let mut seen = BTreeSet::new();
         ids.retain(|id| seen.insert(id.clone()));
@@ -304,15 +305,15 @@ impl Items {
     /// patient.
     async fn moved_item_ids(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         item: &Item<'_>,
         name: &str,
     ) -> Result<Vec<String>, SubmitError> {
         let mut ids = Vec::new();
         for (record, id) in
-            item_corrections::find_moved_items(maker, &self.corrected, item, name).await?
+            item_corrections::find_moved_items(writer, &self.corrected, item, name).await?
         {
-            self.entry(maker, &record, item.resource_type, &id).await?;
+            self.entry(writer, &record, item.resource_type, &id).await?;
             ids.push(id);
         }
         Ok(ids)
@@ -320,7 +321,7 @@ impl Items {
 
     async fn search(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         resource_type: &str,
         number: &str,
     ) -> Result<Vec<String>, SubmitError> {
@@ -331,14 +332,15 @@ impl Items {
         let mut ids = Vec::new();
         for record in self.records.clone() {
             let found =
-                derived::find_by_identifier_value(maker.gateway, &record, resource_type, number)
+                derived::find_by_identifier_value(writer.gateway, &record, resource_type, number)
                     .await;
             // On a transient failure, plan the message again.
             for id in found.map_err(|_| SubmitError::Precondition)? {
                 let at = (resource_type, id.as_str());
-                let keeper = derived::find_owner_entity(maker.gateway, maker.snapshot, at).await?;
-                if keeper.as_ref() == Some(&record) {
-                    self.entry(maker, &record, resource_type, id.as_str()).await?;
+                let holder =
+                    derived::find_owner_entity(writer.gateway, writer.snapshot, at).await?;
+                if holder.as_ref() == Some(&record) {
+                    self.entry(writer, &record, resource_type, id.as_str()).await?;
                     ids.push(id);
                 }
             }
@@ -350,7 +352,7 @@ impl Items {
     /// Returns the item with an id in a record, reading it at most once.
     async fn entry(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         record: &EntityId,
         resource_type: &str,
         id: &str,
@@ -358,15 +360,15 @@ impl Items {
         let key = (resource_type.to_owned(), id.to_owned());
         if !self.entries.contains_key(&key) {
             let (mut owner, at) = (record.clone(), (resource_type, id));
-            let mut known = derived::load_stored_body(maker.snapshot, record, at).await?;
+            let mut known = derived::load_stored_body(writer.snapshot, record, at).await?;
             // The item may have been moved to a record that is merged with this one.
             if known.as_ref().is_some_and(|known| known.body.is_none())
-                && let Some(keeper) =
-                    derived::find_owner_entity(maker.gateway, maker.snapshot, at).await?
-                && self.records.contains(&keeper)
+                && let Some(holder) =
+                    derived::find_owner_entity(writer.gateway, writer.snapshot, at).await?
+                && self.records.contains(&holder)
             {
-                known = derived::load_stored_body(maker.snapshot, &keeper, at).await?;
-                owner = keeper;
+                known = derived::load_stored_body(writer.snapshot, &holder, at).await?;
+                owner = holder;
             }
             let entry = known.map(|known| Entry {
                 body: known.body.as_ref().and_then(Value::as_object).cloned(),

@@ -8,20 +8,20 @@ use crate::message::to_fhir::resource_set::{EXCLUSIVE, TOGETHER};
 
 /// Replaces the elements that a segment specifies and retains all others.
 pub(super) fn overlay(
-    maker: &ResourceBuilder<'_>,
+    writer: &ResourceBuilder<'_>,
     fields: &mut Map<String, Value>,
-    said: Map<String, Value>,
+    incoming: Map<String, Value>,
 ) {
     for others in EXCLUSIVE.into_iter().chain([TOGETHER]) {
-        if others.iter().any(|name| said.contains_key(*name)) {
+        if others.iter().any(|name| incoming.contains_key(*name)) {
             others.iter().for_each(|other| drop(fields.shift_remove(*other)));
         }
     }
-    for (name, value) in said {
+    for (name, value) in incoming {
         if let Value::Array(numbers) = &value
             && name == "identifier"
         {
-            add_identifiers(&maker.mapping, fields, numbers.iter().cloned());
+            add_identifiers(&writer.mapping, fields, numbers.iter().cloned());
         } else {
             fields.insert(name, value);
         }
@@ -30,18 +30,18 @@ pub(super) fn overlay(
 
 /// Adds the elements that are missing or whose stored value is unknown.
 pub(super) fn fill(
-    maker: &ResourceBuilder<'_>,
+    writer: &ResourceBuilder<'_>,
     fields: &mut Map<String, Value>,
-    said: Map<String, Value>,
+    incoming: Map<String, Value>,
 ) {
-    for (name, value) in said {
+    for (name, value) in incoming {
         let others = EXCLUSIVE.iter().find(|others| others.contains(&name.as_str()));
         let names: Vec<&str> = others.map_or_else(|| vec![name.as_str()], |all| all.to_vec());
         let is_known = |name: &&str| fields.get(*name).is_some_and(|known| !is_unknown(known));
         if let Value::Array(numbers) = &value
             && name == "identifier"
         {
-            add_identifiers(&maker.mapping, fields, numbers.iter().cloned());
+            add_identifiers(&writer.mapping, fields, numbers.iter().cloned());
         } else if !names.iter().any(is_known) {
             names.iter().for_each(|other| drop(fields.shift_remove(*other)));
             fields.insert(name, value);

@@ -18,10 +18,10 @@ pub(super) struct LocationPeriod {
 /// actor limits their number.
 pub(super) fn location_periods(movements: &[Movement]) -> Vec<LocationPeriod> {
     let mut found: Vec<LocationPeriod> = Vec::new();
-    let mut told: Vec<&Movement> =
+    let mut adt_events: Vec<&Movement> =
         movements.iter().filter(|one| can_change_location(one, movements)).collect();
-    told.dedup_by_key(|movement| movement.at);
-    for movement in told {
+    adt_events.dedup_by_key(|movement| movement.at);
+    for movement in adt_events {
         let at = movement.at;
         let folded = fold_encounter(movements, Some(at));
         let is_here = matches!(folded.status, EncounterStatus::Open | EncounterStatus::Planned);

@@ -131,7 +131,7 @@ impl ResourceBuilder<'_> {
     ) -> Result<(), SubmitError> {
         if step.otherwise.is_none()
             || !matches!(step.command, Command::RecordObservations(_))
-            || self.predict_state(&step.patient, step.command.clone()).await?.is_some()
+            || self.preview(&step.patient, step.command.clone()).await?.is_some()
         {
             return Ok(());
         }
@@ -146,7 +146,8 @@ impl ResourceBuilder<'_> {
         &self,
         step: &mut PlannedCommand,
         reading: &ReadableMessage,
-        (mut drafts, stay): (Drafts, Option<String>),
+        mut drafts: Drafts,
+        stay: Option<String>,
     ) -> Result<Drafts, SubmitError> {
         let header = &reading.header;
         let (kind, trigger) = (&*header.message_type, &*header.trigger);
@@ -187,10 +188,11 @@ impl ResourceBuilder<'_> {
         let stated_at = header.sent_at.unwrap_or(self.received_at);
         for LocatedResource { resource, located, .. } in &all {
             let renamed = self.links(&mut drafts.items, resource, &ids, &stay).await?;
-            let [said, defaults] = [&resource.stated, &resource.defaults]
+            let [incoming, defaults] = [&resource.stated, &resource.defaults]
                 .map(|elements| with_rewritten_references(elements.expose(), &renamed));
-            let content = said.get("content").filter(|_| matches!(trigger, "T05" | "T06")).cloned();
-            self.overlay_item(&mut drafts, resource, located, (said, defaults), stated_at);
+            let content =
+                incoming.get("content").filter(|_| matches!(trigger, "T05" | "T06")).cloned();
+            self.overlay_item(&mut drafts, resource, located, incoming, defaults, stated_at);
             append(&mut drafts, located, content);
             if resource.resource_type == "DocumentReference" {
                 self.inherit_labels(&mut drafts, &located.id, &renamed).await?;
@@ -277,7 +279,7 @@ impl ResourceBuilder<'_> {
         let stay = known.unwrap_or_else(|| named.clone());
         let id = encounter_id(patient.key(), stay.as_str());
         match derived::find_owner_entity(self.gateway, self.snapshot, ("Encounter", &id)).await? {
-            Some(keeper) if keeper != *patient => return Ok(None),
+            Some(holder) if holder != *patient => return Ok(None),
             Some(_) => {}
             None => {
                 let words = self.mapping.visit_details(segments);
@@ -327,7 +329,7 @@ impl ResourceBuilder<'_> {
             // Without a number, the id is derived from the message and the resource's position in
             // it.
             let (kind, owner) = (resource.resource_type.as_str(), items.patient().clone());
-            let (message, place) = (self.maker.message(), index.to_string());
+            let (message, place) = (self.writer.message(), index.to_string());
             let id = derived_id(&[
                 kind.as_bytes(),
                 owner.key().as_bytes(),
@@ -406,31 +408,32 @@ impl ResourceBuilder<'_> {
         drafts: &mut Drafts,
         resource: &MappedResource,
         located: &Located,
-        (said, defaults): (Map<String, Value>, Map<String, Value>),
+        incoming: Map<String, Value>,
+        defaults: Map<String, Value>,
         at: Timestamp,
     ) {
         let kind = resource.resource_type.as_str();
         let is_status_only = resource.is_refusal && located.body().is_some()
             || item_of(resource).0.is_status_only(located.body());
-        let (said, defaults, ended) = match is_status_only {
-            true => (status_of(&said), Map::new(), &[][..]),
-            false => (said, defaults, &resource.ended[..]),
+        let (incoming, defaults, ended) = match is_status_only {
+            true => (status_of(&incoming), Map::new(), &[][..]),
+            false => (incoming, defaults, &resource.ended[..]),
         };
         if let Some(same) = drafts.find(kind, &located.id) {
-            absorb(&mut same.body, said);
+            absorb(&mut same.body, incoming);
             return fill(self, &mut same.body, defaults);
         }
         let mut draft = Draft::of_item(kind, located.clone());
         let fields = &mut draft.body;
         if source_timestamp::at(fields).is_some_and(|known| known > at) {
-            fill(self, fields, said);
+            fill(self, fields, incoming);
         } else {
             ended.iter().for_each(|name| drop(fields.shift_remove(name)));
             // A refusal without a status does not supersede other messages.
-            if !resource.is_refusal || said.contains_key("status") {
+            if !resource.is_refusal || incoming.contains_key("status") {
                 source_timestamp::set(fields, at);
             }
-            overlay(self, fields, said);
+            overlay(self, fields, incoming);
         }
         fill(self, fields, defaults);
         draft.position = Some(resource.position);

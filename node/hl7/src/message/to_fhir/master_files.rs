@@ -68,7 +68,7 @@ impl ResourceBuilder<'_> {
                 bodies.push((resource, Value::Object(draft.body)));
             }
         }
-        if self.is_rehearsal {
+        if self.is_dry_run {
             return Ok(());
         }
         let mut wanted = BTreeSet::new();
@@ -76,7 +76,7 @@ impl ResourceBuilder<'_> {
         let renamed = self.ensure_directory_entries(BTreeSet::new(), wanted).await?;
         for (resource, mut body) in bodies {
             rename(&mut body, &renamed);
-            match self.maker.create(vec![body]).await {
+            match self.writer.create(vec![body]).await {
                 Ok(()) => {}
                 Err(error) if error.concerns_content() => {
                     let reason = "the segment does not convert to a valid resource and is skipped";

@@ -161,8 +161,8 @@ impl ResourceBuilder<'_> {
         }
         for mut note in notes {
             note.lines.retain(|nte| !copied.contains(&nte.sequence()));
-            if let Some(made) = self.communication(&note, stay) {
-                drafts.add_finding(self, made, stay).await?;
+            if let Some(converted) = self.communication(&note, stay) {
+                drafts.add_finding(self, converted, stay).await?;
             }
         }
         Ok(())

@@ -24,14 +24,14 @@ enum Change {
 /// Determines the change to an element. It changes only if the message's value is the record's
 /// current value and differs from the resource.
 fn change<T: PartialEq>(
-    said: &FieldUpdate<T>,
+    incoming: &FieldUpdate<T>,
     known: Option<&T>,
     written: &FieldUpdate<T>,
     is_same: impl Fn(&T, &T) -> bool,
 ) -> Change {
-    match (said, written) {
-        (FieldUpdate::Set(said), _) if known != Some(said) => Change::Keep,
-        (FieldUpdate::Set(said), FieldUpdate::Set(written)) if is_same(said, written) => {
+    match (incoming, written) {
+        (FieldUpdate::Set(incoming), _) if known != Some(incoming) => Change::Keep,
+        (FieldUpdate::Set(incoming), FieldUpdate::Set(written)) if is_same(incoming, written) => {
             Change::Keep
         }
         (FieldUpdate::Set(_), _) => Change::Set,
@@ -91,12 +91,12 @@ pub(super) fn patient(
     mapping: &Mapping<'_>,
     stored: Value,
     pid: &Segment<'_>,
-    said: &DemographicsPatch,
+    incoming: &DemographicsPatch,
     known: &Demographics,
     context: &ExtractContext,
 ) -> Option<Map<String, Value>> {
     let written = extract(&Resource::from_value(stored.clone()).ok()?, context).demographics?;
-    let Value::Object(mut made) = stored else { return None };
+    let Value::Object(mut converted) = stored else { return None };
     let is_equal = |one: &Phi<String>, other: &Phi<String>| one == other;
     let is_alike = |one: &Phi<String>, other: &Phi<String>| words(one) == words(other);
     let any = |_: &Value| true;
@@ -109,43 +109,45 @@ pub(super) fn patient(
         let place = names.iter().position(is_legal).unwrap_or(0);
         (place < names.len()).then(|| names.swap_remove(place))
     };
-    match change(&said.name, known.name.value.as_ref(), &written.name, |one, other| one == other) {
+    match change(&incoming.name, known.name.value.as_ref(), &written.name, |one, other| {
+        one == other
+    }) {
         Change::Keep => {}
-        Change::Set => replace(&mut made, "name", NAME_USES, any, legal()),
-        Change::Remove => replace(&mut made, "name", NAME_USES, any, None),
+        Change::Set => replace(&mut converted, "name", NAME_USES, any, legal()),
+        Change::Remove => replace(&mut converted, "name", NAME_USES, any, None),
     }
-    match change(&said.address, known.address.value.as_ref(), &written.address, is_alike) {
+    match change(&incoming.address, known.address.value.as_ref(), &written.address, is_alike) {
         Change::Keep => {}
         Change::Set => {
             let entry = pid.field(11).repetitions().find_map(|one| address(&one));
-            replace(&mut made, "address", ADDRESS_USES, any, entry);
+            replace(&mut converted, "address", ADDRESS_USES, any, entry);
         }
-        Change::Remove => replace(&mut made, "address", ADDRESS_USES, any, None),
+        Change::Remove => replace(&mut converted, "address", ADDRESS_USES, any, None),
     }
     let is_phone = |one: &Value| one.get("system").and_then(Value::as_str) != Some("email");
-    match change(&said.phone, known.phone.value.as_ref(), &written.phone, is_alike) {
+    match change(&incoming.phone, known.phone.value.as_ref(), &written.phone, is_alike) {
         Change::Keep => {}
         Change::Set => {
             let numbers = pid.field(13);
             let mut numbers = numbers.repetitions().filter_map(|one| contact(&one, None));
             let entry = numbers.find(is_phone);
-            replace(&mut made, "telecom", PHONE_USES, is_phone, entry);
+            replace(&mut converted, "telecom", PHONE_USES, is_phone, entry);
         }
-        Change::Remove => replace(&mut made, "telecom", PHONE_USES, is_phone, None),
+        Change::Remove => replace(&mut converted, "telecom", PHONE_USES, is_phone, None),
     }
     let born = known.birth_date.value.as_ref();
     let text = born.map(|born| Value::from(born.expose().as_str()));
-    let born = change(&said.birth_date, born, &written.birth_date, is_equal);
-    set(&mut made, "birthDate", born, text);
+    let born = change(&incoming.birth_date, born, &written.birth_date, is_equal);
+    set(&mut converted, "birthDate", born, text);
     let sex = known.sex.value;
     let code = sex.map(|sex| Value::from(gender_code(sex)));
-    let sex = change(&said.sex, sex.as_ref(), &written.sex, |one, other| one == other);
-    set(&mut made, "gender", sex, code);
-    set_death(&mut made, &said.deceased_at, &written.deceased_at, known.deceased_at.value);
+    let sex = change(&incoming.sex, sex.as_ref(), &written.sex, |one, other| one == other);
+    set(&mut converted, "gender", sex, code);
+    set_death(&mut converted, &incoming.deceased_at, &written.deceased_at, known.deceased_at.value);
     let numbers = pid.field(3);
     let numbers = numbers.repetitions().filter_map(|number| mapping.identifier(&number, ""));
-    add_identifiers(mapping, &mut made, numbers);
-    Some(made)
+    add_identifiers(mapping, &mut converted, numbers);
+    Some(converted)
 }
 
 fn set(patient: &mut Map<String, Value>, name: &str, change: Change, value: Option<Value>) {
@@ -158,11 +160,11 @@ fn set(patient: &mut Map<String, Value>, name: &str, change: Change, value: Opti
 
 fn set_death(
     patient: &mut Map<String, Value>,
-    said: &FieldUpdate<Timestamp>,
+    incoming: &FieldUpdate<Timestamp>,
     written: &FieldUpdate<Timestamp>,
     known: Option<Timestamp>,
 ) {
-    let change = change(said, known.as_ref(), written, |one, other| one == other);
+    let change = change(incoming, known.as_ref(), written, |one, other| one == other);
     if matches!(change, Change::Keep) {
         return;
     }

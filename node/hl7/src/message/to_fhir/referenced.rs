@@ -63,11 +63,11 @@ impl ResourceBuilder<'_> {
             }
             missing.push((reference.clone(), body.clone()));
         }
-        if missing.is_empty() || self.is_rehearsal {
+        if missing.is_empty() || self.is_dry_run {
             return Ok(renamed);
         }
         let (references, bodies): (Vec<String>, Vec<Value>) = missing.into_iter().unzip();
-        if let Err(error) = self.maker.create(bodies).await {
+        if let Err(error) = self.writer.create(bodies).await {
             if error.is_transient() {
                 return Err(SubmitError::Precondition);
             }

@@ -93,7 +93,8 @@ impl Mapping<'_> {
         let obr = &order.obr;
         let code = concept(&obr.field(4).repetition(1), "")?;
         let part = |pointer: &str| code.pointer(pointer).and_then(Value::as_str);
-        let asked = part("/coding/0/code").or_else(|| part("/text")).unwrap_or_default().to_owned();
+        let ordered_code =
+            part("/coding/0/code").or_else(|| part("/text")).unwrap_or_default().to_owned();
         let numbered = |field: usize, kind: &str| {
             order.number(field).and_then(|number| self.entity_identifier(&number, kind))
         };
@@ -115,11 +116,11 @@ impl Mapping<'_> {
         }
         let names = [(3, "filler"), (2, "placer")].into_iter().filter_map(|(field, kind)| {
             let number = order.number(field)?.component(1).value();
-            Some(format!("{kind}\n{number}\n{asked}"))
+            Some(format!("{kind}\n{number}\n{ordered_code}"))
         });
         let names: Vec<String> = names.collect();
-        let made = SegmentResource::new("DiagnosticReport", &names, resource).of(obr);
-        Some((made, results.of(order)))
+        let converted = SegmentResource::new("DiagnosticReport", &names, resource).of(obr);
+        Some((converted, results.of(order)))
     }
 }
 

@@ -246,35 +246,37 @@ impl Drafts {
     /// id.
     pub(super) async fn add_finding(
         &mut self,
-        maker: &ResourceBuilder<'_>,
-        made: SegmentResource,
+        writer: &ResourceBuilder<'_>,
+        converted: SegmentResource,
         stay: &str,
     ) -> Result<Option<String>, SubmitError> {
-        let (resource_type, names, action) = (made.resource_type, made.names.clone(), made.action);
-        let item = Item { resource_type, names, body: &made.body, aliases: &[], action };
+        let (resource_type, names, action) =
+            (converted.resource_type, converted.names.clone(), converted.action);
+        let item = Item { resource_type, names, body: &converted.body, aliases: &[], action };
         // Check before the lookup, so that a resend cannot overwrite a correct item with the same
         // name.
-        if is_resend(maker, self.items.corrected(maker).await?, &item, stay).await? {
+        if is_resend(writer, self.items.corrected(writer).await?, &item, stay).await? {
             let reason = "a correction has removed this item from the record as misfiled";
-            maker.record_skipped([Hl7Error::data_type(made.position, reason)]);
+            writer.record_skipped([Hl7Error::data_type(converted.position, reason)]);
             return Ok(None);
         }
-        self.add_with_list(maker, made, "", &|_| Vec::new()).await
+        self.add_with_list(writer, converted, "", &|_| Vec::new()).await
     }
 
     /// Applies a segment's resource to the stored version of the same item, and extends the list
     /// `element` using `grown`. Returns the item's id.
     pub(super) async fn add_with_list(
         &mut self,
-        maker: &ResourceBuilder<'_>,
-        made: SegmentResource,
+        writer: &ResourceBuilder<'_>,
+        converted: SegmentResource,
         element: &str,
         grown: &ListUpdate<'_>,
     ) -> Result<Option<String>, SubmitError> {
-        let SegmentResource { resource_type, names, body, segment: order, position, action } = made;
+        let SegmentResource { resource_type, names, body, segment: order, position, action } =
+            converted;
         if self.drafts.len() >= DRAFTS_MAX {
             let reason = "the message produces too many resources; the rest are skipped";
-            maker.record_skipped([Hl7Error::data_type(position, reason)]);
+            writer.record_skipped([Hl7Error::data_type(position, reason)]);
             return Ok(None);
         }
         // A report is also matched by its results.
@@ -283,15 +285,15 @@ impl Drafts {
             described.insert(element.to_owned(), Value::Array(grown(&[])));
         }
         let item = Item { resource_type, names, body: &described, aliases: &[], action };
-        let lookup = self.items.claim(maker, &item, LookupScope::NAMES).await?;
+        let lookup = self.items.claim(writer, &item, LookupScope::NAMES).await?;
         if resource_type == "AllergyIntolerance"
             && action != Action::Create
             && (item.numbers().next().is_none() || !matches!(lookup, Lookup::Found(_)))
-            && self.items.is_in_merged_record(maker, &item).await?
+            && self.items.is_in_merged_record(writer, &item).await?
         {
             let reason = "the allergy in a merged record is unchanged; expected its number (IAM-7) \
                           or that record's patient number";
-            maker.record_skipped([Hl7Error::data_type(position, reason)]);
+            writer.record_skipped([Hl7Error::data_type(position, reason)]);
         }
         let mut found = match lookup {
             Lookup::Found(found) => found,
@@ -300,15 +302,15 @@ impl Drafts {
             Lookup::New | Lookup::Ambiguous => {
                 // New results of a misfiled report are misfiled too.
                 if resource_type == "DiagnosticReport" {
-                    self.items.check_not_removed(maker, &item).await?;
+                    self.items.check_not_removed(writer, &item).await?;
                 }
-                vec![self.items.create(maker, &item).await?]
+                vec![self.items.create(writer, &item).await?]
             }
         };
         let (located, status) = (found.remove(0), status_of(&body));
         let body = if item.is_status_only(located.body()) { status.clone() } else { body };
         let id = located.id.clone();
-        if let Some(draft) = self.describe(maker, resource_type, located, body, position) {
+        if let Some(draft) = self.describe(writer, resource_type, located, body, position) {
             draft.order = if draft.order == 0 { order } else { draft.order };
             let more = grown(list(&draft.body, element));
             if !more.is_empty() {
@@ -316,7 +318,7 @@ impl Drafts {
             }
         }
         for other in found {
-            self.describe(maker, resource_type, other, status.clone(), position);
+            self.describe(writer, resource_type, other, status.clone(), position);
         }
         Ok(Some(id))
     }
@@ -325,7 +327,7 @@ impl Drafts {
     /// described the item.
     fn describe(
         &mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
         resource_type: &str,
         located: Located,
         body: Map<String, Value>,
@@ -342,7 +344,7 @@ impl Drafts {
             return None;
         }
         draft.body.entry(subject_of(resource_type)).or_insert(whose);
-        overlay(maker, &mut draft.body, body);
+        overlay(writer, &mut draft.body, body);
         draft.position = Some(position);
         self.drafts.push(draft);
         self.drafts.last_mut()
@@ -352,7 +354,7 @@ impl Drafts {
     /// from their stored versions.
     pub(super) async fn into_changed(
         mut self,
-        maker: &ResourceBuilder<'_>,
+        writer: &ResourceBuilder<'_>,
     ) -> Result<Vec<Draft>, SubmitError> {
         let mut known = BTreeSet::new();
         let mut wanted = BTreeSet::new();
@@ -360,8 +362,8 @@ impl Drafts {
             draft.before.iter().for_each(|before| references(before, &mut known));
             draft.body.values().for_each(|value| references(value, &mut wanted));
         }
-        let renamed = maker.ensure_directory_entries(known, wanted).await?;
-        let source = format!("{SOURCE_URI}{}", maker.sender());
+        let renamed = writer.ensure_directory_entries(known, wanted).await?;
+        let source = format!("{SOURCE_URI}{}", writer.sender());
         let labels = std::mem::take(&mut self.labels);
         let mut changed = Vec::new();
         for mut draft in self.drafts {

@@ -35,11 +35,11 @@ pub async fn stored_items_in_message(
     };
     let people = segments_by_pid(&reading.message);
     let [segments] = &people[..] else { return Ok(Vec::new()) };
-    let (zone, received_at, is_rehearsal) = (reading.zone, gateway.runtime.now(), true);
-    let at_hand =
-        MessageContext { gateway, caller, reading, digest, zone, received_at, is_rehearsal };
+    let (zone, received_at, is_dry_run) = (reading.zone, gateway.runtime.now(), true);
+    let incoming =
+        MessageContext { gateway, caller, reading, digest, zone, received_at, is_dry_run };
     let mut drafts = Drafts::new(patient, &[], false);
-    ResourceBuilder::of(&at_hand, &snapshot).add_findings(&mut drafts, segments, "").await?;
+    ResourceBuilder::of(&incoming, &snapshot).add_findings(&mut drafts, segments, "").await?;
     let key = |draft: &Draft| ResourceKey {
         resource_type: draft.text("resourceType").to_owned(),
         id: draft.text("id").to_owned(),

@@ -16,7 +16,7 @@ use super::item_identity::Item;
 use super::item_lookup::{Located, Lookup, LookupScope};
 use super::report::{Order, ReportedResults, numbered_orders, with_results};
 use super::resource_set::{Draft, Drafts};
-use super::{PredictedState, ResourceBuilder, is_vital};
+use super::{ResourceBuilder, is_vital};
 use crate::message::merged_results::{LOOKUPS_AT_ONCE_MAX, patient_specific_id};
 use crate::message::plan::PlannedCommand;
 
@@ -80,17 +80,16 @@ impl ResourceBuilder<'_> {
         let mut stay = None;
         if let Some(named) = &named {
             let place = ("Encounter", &*encounter_id(patient.key(), named.as_str()));
-            let keeper = derived::find_owner_entity(self.gateway, self.snapshot, place).await?;
-            stay = keeper.map(|_| named.clone());
+            let owner = derived::find_owner_entity(self.gateway, self.snapshot, place).await?;
+            stay = owner.map(|_| named.clone());
         }
         let mut drafts = Drafts::new(patient, &report.labels, false);
         if stay.is_none() && (named.is_some() || !orders.is_empty()) {
             let command = Command::RecordObservations(Box::new(report.clone()));
-            let Some(known) = self.predict_state(patient, command).await? else {
+            let Some(state) = self.preview(patient, command).await? else {
                 return Ok((drafts, None));
             };
-            let PredictedState { state, stays } = known;
-            stay = stays.into_iter().next_back().or(named);
+            stay = state.affected_encounters.last().cloned().or(named);
             if let Some(id) = &stay {
                 let place = ("Encounter", &*encounter_id(patient.key(), id.as_str()));
                 if derived::load_stored_body(self.snapshot, patient, place).await?.is_none() {
@@ -106,12 +105,14 @@ impl ResourceBuilder<'_> {
             other_names: &report.other_names,
         };
         for order in &orders {
-            let Some((mut made, results)) = self.mapping.report(order, &results) else { continue };
-            made.set("encounter", stay.as_ref().map(|stay| json!({ "reference": stay })));
-            let request = self.link_to_order(&mut drafts, order, made.body()).await?;
-            made.set("basedOn", request);
+            let Some((mut converted, results)) = self.mapping.report(order, &results) else {
+                continue;
+            };
+            converted.set("encounter", stay.as_ref().map(|stay| json!({ "reference": stay })));
+            let request = self.link_to_order(&mut drafts, order, converted.body()).await?;
+            converted.set("basedOn", request);
             let add = |before: &[Value]| with_results(before, &results);
-            drafts.add_with_list(self, made, "result", &add).await?;
+            drafts.add_with_list(self, converted, "result", &add).await?;
         }
         Ok((drafts, stay))
     }

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use actors_store::Snapshot;
 use node_gateway::error::ApiError;
 use node_gateway::resource_index;
-use schema_fhir::questionnaire::{mark_entered_in_error, observations};
 use schema_fhir::{FhirError, Reference};
 use schema_types::error_code::ErrorCode;
 use serde_json::Value;
 
 use super::CompanionWrite;
+use super::questionnaire::{mark_entered_in_error, observations};
 use crate::exchange::Exchange;
 use crate::stored;
 use crate::write::condition;
@@ -30,17 +30,17 @@ pub(super) async fn observation_writes(
     let Some(either) = response.or(former) else { return Ok(Vec::new()) };
     let form = questionnaire(exchange, snapshot, either).await?;
     let read = |response: &Value| observations(response, form.as_ref());
-    let mut made = response.map(read).unwrap_or_default();
+    let mut extracted = response.map(read).unwrap_or_default();
     let id = |one: &Value| one["id"].as_str().unwrap_or_default().to_owned();
-    let ids: BTreeSet<String> = made.iter().map(id).collect();
+    let ids: BTreeSet<String> = extracted.iter().map(id).collect();
     let before = former.map(read).unwrap_or_default().into_iter();
-    made.extend(before.filter(|one| !ids.contains(&id(one))).map(mark_entered_in_error));
-    if made.len() > OBSERVATIONS_MAX {
+    extracted.extend(before.filter(|one| !ids.contains(&id(one))).map(mark_entered_in_error));
+    if extracted.len() > OBSERVATIONS_MAX {
         let reason = format!("a response cannot produce more than {OBSERVATIONS_MAX} observations");
-        let place = "QuestionnaireResponse.item";
-        return Err(FhirError::new(ErrorCode::EntityLimit, place, reason).into());
+        let path = "QuestionnaireResponse.item";
+        return Err(FhirError::new(ErrorCode::EntityLimit, path, reason).into());
     }
-    Ok(made.into_iter().map(CompanionWrite::of).collect())
+    Ok(extracted.into_iter().map(CompanionWrite::of).collect())
 }
 
 /// Returns the Questionnaire of a response, if it is contained in the response or stored on this

@@ -1,10 +1,10 @@
-//! Appointment booking. A free slot can be booked by one appointment: it is busy while that
-//! appointment is active, and becomes free again when the appointment is cancelled. A practitioner
-//! cannot have two appointments at the same time unless the slot is marked as overbooked.
+//! Loads the resources that a booking involves, applies the rules of [`actors_facility::booking`],
+//! and plans the resulting writes.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+use actors_facility::booking::{self, Booking, Conflict, Slot, Span};
 use actors_runtime::Precondition;
 use actors_store::tuple::TupleReader;
 use actors_store::{KeyRange, Mutation, RangeQuery, Snapshot, keys};
@@ -13,31 +13,22 @@ use node_gateway::resource_index;
 use schema_fhir::time::{parse_date_time, render_instant};
 use schema_fhir::{FhirError, Reference};
 use schema_types::error_code::ErrorCode;
-use schema_types::time::{MICROS_PER_DAY, Timestamp};
+use schema_types::time::MICROS_PER_DAY;
 use serde_json::{Value, json};
 
-use super::CompanionWrite;
+use super::{CompanionWrite, list, text};
 use crate::exchange::Exchange;
 use crate::stored;
 use crate::write::condition;
 
-/// The statuses in which an appointment occupies its slots.
-const ACTIVE_STATUSES: [&str; 5] = ["pending", "booked", "arrived", "checked-in", "fulfilled"];
-
-type Span = (Timestamp, Timestamp);
-
-fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
-    value[name].as_array().map_or(&[], Vec::as_slice)
-}
-
 fn is_active_appointment(appointment: &Value) -> bool {
-    appointment["status"].as_str().is_some_and(|status| ACTIVE_STATUSES.contains(&status))
+    booking::is_active(text(appointment, "status"))
 }
 
 /// Returns the local references to the given resource types, as `Type/id`.
-fn local(references: impl Iterator<Item = Value>, wanted: &[&str]) -> BTreeSet<String> {
+fn local(references: impl Iterator<Item = Value>, types: &[&str]) -> BTreeSet<String> {
     let local = references.filter_map(|reference| match Reference::from_value(&reference)? {
-        Reference::Local { resource_type, id } if wanted.contains(&resource_type) => {
+        Reference::Local { resource_type, id } if types.contains(&resource_type) => {
             Some(format!("{resource_type}/{id}"))
         }
         Reference::Local { .. }
@@ -61,7 +52,19 @@ fn span(value: &Value) -> Option<Span> {
     Some((edge("start")?, edge("end")?))
 }
 
-fn slot_taken_error(reason: &str) -> ApiError {
+fn parse_slot(slot: &Value) -> Slot<'_> {
+    Slot {
+        status: text(slot, "status"),
+        span: span(slot),
+        is_overbooked: slot["overbooked"] == true,
+    }
+}
+
+fn conflict_error(conflict: Conflict) -> ApiError {
+    let reason = match conflict {
+        Conflict::SlotTaken => "the slot is not free",
+        Conflict::PractitionerBusy => "a required participant has another appointment at that time",
+    };
     FhirError::new(ErrorCode::SlotTaken, "Appointment.slot", reason).with_status(409).into()
 }
 
@@ -76,8 +79,7 @@ async fn read(
     Ok(found.and_then(|(_, found)| Some((stored::json(&found)?, found.meta.version))))
 }
 
-/// Returns the writes for the slots that an appointment books and frees. Slots in the past are not
-/// booked, because the appointment is then only a historical record.
+/// Returns the writes for the slots that an appointment books and frees.
 pub(super) async fn slots_changed(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
@@ -85,43 +87,40 @@ pub(super) async fn slots_changed(
     former: Option<&Value>,
 ) -> Result<Vec<CompanionWrite>, ApiError> {
     let (now, before) = (slots(appointment), slots(former));
-    let is_record = exchange.is_record.load(Ordering::Relaxed);
-    let mut following = Vec::new();
+    let is_import = exchange.is_record.load(Ordering::Relaxed);
+    let mut writes = Vec::new();
     for reference in now.difference(&before) {
         let Some((slot, version)) = read(exchange, snapshot, reference).await? else { continue };
-        let Some(time) = span(&slot).filter(|(_, end)| *end > exchange.received_at) else {
+        let parsed = parse_slot(&slot);
+        if !parsed.is_upcoming(exchange.received_at) {
             continue;
-        };
-        // A batch may import slots that another system has already filled, possibly with this same
-        // appointment, so it accepts a slot that is not free.
-        let is_free = slot["status"] == "free";
-        let is_open = is_free || is_record;
-        if !is_open || is_slot_occupied(exchange, snapshot, reference, appointment).await? {
-            return Err(slot_taken_error("the slot is not free"));
         }
-        if !is_free {
+        let is_occupied = is_slot_occupied(exchange, snapshot, reference, appointment).await?;
+        let decision = parsed.book(is_occupied, is_import).map_err(conflict_error)?;
+        if decision == Booking::Unchanged {
             continue;
         }
         let mut busy = with_status(slot.clone(), "busy", version);
-        if slot["overbooked"] != true && !is_record {
+        if let Booking::ReserveIfAvailable(time) = decision {
             let people = calendars(exchange, snapshot, &slot, appointment).await?;
             for person in people {
                 check_free(exchange, &person, time, appointment).await?;
                 claim_calendar_sequence(exchange, snapshot, &person, &mut busy).await?;
             }
         }
-        following.push(busy);
+        writes.push(busy);
     }
     for reference in before.difference(&now) {
         let found = read(exchange, snapshot, reference).await?;
-        let Some((slot, version)) = found.filter(|(slot, _)| slot["status"] == "busy") else {
+        let Some((slot, version)) = found.filter(|(slot, _)| parse_slot(slot).is_releasable())
+        else {
             continue;
         };
         if !is_slot_occupied(exchange, snapshot, reference, appointment.or(former)).await? {
-            following.push(with_status(slot, "free", version));
+            writes.push(with_status(slot, "free", version));
         }
     }
-    Ok(following)
+    Ok(writes)
 }
 
 /// Returns whether another stored appointment occupies a slot.
@@ -157,8 +156,8 @@ async fn calendars(
 ) -> Result<BTreeSet<String>, ApiError> {
     const PEOPLE: [&str; 2] = ["Practitioner", "PractitionerRole"];
     let participants = appointment.map_or(&[][..], |one| list(one, "participant")).iter();
-    let coming = participants.filter(|one| one["status"] != "declined");
-    let mut people = local(coming.map(|one| one["actor"].clone()), &PEOPLE);
+    let attending = participants.filter(|one| booking::is_attending(text(one, "status")));
+    let mut people = local(attending.map(|one| one["actor"].clone()), &PEOPLE);
     for schedule in local(std::iter::once(slot["schedule"].clone()), &["Schedule"]) {
         if let Some((schedule, _)) = read(exchange, snapshot, &schedule).await? {
             people.extend(local(list(&schedule, "actor").iter().cloned(), &PEOPLE));
@@ -189,13 +188,8 @@ async fn check_free(
     let snapshot = gateway.runtime.snapshot().await?;
     for other in others.difference(&own) {
         let Some((other, _)) = read(exchange, &*snapshot, other).await? else { continue };
-        let is_taken = is_active_appointment(&other) || other["status"] == "busy";
-        let overlaps = span(&other).is_some_and(|(from, until)| from < time.1 && until > time.0);
-        if is_taken && overlaps {
-            return Err(slot_taken_error(
-                "a required participant has another appointment at that time",
-            ));
-        }
+        booking::check_calendar_entry(time, text(&other, "status"), span(&other))
+            .map_err(conflict_error)?;
     }
     Ok(())
 }
@@ -228,23 +222,23 @@ async fn claim_calendar_sequence(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
     person: &str,
-    following: &mut CompanionWrite,
+    write: &mut CompanionWrite,
 ) -> Result<(), ApiError> {
     let tenant = exchange.gateway.tenant.as_str();
-    let turns = || keys::index("fhir-calendar", tenant).text(person);
-    let prefix = turns().finish();
+    let calendar = || keys::index("fhir-calendar", tenant).text(person);
+    let prefix = calendar().finish();
     let newest = RangeQuery::backward(KeyRange::prefix(&prefix), 1).read(snapshot).await;
     let newest = newest.map_err(actors_runtime::SubmitError::from)?;
     let mut number = 0;
     if let Some((key, _)) = newest.first() {
         let last = key.get(prefix.len()..).and_then(|rest| TupleReader::new(rest).unsigned().ok());
         number = last.unwrap_or(0) + 1;
-        following.preconditions.push(Precondition::Present(key.clone()));
-        following.rows.push(Mutation::clear(key.clone()));
+        write.preconditions.push(Precondition::Present(key.clone()));
+        write.rows.push(Mutation::clear(key.clone()));
     }
-    let next = turns().unsigned(number).finish();
-    following.preconditions.push(Precondition::Absent(next.clone()));
-    following.rows.push(Mutation::set(next, Vec::new()));
+    let next = calendar().unsigned(number).finish();
+    write.preconditions.push(Precondition::Absent(next.clone()));
+    write.rows.push(Mutation::set(next, Vec::new()));
     Ok(())
 }
 
@@ -263,15 +257,14 @@ pub(super) async fn apply_appointment_response(
     };
     let (before, status) = (appointment.clone(), response["participantStatus"].clone());
     for participant in appointment["participant"].as_array_mut().into_iter().flatten() {
-        let is_them = response["actor"]["reference"].is_string()
+        let is_responder = response["actor"]["reference"].is_string()
             && participant["actor"]["reference"] == response["actor"]["reference"];
-        if is_them {
+        if is_responder {
             participant["status"] = status.clone();
         }
     }
-    let all_agree = list(&appointment, "participant").iter().all(|one| one["status"] == "accepted");
-    let is_open = ["proposed", "pending"].iter().any(|open| appointment["status"] == *open);
-    if all_agree && is_open {
+    let statuses = list(&appointment, "participant").iter().map(|one| text(one, "status"));
+    if booking::becomes_booked(text(&appointment, "status"), statuses) {
         appointment["status"] = json!("booked");
     }
     if appointment == before {

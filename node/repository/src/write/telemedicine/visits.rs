@@ -29,8 +29,8 @@ pub async fn attend(
     patch(exchange, key, (&Patch::Attendance(attendance), if_match)).await
 }
 
-fn invalid_parameter(place: &str, reason: &str) -> FhirError {
-    FhirError::new(ErrorCode::FhirStructure, place, reason).with_status(400)
+fn invalid_parameter(path: &str, reason: &str) -> FhirError {
+    FhirError::new(ErrorCode::FhirStructure, path, reason).with_status(400)
 }
 
 fn read(exchange: &Exchange, parameters: &Value) -> Result<Attendance, FhirError> {
@@ -38,7 +38,7 @@ fn read(exchange: &Exchange, parameters: &Value) -> Result<Attendance, FhirError
         Attendance { who: None, change: AttendanceChange::Joined, at: exchange.received_at };
     let mut change = None;
     for (number, one) in parameters["parameter"].as_array().into_iter().flatten().enumerate() {
-        let place = format!("Parameters.parameter[{number}]");
+        let path = format!("Parameters.parameter[{number}]");
         match one["name"].as_str().unwrap_or_default() {
             "event" => {
                 let event = one["valueCode"].as_str().or_else(|| one["valueString"].as_str());
@@ -46,14 +46,14 @@ fn read(exchange: &Exchange, parameters: &Value) -> Result<Attendance, FhirError
                     Some("join") => AttendanceChange::Joined,
                     Some("leave") => AttendanceChange::Left,
                     Some("end") => AttendanceChange::Ended,
-                    _ => return Err(invalid_parameter(&place, "event must be join, leave or end")),
+                    _ => return Err(invalid_parameter(&path, "event must be join, leave or end")),
                 });
             }
             "participant" => {
                 let reference = one["valueReference"]["reference"].as_str().unwrap_or_default();
                 if reference.is_empty() {
                     return Err(invalid_parameter(
-                        &place,
+                        &path,
                         "participant must be a valueReference with a reference",
                     ));
                 }
@@ -66,14 +66,12 @@ fn read(exchange: &Exchange, parameters: &Value) -> Result<Attendance, FhirError
                 let time = one["valueInstant"].as_str().or_else(|| one["valueDateTime"].as_str());
                 let stated = time.and_then(parse_instant);
                 attendance.at = stated
-                    .ok_or_else(|| {
-                        invalid_parameter(&place, "at must be a time with a UTC offset")
-                    })?
+                    .ok_or_else(|| invalid_parameter(&path, "at must be a time with a UTC offset"))?
                     .at;
             }
             _ => {
                 return Err(invalid_parameter(
-                    &place,
+                    &path,
                     "unknown parameter: $attend accepts event, participant and at",
                 ));
             }

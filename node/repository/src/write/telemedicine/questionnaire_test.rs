@@ -2,8 +2,9 @@
 //! answers that are ignored.
 
 use schema_fhir::Resource;
-use schema_fhir::questionnaire::{mark_entered_in_error, observations};
 use serde_json::{Value, json};
+
+use super::questionnaire::{mark_entered_in_error, observations};
 
 const SDC: &str = "http://hl7.org/fhir/uv/sdc/StructureDefinition";
 const PHQ9: [&str; 9] = [
@@ -35,19 +36,19 @@ fn all(codes: &[&str], points: &[usize]) -> Vec<Value> {
     codes.iter().zip(points).map(|(code, points)| answered(code, *points)).collect()
 }
 
-fn of<'a>(found: &'a [Value], code: &str) -> Vec<&'a Value> {
-    found.iter().filter(|one| one["code"]["coding"][0]["code"] == code).collect()
+fn of<'a>(extracted: &'a [Value], code: &str) -> Vec<&'a Value> {
+    extracted.iter().filter(|one| one["code"]["coding"][0]["code"] == code).collect()
 }
 
 fn checked(response: &Value, form: Option<&Value>) -> Vec<Value> {
-    let found = observations(response, form);
-    for one in &found {
+    let extracted = observations(response, form);
+    for one in &extracted {
         let resource = Resource::from_value(one.clone()).unwrap();
         assert_eq!(resource.validate(), [], "{one}");
         assert_eq!(one["derivedFrom"][0]["reference"], "QuestionnaireResponse/r1");
-        assert_eq!(one["performer"][0]["reference"], "Patient/p", "who says so");
+        assert_eq!(one["performer"][0]["reference"], "Patient/p", "the patient is the performer");
     }
-    found
+    extracted
 }
 
 /// A test case: the item codes and their points, then the expected total code, sum and severity
@@ -65,12 +66,12 @@ fn scores_are_sums_of_all_answers() {
         (&PHQ9[..2], &[2, 1], "55758-7", 3, "positive"),
     ];
     for (items, points, total, sum, band) in cases {
-        let found = checked(&response(all(items, points)), None);
-        let scores: Vec<&Value> = of(&found, total);
+        let extracted = checked(&response(all(items, points)), None);
+        let scores: Vec<&Value> = of(&extracted, total);
         assert_eq!(scores.len(), 1, "{total}");
         assert_eq!(scores[0]["valueQuantity"]["value"], sum);
         assert_eq!(scores[0]["interpretation"][0]["text"], band);
-        let others = found.len() - 1 - of(&found, "44260-8").len();
+        let others = extracted.len() - 1 - of(&extracted, "44260-8").len();
         assert_eq!(others, 0, "one score for one questionnaire");
     }
 }
@@ -81,22 +82,22 @@ fn a_missing_answer_is_not_scored_as_zero() {
     items[4] = json!({ "linkId": "/44251-7" });
     let unknown = json!({ "valueCoding": { "code": "asked-declined", "display": "Rather not" } });
     items[5] = json!({ "linkId": "/44258-2", "answer": [unknown] });
-    let found = checked(&response(items.clone()), None);
-    let score = of(&found, "44261-6")[0];
+    let extracted = checked(&response(items.clone()), None);
+    let score = of(&extracted, "44261-6")[0];
     assert!(score.get("valueQuantity").is_none());
     assert_eq!(score["dataAbsentReason"]["coding"][0]["code"], "asked-unknown");
     assert_eq!(score["note"][0]["text"], "7 of 9 questions are answered, with 12 points.");
     items.truncate(8);
-    let found = checked(&response(items), None);
-    assert!(of(&found, "44261-6")[0].get("valueQuantity").is_none(), "a question is not there");
+    let extracted = checked(&response(items), None);
+    assert!(of(&extracted, "44261-6")[0].get("valueQuantity").is_none(), "a question is missing");
     assert!(observations(&response(Vec::new()), None).is_empty());
 }
 
 #[test]
 fn self_harm_is_flagged_critical_only_when_reported() {
     for points in 0..4 {
-        let found = checked(&response(all(&PHQ9, &[0, 0, 0, 0, 0, 0, 0, 0, points])), None);
-        let harm = of(&found, "44260-8");
+        let extracted = checked(&response(all(&PHQ9, &[0, 0, 0, 0, 0, 0, 0, 0, points])), None);
+        let harm = of(&extracted, "44260-8");
         assert_eq!(harm.len(), usize::from(points > 0), "{points}");
         for one in harm {
             assert_eq!(one["interpretation"][0]["coding"][0]["code"], "AA");
@@ -109,8 +110,8 @@ fn answers_are_parsed_in_every_supported_format() {
     let of_answer = |answer: Value, form: Option<&Value>| {
         let mut items = all(&GAD7, &[0; 7]);
         items[0] = json!({ "linkId": "/69725-0", "answer": [answer] });
-        let found = checked(&response(items), form);
-        of(&found, "70274-6")[0]["valueQuantity"]["value"].as_i64()
+        let extracted = checked(&response(items), form);
+        of(&extracted, "70274-6")[0]["valueQuantity"]["value"].as_i64()
     };
     let ordinal = "http://hl7.org/fhir/StructureDefinition/ordinalValue";
     let weight = json!([{ "url": ordinal, "valueDecimal": 2 }]);
@@ -142,13 +143,14 @@ fn measurements_are_extracted_and_subjective_answers_are_not() {
     let within =
         json!({ "linkId": "group", "item": [number("8480-6", 150), number("/8462-4", 90)] });
     let items = vec![within, number("9269-2", 15), number("1-2", 1), number("steps", 9_000)];
-    let found = checked(&response(items.clone()), None);
-    let codes: Vec<&Value> = found.iter().map(|one| &one["code"]["coding"][0]["code"]).collect();
-    assert_eq!(codes, ["8480-6", "8462-4"], "nobody measures their own coma");
-    assert_eq!(found[0]["category"][0]["coding"][0]["code"], "vital-signs");
+    let extracted = checked(&response(items.clone()), None);
+    let codes: Vec<&Value> =
+        extracted.iter().map(|one| &one["code"]["coding"][0]["code"]).collect();
+    assert_eq!(codes, ["8480-6", "8462-4"], "a coma score cannot be self-reported");
+    assert_eq!(extracted[0]["category"][0]["coding"][0]["code"], "vital-signs");
     let again = observations(&response(items), None);
-    assert_eq!(again[0]["id"], found[0]["id"], "the same observation");
-    assert_ne!(found[0]["id"], found[1]["id"]);
+    assert_eq!(again[0]["id"], extracted[0]["id"], "the same observation");
+    assert_ne!(extracted[0]["id"], extracted[1]["id"]);
     assert_eq!(mark_entered_in_error(again[0].clone())["status"], "entered-in-error");
 }
 
@@ -181,14 +183,14 @@ fn the_questionnaire_controls_what_is_extracted() {
     let number =
         |link: &str, value: f64| json!({ "linkId": link, "answer": [{ "valueDecimal": value }] });
     let answers = response(vec![number("q1", 80.5), number("q2", 4.0), number("q3", 70.0)]);
-    let found = checked(&answers, Some(&form));
-    assert_eq!(found.len(), 2);
+    let extracted = checked(&answers, Some(&form));
+    assert_eq!(extracted.len(), 2);
     let weight = json!({
         "value": 80.5, "unit": "kg", "system": "http://unitsofmeasure.org", "code": "kg",
     });
-    assert_eq!(found[0]["valueQuantity"], weight);
-    assert_eq!(found[1]["code"]["text"], "q2");
-    assert!(observations(&answers, None).is_empty(), "without the form nobody knows the questions");
+    assert_eq!(extracted[0]["valueQuantity"], weight);
+    assert_eq!(extracted[1]["code"]["text"], "q2");
+    assert!(observations(&answers, None).is_empty(), "the codes are only in the form");
 }
 
 #[test]
@@ -202,8 +204,8 @@ fn only_finished_responses_are_extracted() {
         ("completed", Some("final")),
     ] {
         answers["status"] = json!(status);
-        let found = observations(&answers, None);
-        let status = found.first().and_then(|one| one["status"].as_str());
+        let extracted = observations(&answers, None);
+        let status = extracted.first().and_then(|one| one["status"].as_str());
         assert_eq!(status, observed);
     }
 }
