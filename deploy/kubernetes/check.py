@@ -147,7 +147,7 @@ def check(archive, folder):
     site.secrets.update({it["metadata"]["name"]: it["data"] for it in secrets(keys, "4", "2", "3")})
     first.start()
     until("and joins as a new node", lambda: is_whole([4, 2, 3]))
-    print("kubernetes: image, manifests and probes are sound")
+    print("kubernetes: image, manifests and probes are valid")
 
 
 def main():

@@ -7,15 +7,15 @@ if (($# != 1)); then
   exit 2
 fi
 cd "$(dirname "${BASH_SOURCE[0]}")"
-questions="$(mktemp)"
-trap 'rm -f "$questions"' EXIT
+queries="$(mktemp)"
+trap 'rm -f "$queries"' EXIT
 
 promtool check rules rules.yml
 promtool test rules rules_test.yml
 promtool check config --syntax-only prometheus.yml
 
 # Each dashboard query is validated by wrapping it in a recording rule.
-python3 - ./*.json > "$questions" <<'PYTHON'
+python3 - ./*.json > "$queries" <<'PYTHON'
 import json, sys
 rules = []
 for path in sys.argv[1:]:
@@ -23,12 +23,12 @@ for path in sys.argv[1:]:
         panels = json.load(file)["panels"]
     for panel in panels:
         for target in panel.get("targets", []):
-            question = target["expr"].replace("$__rate_interval", "1m").replace("$instance", "a")
-            rules.append({"record": f"question_{len(rules)}", "expr": question})
-assert len(rules) > 40, "the dashboards ask for more than that"
+            query = target["expr"].replace("$__rate_interval", "1m").replace("$instance", "a")
+            rules.append({"record": f"query_{len(rules)}", "expr": query})
+assert len(rules) > 40, "expected more than 40 dashboard queries"
 print(json.dumps({"groups": [{"name": "dashboards", "rules": rules}]}))
 PYTHON
-promtool check rules "$questions"
+promtool check rules "$queries"
 
 curl --fail --silent --show-error "$1" | promtool check metrics
-echo "metrics: the page of $1 is sound"
+echo "metrics: $1 is valid"

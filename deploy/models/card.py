@@ -9,11 +9,11 @@ import judge
 # Of patients with the outcome: figures of fewer mislead, and may tell who they are.
 GROUP_EVENTS_MIN = 10
 AGES = ((16, 49), (50, 64), (65, 79), (80, 200))
-NOT_FOR = """It may not be used to decide about a patient, to raise alarms, or to put patients in an
-order. It says nothing of anybody younger than 16 or pregnant, nor of another hospital, ward or year
-than those above. A low chance is no reason to observe less: NEWS2 and its intervals stand as they
-are. Where staff begin to act on it, its figures no longer hold, because what it foretells is
-prevented."""
+NOT_FOR = """The model must not be used to make decisions about a patient, to raise alarms, or to
+prioritise patients. The results do not apply to patients who are younger than 16 or pregnant, or to
+other hospitals, wards or years. A low predicted probability is not a reason to observe a patient
+less often: NEWS2 and its observation intervals still apply. If staff act on the predictions, these
+figures become invalid, because their interventions prevent the predicted outcome."""
 
 
 def figure(value, span):
@@ -27,7 +27,7 @@ def figure(value, span):
 
 def comparison(result):
     """The areas of all forecasts."""
-    lines = ["| forecast | area under the curve | better than NEWS2 by |", "|---|---|---|"]
+    lines = ["| predictor | AUROC | difference from NEWS2 |", "|---|---|---|"]
     for name, found in result.items():
         gain = "" if name == "NEWS2" else figure(found["gain"], found["gain_interval"])
         lines.append(f"| {name} | {figure(found['area'], found['interval'])} | {gain} |")
@@ -49,7 +49,7 @@ def groups(data):
 def by_group(data, forecasts, chances):
     """The same figures for each sex and age."""
     lines = [
-        "| patients | with the outcome | NEWS2 | model | foretold | happened |",
+        "| patients | with the outcome | NEWS2 | model | predicted | observed |",
         "|---|---|---|---|---|---|",
     ]
     for name, members in groups(data):
@@ -78,27 +78,33 @@ def write(about, data, forecasts, chances, result):
     """The text of the card."""
     patients, ill = len(data.patients), int(data.has_event.sum())
     every = "hour" if about["every"] == 1 else f"{about['every']} hours"
-    lines = [f"# {about['name']}", ""]
-    lines += paragraph(f"Foretells: {about['outcome']}, within {about['within_hours']} hours.")
-    lines += [f"**{about['verdict']}**", "", "## Tried on", ""]
+    lines = [f"# Model card: {about['name']}", ""]
+    lines += paragraph(
+        f"Predicted outcome: {about['outcome']}, within {about['within_hours']} hours."
+    )
+    lines += [f"**{about['verdict']}**", "", "## Evaluation data", ""]
     lines += paragraph(about["source"])
     lines += paragraph(
-        f"{patients} patients, {ill} with the outcome; {len(data.outcomes)} instants, one every",
-        f"{every}, {int(data.outcomes.sum())} of them before the outcome.",
+        f"The sample has {patients} patients, of whom {ill} had the outcome. It contains",
+        f"{len(data.outcomes)} prediction times, one every {every}, of which",
+        f"{int(data.outcomes.sum())} were followed by the outcome.",
     )
     lines += [f"SHA-256 of the data: `{about['data']}`", ""]
     lines += [f"- {note}" for note in about["notes"]] + [""] * bool(about["notes"])
-    lines += ["## How well it tells patients apart", ""]
+    lines += ["## Discrimination", ""]
     lines += paragraph(
-        "On patients that it had not seen (five folds by patient); in brackets 95 % intervals by",
-        "drawing patients.",
+        "The area under the ROC curve (AUROC) was measured on held-out patients, using five-fold",
+        "cross-validation by patient. Brackets show 95 % confidence intervals from a bootstrap",
+        "over patients.",
     )
-    lines += [*comparison(result), "", "## By sex and age", ""]
+    lines += [*comparison(result), "", "## Results by sex and age", ""]
     lines += paragraph(
-        "Foretold and happened: mean calibrated chance and share of instants before the outcome."
+        'The NEWS2 and model columns show the AUROC. "Predicted" is the mean calibrated',
+        'probability, and "observed" is the proportion of prediction times that were followed by',
+        "the outcome.",
     )
-    lines += [*by_group(data, forecasts, chances), "", "## What it looks at", ""]
+    lines += [*by_group(data, forecasts, chances), "", "## Input features", ""]
     features = [" ".join(map(str, one)) + " h" * (len(one) > 1) for one in data.definitions]
     lines += paragraph(", ".join(features) + ".")
-    lines += ["## Not to be used for", ""]
+    lines += ["## Restrictions on use", ""]
     return "\n".join([*lines, *paragraph(NOT_FOR)])

@@ -34,7 +34,7 @@ def commits(log):
         stated = json.loads(pointer.read_text(encoding="utf-8"))
         version = stated["version"]
         if stated.get("parts"):
-            raise SystemExit(f"{log}: a checkpoint in several parts is not read here")
+            raise SystemExit(f"{log}: multi-part checkpoints are not supported")
         path = log / f"{version:020}.checkpoint.parquet"
         yield from pyarrow.parquet.read_table(path).to_pylist()
     for path in sorted(log.glob("*.json")):
@@ -52,7 +52,7 @@ def files(folder, table):
     for action in commits(log):
         added, removed = action.get("add"), action.get("remove")
         if added and added.get("deletionVector"):
-            raise SystemExit(f"{log}: deletion vectors are not read here")
+            raise SystemExit(f"{log}: deletion vectors are not supported")
         if added:
             live[urllib.parse.unquote(added["path"])] = True
         if removed:
@@ -143,12 +143,12 @@ def events(lake, outcome):
         lake.table("fact_alert")
         query = "SELECT patient_key::VARCHAR, epoch_us(start_at) FROM fact_alert WHERE name = $1"
     else:
-        raise SystemExit(f"{outcome}: an outcome is news2, unit:NAME or alert:NAME")
+        raise SystemExit(f"{outcome}: expected news2, unit:NAME or alert:NAME")
     found = {}
     for patient, at in lake.engine.execute(query + " ORDER BY ALL", [name]).fetchall():
         found.setdefault(patient, []).append(at)
     if not found:
-        raise SystemExit(f"{outcome}: never happened in these data")
+        raise SystemExit(f"{outcome}: the outcome does not occur in the data")
     return found
 
 

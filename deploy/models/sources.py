@@ -56,17 +56,17 @@ MORTALITY_2012 = {
     "WBC": "white-cells",
     "Platelets": "platelets",
 }
-SEPSIS_2019_SOURCE = """Part of set B of the PhysioNet/Computing in Cardiology Challenge 2019:
-hourly records of intensive care in one hospital system of the United States. CC BY 4.0
-(doi:10.13026/v64v-d857). The labels are theirs: sepsis by Sepsis-3, from orders of cultures and
-antibiotics and a rise of SOFA; so staff already suspected an infection when it counts as sepsis.
-The records have no level of consciousness and seldom say whether oxygen is given: NEWS2 is lower
-here than at the bedside."""
-MORTALITY_2012_SOURCE = """Part of set A of the PhysioNet/Computing in Cardiology Challenge 2012:
-the first 48 hours of intensive care in one hospital of the United States. ODC-By 1.0
-(challenge-2012, version 1.0.0). The outcome, death in hospital, is theirs, and has no time. The
-records have no level of consciousness by ACVPU and few oxygen saturations: NEWS2 is lower here than
-at the bedside."""
+SEPSIS_2019_SOURCE = """The data is part of set B of the PhysioNet/Computing in Cardiology Challenge
+2019: hourly intensive care records from one hospital system in the United States. The licence is CC
+BY 4.0 (doi:10.13026/v64v-d857). The sepsis labels come from the data set. They follow Sepsis-3 and
+are derived from orders for cultures and antibiotics and a rise in the SOFA score, so staff already
+suspected an infection in every labelled case. The records contain no level of consciousness and
+seldom state whether oxygen was given, so NEWS2 is lower here than it would be at the bedside."""
+MORTALITY_2012_SOURCE = """The data is part of set A of the PhysioNet/Computing in Cardiology
+Challenge 2012: the first 48 hours of intensive care in one hospital in the United States. The
+licence is ODC-By 1.0 (challenge-2012, version 1.0.0). The outcome label, death in hospital, comes
+from the data set and has no timestamp. The records contain no ACVPU level of consciousness and few
+oxygen saturation values, so NEWS2 is lower here than it would be at the bedside."""
 # The challenge sets its label so many hours before the onset of sepsis.
 LABEL_AHEAD_HOURS = 6
 RECORD_HOURS = 48
@@ -182,7 +182,7 @@ def describe(options):
         "labels": labels.get(options.source),
     }
     if words.get(kind) is None:
-        raise SystemExit(f"{options.outcome} is no outcome of {options.source}")
+        raise SystemExit(f"{options.outcome} is not an outcome of {options.source}")
     return words[kind]
 
 

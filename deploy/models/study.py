@@ -113,7 +113,7 @@ class Table:
             person = people.setdefault(stay.patient, (len(people), stay.sex, stay.chart.years))
             owners.append(numpy.full(int(kept.sum()), person[0]))
         if not rows:
-            raise SystemExit("no instant with a score and a known outcome: nothing to learn from")
+            raise SystemExit("no training data: no prediction time has a score and an outcome")
         self.rows, self.outcomes = numpy.vstack(rows), numpy.concatenate(outcomes)
         self.scores, self.owners = numpy.concatenate(scores), numpy.concatenate(owners)
         self.patients = list(people)

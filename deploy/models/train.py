@@ -63,12 +63,12 @@ def verdict(result, data):
     low = result["model"]["gain_interval"][0]
     ill = int(data.has_event.sum())
     if study.HOURS_OF_STAY in data.definitions:
-        return False, "A study, not a model: it looks at the hours of the stay."
+        return False, "Study only: length of stay is an input, so no model is written."
     if not low > 0:
-        return False, "On trial: it is not certain to be better than NEWS2 alone."
+        return False, "Experimental: the model has not been shown to outperform NEWS2 alone."
     if ill < judge.EVENTS_MIN:
         least = judge.EVENTS_MIN
-        return False, f"On trial: {ill} patients with the outcome are too few, {least} are needed."
+        return False, f"Experimental: only {ill} patients had the outcome; {least} are required."
     return True, f"Better than NEWS2 alone on held-out patients, by {low:.3f} at least."
 
 
@@ -76,14 +76,14 @@ def arguments():
     """What was asked for."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("source", choices=sorted(sources.SOURCES))
-    parser.add_argument("data", help="folder of the lake's tables, or of the records of a set")
+    parser.add_argument("data", help="directory of the lake tables or of a public data set")
     parser.add_argument("--outcome", default="news2", help="news2, unit:NAME, alert:NAME, labels")
-    parser.add_argument("--within", type=int, default=12, help="hours ahead (12)")
-    parser.add_argument("--every", type=int, default=1, help="hours between instants (1)")
-    parser.add_argument("--features", default="vital-signs", help="groups, with commas between")
+    parser.add_argument("--within", type=int, default=12, help="prediction horizon in hours (12)")
+    parser.add_argument("--every", type=int, default=1, help="hours between predictions (1)")
+    parser.add_argument("--features", default="vital-signs", help="comma-separated feature groups")
     parser.add_argument("--name", default="deterioration", help="one word")
     parser.add_argument("--status", choices=("trial", "usable"), default="trial")
-    parser.add_argument("--out", type=pathlib.Path, required=True, help="a folder to write to")
+    parser.add_argument("--out", type=pathlib.Path, required=True, help="output directory")
     return parser.parse_args()
 
 
@@ -122,11 +122,11 @@ def main():
     if study.HOURS_OF_STAY in wanted:
         return 0
     if options.status == "usable" and not is_earned:
-        print("No model was written: it did not earn `usable`.", file=sys.stderr)
+        print("No model was written: it does not qualify as `usable`.", file=sys.stderr)
         return 1
     curve = judge.calibrate(margins, data.outcomes, data.has_event.sum())
     if curve[0] == "platt" and not curve[1] > 0:
-        print("No model was written: its order of held-out patients is wrong.", file=sys.stderr)
+        print("No model was written: it ranks held-out patients incorrectly.", file=sys.stderr)
         return 1
     text = table.write(learn(data.rows, data.outcomes), data, curve, about)
     model.write_text(text, encoding="utf-8", newline="\n")

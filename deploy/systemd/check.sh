@@ -82,7 +82,7 @@ ln -s followed "$root/backup/newest"
 kill "$(child "$(child $node)")" # the node process, which runs under strace
 wait %1
 
-echo "== what it asks the kernel for"
+echo "== system calls"
 python3 - "$root/var/calls" <<'PYTHON'
 import subprocess, sys
 sets, name = {}, None
@@ -105,11 +105,11 @@ assert not used - allowed, f"the unit forbids {used - allowed}"
 print(f"{len(used)} calls, all allowed")
 PYTHON
 
-echo "== the trial of the backup"
+echo "== restore test"
 cp "$root/mnt/keys/root.key" "$root/run/credentials/medulla-restore-trial.service/"
 chown -R "$user" "$root/run/credentials/medulla-restore-trial.service"
 chown -R root:root "$root/backup"
 chmod -R go= "$root/backup"
 started medulla-restore-trial.service ",+dac_read_search" \
   "$(below "$(setting medulla-restore-trial.service ExecStart)")" | tee "$root/trial.log"
-echo "systemd: units, rights and credentials are sound"
+echo "systemd: units, permissions and credentials are valid"
